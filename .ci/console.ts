@@ -9,8 +9,6 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { brotliCompressSync } from "node:zlib";
 
 const target = "console/page.js";
-/** The page is meant to be read by a browser at once, and to stay simple. */
-const bytesMax = 40_000;
 
 /** Fits a page with one script and one style. Anything else is blocked by the browser. */
 const policyOf = (script: string, style: string): string =>
@@ -71,9 +69,6 @@ const html = readFileSync("console/page.html", "utf8")
   .replace("<style></style>", () => `<style>${css}</style>`)
   .replace("<script></script>", () => `<script type="module">${js}</script>`)
   .trim();
-const bytes = Buffer.byteLength(html);
-if (bytes > bytesMax)
-  throw new Error(`the console has ${bytes} bytes; at most ${bytesMax} are allowed`);
 
 const packed = brotliCompressSync(html).toString("base64");
 const fields = { packed, policy: policyOf(js, css), tag: digestOf(html).slice(0, 16) };

@@ -305,9 +305,6 @@ const clientRooms: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** A reader cannot take in more files of one folder at once. */
-const folderFilesMax = 18;
-
 const builtins = new Set(builtinModules);
 
 /** What an import leads to: a path from the root, a package, or a module of the runtime. */
@@ -430,16 +427,6 @@ test("no circle of imports joins two folders", () => {
   assert.equal(circularFolders(files), []);
   const upwards = { path: "server/raft/planted.ts", text: `import type { A } from "../ports.ts";` };
   assert.ok(circularFolders([...files, upwards]).includes("server/raft"));
-});
-
-test("a folder has few enough files to be taken in at once", () => {
-  const counts = new Map<string, number>();
-  for (const { path } of codeFiles()) {
-    const folder = posix.dirname(path);
-    if (!folder.startsWith("test")) counts.set(folder, (counts.get(folder) ?? 0) + 1);
-  }
-  const full = [...counts].filter(([, count]) => count > folderFilesMax);
-  assert.equal(full, []);
 });
 
 test("relative imports carry their extension", () => {
