@@ -48,6 +48,7 @@ export class HttpRequest implements Requester {
   /** The server reads no other request of this client before that time, unless it has spare capacity. */
   restsUntilMs = 0;
   #reservedBytes = 0;
+  #hasBegun = false;
   #isStranger: boolean | null = null;
   /** Made when it is needed: most requests are answered before. */
   #disconnection: AbortController | null = null;
@@ -85,13 +86,14 @@ export class HttpRequest implements Requester {
 
   /** The request goes to the store. `answered` must follow, even if the client disconnects. */
   began(): void {
+    this.#hasBegun = true;
     if (this.lane !== null) this.#services.admission?.began(this.lane);
   }
 
   /** Called once, also for a request that did not go to the store. */
   answered(status: number): void {
     this.#release(0);
-    if (this.lane === null || this.isShed) return;
+    if (this.lane === null || !this.#hasBegun) return;
     assert(this.head !== null, "a request with a lane has a head");
     const nowMs = this.#services.nowMs();
     const ms = nowMs - this.receivedMs;

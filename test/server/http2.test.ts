@@ -3,6 +3,8 @@
 import { connect, type ClientHttp2Session, type OutgoingHttpHeaders } from "node:http2";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { admissionLimits } from "../../server/http/admission-limit.ts";
+import { Admission } from "../../server/http/admission.ts";
 import { parseHttp2Head } from "../../server/http/http2-head.ts";
 import type { Http1Limits } from "../../server/http/http-limits.ts";
 import { listen, type Listener } from "../../server/http/server.ts";
@@ -20,7 +22,8 @@ test.after.each(async () => {
 
 async function start(limits: Partial<Http1Limits> = {}) {
   const store = new MapStore();
-  const listener = await listen(listenOptions(store, { limits }));
+  const admission = new Admission(admissionLimits, 0);
+  const listener = await listen(listenOptions(store, { limits, admission }));
   listeners.push(listener);
   return { store, listener };
 }
