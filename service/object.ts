@@ -10,6 +10,7 @@
  * and any library. It has to return at once: it cannot wait for the network or a file.
  */
 
+import { copyOf } from "../client/objects/argument-copy.ts";
 import type { AtOnce, Kind, ObjectMethods } from "../client/objects/kind.ts";
 import { NoJson, storedJson } from "../client/objects/stored-json.ts";
 
@@ -38,7 +39,7 @@ function defineObject<S extends object, M extends ObjectMethods<S>>(
     if (typeof run === "function" && methodForm.test(method) && method !== "then") continue;
     throw new TypeError(`${name}.${method} cannot be a method; use a function with another name`);
   }
-  return { name, initial, methods };
+  return { name, initial: copyOf(initial), methods };
 }
 
 /** The first state is stored as JSON, like every later one. */

@@ -54,10 +54,13 @@ export interface ObjectHost extends Pick<TurnOptions, "clock"> {
   readonly data: () => ObjectData | Promise<ObjectData>;
   /** Called after each method, with the time that it took. */
   readonly ran?: (kind: string, method: string, ms: number) => void;
+  /** Default: `console.warn`. */
+  readonly warn?: (text: string) => void;
 }
 
 export interface MethodCall {
   readonly method: string;
+  /** Must not change during the call. Each run of the method gets a copy. */
   readonly args: readonly unknown[];
   readonly once?: OnceCall | undefined;
   /** Aborts when the caller loses its access. */

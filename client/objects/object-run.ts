@@ -2,7 +2,8 @@
  * Runs methods of one object on its data, one after the other. Each sees what the one before has left:
  *
  *   1. `ObjectRun` reads the state, and its revision.
- *   2. `call` runs a method on a copy of the state. If the method throws, nothing is left of its changes.
+ *   2. `call` runs a method on copies of the state and of the arguments. If the method throws, nothing is left of its
+ *      changes.
  *   3. `keep` adds the changes of a call to those of the calls before it.
  *   4. `writes` has all changes, as JSON by key. `object-calls.ts` sends them to the log.
  *
@@ -11,6 +12,7 @@
 
 import { bytesOf } from "../values/bytes.ts";
 import { compareAsNodes } from "../values/key-order.ts";
+import { copyOfArguments } from "./argument-copy.ts";
 import { callError } from "./call-error.ts";
 import type { Kind, ObjectMethods, ObjectRows, RowsOptions, Self } from "./kind.ts";
 import type { ObjectData } from "./object-data.ts";
@@ -88,7 +90,7 @@ export class ObjectRun {
     if (method === undefined) throw new Error(`${this.#kind.name} has no method ${name}`);
     const own: Writes = new Map();
     const self = this.#self(name, own);
-    const returned: unknown = method(self, ...(args as never[]));
+    const returned: unknown = method(self, ...(copyOfArguments(args) as never[]));
     if (isThenable(returned)) {
       // Nothing else handles the promise if it rejects.
       returned.then(undefined, () => {});

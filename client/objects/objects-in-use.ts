@@ -3,6 +3,7 @@
  * have changed it too.
  */
 
+import { copyOfArguments } from "./argument-copy.ts";
 import { callError } from "./call-error.ts";
 import { ObjectCalls, type CallAnswer, type MethodCall, type ObjectHost } from "./object-calls.ts";
 import { bytesBeyond, keyOfObject, type AnyKind } from "./object-run.ts";
@@ -16,6 +17,8 @@ type StubMethod = (...args: readonly unknown[]) => Promise<unknown>;
 export class ObjectsInUse {
   readonly #host: ObjectHost;
   readonly #objects = new Map<string, ObjectCalls>();
+  /** The methods that have got an argument that cannot be copied. */
+  readonly #warned = new Set<string>();
   #sweptMs = -Infinity;
 
   constructor(host: ObjectHost) {
@@ -56,13 +59,24 @@ export class ObjectsInUse {
   /** The methods of an object as functions without `self`. */
   stub(kind: AnyKind, id: string): Readonly<Record<string, StubMethod>> {
     const methods = Object.keys(kind.methods).map((method) => {
-      const call: StubMethod = async (...args) => {
+      const call: StubMethod = async (...given) => {
+        const args = copyOfArguments(given, (name) => this.#shared(`${kind.name}.${method}`, name));
         const { result } = await this.call(kind, id, { method, args });
         return result === undefined ? undefined : (JSON.parse(result) as unknown);
       };
       return [method, call] as const;
     });
     return Object.fromEntries(methods);
+  }
+
+  #shared(method: string, className: string): void {
+    if (this.#warned.has(method)) return;
+    this.#warned.add(method);
+    const { warn = console.warn } = this.#host;
+    const detail = `an argument of ${method} contains an object of the class ${className}, which is not copied`;
+    warn(
+      `${detail}; pass plain data, or change that object neither in the method nor during the call`,
+    );
   }
 }
 
