@@ -17,6 +17,7 @@ import type { ProcessOptions } from "./process/options.ts";
 import { SimProcess, type Life } from "./process/process.ts";
 import type { Surroundings } from "./process/surroundings.ts";
 import { CommittedChanges } from "./state/changes.ts";
+import { epochMs } from "./simulated-globals.ts";
 import { SimNetwork } from "./world/network.ts";
 import { SeededRandom } from "./world/random.ts";
 import { SimTime, type SimTask } from "./world/time.ts";
@@ -77,7 +78,10 @@ export class LabCluster {
     });
     const surroundings = this.#surroundings();
     this.processes = ids.map((id) => new SimProcess(id, surroundings, this.#random.below(2 ** 32)));
-    for (const { shadow } of this.processes) this.#checks.opened(shadow);
+    for (const { shadow, clock } of this.processes) {
+      this.#checks.opened(shadow);
+      clock.wallOffsetMs = epochMs;
+    }
     this.#meetings = new Meetings({
       ...{ time: this.time, processes: this.processes, network: this.#network },
       ...{ coverage: surroundings.coverage, everyMs: defaultLimits.electionTimeoutMs / 4 },

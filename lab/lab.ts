@@ -40,6 +40,7 @@ export interface Lab {
   get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
   /** A number from 0 to less than 1, which the seed determines. */
   random(): number;
+  /** Lets simulated time pass: at least a millisecond, as with a timer. */
   sleep(time: Duration): Promise<void>;
   /** Runs `work` several times at once, with the numbers from 0 on. */
   times<T>(count: number, work: (number: number) => Promise<T>): Promise<T[]>;

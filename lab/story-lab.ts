@@ -59,7 +59,8 @@ export class StoryLab implements Lab {
   }
 
   async sleep(time: Duration): Promise<void> {
-    const ms = millisecondsOf(time, "time");
+    // With no time at all, a loop that polls would never see the next event.
+    const ms = Math.max(1, timeOrZero(time, "time"));
     this.sleeping++;
     await new Promise<void>((resolve) => void this.#options.cluster.after(ms, resolve));
     this.sleeping--;
@@ -140,17 +141,20 @@ class StoryNode implements LabNode {
   }
 
   pause(time: Duration): void {
-    this.#process.pause(millisecondsOf(time, "time"));
+    this.#process.pause(timeOrZero(time, "time"));
   }
 
   slowDisk(sync: Duration): void {
-    this.#options.cluster.slowDisk(this.#process, millisecondsOf(sync, "sync"));
+    this.#options.cluster.slowDisk(this.#process, timeOrZero(sync, "sync"));
   }
 
   fullDisk(): void {
     this.#options.cluster.fullDisk(this.#process);
   }
 }
+
+const timeOrZero = (time: Duration, field: string): number =>
+  /^0+(?:\.0+)?(?:ms|s|m|h|d)?$/.test(String(time)) ? 0 : millisecondsOf(time, field);
 
 function clientOf({ fetch }: SimulatedFetch, ids: readonly number[]): Client {
   return connect(ids.map(originOf), { discover: false, fetch, warn: () => {} });

@@ -148,7 +148,8 @@ class StoryRun {
     for (let tries = 0; this.#isStuck && this.#ended === "running"; tries++) {
       if (tries === stuckTries) {
         throw new Error(
-          "nothing can happen any more: the story waits for a promise that no call of `lab` settles",
+          "nothing can happen any more: the story waits for a promise that no call of `lab` settles. " +
+            "The timers of `node:timers` and `node:timers/promises` are not simulated; use `lab.sleep`",
         );
       }
       await new Promise<void>((resolve) => void later(resolve, stuckMs));
