@@ -55,7 +55,10 @@ export class RemoteJobs implements JobAccess {
   count(queue: string) {
     return answered(async () => {
       const reply = await this.#kv.request({ method: "GET", path: pathOfJobs(queue) });
-      return { ...numbersIn(reply, ["due", "later"]), revision: mustRevisionIn(reply) };
+      const { due, later } = numbersIn(reply, ["due", "later"]);
+      const { timeMs } = jsonOf(reply);
+      const time = typeof timeMs === "number" ? { timeMs } : {};
+      return { due, later, ...time, revision: mustRevisionIn(reply) };
     });
   }
 

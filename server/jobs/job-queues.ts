@@ -292,12 +292,13 @@ export class JobQueues implements JobAccess {
   /** How many jobs may be taken now, and how many are taken or wait for their time. */
   async count(queue: string): Promise<JobCountAnswer> {
     const prefix = duePrefix(queue);
-    const now = dueKey(queue, jobToken(this.#options.time().ms + 1, ""));
+    const timeMs = this.#options.time().ms;
+    const now = dueKey(queue, jobToken(timeMs + 1, ""));
     const due = await this.#store.count({ prefix, end: now });
     if (!due.ok) return due;
     const later = await this.#store.count({ prefix, start: now });
     if (!later.ok) return later;
-    return { ok: true, due: due.count, later: later.count, revision: due.revision };
+    return { ok: true, due: due.count, later: later.count, timeMs, revision: due.revision };
   }
 }
 

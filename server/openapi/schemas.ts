@@ -254,6 +254,7 @@ export const schemas = {
     queue: textSchema,
     due: { ...indexSchema, description: "Jobs that can be taken now." },
     later: { ...indexSchema, description: "Jobs that are taken, or wait for their time." },
+    timeMs: { ...indexSchema, description: "The time of the cluster, by which jobs are due." },
   }),
   NewLease: object({ ttl }),
   Lease: object({ id: indexSchema, ttlMs: indexSchema }),

@@ -132,8 +132,8 @@ async function show({ target }: JobCall, queue: string, queues: JobQueues): Prom
   if (!parsed.ok) return problemAnswer(parsed);
   const counted = await queues.count(queue);
   if (!counted.ok) return problemAnswer(counted);
-  const { due, later, revision } = counted;
-  return readAnswer({ queue, due, later }, revision);
+  const { due, later, timeMs, revision } = counted;
+  return readAnswer({ queue, due, later, timeMs }, revision);
 }
 
 // ------------------------------------------------------------------ taking

@@ -41,6 +41,8 @@ export type JobCountAnswer = Result<{
   readonly due: number;
   /** The jobs that are taken or wait for their time. */
   readonly later: number;
+  /** The time of the log, by which jobs are due. Left out by older versions. */
+  readonly timeMs?: number;
   readonly revision: Index;
 }>;
 
