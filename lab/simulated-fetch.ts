@@ -171,7 +171,7 @@ export class SimulatedFetch {
       ...{ nodeId: process.id, version: "", hosts: new Set(["localhost"]), origins: new Set() },
       wallMs: () => clock.wallMs(),
       live: () => true,
-      ready: () => store.isReady,
+      notReady: () => store.notReady,
       jobs: { time: () => store.logTime, random: { bytes: (count) => this.#bytes(count) } },
     });
     const ask = localFetch(() => app);

@@ -236,7 +236,9 @@ export class HttpService {
       jobs: { time: () => store.logTime, random: systemRandom },
       page: loadConsole,
       live: () => true,
-      ready: () => store.isReady,
+      // A standby that cannot tell whether tokens are valid answers no reads.
+      notReady: () =>
+        store.notReady ?? (store.isStandby && !this.gate.isOpen ? store.tokenDoubt : null),
       hosts: new Set(["localhost", ...bracketed, ...allowedHosts]),
       origins: new Set(allowedOrigins),
       clusterId,

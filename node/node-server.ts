@@ -247,9 +247,9 @@ export class NodeServer {
     return this.#removal.promise;
   }
 
-  /** Resolves when this node can serve requests, or when it has stopped. */
+  /** Resolves when this node knows a leader, or when it has stopped. */
   ready(): Promise<void> {
-    return untilTrue(() => this.#store.isReady || this.#isOver, Infinity);
+    return untilTrue(() => this.#store.notReady?.code !== "no_leader" || this.#isOver, Infinity);
   }
 
   /** Call it before `start`. */

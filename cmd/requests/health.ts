@@ -29,7 +29,7 @@ export async function runHealth(endpoints: readonly string[], mode: Mode): Promi
   return found.every(({ ready }) => ready) ? exitCodes.done : exitCodes.refused;
 }
 
-/** `/readyz` says whether the node knows a leader. An overloaded node answers it too. */
+/** `/readyz` says whether the node has caught up with a leader. An overloaded node answers it too. */
 async function healthOf(endpoint: string): Promise<Health> {
   const url = new URL(endpoint);
   const startMs = performance.now();

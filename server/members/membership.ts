@@ -86,6 +86,8 @@ interface Remembered {
 export class Membership implements LeaderView {
   readonly #options: MembershipOptions;
   readonly #joinRequests = new Map<NodeId, Remembered>();
+  /** The commit index at `atMs`, and an election timeout before. A member that has caught up has the earlier one. */
+  #commits = { atMs: -Infinity, newer: 0, older: 0 };
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -113,7 +115,10 @@ export class Membership implements LeaderView {
 
   /** Makes the next automatic step, if there is one. */
   tick(): void {
-    const raft = this.#options.raft;
+    const { raft, limits } = this.#options;
+    const { atMs, newer } = this.#commits;
+    if (this.#nowMs() - atMs >= limits.electionTimeoutMs)
+      this.#commits = { atMs: this.#nowMs(), newer: raft.log.commitIndex, older: newer };
     const { current, committed } = raft.configurations.newest;
     if (raft.role.kind !== "leader" || current !== committed) return;
     for (const { id, incarnation } of current.members) {
@@ -192,10 +197,13 @@ export class Membership implements LeaderView {
   #lagging(id: NodeId): Failure {
     const { role, log } = this.#options.raft;
     const match = role.kind === "leader" ? (role.progress.get(id)?.match ?? 0) : 0;
-    return conflict(
-      `node ${id} has not caught up: it has ${match} of ${log.commitIndex} entries; ` +
-        `check that it runs, and try again`,
-    );
+    // Indexes jump when a standby is promoted, so only a difference within the log is a number of entries.
+    const lacks =
+      match < log.firstIndex - 1
+        ? "it needs a copy of all data"
+        : `it lacks ${Math.max(0, log.commitIndex - match)} of the committed entries`;
+    const reason = this.#isAnswering(id) ? lacks : "it does not answer";
+    return conflict(`node ${id} has not caught up: ${reason}; check that it runs, and try again`);
   }
 
   #propose(raft: Raft, next: Configuration): Verdict {
@@ -252,6 +260,8 @@ export class Membership implements LeaderView {
     const { role, log } = this.#options.raft;
     const progress = role.kind === "leader" ? role.progress.get(id) : undefined;
     if (progress?.flow.kind !== "replicate" || !this.#isAnswering(id)) return false;
+    // A count of entries alone would not do, because a few hundred large ones take many seconds.
+    if (progress.match < this.#commits.older) return false;
     return progress.match + this.#options.limits.caughtUpEntries >= log.commitIndex;
   }
 

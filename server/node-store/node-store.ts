@@ -92,6 +92,7 @@ import { RangeReads } from "./range-reads.ts";
 import { whenWithin } from "./read-bounds.ts";
 import { StoreSessions } from "./sessions.ts";
 import { membersAnswer, statusOf, type FormedNode, type StatusOptions } from "./status.ts";
+import { whyNotReady } from "./readiness.ts";
 import { doubtAt, TokenOwner, OwnedStore } from "./owned-store.ts";
 import { StoreTokens } from "./tokens.ts";
 import { openWatch, whenKnown } from "./watching.ts";
@@ -401,11 +402,10 @@ export class NodeStore implements Store, DenoBase {
     });
   }
 
-  /** Whether this node can serve requests, because it knows a leader. */
-  get isReady(): boolean {
-    if (this.#formed === null || this.#formed.node.leadership.leaderId === null) return false;
-    // A new standby has no data before its source has sent some.
-    return this.#standbyFailure === null || this.#formed.node.appliedIndex > 0;
+  /** Why this node should get no requests, and no other node should be stopped. Null if it is ready. */
+  get notReady(): Failure | null {
+    const { self } = this.#options;
+    return whyNotReady(this.#formed?.node ?? null, { self, isStandby: this.isStandby });
   }
 
   /** The time by which keys expire and jobs are due. */

@@ -94,18 +94,20 @@ export class TokenOwner {
  */
 const tokenStaleMs = 600_000;
 
-const staleTokens: Failure = {
+const staleTokens = (since: string): Failure => ({
   ok: false,
   code: "stale",
   detail:
-    `this node has not reached a leader for ${tokenStaleMs / 60_000} minutes, so it cannot tell whether the token is ` +
-    "still valid; ask another node",
+    `this node has not caught up with a leader ${since}, so it cannot tell whether the token is still valid; ` +
+    "ask another node, or connect a standby to its source",
   retryAfterSeconds: 1,
-};
+});
 
 /** Returns why a token may have been revoked without this node's knowledge. `ageMs` is the age of the node's state. */
-export const doubtAt = (ageMs: number | null | undefined): Failure | null =>
-  (ageMs ?? Infinity) > tokenStaleMs ? staleTokens : null;
+export function doubtAt(ageMs: number | null | undefined): Failure | null {
+  if (ageMs === null || ageMs === undefined) return staleTokens("since its start");
+  return ageMs > tokenStaleMs ? staleTokens(`for ${tokenStaleMs / 60_000} minutes`) : null;
+}
 
 export class OwnedStore implements Store {
   readonly sessions: OwnedSessions;

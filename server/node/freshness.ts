@@ -5,8 +5,13 @@
  * the question is at or before the index in the answer. So once that index is applied, the state was the newest
  * one *when the question was asked*, however late the answer came. A node that has hung for a minute reads the
  * answers from a minute ago, and reports a state that is a minute old.
+ *
+ * The questions also tell whether the node has *caught up*. It has when it applies the answer to a question within
+ * `caughtUpMs`, and until its state is older than `behindMs`. The gap between the two limits keeps a node under load from
+ * changing back and forth.
  */
 
+import type { Limits } from "../limits.ts";
 import type { Clock } from "../ports.ts";
 import { must } from "../raft/assert.ts";
 import type { Index, NodeId } from "../raft/entry.ts";
@@ -26,6 +31,8 @@ interface Moment {
 }
 
 export class Freshness {
+  readonly #caughtUpMs: number;
+  readonly #behindMs: number;
   readonly #clock: Pick<Clock, "monotonicMs" | "wallMs">;
   /** Time of the last answer of each member to this node as its leader. */
   readonly #answeredMs = new Map<NodeId, number>();
@@ -38,9 +45,19 @@ export class Freshness {
   #wantedMs = -Infinity;
   /** The last time at which the applied state was known to be the newest. */
   #current: Moment | null = null;
+  /** Whether the node had caught up when `#current` was set. */
+  #wasCaughtUp = false;
+  /** `isCaughtUp` was false since the last question, so the next one is asked soon. */
+  #isAwaited = false;
 
-  constructor(clock: Pick<Clock, "monotonicMs" | "wallMs">) {
+  constructor(
+    clock: Pick<Clock, "monotonicMs" | "wallMs">,
+    { electionTimeoutMs, heartbeatMs }: Pick<Limits, "electionTimeoutMs" | "heartbeatMs">,
+  ) {
     this.#clock = clock;
+    this.#caughtUpMs = electionTimeoutMs;
+    // The state also gets older between two questions.
+    this.#behindMs = 2 * electionTimeoutMs + unwantedFactor * 2 * heartbeatMs;
   }
 
   #nowMs(): number {
@@ -76,15 +93,27 @@ export class Freshness {
     return this.#current === null || this.#since(this.#current) > ms;
   }
 
+  /** Whether this node applies writes about as soon as the leader commits them. */
+  get isCaughtUp(): boolean {
+    if (this.#hasKeptUp) return true;
+    this.#isAwaited = true;
+    return false;
+  }
+
+  get #hasKeptUp(): boolean {
+    return this.#wasCaughtUp && !this.isOlderThan(this.#behindMs);
+  }
+
   /** Whether the last question is at least `afterMs` old; longer if the age was not read lately. */
   isDue(afterMs: number): boolean {
     const nowMs = this.#nowMs();
-    const isWanted = nowMs - this.#wantedMs < wantedForMs;
+    const isWanted = this.#isAwaited || nowMs - this.#wantedMs < wantedForMs;
     return nowMs - this.#lastAskedMs >= (isWanted ? afterMs : unwantedFactor * afterMs);
   }
 
   /** Call before the question is sent. */
   asked(requestId: number): void {
+    this.#isAwaited = false;
     this.#lastAskedMs = this.#nowMs();
     this.#asked.set(requestId, { ms: this.#lastAskedMs, wallMs: this.#clock.wallMs() });
     if (this.#asked.size <= questionsMax) return;
@@ -103,7 +132,9 @@ export class Freshness {
     if (this.#ahead.length === 0) return;
     for (const { asked, readIndex } of this.#ahead) {
       if (readIndex > appliedIndex) continue;
-      if (this.#current === null || asked.ms >= this.#current.ms) this.#current = asked;
+      if (this.#current !== null && asked.ms < this.#current.ms) continue;
+      this.#wasCaughtUp = this.#hasKeptUp || this.#since(asked) <= this.#caughtUpMs;
+      this.#current = asked;
     }
     this.#ahead = this.#ahead.filter(({ readIndex }) => readIndex > appliedIndex);
   }

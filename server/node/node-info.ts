@@ -71,6 +71,11 @@ export class NodeInfo {
     return this.#options.freshness.isOlderThan(ms);
   }
 
+  /** Whether this node applies writes about as soon as the leader commits them. */
+  get isCaughtUp(): boolean {
+    return this.#options.freshness.isCaughtUp;
+  }
+
   /**
    * Whether the log holds entries from before the start that are not applied yet. They may have been
    * acknowledged. Only a leader can tell, so a key that the state lacks may exist.

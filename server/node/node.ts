@@ -117,7 +117,7 @@ export class Node {
       readsMax: limits.pendingReadsMax,
       firstRequestId: firstRequestId(),
     });
-    this.#freshness = new Freshness(options.clock);
+    this.#freshness = new Freshness(clock, limits);
     this.#disk = new DiskMonitor(options);
     this.#logTime = new LogTime(clock, newestLogTime(options));
     this.#marks.note(machine);

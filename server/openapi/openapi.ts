@@ -404,7 +404,7 @@ export const paths: Paths = {
   ...standbyPaths,
   ...nodePaths,
   "/livez": simple("live", "Whether the process works", "live", { const: true }),
-  "/readyz": simple("ready", "Whether the node knows a leader; 503 if not", "ready", {
+  "/readyz": simple("ready", "Whether the node has caught up with a leader; 503 if not", "ready", {
     const: true,
   }),
   "/version": simple("version", "The version of the program", "version", textSchema),

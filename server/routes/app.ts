@@ -107,8 +107,8 @@ export interface HttpOptions extends WebGuardOptions, ClusterGuardOptions {
   readonly nodeId: NodeId;
   /** Whether the process works. If not, it should be restarted. */
   live(): boolean;
-  /** Whether the node knows a leader, so that it can answer requests. */
-  ready(): boolean;
+  /** Why the node cannot answer requests without a delay. Null if it can. */
+  notReady(): Failure | null;
   readonly version: string;
   /** Whether the addresses of the members are for HTTPS. Default: they are not. */
   usesHttps?(): boolean;
@@ -566,7 +566,10 @@ export function createApp(options: HttpOptions): HttpApp {
     "GET, HEAD, POST",
   );
   freeRoute("/livez", () => (options.live() ? json({ live: true }) : problemResponse(notLive)));
-  freeRoute("/readyz", () => (options.ready() ? json({ ready: true }) : problemResponse(noLeader)));
+  freeRoute("/readyz", () => {
+    const failure = options.notReady();
+    return failure === null ? json({ ready: true }) : problemResponse(failure);
+  });
   freeRoute("/version", () => json({ version: options.version }));
   route(
     "/metrics",

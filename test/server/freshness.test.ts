@@ -2,12 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { defaultLimits } from "../../server/limits.ts";
 import { Freshness } from "../../server/node/freshness.ts";
 import { index } from "../../server/raft/entry.ts";
 
 function clocked(): { freshness: Freshness; pass: (ms: number) => void } {
   let nowMs = 0;
-  const freshness = new Freshness({ monotonicMs: () => nowMs, wallMs: () => nowMs });
+  const freshness = new Freshness({ monotonicMs: () => nowMs, wallMs: () => nowMs }, defaultLimits);
   return { freshness, pass: (ms) => void (nowMs += ms) };
 }
 
@@ -22,7 +23,7 @@ test("an answer that lay here for a minute makes the state a minute old", () => 
 
 test("the state gets older while the machine is suspended, and its monotonic clock stands still", () => {
   let wallMs = 1_000;
-  const freshness = new Freshness({ monotonicMs: () => 0, wallMs: () => wallMs });
+  const freshness = new Freshness({ monotonicMs: () => 0, wallMs: () => wallMs }, defaultLimits);
   freshness.asked(1);
   freshness.confirmed(1, index(3));
   freshness.applied(index(3));

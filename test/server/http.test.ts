@@ -314,7 +314,7 @@ test("a listing's wrong parameters are refused by name", async () => {
 });
 
 test("status, probes and version answer", async () => {
-  const { ask } = client({ ready: () => false });
+  const { ask } = client({ notReady: () => ({ ok: false, code: "no_leader", detail: "" }) });
   assert.is((await ask("GET", "/v1/status")).json["role"], "leader");
   assert.is((await ask("GET", "/livez")).status, 200);
   const ready = await ask("GET", "/readyz");

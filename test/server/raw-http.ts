@@ -94,7 +94,7 @@ export function optionsOf(store: MapStore, options: Partial<HttpOptions> = {}): 
     gate: gateOf(store),
     nodeId: nodeId(1),
     live: () => true,
-    ready: () => true,
+    notReady: () => null,
     version: "1.2.3",
     wallMs: () => store.timeMs,
     jobs: { time: () => ({ ms: store.timeMs, isRecent: true }), random: systemRandom },
