@@ -3,6 +3,7 @@
 import { connect, type Client, type Duration } from "../client/client.ts";
 import { millisecondsOf } from "../client/values/time.ts";
 import { must } from "../server/raft/assert.ts";
+import { copyOfArguments } from "../client/objects/argument-copy.ts";
 import type { AnyKind } from "../client/objects/object-run.ts";
 import type { Kind, Stub } from "../client/objects/kind.ts";
 import type { LabCluster } from "./lab-cluster.ts";
@@ -116,7 +117,9 @@ class StoryNode implements LabNode {
       throw new TypeError(`add ${kind.name} to \`objects\` in the options of \`simulate\``);
     }
     const { life } = this.#process;
-    const call = async (method: string, args: readonly unknown[]): Promise<unknown> => {
+    const call = async (method: string, given: readonly unknown[]): Promise<unknown> => {
+      // A paused or busy node runs the call later.
+      const args = copyOfArguments(given);
       if (!life) throw new Error(`node ${this.id} is down`);
       const asked = { process: this.#process, life, signal: undefined };
       return fetch.inLife(asked, async () => {

@@ -81,7 +81,7 @@ class StoryRun {
     this.#globals.install();
     const { time, trace } = this.#cluster;
     this.#cluster.start();
-    while (this.#cluster.currentLeader === null) this.#step(electionMsMax, "no node was elected");
+    while (!this.#cluster.isReady) this.#step(electionMsMax, "no node was elected");
     const startMs = time.nowMs;
     try {
       await this.#tell(story);

@@ -211,6 +211,17 @@ test("a paused node answers when the pause is over", () =>
     assert.ok(lab.now - startMs >= 4_999);
   }));
 
+test("a method gets its arguments as they were at the call, also on a paused node", () => {
+  const echo = object("echo", {}, { of: (_self, list: number[]) => list });
+  return simulate({ seeds: 1, objects: [echo] }, async (lab) => {
+    lab.leader.pause("100ms");
+    const list = [1];
+    const answer = lab.leader.get(echo, "a").of(list);
+    list.push(2);
+    assert.equal(await answer, [1]);
+  });
+});
+
 test("objects refuse, and have to be named", () =>
   simulate({ seeds: 1, objects: [counter] }, async (lab) => {
     const refused = await lab
