@@ -23,17 +23,33 @@ const units: Readonly<Record<string, number>> = {
 export function millisecondsOf(duration: Duration, field: string, outcome?: Outcome): number {
   const ms = typeof duration === "number" ? duration : inText(duration);
   if (Number.isSafeInteger(Math.ceil(ms)) && ms > 0) return Math.ceil(ms);
-  const detail = isBare(duration)
-    ? `\`${field}\` is "${duration}" without a unit; write "${duration}s", or a number of milliseconds`
-    : `\`${field}\` is a number of milliseconds above 0, or text such as 500ms, 30s, 5m, 2h, 7d`;
-  throw badArgument(detail, field, { outcome });
+  throw badArgument(problemOf(duration, field, " above 0"), field, { outcome });
 }
 
-const form = /^(\d{1,15}(?:\.\d{1,6})?)(ms|s|m|h|d)$/;
+/**
+ * Converts a delay or a wait to whole milliseconds. Zero is one too, and a negative one counts as zero, because it may
+ * be the rest of a time that is over.
+ */
+export function pauseMsOf(duration: Duration, field: string, outcome?: Outcome): number {
+  const ms = typeof duration === "number" ? duration : inText(duration);
+  if (Number.isSafeInteger(Math.ceil(ms))) return Math.max(0, Math.ceil(ms));
+  throw badArgument(problemOf(duration, field, ""), field, { outcome });
+}
+
+function problemOf(duration: Duration, field: string, bound: string): string {
+  if (isBare(duration)) {
+    return `\`${field}\` is "${duration}" without a unit; write "${duration}s", or a number of milliseconds`;
+  }
+  const ms = typeof duration === "number" ? duration : inText(duration);
+  if (ms > livesMsMax) return `\`${field}\` is too long; use at most 3650d (${livesMsMax} ms)`;
+  return `\`${field}\` is a number of milliseconds${bound}, or text such as 500ms, 30s, 5m, 2h, 7d`;
+}
+
+const form = /^(-?\d+(?:\.\d{1,6})?)(ms|s|m|h|d)$/;
 
 function inText(text: string): number {
   const [, digits = "", unit = ""] = form.exec(text) ?? [];
-  return Number(digits) * (units[unit] ?? 0);
+  return Number(digits) * (units[unit] ?? NaN);
 }
 
 const isBare = (duration: Duration): boolean =>

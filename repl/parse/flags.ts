@@ -9,7 +9,7 @@ import type {
   RowSelection,
   WriteOptions,
 } from "../../server/store/options.ts";
-import { parseDuration } from "../../server/format/duration.ts";
+import { parseDuration, parsePause } from "../../server/format/duration.ts";
 import type { Wait } from "../../server/store/long-poll.ts";
 import type { Entering } from "../../server/store/sessions.ts";
 import { retriesMax } from "../../server/commands/job-rows.ts";
@@ -86,8 +86,8 @@ export class FlagReader {
 
   /** Options for entering the queue of a lock or an election. */
   entering(): Partial<Pick<Entering, "lease" | "ttlMs" | "waitMs">> {
-    const form = "0 or a time, such as 30s or 2h";
-    return { ...this.#lease(), ...this.ttl(), ...this.#value("wait", "waitMs", waitOf, form) };
+    const form = "0 or a time of at most 3650d, such as 30s or 2h";
+    return { ...this.#lease(), ...this.ttl(), ...this.#value("wait", "waitMs", parsePause, form) };
   }
 
   /** Options of jobs, except for the lease, which is `ttl`. */
@@ -96,11 +96,11 @@ export class FlagReader {
     readonly retryMs?: readonly number[];
     readonly waitMs?: number;
   } {
-    const form = "0 or a time, such as 30s or 2h";
+    const form = "0 or a time of at most 3650d, such as 30s or 2h";
     return {
-      ...this.#value("delay", "delayMs", waitOf, form),
+      ...this.#value("delay", "delayMs", parsePause, form),
       ...this.#value("retry", "retryMs", pausesOf, "times with commas, such as 1s,10s,1m"),
-      ...this.#value("wait", "waitMs", waitOf, form),
+      ...this.#value("wait", "waitMs", parsePause, form),
     };
   }
 
@@ -232,10 +232,8 @@ export class FlagReader {
 
 const limitMax = 10_000;
 
-const waitOf = (text: string): number | null => (text === "0" ? 0 : parseDuration(text));
-
 function pausesOf(text: string): readonly number[] | null {
-  const pauses = text.split(",").map((pause) => parseDuration(pause));
+  const pauses = text.split(",").map(parsePause);
   const isList = pauses.length <= retriesMax && pauses.every((ms) => ms !== null);
   return isList ? pauses : null;
 }

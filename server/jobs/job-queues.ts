@@ -63,6 +63,15 @@ export class JobIds {
   }
 }
 
+type Waiting = Pick<Taking, "waitMs" | "gone">;
+
+interface GivingBack {
+  readonly delayMs: number | undefined;
+  /** False if the taker has not begun the job. Default: true. */
+  readonly wasTried?: boolean;
+  readonly once: JobWrite;
+}
+
 /** The pause of a job that never fails for good. */
 const pauseMsDefault = 60_000;
 /** Takers choose among this number of jobs that no other taker of this node is claiming. */
@@ -124,10 +133,23 @@ export class JobQueues implements JobAccess {
   }
 
   /** Resolves to null if no job is due within `waitMs`. */
-  async take(
+  async take(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>> {
+    const taken = await this.#search(queue, asked, (due) => this.#claim(queue, due, asked));
+    return taken ?? { ok: true, job: null };
+  }
+
+  /** Waits as `take` does, but changes no job. So the client can disconnect at any moment. */
+  async awaitDue(queue: string, asked: Waiting): Promise<Result<{ readonly isDue: boolean }>> {
+    const found = await this.#search(queue, asked, async () => ({ ok: true, isDue: true }));
+    return found ?? { ok: true, isDue: false };
+  }
+
+  /** Calls `use` with jobs that are due, until it returns something other than null. Null if the wait ends before. */
+  async #search<T>(
     queue: string,
-    { leaseMs, waitMs, gone }: Taking,
-  ): Promise<Result<{ readonly job: TakenJob | null }>> {
+    { waitMs, gone }: Waiting,
+    use: (due: Row) => Promise<Result<T> | null>,
+  ): Promise<Result<T> | null> {
     let endMs: number | null = null;
     let wasSlower = false;
     for (;;) {
@@ -135,7 +157,7 @@ export class JobQueues implements JobAccess {
       if (!listed.ok) return unapplied(listed);
       const nowMs = await this.#now();
       if (typeof nowMs !== "number") return nowMs;
-      if (gone.aborted) return { ok: true, job: null };
+      if (gone.aborted) return null;
       endMs ??= nowMs + waitMs;
       const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
       const free = listed.rows.filter(
@@ -144,7 +166,7 @@ export class JobQueues implements JobAccess {
       // Takers on other nodes begin with the oldest job too.
       const due = free[wasSlower ? this.#below(free.length) : 0];
       if (due !== undefined) {
-        const answer = await this.#claim(queue, due, { leaseMs, gone });
+        const answer = await use(due);
         if (answer !== null) return answer;
         wasSlower = true;
         continue;
@@ -152,7 +174,7 @@ export class JobQueues implements JobAccess {
       const areAllDue = times.every((dueMs) => dueMs <= nowMs);
       // Other takers of this node are claiming all listed jobs. The next listing is longer.
       if (areAllDue && listed.more) continue;
-      if (nowMs >= endMs) return { ok: true, job: null };
+      if (nowMs >= endMs) return null;
       const next = times.map((dueMs) => (dueMs <= nowMs ? nowMs + againMs : dueMs));
       const failure = await untilDue(this.#store, () => this.#options.time().ms, {
         ...{ queue, since: listed.revision, signal: gone },
@@ -209,9 +231,8 @@ export class JobQueues implements JobAccess {
         return null;
       }
       if (!gone.aborted) return { ok: true, job: { token: to, attempt, value: row } };
-      // The client does not learn that it has the job.
-      const back = { from: to, to: this.#tokenAfter(to, 0), state: before };
-      await this.#store.transact(moveOf(queue, back));
+      // The client does not learn that it has the job, so the job gets its place again.
+      await this.#store.transact(moveOf(queue, { from: to, to: from, state: before }));
       return { ok: true, job: null };
     } finally {
       this.#claiming.delete(due.key);
@@ -239,14 +260,29 @@ export class JobQueues implements JobAccess {
   async giveBack(
     queue: string,
     token: string,
-    { delayMs, once }: { readonly delayMs: number | undefined; readonly once: JobWrite },
+    { delayMs, wasTried = true, once }: GivingBack,
   ): Promise<MovedAnswer> {
     const state = await this.#stateOf(queue, token);
     if ("ok" in state) return state;
+    if (!wasTried) {
+      const to = delayMs ? this.#tokenAfter(token, delayMs) : await this.#firstToken(queue, token);
+      if (typeof to !== "string") return to;
+      const before = { ...state, attempt: Math.max(0, state.attempt - 1) };
+      return this.#moved(queue, moveOf(queue, { from: token, to, state: before }), once);
+    }
     if (isUsedUp(state)) return this.#fail(queue, token, state, once);
     const pauseMs = delayMs ?? state.retryMs?.[state.attempt - 1] ?? pauseMsDefault;
     const to = this.#tokenAfter(token, pauseMs);
     return this.#moved(queue, moveOf(queue, { from: token, to, state }), once);
+  }
+
+  /** The token of the same job, due now and before all others. A job was the first when it was taken. */
+  async #firstToken(queue: string, token: string): Promise<string | Failure> {
+    const listed = await this.#store.list({ prefix: duePrefix(queue), limit: 1 });
+    if (!listed.ok) return unapplied(listed);
+    const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
+    const firstMs = Math.min(this.#options.time().ms, ...times);
+    return jobToken(Math.max(0, firstMs - 1), partsOfToken(token)?.id ?? "");
   }
 
   /** Deletes the job. Without a taker, this cancels it. */

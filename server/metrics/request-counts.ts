@@ -82,7 +82,8 @@ function routeOfJob(path: string): string {
   const [, token, ...action] = path.slice(jobPathPrefix.length).split("/");
   const known = ["renew", "back"].includes(action.join("/")) ? `/${action[0]}` : "";
   if (token === undefined) return "/v1/jobs/{queue}";
-  return token === "take" ? "/v1/jobs/{queue}/take" : `/v1/jobs/{queue}/{token}${known}`;
+  if (token === "take" || token === "due") return `/v1/jobs/{queue}/${token}`;
+  return `/v1/jobs/{queue}/{token}${known}`;
 }
 
 /** The name of the route of `target` in the metrics. */

@@ -8,11 +8,12 @@ import {
   mediaType,
   mismatch,
   once,
+  query,
   refusals,
   revisionHeader,
   type Paths,
 } from "./parts.ts";
-import { ref, textSchema } from "./schemas.ts";
+import { duration, ref, textSchema } from "./schemas.ts";
 
 const queue = inPath(
   "queue",
@@ -44,6 +45,14 @@ export const jobPaths: Paths = {
         201: answer("The job is added.", ref("MovedJob"), written),
         ...refusals([413, "The value is too large."], mediaType, mismatch),
       },
+    },
+  },
+  "/v1/jobs/{queue}/due": {
+    get: {
+      operationId: "awaitJob",
+      summary: "Waits until a job can be taken, without taking it",
+      parameters: [queue, query("wait", duration, "Maximum time to wait. Default: not at all.")],
+      responses: { 200: answer("Whether a job is due.", ref("DueJob")), ...refusals() },
     },
   },
   "/v1/jobs/{queue}/take": {

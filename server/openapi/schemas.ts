@@ -249,7 +249,17 @@ export const schemas = {
   }),
   FinishedJob: object({ finished: { const: true }, revision: indexSchema }),
   Renew: object({ ttl }, { optional: ["ttl"] }),
-  Back: object({ delay: ttl }, { optional: ["delay"] }),
+  Back: object(
+    {
+      delay: ttl,
+      tried: {
+        type: "boolean",
+        description: "If false, this try does not count, and the job is due first.",
+      },
+    },
+    { optional: ["delay", "tried"] },
+  ),
+  DueJob: object({ isDue: { type: "boolean" } }),
   JobCounts: object({
     queue: textSchema,
     due: { ...indexSchema, description: "Jobs that can be taken now." },

@@ -3,6 +3,7 @@
  *
  *     POST    /v1/jobs/QUEUE                adds a job
  *     GET     /v1/jobs/QUEUE                how many jobs are due, and how many later
+ *     GET     /v1/jobs/QUEUE/due            waits until a job can be taken, without taking it
  *     POST    /v1/jobs/QUEUE/take           takes the job that is due first, or waits for one
  *     POST    /v1/jobs/QUEUE/TOKEN/renew    renews the lease of a job
  *     POST    /v1/jobs/QUEUE/TOKEN/back     gives a job back, for another try
@@ -20,7 +21,7 @@ import {
 import { keyBytesMax, valueBytesMax } from "../commands/row.ts";
 import { waitMsMax } from "../commands/command.ts";
 import { Fields, reading } from "../format/json-fields.ts";
-import { durationForm, durationOfJson } from "../format/duration.ts";
+import { durationOfJson, parsePause, pauseForm } from "../format/duration.ts";
 import { valueJson } from "../format/json-row.ts";
 import { decodedPath, jobPathPrefix, pathOf, queryOf } from "../format/key-path.ts";
 import { queueNameProblem } from "../format/transaction-json.ts";
@@ -30,7 +31,7 @@ import type { JobQueues } from "../jobs/job-queues.ts";
 import { badRequest, type Failure, type Result } from "../store/failure.ts";
 import type { MovedAnswer, NewJob } from "../store/jobs.ts";
 import { bareIn, jsonAnswer, jsonIn, readAnswer, type JsonCall } from "./json-request.ts";
-import { parseQuery } from "./query.ts";
+import { parseQuery, parseTime } from "./query.ts";
 
 const asWrite = { write: true };
 
@@ -46,7 +47,7 @@ const noSuchPath: Failure = {
   ok: false,
   code: "not_found",
   detail:
-    "no such path; use /v1/jobs/QUEUE, QUEUE/take, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+    "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
 };
 
 export async function answerJobs(call: JobCall, queues: JobQueues): Promise<HttpAnswer> {
@@ -62,6 +63,9 @@ export async function answerJobs(call: JobCall, queues: JobQueues): Promise<Http
     if (method === "POST") return add(call, queue, queues);
     if (method === "GET" || method === "HEAD") return show(call, queue, queues);
     return methodNotAllowed(method, "GET, HEAD, POST");
+  }
+  if (token === "due" && action === undefined) {
+    return write ? methodNotAllowed(method, "GET, HEAD") : awaitDue(call, queue, queues);
   }
   if (token === "take" && action === undefined) {
     return method === "POST" ? take(call, queue, queues) : methodNotAllowed(method, "POST");
@@ -102,8 +106,8 @@ async function add(call: JobCall, queue: string, queues: JobQueues): Promise<Htt
 function newJobIn(fields: Fields, queue: string): NewJob {
   const value = fields.value();
   const contentType = fields.contentType();
-  const delayMs = fields.get("delay") === 0 ? 0 : (fields.duration("delay") ?? 0);
-  const pauses = fields.list("retry", retriesMax).map((pause) => durationOfJson(pause));
+  const delayMs = pauseIn(fields, "delay") ?? 0;
+  const pauses = fields.list("retry", retriesMax).map((pause) => durationOfJson(pause, parsePause));
   if (!pauses.every((ms) => ms !== null)) return fields.wrong("retry", pausesForm);
   const retryMs = fields.has("retry") ? pauses : retryMsDefault;
   const isOwn = (key: unknown): key is string => isKey(key) && isOfQueue(queue, key);
@@ -119,7 +123,13 @@ function newJobIn(fields: Fields, queue: string): NewJob {
   return { value, contentType, delayMs, retryMs, keysIfFailed };
 }
 
-const pausesForm = `a JSON array; each element is ${durationForm}`;
+const pausesForm = `a JSON array; each element is ${pauseForm}`;
+
+function pauseIn(fields: Fields, name: string): number | undefined {
+  const value = fields.get(name);
+  if (value === undefined) return undefined;
+  return durationOfJson(value, parsePause) ?? fields.wrong(name, pauseForm);
+}
 
 const isKey = (value: unknown): value is string =>
   typeof value === "string" &&
@@ -138,6 +148,15 @@ async function show({ target }: JobCall, queue: string, queues: JobQueues): Prom
 
 // ------------------------------------------------------------------ taking
 
+async function awaitDue(call: JobCall, queue: string, queues: JobQueues): Promise<HttpAnswer> {
+  const parsed = parseQuery(queryOf(call.target), ["wait"]);
+  if (!parsed.ok) return problemAnswer(parsed);
+  const wait = parseTime(parsed.parameters, "wait", waitMsMax);
+  if (!wait.ok) return problemAnswer(wait);
+  const found = await queues.awaitDue(queue, { waitMs: wait.ms ?? 0, gone: call.disconnected });
+  return found.ok ? jsonAnswer(200, { isDue: found.isDue }) : problemAnswer(found);
+}
+
 async function take(call: JobCall, queue: string, queues: JobQueues): Promise<HttpAnswer> {
   const read = jsonIn(call);
   if (!read.ok) return problemAnswer(read, asWrite);
@@ -149,7 +168,7 @@ async function take(call: JobCall, queue: string, queues: JobQueues): Promise<Ht
   const asked = reading(() => {
     const fields = new Fields(read.value, "");
     const leaseMs = fields.duration("ttl") ?? jobLeaseMsDefault;
-    const waitMs = fields.get("wait") === 0 ? 0 : (fields.duration("wait") ?? 0);
+    const waitMs = pauseIn(fields, "wait") ?? 0;
     if (waitMs > waitMsMax) fields.wrong("wait", `at most ${waitMsMax / 1_000}s`);
     fields.end();
     return { leaseMs, waitMs };
@@ -175,9 +194,9 @@ async function renew(
   { queue, token }: Held,
   queues: JobQueues,
 ): Promise<HttpAnswer> {
-  const read = durationIn(call, "ttl");
+  const read = optionalBodyIn(call, (fields) => fields.duration("ttl"));
   if (!read.ok) return problemAnswer(read, asWrite);
-  const { ms = jobLeaseMsDefault, idempotency } = read;
+  const { value: ms = jobLeaseMsDefault, idempotency } = read;
   return movedAnswer(await queues.renew(queue, token, ms, idempotency));
 }
 
@@ -186,10 +205,13 @@ async function giveBack(
   { queue, token }: Held,
   queues: JobQueues,
 ): Promise<HttpAnswer> {
-  const read = durationIn(call, "delay");
+  const read = optionalBodyIn(call, (fields) => ({
+    delayMs: pauseIn(fields, "delay"),
+    wasTried: fields.boolean("tried", true),
+  }));
   if (!read.ok) return problemAnswer(read, asWrite);
-  const { ms: delayMs, idempotency: once } = read;
-  return movedAnswer(await queues.giveBack(queue, token, { delayMs, once }));
+  const asked = { ...read.value, once: read.idempotency };
+  return movedAnswer(await queues.giveBack(queue, token, asked));
 }
 
 async function finish(call: JobCall, { queue, token }: Held, queues: JobQueues) {
@@ -201,21 +223,18 @@ async function finish(call: JobCall, { queue, token }: Held, queues: JobQueues) 
   return jsonAnswer(200, { finished: true, revision }, { "X-KV-Revision": String(revision) });
 }
 
-/** Reads a body that has at most one field, which is a duration. The body may be missing. */
-function durationIn(call: JobCall, name: string) {
-  if (call.body instanceof Uint8Array && call.body.byteLength === 0) {
-    const bare = bareIn(call);
-    return bare.ok ? { ...bare, ms: undefined } : bare;
-  }
-  const read = jsonIn(call);
+/** Reads a body whose fields are all optional. The body may be missing. */
+function optionalBodyIn<T>(call: JobCall, fieldsIn: (fields: Fields) => T) {
+  const isBare = call.body instanceof Uint8Array && call.body.byteLength === 0;
+  const read = isBare ? bareIn(call) : jsonIn(call);
   if (!read.ok) return read;
   const asked = reading(() => {
-    const fields = new Fields(read.value, "");
-    const ms = fields.get(name) === 0 && name === "delay" ? 0 : fields.duration(name);
+    const fields = new Fields("value" in read ? read.value : {}, "");
+    const value = fieldsIn(fields);
     fields.end();
-    return ms;
+    return value;
   });
-  return asked.ok ? { ...read, ms: asked.value } : asked;
+  return asked.ok ? { ...asked, idempotency: read.idempotency } : asked;
 }
 
 /** `token` is null if the job has failed for good. */

@@ -57,6 +57,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   call: { right: writes },
   jobs: { right: reads },
   addJob: { right: writes, body: { value: "v" } },
+  awaitJob: { right: reads },
   takeJob: { right: writes, body: {} },
   finishJob: { right: writes },
   renewJob: { right: writes },

@@ -169,6 +169,49 @@ test("a job that is given back returns after its pauses, and then fails", async 
   }
 });
 
+test("a job that was not tried is the first again, and keeps its only try", async () => {
+  const scene = new Scene();
+  for (const value of ["one", "two"]) await scene.add("mail", value, { retry: [] });
+  await scene.run(100);
+  for (let times = 0; times < 3; times++) {
+    const job = await scene.take("mail");
+    assert.equal([valueOf(job), job?.["attempt"]], ["one", 1]);
+    await scene.ask("POST", `mail/${tokenOf(job)}/back`, { tried: false });
+  }
+  assert.equal(await scene.count("mail"), [2, 0]);
+});
+
+test("a client can wait until a job is due without taking it", async () => {
+  const scene = new Scene();
+  await scene.add("mail", "later", { delay: "1s" });
+  const waits = ["", "?wait=500ms", "?wait=1m"].map((query) =>
+    scene.ask("GET", `mail/due${query}`),
+  );
+  await scene.run(1_100);
+  const answers = (await Promise.all(waits)).map(({ json }) => json["isDue"]);
+  assert.equal(answers, [false, false, true]);
+  assert.equal(await scene.count("mail"), [1, 0]);
+});
+
+test("a delay, a pause or a wait may be zero in any unit, or negative", async () => {
+  const scene = new Scene();
+  for (const zero of [0, "0", "0s", "0ms", -5, "-5s"]) {
+    await scene.add("mail", "hello", { delay: zero, retry: [zero, "1h"] });
+    for (const body of [{}, { delay: zero }]) {
+      await scene.ask(
+        "POST",
+        `mail/${tokenOf(await scene.take("mail", { wait: zero }))}/back`,
+        body,
+      );
+    }
+    const job = await scene.take("mail");
+    assert.is(job?.["attempt"], 3, String(zero));
+    await scene.ask("DELETE", `mail/${tokenOf(job)}`);
+  }
+  const { json } = await scene.ask("POST", "mail", { value: "x", delay: 1e16 });
+  assert.match(String(json["detail"]), "0 or a duration of at most 3650d");
+});
+
 test("the value of a job that nobody finishes goes to the keys that it names", async () => {
   const scene = new Scene();
   const keysIfFailed = ["mail/lost/1", "mail/lost/2"];
