@@ -6,8 +6,34 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, renameSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+
+/** The file has this name on every system. On Windows, `node_modules/.bin` has only scripts that need a shell. */
+export const installedBun = "node_modules/bun/bin/bun.exe";
+
+/** Bun would read these files in the current folder. `bunfig.toml` can name code to run, and `.env` other endpoints. */
+const ignoredFiles = ["bunfig", "dotenv", "tsconfig", "package-json"];
+
+/**
+ * With these variables, Bun would run other code in place of kv or before it, or wait for a debugger. `BUN_INSPECT`
+ * also stands for the names that begin with it.
+ */
+const ignoredVariables = ["BUN_BE_BUN", "BUN_OPTIONS", "BUN_INSPECT"];
+
+/**
+ * Bun reads `ignoredVariables` before the program starts, and has no flag against that. So their names are changed in
+ * the file, to `BUN-OPTIONS` and so on, which no shell exports.
+ */
+function renameVariables(file: string): void {
+  const bytes = readFileSync(file);
+  for (const name of ignoredVariables) {
+    for (let at = bytes.indexOf(name); at >= 0; at = bytes.indexOf(name, at)) {
+      bytes.write(name.replace("_", "-"), at);
+    }
+  }
+  writeFileSync(file, bytes);
+}
 
 /** `target` is the name of a platform in Bun. Default: this one. Returns what went wrong, or null. */
 export function buildExecutable(file: string, target?: string): string | null {
@@ -15,10 +41,11 @@ export function buildExecutable(file: string, target?: string): string | null {
   try {
     const built = join(directory, "kv");
     const { status, stdout, stderr, error } = spawnSync(
-      "node_modules/.bin/bun",
+      installedBun,
       [
         ...["build", "cmd/kv.ts", "--compile", "--external", "better-sqlite3"],
         ...["--bytecode", "--format=esm", "--splitting", "--sourcemap=inline"],
+        ...ignoredFiles.map((kind) => `--no-compile-autoload-${kind}`),
         ...["--compile-exec-argv=--smol", "--outfile", built],
         ...(target === undefined ? [] : [`--target=${target}`]),
       ],
@@ -26,7 +53,11 @@ export function buildExecutable(file: string, target?: string): string | null {
     );
     if (error !== undefined) return error.message;
     if (status !== 0) return (stderr + stdout).trim();
-    renameSync(target?.includes("windows") === true ? `${built}.exe` : built, file);
+    const system = target ?? process.platform;
+    // On macOS the change would break the signature of the file, and on Windows it is not tested.
+    if (system.includes("linux")) renameVariables(built);
+    const suffix = /windows|win32/.test(system) ? ".exe" : "";
+    renameSync(built + suffix, file.endsWith(suffix) ? file : file + suffix);
     return null;
   } finally {
     rmSync(directory, { recursive: true, force: true });

@@ -4,7 +4,9 @@
  */
 
 import { useSmallHeap } from "./node/heap.ts";
+import { ignoreEnvFiles } from "./process/env-files.ts";
 
+ignoreEnvFiles();
 // A node is started without a command: `kv --nodeid 1`.
 const [command = "-"] = process.argv.slice(2);
 if (command.startsWith("-")) useSmallHeap();

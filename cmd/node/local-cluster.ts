@@ -3,6 +3,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { devNull } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { useAccessToken } from "../remote/access-token.ts";
@@ -11,6 +12,7 @@ import { masterTokenOf } from "../../server/access/token-text.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { runPipe, runTerminal, type TerminalPrompt } from "../../repl/repl.ts";
+import { loadSqlite } from "../../storage/sqlite/open.ts";
 import {
   defaultDataDir,
   nodeConfig,
@@ -47,13 +49,14 @@ const leaderPollMs = 50;
 export async function runCluster({ flags, prompt }: ClusterOptions): Promise<void> {
   const spec = flags.cluster ?? process.env["KV_CLUSTER"] ?? builtInCluster;
   const plan = parseCluster({ text: spec, from: "--cluster" });
-  // Wrong flags are reported once here, and not by every node.
+  // Wrong flags and a missing SQLite are reported once here, and not by every node.
   const configs = plan.map(({ id }) =>
     nodeConfig(
       { ...flags, nodeid: String(id) },
       { prompt, bootstrap: false, environment: process.env },
     ),
   );
+  await loadSqlite();
   const { logLevel, logFormat } = must(configs[0], "a cluster has members");
   const cluster = new LocalCluster(logLevel, logFormat);
   for (const { name, warning } of unknownVariables(process.env)) {
@@ -226,7 +229,9 @@ function ownCommand(): [string, ...string[]] {
   const script = process.argv[1] ?? "";
   if (script.startsWith("/$bunfs/") || isCompiledByDeno()) return [process.execPath];
   if ("Deno" in globalThis) return [process.execPath, "run", "-A", script];
-  return [process.execPath, script];
+  // Bun would read `.env` and `bunfig.toml` of the current folder.
+  const flags = "Bun" in globalThis ? ["--no-env-file", `--config=${devNull}`] : [];
+  return [process.execPath, ...flags, script];
 }
 
 function isCompiledByDeno(): boolean {
