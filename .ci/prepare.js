@@ -35,10 +35,13 @@ const sources = [
 ];
 
 const packageManager = process.env["npm_execpath"] ?? "";
+/** On Windows, the `bun` that npm puts on the path is a script that needs a shell. */
+const installedBun = join(root, "node_modules/bun/bin/bun.exe");
+const otherBun = existsSync(installedBun) ? installedBun : "bun";
 const bun = /bun(?:\.exe)?$/.test(packageManager)
   ? packageManager
   : process.versions["bun"] === undefined
-    ? "bun"
+    ? otherBun
     : process.execPath;
 
 /** @param {string} problem @returns {never} */

@@ -44,25 +44,42 @@ function build(platform: string, version: string): string {
   return name;
 }
 
-/** Returns the name of the file. */
-function pack(version: string): string {
+/** Returns the name of the file, which npm derives from the name of the package. */
+function pack(): string {
   const words = ["pack", "--loglevel=error", "--pack-destination", directory];
-  const { status } = spawnSync("npm", words, { stdio: ["ignore", "ignore", "inherit"] });
-  if (status !== 0) fail("npm pack failed", 1);
-  return `kv-${version}.tgz`;
+  // On Windows, npm is a batch file, which needs a shell.
+  const { status } = spawnSync(`npm ${words.join(" ")}`, {
+    shell: true,
+    stdio: ["ignore", "ignore", "inherit"],
+  });
+  const archive = readdirSync(directory).find((name) => name.endsWith(".tgz"));
+  if (status !== 0 || archive === undefined) fail("npm pack failed", 1);
+  return archive;
 }
 
 /** Deletes the files of the last release. Refuses to delete other files. */
 function emptyDirectory(): void {
   const isFolder = statSync(directory, { throwIfNoEntry: false })?.isDirectory() ?? true;
   const names = isFolder && existsSync(directory) ? readdirSync(directory) : [];
-  const other = names.find((name) => !name.startsWith("kv-") && name !== checksums);
+  const listed = names.includes(checksums) ? readFileSync(join(directory, checksums), "utf8") : "";
+  const isOwn = (name: string): boolean =>
+    name.startsWith("kv-") || name === checksums || listed.includes(`  ${name}\n`);
+  const other = names.find((name) => !isOwn(name));
   if (!isFolder || other !== undefined) {
     const path = join(directory, other ?? "");
     fail(`${path} is in the way, and no file of a release; move it to another folder`, 1);
   }
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory);
+}
+
+function writeChecksums(): void {
+  const names = readdirSync(directory);
+  const lines = names.sort().map((name) => {
+    const hash = createHash("sha256").update(readFileSync(join(directory, name)));
+    return `${hash.digest("hex")}  ${name}\n`;
+  });
+  writeFileSync(join(directory, checksums), lines.join(""));
 }
 
 const all = [...Object.keys(platforms), "package"];
@@ -74,14 +91,9 @@ if (unknown !== undefined) {
 
 const { version } = JSON.parse(readFileSync("package.json", "utf8")) as { version: string };
 emptyDirectory();
-for (const name of chosen.length === 0 ? all : chosen) {
-  console.log(join(directory, name === "package" ? pack(version) : build(name, version)));
+// The archive comes last, so that it is never left behind without its line in the checksums.
+for (const name of all.filter((each) => chosen.length === 0 || chosen.includes(each))) {
+  console.log(join(directory, name === "package" ? pack() : build(name, version)));
 }
-const lines = readdirSync(directory)
-  .sort()
-  .map((name) => {
-    const hash = createHash("sha256").update(readFileSync(join(directory, name)));
-    return `${hash.digest("hex")}  ${name}\n`;
-  });
-writeFileSync(join(directory, checksums), lines.join(""));
+writeChecksums();
 console.log(join(directory, checksums));
