@@ -7,6 +7,14 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
+import * as zlib from "node:zlib";
+
+// Without this function, the program would end with a `SyntaxError` while it loads.
+if (!("crc32" in zlib)) {
+  const advice = "use the newest Node.js 20 or 22, a later version, or Bun";
+  console.error(`kv: Node.js ${process.versions.node} is too old; ${advice}`);
+  process.exit(1);
+}
 
 const program = new URL("../dist/program/kv.js", import.meta.url);
 

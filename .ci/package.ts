@@ -15,6 +15,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { statSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
+import { installedBun } from "./executable.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -45,12 +46,11 @@ type Format = keyof typeof formats;
 
 function run(program: "tsc" | "bun", args: readonly string[]): void {
   // Bun installs a dependency without the package `bun`, but runs this file itself.
-  const isRunning = program === "bun" && process.versions["bun"] !== undefined;
-  execFileSync(isRunning ? process.execPath : `node_modules/.bin/${program}`, args, {
-    // The output of `npm pack` is the name of the archive.
-    stdio: ["ignore", 2, "inherit"],
-    shell: process.platform === "win32",
-  });
+  const bun = process.versions["bun"] === undefined ? installedBun : process.execPath;
+  const [file, ...before] =
+    program === "bun" ? [bun] : [process.execPath, "node_modules/typescript/bin/tsc"];
+  // The output of `npm pack` is the name of the archive.
+  execFileSync(file, [...before, ...args], { stdio: ["ignore", 2, "inherit"] });
 }
 
 const json = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
@@ -123,12 +123,20 @@ function nodeDeclarations(): ReadonlyMap<string, string> {
   return found;
 }
 
+/** Node.js 20 lacks `Promise.withResolvers`. Each built file gets this function instead, so that no global changes. */
+const withResolvers = `function promiseWithResolvers() {
+  const parts = {};
+  parts.promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }));
+  return parts;
+}`;
+
 /** Packages are part of the program, except the one that a runtime can do without. */
 function buildProgram(): void {
   const external = ["better-sqlite3", "bun:sqlite", "bun:ffi"];
   run("bun", [
     ...["build", "cmd/kv.ts", ...nodeLibraries, "--target=node", "--splitting"],
     ...["--outdir", "dist/program", "--entry-naming", "[name].[ext]"],
+    ...["--define", "Promise.withResolvers=promiseWithResolvers", "--banner", withResolvers],
     ...external.flatMap((name) => ["--external", name]),
   ]);
 }

@@ -12,16 +12,12 @@ export function versionLine(): string {
   return `kv/${version} ${platform}-${arch} ${runtime}-v${versions[runtime] ?? "?"}`;
 }
 
-/** A node needs more of Node.js than the commands that ask one. */
-const nodeMajorMin = 22;
-
-/** Throws a `StartError` if the runtime is too old for a node. */
+/** Throws a `StartError` if the runtime is too old for a node. `storage/sqlite/open.ts` checks for SQLite. */
 export function requireRuntime(
-  versions: Readonly<Partial<Record<string, string>>> = process.versions,
+  runtime: { readonly version: string; readonly getBuiltinModule?: unknown } = process,
 ): void {
-  const { node = "", bun, deno } = versions;
-  if (bun !== undefined || deno !== undefined || Number.parseInt(node, 10) >= nodeMajorMin) return;
+  if (runtime.getBuiltinModule !== undefined) return;
   throw new StartError(
-    `Node.js ${node} is too old to run a node; use Node.js 22.13 or newer, or Bun (commands such as kv get work here)`,
+    `Node.js ${runtime.version.slice(1)} is too old to run a node; use the newest Node.js 20 or 22, a later version, or Bun`,
   );
 }

@@ -4,11 +4,13 @@
  *
  * If kv is installed as a package, `better-sqlite3` may be missing. Then Node.js uses its own module
  * `node:sqlite`. Deno's version of that module does not report SQLite's result codes, so it cannot be used.
+ * Node.js 20 has no such module, and needs version 12 of the package.
  */
 
+import { createRequire } from "node:module";
 import type { SqliteDriver } from "./port.ts";
 
-/** Neither the runtime nor an installed package has SQLite. The message says what to install. */
+/** Neither the runtime nor an installed package has an SQLite that works. The message says what to install. */
 export class SqliteMissing extends Error {
   override name = "SqliteMissing";
 }
@@ -19,15 +21,38 @@ export async function loadSqlite(): Promise<SqliteDriver> {
   return better ?? builtIn();
 }
 
+const installBetter = "npm install better-sqlite3@12";
+
 /** Null if the package is not installed. */
 async function loadBetter(): Promise<SqliteDriver | null> {
   try {
     const { default: Database } = await import("better-sqlite3");
+    requireNodeApi();
+    // The package loads its native code with the first database.
+    new Database(":memory:").close();
     return (await import("./better.ts")).betterDriver(Database);
   } catch (error) {
     if (isMissing(error)) return null;
-    throw error;
+    if (error instanceof SqliteMissing || !(error instanceof Error)) throw error;
+    const reason = error.message
+      .replaceAll(/\s+/g, " ")
+      .replace(/ (?:Tried:|Require stack:|Please try).*/, "");
+    throw new SqliteMissing(
+      `the package better-sqlite3 cannot be loaded (${reason}); allow its install script, and run: npm rebuild better-sqlite3`,
+      { cause: error },
+    );
   }
+}
+
+/** From version 13 on, the package needs Node-API 10 (Node.js 22.14). With an older one, it crashes the process. */
+function requireNodeApi(): void {
+  if ("Deno" in globalThis || Number(process.versions["napi"]) >= 10) return;
+  const manifest: unknown = createRequire(import.meta.url)("better-sqlite3/package.json");
+  const { version } = manifest as { readonly version: string };
+  if (Number.parseInt(version, 10) < 13) return;
+  throw new SqliteMissing(
+    `better-sqlite3 ${version} does not run on Node.js ${process.versions.node}; run \`${installBetter}\`, or use Node.js 22.14 or newer`,
+  );
 }
 
 /** The driver that needs no package. */
@@ -46,7 +71,7 @@ export async function builtIn(): Promise<SqliteDriver> {
   } catch (error) {
     if (!isMissing(error)) throw error;
     throw new SqliteMissing(
-      `Node.js ${process.versions.node} has no SQLite: use Node.js 22.13 or newer, or Bun`,
+      `Node.js ${process.versions.node} has no SQLite; run \`${installBetter}\`, or use Node.js 22.13 or newer, or Bun`,
     );
   }
 }

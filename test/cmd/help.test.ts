@@ -16,10 +16,9 @@ test("a read that waits, and a transaction to be done once, have their flags", (
 
 test("a runtime that is too old for a node says which one is not", () => {
   assert.throws(
-    () => requireRuntime({ node: "20.19.1" }),
-    /^Node\.js 20\.19\.1 is too old .*22\.13/,
+    () => requireRuntime({ version: "v20.15.1" }),
+    /^Node\.js 20\.15\.1 is too old .* newest Node\.js 20/,
   );
-  requireRuntime({ node: "22.13.0" });
   requireRuntime();
 });
 
