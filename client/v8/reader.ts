@@ -3,7 +3,7 @@
 import { strictTextOf } from "../values/bytes.ts";
 import {
   errorsByTag,
-  hostViews,
+  hostViewTags,
   regExpFlags,
   v8VersionMax,
   versionTag,
@@ -28,6 +28,23 @@ const fail = (what: string): never => {
 /** Some JavaScript engines do not accept many more arguments in one call. */
 const unitsAtOnce = 8_192;
 const viewTag = "V".charCodeAt(0);
+
+/** The flag of a view whose length follows that of a resizable buffer. */
+const followsBufferFlag = 1;
+const hostObject = "it has an object that only its runtime can read, such as a Blob of Deno";
+
+interface ViewClass {
+  new (buffer: ArrayBuffer, byteOffset?: number, length?: number): ArrayBufferView;
+  /** Missing for `DataView`, whose length is in bytes. */
+  readonly BYTES_PER_ELEMENT?: number;
+}
+
+function viewClassOf(tag: string): ViewClass {
+  const name = viewsByTag[tag] ?? fail("a kind of view is unknown");
+  const View = Reflect.get(globalThis, name) as ViewClass | undefined;
+  if (View !== undefined) return View;
+  throw new TypeError(`the value has a ${name}, which this runtime lacks; use a newer runtime`);
+}
 
 /** Stands for the end of a list, and for a hole in an array. */
 const end = Symbol("end");
@@ -140,6 +157,8 @@ class V8Reader {
         return this.#set();
       case "B":
         return this.#known(this.#raw(this.#varint()).buffer);
+      case "~":
+        return this.#resizableBuffer();
       case "\\":
         return this.#hostView();
       case "r":
@@ -212,19 +231,31 @@ class V8Reader {
     return this.#known(new RegExp(source, flags.join("")));
   }
 
+  #resizableBuffer(): ArrayBuffer {
+    const [byteLength, maxByteLength] = [this.#varint(), this.#varint()];
+    if (byteLength > maxByteLength) throw wrong("a buffer is longer than its maximum");
+    const bytes = this.#raw(byteLength);
+    const buffer = new ArrayBuffer(byteLength, { maxByteLength });
+    new Uint8Array(buffer).set(bytes);
+    return this.#known(buffer);
+  }
+
   #bufferView(buffer: ArrayBuffer): object {
-    const tag = this.#tag();
+    const View = viewClassOf(this.#tag());
     const [byteOffset, byteLength] = [this.#varint(), this.#varint()];
-    if (this.#version >= flagsVersion) this.#varint();
-    const View = viewsByTag[tag] ?? fail("a kind of view is unknown");
+    const flags = this.#version >= flagsVersion ? this.#varint() : 0;
     const { BYTES_PER_ELEMENT: bytesEach = 1 } = View;
     if (byteLength % bytesEach !== 0 || byteOffset % bytesEach !== 0) throw wrong("a view is odd");
     if (byteOffset + byteLength > buffer.byteLength) throw wrong("a view is too long");
+    const followsBuffer = buffer.resizable && (flags & followsBufferFlag) !== 0;
+    if (followsBuffer && buffer.byteLength % bytesEach === 0) {
+      return this.#known(new View(buffer, byteOffset));
+    }
     return this.#known(new View(buffer, byteOffset, byteLength / bytesEach));
   }
 
   #hostView(): object {
-    const View = hostViews[this.#varint()] ?? fail("a kind of view is unknown");
+    const View = viewClassOf(hostViewTags[this.#varint()] ?? fail(hostObject));
     const { buffer } = this.#raw(this.#varint());
     const { BYTES_PER_ELEMENT: bytesEach = 1 } = View;
     if (buffer.byteLength % bytesEach !== 0) throw wrong("a view is odd");

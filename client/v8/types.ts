@@ -6,34 +6,25 @@ export const v8Version = 15;
 export const v8VersionMax = 16;
 export const versionTag = 0xff;
 
-interface ViewClass {
-  new (buffer: ArrayBuffer, byteOffset?: number, length?: number): ArrayBufferView;
-  /** Missing for `DataView`, whose length is in bytes. */
-  readonly BYTES_PER_ELEMENT?: number;
-}
-
-/** The views on a buffer, by their tags. */
-export const viewsByTag: Readonly<Record<string, ViewClass>> = {
-  b: Int8Array,
-  B: Uint8Array,
-  C: Uint8ClampedArray,
-  w: Int16Array,
-  W: Uint16Array,
-  d: Int32Array,
-  D: Uint32Array,
-  f: Float32Array,
-  F: Float64Array,
-  q: BigInt64Array,
-  Q: BigUint64Array,
-  "?": DataView,
+/** The classes of views on a buffer, by their tags. They are named, because Node.js 20 has no `Float16Array`. */
+export const viewsByTag: Readonly<Record<string, string>> = {
+  b: "Int8Array",
+  B: "Uint8Array",
+  C: "Uint8ClampedArray",
+  w: "Int16Array",
+  W: "Uint16Array",
+  d: "Int32Array",
+  D: "Uint32Array",
+  h: "Float16Array",
+  f: "Float32Array",
+  F: "Float64Array",
+  q: "BigInt64Array",
+  Q: "BigUint64Array",
+  "?": "DataView",
 };
 
-/** The views in the order of `v8.serialize` in Node.js. Number 10 is a `Buffer`. */
-export const hostViews: readonly ViewClass[] = [
-  ...[Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array],
-  ...[Uint32Array, Float32Array, Float64Array, DataView, Uint8Array, BigInt64Array],
-  BigUint64Array,
-];
+/** The tags of the views in the order of `v8.serialize` in Node.js. Number 10 is a `Buffer`. */
+export const hostViewTags = "bBCwWdDfF?BqQh";
 
 /** The flags of a regular expression, each with its bit. */
 export const regExpFlags: Readonly<Record<string, number>> = {

@@ -6,6 +6,7 @@
  * refer to an earlier object. `reader.ts` reads the format.
  */
 
+import { bytesInView, innerTypeOf, viewNameOf } from "./inner-type.ts";
 import { errorsByTag, regExpFlags, v8Version, versionTag, viewsByTag } from "./types.ts";
 
 /** Throws a `TypeError` if the value contains a function, a symbol, or an object that has no written form. */
@@ -58,37 +59,49 @@ class V8Writer {
 
   #object(value: object): void {
     const known = this.#ids.get(value);
-    // A view stands behind its buffer, even if the buffer is only a reference.
-    if (ArrayBuffer.isView(value) && known === undefined) this.#object(value.buffer);
     if (known !== undefined) {
       this.#tag("^");
       return this.#varint(known);
     }
+    if (ArrayBuffer.isView(value)) return this.#bufferView(value);
     this.#ids.set(value, this.#ids.size);
     if (Array.isArray(value)) return this.#array(value);
-    if (ArrayBuffer.isView(value)) return this.#bufferView(value);
-    if (value instanceof ArrayBuffer) {
-      this.#tag("B");
-      this.#varint(value.byteLength);
-      return this.#raw(new Uint8Array(value));
+    this.#content(value);
+  }
+
+  /** Calls the methods of the built-in classes, because a subclass may replace them. */
+  #content(value: object): void {
+    switch (innerTypeOf(value)) {
+      case "Object":
+        return this.#plain(value);
+      case "ArrayBuffer":
+        return this.#buffer(value as ArrayBuffer);
+      case "Date":
+        this.#tag("D");
+        return this.#double(Date.prototype.getTime.call(value));
+      case "Map":
+        return this.#entries(";", ":", [...Map.prototype.entries.call(value)].flat(1));
+      case "Set":
+        return this.#entries("'", ",", [...Set.prototype.values.call(value)]);
+      case "RegExp":
+        return this.#regExp(value as RegExp);
+      case "Error":
+        return this.#error(value as Error);
+      case "Boolean":
+        return this.#tag(Boolean.prototype.valueOf.call(value) ? "y" : "x");
+      case "Number":
+        this.#tag("n");
+        return this.#double(Number.prototype.valueOf.call(value));
+      case "BigInt":
+        this.#tag("z");
+        return this.#bigint(BigInt.prototype.valueOf.call(value));
+      case "String":
+        this.#tag("s");
+        return this.#text(String.prototype.valueOf.call(value));
     }
-    if (value instanceof Date) {
-      this.#tag("D");
-      return this.#double(value.getTime());
-    }
-    if (value instanceof Map) return this.#entries(";", ":", [...value].flat(1));
-    if (value instanceof Set) return this.#entries("'", ",", [...value]);
-    if (value instanceof RegExp) return this.#regExp(value);
-    if (value instanceof Error) return this.#error(value);
-    if (this.#boxed(value)) return;
-    this.#plain(value);
   }
 
   #plain(value: object): void {
-    const name = Object.prototype.toString.call(value).slice(8, -1);
-    if (notPlain.has(name) || typeof (value as { then?: unknown }).then === "function") {
-      throw new TypeError(`a ${name} cannot be stored; store plain data`);
-    }
     this.#tag("o");
     const count = this.#properties(value, Object.keys(value));
     this.#tag("{");
@@ -127,13 +140,30 @@ class V8Writer {
     this.#varint(items.length);
   }
 
-  #bufferView(value: ArrayBufferView): void {
-    const found = Object.entries(viewsByTag).find(([, View]) => value instanceof View);
-    if (found === undefined) throw new TypeError("this kind of view on a buffer cannot be stored");
-    this.#tag("V");
-    this.#tag(found[0]);
-    this.#varint(value.byteOffset);
+  #buffer(value: ArrayBuffer): void {
+    this.#tag(value.resizable ? "~" : "B");
     this.#varint(value.byteLength);
+    if (value.resizable) this.#varint(value.maxByteLength);
+    this.#raw(new Uint8Array(value));
+  }
+
+  /**
+   * A view follows its buffer. The rest of a buffer may hold other data of the program: small `Buffer`s of Node.js share
+   * one. So a view gets a buffer of its own, unless all bytes of its buffer are part of the value anyway.
+   */
+  #bufferView(value: ArrayBufferView): void {
+    const name = viewNameOf(value);
+    const tag = Object.keys(viewsByTag).find((each) => viewsByTag[each] === name);
+    if (tag === undefined) throw new TypeError(`a ${name} cannot be stored; store a Uint8Array`);
+    const { buffer, byteOffset, byteLength } = value;
+    const isFixed = (buffer as Partial<ArrayBuffer>).resizable === false;
+    const keepsBuffer = isFixed && (byteLength === buffer.byteLength || this.#ids.has(buffer));
+    this.#object(keepsBuffer ? buffer : bytesInView(value).buffer);
+    this.#ids.set(value, this.#ids.size);
+    this.#tag("V");
+    this.#tag(tag);
+    this.#varint(keepsBuffer ? byteOffset : 0);
+    this.#varint(byteLength);
     this.#varint(0);
   }
 
@@ -145,11 +175,13 @@ class V8Writer {
 
   #error(error: Error): void {
     this.#tag("r");
-    const found = Object.entries(errorsByTag).find(([, Class]) => error instanceof Class);
+    const found = Object.entries(errorsByTag).find(([, Class]) => error.name === Class.name);
     if (found !== undefined) this.#tag(found[0]);
-    if (Object.hasOwn(error, "message")) {
+    // The message of a `DOMException` is not a property of its own.
+    const { message } = error as { readonly message: unknown };
+    if (Object.hasOwn(error, "message") || message !== "") {
       this.#tag("m");
-      this.#text(error.message);
+      this.#text(String(message));
     }
     if (typeof error.stack === "string") {
       this.#tag("s");
@@ -160,31 +192,6 @@ class V8Writer {
       this.write(error.cause);
     }
     this.#tag(".");
-  }
-
-  /** Objects such as `new Number(7)`. Returns false for other objects. */
-  #boxed(value: object): boolean {
-    if (!boxes.has(Object.prototype.toString.call(value))) return false;
-    const plain: unknown = value.valueOf();
-    switch (typeof plain) {
-      case "boolean":
-        this.#tag(plain ? "y" : "x");
-        return true;
-      case "number":
-        this.#tag("n");
-        this.#double(plain);
-        return true;
-      case "bigint":
-        this.#tag("z");
-        this.#bigint(plain);
-        return true;
-      case "string":
-        this.#tag("s");
-        this.#text(plain);
-        return true;
-      default:
-        return false;
-    }
   }
 
   // ------------------------------------------------------------------ texts and numbers
@@ -274,13 +281,3 @@ function varintBytes(value: number): number {
   for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) count++;
   return count;
 }
-
-const boxes: ReadonlySet<string> = new Set([
-  ...["[object Boolean]", "[object Number]", "[object BigInt]", "[object String]"],
-]);
-
-/** Objects whose content is not in their properties. */
-const notPlain: ReadonlySet<string> = new Set([
-  ...["Promise", "WeakMap", "WeakSet", "WeakRef", "Generator", "SharedArrayBuffer", "Blob"],
-  ...["File", "CryptoKey", "Response", "Request", "ReadableStream", "WebAssembly.Module"],
-]);

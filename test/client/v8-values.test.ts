@@ -2,6 +2,7 @@
 
 import { inspect, isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { decodeV8 } from "../../client/v8/reader.ts";
@@ -112,6 +113,92 @@ test("what cannot be stored is rejected", () => {
   const module = new WebAssembly.Module(new Uint8Array([0, 0x61, 0x73, 0x6d, 1, 0, 0, 0]));
   for (const value of [() => 1, Symbol("a"), Promise.resolve(), new WeakMap(), [() => 1], module]) {
     assert.throws(() => encodeV8(value), /cannot be stored/);
+  }
+});
+
+const copyOf = <T>(value: T): T => decodeV8(encodeV8(value)) as T;
+
+test("a view is written without the other bytes of its buffer", () => {
+  const pool = Buffer.alloc(65_536, "password");
+  pool.write("hi", 16);
+  const { buffer } = pool;
+  for (const view of [
+    pool.subarray(16, 18),
+    new Uint16Array(buffer, 16, 1),
+    new DataView(buffer, 16, 2),
+  ]) {
+    const bytes = encodeV8({ view, again: view, after: circular });
+    assert.not.ok(Buffer.from(bytes).includes("pass"));
+    const copies = [decodeV8(bytes), ...(hasV8 ? [deserialize(bytes) as unknown] : [])];
+    for (const copy of copies as Record<string, ArrayBufferView>[]) {
+      assert.is(Buffer.from(copy["view"]?.buffer ?? buffer).toString(), "hi");
+      assert.is(copy["again"], copy["view"]);
+      assertSame(copy["after"], circular);
+    }
+  }
+});
+
+test("views share a buffer that is part of the value", () => {
+  const [buffer, part] = copyOf([shared, new Uint8Array(shared, 2, 5)] as const);
+  assert.ok(part.buffer === buffer && part.byteOffset === 2);
+  const [bytes, words] = copyOf([new Uint8Array(shared), new Uint32Array(shared)] as const);
+  assert.is(bytes.buffer, words.buffer);
+});
+
+test("objects of another realm, and of subclasses, are written by their inner type", () => {
+  const source = `[new Date(5), new Map([[1, { a: 2 }]]), new Set([3]), /a/g, new ArrayBuffer(2),
+    new Uint16Array([7]), new DataView(new ArrayBuffer(1)), Object(1n), Object("a")]`;
+  const expected = [new Date(5), new Map([[1, { a: 2 }]]), new Set([3]), /a/g, new ArrayBuffer(2)];
+  const more: unknown[] = [
+    new Uint16Array([7]),
+    new DataView(new ArrayBuffer(1)),
+    Object(1n),
+    Object("a"),
+  ];
+  assertSame(copyOf(runInNewContext(source)), [...expected, ...more]);
+  assert.instance(copyOf(runInNewContext("new RangeError('far')")), RangeError);
+  class Registry extends Map<number, number> {
+    override readonly [Symbol.toStringTag] = "Registry";
+  }
+  assertSame(copyOf(new Registry([[1, 2]])), new Map([[1, 2]]));
+  assert.is(copyOf(new DOMException("stopped", "AbortError")).message, "stopped");
+});
+
+test("an object whose content V8 cannot reach is rejected", () => {
+  const { Temporal } = globalThis as { Temporal?: { Now: { instant(): object } } };
+  const objects: unknown[] = [
+    Temporal?.Now.instant() ?? { [Symbol.toStringTag]: "Temporal.Instant" },
+    ...[new Intl.Collator(), [1].values(), new Map().keys(), "a".matchAll(/a/g)],
+    ...[new FinalizationRegistry(() => {}), new Proxy(new Map(), {}), new Proxy(new Date(), {})],
+    Object(Symbol("a")),
+  ];
+  for (const value of objects) assert.throws(() => encodeV8({ value }), /cannot be stored/);
+});
+
+test("a URL is written as V8 writes it, with one warning", () => {
+  const { warn } = console;
+  const warnings: unknown[] = [];
+  console.warn = (text) => void warnings.push(text);
+  try {
+    assertSame(copyOf([new URL("http://a/"), new URL("http://b/")]), [{}, {}]);
+  } finally {
+    console.warn = warn;
+  }
+  assert.is(warnings.length, 1);
+  assert.match(String(warnings[0]), "a URL is stored as {}");
+});
+
+test("resizable buffers and views of 16-bit floats can be read and written", () => {
+  const read = (hex: string): unknown => decodeV8(Buffer.from(hex, "hex"));
+  // The bytes are those of Deno 2.9.5, and the last ones those of Node.js 24.
+  const [view] = read("ff1041017e0410000000005642000003240001") as [Uint8Array<ArrayBuffer>];
+  view.buffer.resize(16);
+  assert.is(view.length, 16);
+  assert.is(copyOf(view.buffer).resizable, true);
+  assertSame(copyOf(view), new Uint8Array(16));
+  for (const hex of ["ff104202003e5668000200", "ff0f5c0d02003e"]) {
+    if (!("Float16Array" in globalThis)) assert.throws(() => read(hex), /this runtime lacks/);
+    else assertSame(copyOf(read(hex)), new Float16Array([1.5]));
   }
 });
 
