@@ -18,7 +18,7 @@ import type { DenoRejection, DenoWriteResult } from "../commands/deno-write.ts";
 import { bytesOfText, denoPrefix } from "../commands/deno-write.ts";
 import type { Row } from "../commands/row.ts";
 import { pathOf } from "../format/key-path.ts";
-import type { HttpAnswer, RequestHead, Requester } from "../http/answer.ts";
+import { unbuffered, type HttpAnswer, type RequestHead, type Requester } from "../http/answer.ts";
 import { httpStatusOf } from "../http/problem.ts";
 import type { Random } from "../ports.ts";
 import { unreachable } from "../raft/assert.ts";
@@ -287,7 +287,8 @@ export async function answerDenoWatch(
     },
     { highWaterMark: 0 },
   );
-  return new Response(stream, { headers: { "Content-Type": "application/octet-stream" } });
+  const headers = { "Content-Type": "application/octet-stream", ...unbuffered };
+  return new Response(stream, { headers });
 }
 
 /**

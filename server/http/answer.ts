@@ -45,6 +45,9 @@ export interface HttpAnswer {
   readonly body: string | Uint8Array | null;
 }
 
+/** Headers of an answer that arrives over time. Proxies such as nginx would otherwise collect it in a buffer. */
+export const unbuffered = { "Cache-Control": "no-store", "X-Accel-Buffering": "no" } as const;
+
 export function responseOf({ status, headers, body }: HttpAnswer): Response {
   return new Response(body as BodyInit | null, { status, headers });
 }

@@ -12,7 +12,7 @@
  *     PUT  /v1/standby/rate               on a standby: `{"bytes": N}`, the maximum in a second
  */
 
-import { responseOf, type RequestHead } from "../http/answer.ts";
+import { responseOf, unbuffered, type RequestHead } from "../http/answer.ts";
 import { methodNotAllowed, problemResponse } from "../http/problem.ts";
 import { pathOf, queryOf } from "../format/key-path.ts";
 import { parseJson } from "../format/json-fields.ts";
@@ -56,7 +56,7 @@ export async function answerLog(
   if (!asked.ok) return problemResponse(asked);
   const answer = await port.follow(asked.request);
   if (!answer.ok) return problemResponse(answer);
-  const headers = { "Content-Type": "application/vnd.kv.log", "Cache-Control": "no-store" };
+  const headers = { "Content-Type": "application/vnd.kv.log", ...unbuffered };
   return new Response(answer.body, { headers });
 }
 
