@@ -68,7 +68,7 @@ export class Admission {
   readonly #lanes: Readonly<Record<Lane, AdmissionLimit>>;
   readonly #pace: RejectionPace;
   /** Made once for each number of seconds, because an overloaded node must reject cheaply. */
-  readonly #answers = { read: new Map<number, HttpAnswer>(), write: new Map<number, HttpAnswer>() };
+  readonly #answers = new Map<string, HttpAnswer>();
 
   constructor(limits: AdmissionLimits, nowMs: number) {
     this.#lanes = {
@@ -87,17 +87,19 @@ export class Admission {
     return this.#lanes[lane].rejects();
   }
 
-  rejection(lane: Lane, nowMs: number): OverloadRejection {
+  rejection(lane: Lane, { target }: Asked, nowMs: number): OverloadRejection {
     const untilMs = this.#pace.rejected(nowMs);
     const seconds = Math.max(1, Math.ceil((untilMs - nowMs) / 1_000));
-    const answers = this.#answers[lane];
-    let answer = answers.get(seconds);
+    // The clients of Deno KV repeat a request after 503, and fail after 429.
+    const status = denoDataPath.test(target) ? 503 : 429;
+    const kind = `${lane} ${status} ${seconds}`;
+    let answer = this.#answers.get(kind);
     if (answer === undefined) {
       answer = problemAnswer(
         { ...failure, retryAfterSeconds: seconds },
-        { write: lane === "write" },
+        { write: lane === "write", status },
       );
-      answers.set(seconds, answer);
+      this.#answers.set(kind, answer);
     }
     return { answer, untilMs: Math.min(untilMs, nowMs + restMsMax) };
   }

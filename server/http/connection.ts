@@ -390,7 +390,7 @@ export class Http1Connection implements SocketEvents, HttpConnection, RestingCli
   #shed(request: HttpRequest, head: Head): void {
     const { admission } = this.#services;
     assert(admission !== null && request.lane !== null, "admission has rejected the request");
-    const { answer, untilMs } = admission.rejection(request.lane, request.receivedMs);
+    const { answer, untilMs } = admission.rejection(request.lane, head, request.receivedMs);
     request.restsUntilMs = untilMs;
     this.#send(this.#services.readable(head, answer));
   }

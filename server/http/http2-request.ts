@@ -68,7 +68,7 @@ export class Http2Request implements RestingClient {
   #begin(head: Head): void {
     const request = this.#request;
     if (request.isShed) {
-      this.#rest();
+      this.#rest(head);
       return;
     }
     if (head.body === 0) {
@@ -136,13 +136,13 @@ export class Http2Request implements RestingClient {
 
   // ------------------------------------------------------------------ after an overload
 
-  #rest(): void {
+  #rest(head: Head): void {
     const request = this.#request;
     const { admission } = this.#options.services;
     assert(admission !== null && request.lane !== null, "admission has rejected the request");
     request.received(0);
     this.#become("resting");
-    const untilMs = admission.rejection(request.lane, request.receivedMs).untilMs;
+    const untilMs = admission.rejection(request.lane, head, request.receivedMs).untilMs;
     this.#options.services.rests(this, { lane: request.lane, untilMs });
   }
 
@@ -152,7 +152,7 @@ export class Http2Request implements RestingClient {
     if (this.#phase !== "resting" || this.#isClosed) return;
     assert(services.admission !== null && lane !== null && head !== null, "the client has rested");
     this.#become("answering");
-    const { answer } = services.admission.rejection(lane, services.nowMs());
+    const { answer } = services.admission.rejection(lane, head, services.nowMs());
     this.#answer(services.readable(head, answer));
   }
 

@@ -60,6 +60,16 @@ test("a refusal says when to come again and that nothing was done", () =>
     assert.is(store.writes, 0);
   }));
 
+test("the clients of Deno KV are refused with 503, which they repeat", async () => {
+  const refused = (action: string) => async (given: Scene) => {
+    for (const path of [`/v2/${action}`, `/deno/shop/v2/${action}`]) {
+      assert.is(statusOfText(await exchange(given.port, requestText("POST", path))), 503, path);
+    }
+  };
+  await scene(refused("atomic_write"), "write");
+  await scene(refused("snapshot_read"), "read");
+});
+
 test("only requests on data are refused, and only in the lane that is full", () =>
   scene(async ({ port }) => {
     for (const path of ["/v1/kv/k", "/livez", "/readyz", "/metrics", "/v1/status", "/version"]) {
