@@ -19,6 +19,16 @@ import { Http2Request } from "./http2-request.ts";
 
 const endStreamFlag = 1;
 
+/**
+ * Bytes that a client may send before this node confirms them, on one stream and on the whole connection (RFC 9113 §6.9).
+ * With the default of 64 KiB for both, all uploads of a client together advance by that much in each turn of the node.
+ * Large windows cost no memory, because every byte is taken or discarded when it arrives.
+ * The two must be equal: Bun confirms the bytes of a stream only after half of the connection's window.
+ */
+const windowBytes = 16 << 20;
+/** The module's own limit is 10 MB. While more waits for the client, Bun drops answers, and Node.js resets new streams. */
+const sessionMegabytesMax = 4_000;
+
 export interface Http2Services extends ConnectionServices {
   /** Whether the server takes one more request. Each request of such a connection counts like a connection. */
   takesRequest(isStranger: boolean): boolean;
@@ -44,9 +54,11 @@ export class Http2Connection implements SocketEvents, HttpConnection {
   #open(): ServerHttp2Session {
     const { limits } = this.#services;
     const server = process.getBuiltinModule("node:http2").createServer({
+      maxSessionMemory: sessionMegabytesMax,
       settings: {
         maxConcurrentStreams: limits.streamsMax,
         maxHeaderListSize: limits.headBytesMax,
+        initialWindowSize: windowBytes,
       },
     });
     let opened: ServerHttp2Session | null = null;
@@ -63,6 +75,7 @@ export class Http2Connection implements SocketEvents, HttpConnection {
     const session = opened as ServerHttp2Session | null;
     assert(session !== null, "the module makes the session at once");
     session.on("error", () => {});
+    session.setLocalWindowSize(windowBytes);
     deferDestroy(session, (run) => this.#services.soon(run));
     return session;
   }

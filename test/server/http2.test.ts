@@ -83,6 +83,28 @@ test("every route answers over HTTP/2, to many requests at a time", async () => 
   assert.is((await client.ask("/v1/kv/none")).status, 404);
 });
 
+test("a client may send megabytes without waiting for the node", async () => {
+  const client = new Client((await start()).listener);
+  await client.ask("/livez");
+  assert.ok((client.session.remoteSettings.initialWindowSize ?? 0) >= 1 << 20);
+});
+
+test("a body of several megabytes arrives whole", async () => {
+  const client = new Client((await start()).listener);
+  const body = `{"then": []${" ".repeat(7 << 20)}}`;
+  const post = { ":method": "POST", "content-type": "application/json" };
+  for (let sent = 0; sent < 3; sent++)
+    assert.is((await client.ask("/v1/txn", post, body)).status, 200);
+});
+
+test("many large answers at a time all arrive", async () => {
+  const { listener, store } = await start();
+  await store.put("a", new Uint8Array(1 << 20));
+  const client = new Client(listener);
+  const gets = await Promise.all(Array.from({ length: 24 }, () => client.ask("/v1/kv/a")));
+  for (const { status, text } of gets) assert.equal([status, text.length], [200, 1 << 20]);
+});
+
 test("`:authority` is checked like the Host header", async () => {
   const { listener } = await start();
   const foreign = { ":authority": "evil.example" };
