@@ -13,15 +13,17 @@
  *
  * The steps of a call:
  *
- *   1. This file turns the call into a request, and rejects invalid arguments.
- *   2. `requests/request-loop.ts` sends the request to one node after the other until one gives a result.
- *   3. This file makes the result, or a `KvError`, of the answer.
+ *   1. This file copies the arguments, and rejects invalid ones.
+ *   2. `keys/key-calls.ts` waits for earlier calls on the same keys, and turns the call into a request.
+ *   3. `requests/request-loop.ts` sends the request to one node after the other until one gives a result.
+ *   4. The answer becomes the result, or a `KvError`.
  *
  * The parts, each with an explanation in the file that is named here:
  *
  *   values/entry.ts            what calls take and return: entries, codecs, durations, errors
  *   requests/request-loop.ts   which node gets a request, and when a request is sent again
  *   sockets/sockets.ts         requests without `fetch`, on runtimes that have sockets
+ *   keys/call-order.ts         calls on one key take effect in the order in which they were made
  *   keys/together.ts           plain calls that share a request
  *   keys/transaction.ts        calls about several keys: transactions, updates, listings
  *   watch/watch.ts             changes as they happen, and live copies in memory
@@ -40,11 +42,10 @@ import { ClusterAdmin, type ClusterStatus } from "./cluster.ts";
 import type { Codec } from "./values/codec.ts";
 import { DirectRequests, type DirectPort } from "./requests/direct.ts";
 import { Discovery } from "./requests/discovery.ts";
-import { isDotKey, writeDotKey } from "./keys/dot-keys.ts";
 import { Endpoints } from "./requests/endpoints.ts";
 import { type Entry, entryOfJson } from "./values/entry.ts";
-import { badArgument, KvError } from "./values/error.ts";
-import { integerOf, type Integer } from "./values/integer.ts";
+import { KvError } from "./values/error.ts";
+import type { Integer } from "./values/integer.ts";
 import type { JobPort } from "./jobs/job.ts";
 import { Jobs } from "./jobs/jobs.ts";
 import type { Lease } from "./locks/lease.ts";
@@ -53,6 +54,7 @@ import type { Leader, LockOptions, LockPort } from "./locks/lock.ts";
 import { newLease } from "./locks/new-lease.ts";
 import { Mirror, type MirrorOptions, type MirrorPort } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
+import { optionsAtCall } from "./requests/options.ts";
 import { observed } from "./requests/observer.ts";
 import type {
   CallOptions,
@@ -75,35 +77,28 @@ import {
   checkSelection,
 } from "./known-options.ts";
 import { follow, type LineReader } from "./watch/line-stream.ts";
-import { listingOf, pagesOf, type Listing, type Page } from "./keys/listing.ts";
-import { jsonOf, notOfNode, revisionOf } from "./requests/reply.ts";
+import { listingOf, type Listing } from "./keys/listing.ts";
+import { jsonOf } from "./requests/reply.ts";
 import { RequestLoop } from "./requests/request-loop.ts";
 import { TokenSource } from "./requests/token.ts";
 import { Turns } from "./requests/turns.ts";
 import {
   checkRequest,
   headerText,
-  keyPath,
   newIdempotencyKey,
-  queryText,
-  recencyParameters,
-  selectionParameters,
+  requestAtCall,
   timingOf,
-  ttlText,
   type Fetch,
   type FetchInit,
 } from "./requests/request-parts.ts";
 import type { Selection } from "./values/selection.ts";
 import { millisecondsOf, type Duration } from "./values/time.ts";
-import { valueBytesOf } from "./values/value-bytes.ts";
-import { entryOf, readKey, type KeyRead } from "./keys/read-key.ts";
-import { Together } from "./keys/together.ts";
-import { deleteKey, putKey, type WritePort } from "./keys/write-key.ts";
+import { valueCopyOf } from "./values/value-bytes.ts";
+import { KeyCalls } from "./keys/key-calls.ts";
+import type { KeyRead } from "./keys/read-key.ts";
 import { isFetchReplaced } from "./sockets/runtime.ts";
-import { plainView, Transaction } from "./keys/transaction.ts";
+import { plainView, type Transaction } from "./keys/transaction.ts";
 import type { TransactionView } from "./keys/transaction.ts";
-import { partsOfKey, partsOfTxn } from "./keys/part-names.ts";
-import { transactionSender } from "./keys/send-transaction.ts";
 import { acquire } from "./locks/turn.ts";
 import { Series } from "./series/series.ts";
 import { fetchedObjects } from "./objects/fetched-data.ts";
@@ -111,7 +106,7 @@ import type { Kind, Stub } from "./objects/kind.ts";
 import type { AnyKind } from "./objects/object-run.ts";
 import type { ObjectsInUse } from "./objects/objects-in-use.ts";
 import { TypedStore } from "./typed-store.ts";
-import { update, type ChangeOf, type UpdateOptions, type UpdatePort } from "./keys/update.ts";
+import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import { type Change, watch, type WatchSelection } from "./watch/watch.ts";
 
 export type { RawRequest, Reply } from "./requests/call.ts";
@@ -173,8 +168,6 @@ export type { Change, WatchSelection } from "./watch/watch.ts";
 
 /** Default timeout. A node holds a request for a shorter time, and its answer says more than a timeout. */
 const timeoutMsDefault = 10_000;
-/** The maximum number of keys that `getMany` reads at the same time. They fit into one request. */
-const keysAtOnceMax = 128;
 
 /**
  * Makes a client. It sends nothing before the first call. Throws a `TypeError` if an endpoint is neither
@@ -201,8 +194,7 @@ export class Client {
   readonly #closing = new AbortController();
   readonly #signal: AbortSignal;
   readonly #idempotencyKeys: boolean;
-  /** Null if the program sends the requests itself. It then sees one request for each call. */
-  readonly #together: Together | null;
+  readonly #keys: KeyCalls;
   readonly #objects: ObjectsInUse;
 
   /** Takes what `connect` takes. `local` is the way to a node in the same process. */
@@ -236,19 +228,16 @@ export class Client {
       timeoutMs,
     });
     this.#turns = new Turns(this.#requests, timeoutMs, this.#signal);
-    this.#together = hasOwnFetch
-      ? null
-      : new Together({
-          hasIdempotencyKeys: this.#idempotencyKeys,
-          timeoutMs,
-          isOn: () => local !== null || !isFetchReplaced(),
-          ask: (call) => this.#requests.ask(call),
-          write: ({ key, value }, asked) =>
-            value === null
-              ? deleteKey(this.#writes, key, asked)
-              : putKey(this.#writes, { key, value }, asked),
-          read: async (key, asked) => (await this.#get(key, asked)) ?? undefined,
-        });
+    this.#keys = new KeyCalls({
+      hasIdempotencyKeys: this.#idempotencyKeys,
+      timeoutMs,
+      closing: this.#signal,
+      // A program that sends the requests itself sees one request for each call.
+      sharesRequests: () => !hasOwnFetch && (local !== null || !isFetchReplaced()),
+      ask: (call) => this.#requests.ask(call),
+      request: (request, asked) => this.#request(request, asked),
+      read: (request, asked) => this.#read(request, asked),
+    });
     this.series = new Series({
       read: (request, asked) => this.#read(request, asked),
       request: (request, asked) => this.request(request, asked),
@@ -279,8 +268,7 @@ export class Client {
     options: PutOptions = {},
   ): Promise<{ readonly revision: number }> {
     checkOptions(options, "not_applied");
-    const shared = this.#together?.put(key, value, options);
-    const { revision } = await (shared ?? putKey(this.#writes, { key, value }, options));
+    const { revision } = await this.#keys.put(key, valueCopyOf(value), optionsAtCall(options));
     return { revision };
   }
 
@@ -292,25 +280,7 @@ export class Client {
     key: string,
     options: GetOptions & Partial<WaitOptions> = {},
   ): Promise<Entry | undefined | null> {
-    const { wait, after } = options;
-    if (wait === undefined && after !== undefined) {
-      throw badArgument("`after` needs `wait`", "after");
-    }
-    if (isDotKey(key)) {
-      if (wait !== undefined) {
-        throw badArgument("`get` cannot wait for the keys `.` and `..`; use `watch`", "key");
-      }
-      // No key lies between a key and the same key with the smallest character behind it.
-      for await (const entry of this.list({ ...options, start: key, end: `${key}\u0001` })) {
-        return entry;
-      }
-      return undefined;
-    }
-    return this.#together?.get(key, options) ?? this.#get(key, options);
-  }
-
-  #get(key: string, options: GetOptions & Partial<WaitOptions>): Promise<Entry | undefined | null> {
-    return readKey((request, asked) => this.#read(request, asked), key, options);
+    return this.#keys.get(key, optionsAtCall(options));
   }
 
   /**
@@ -319,12 +289,7 @@ export class Client {
    */
   async getMany(keys: readonly string[], options: GetOptions = {}): Promise<(Entry | undefined)[]> {
     checkKeys(keys);
-    const entries: (Entry | undefined)[] = [];
-    for (let at = 0; at < keys.length; at += keysAtOnceMax) {
-      const some = keys.slice(at, at + keysAtOnceMax).map((key) => this.get(key, options));
-      entries.push(...(await Promise.all(some)));
-    }
-    return entries;
+    return this.#keys.getMany([...keys], optionsAtCall(options));
   }
 
   /**
@@ -338,38 +303,14 @@ export class Client {
     options: UpdateOptions = {},
   ): Promise<Entry | undefined> {
     checkChange(change);
-    return update(this.#updates, { ...options, key }, async (entry) => {
-      const value = await change(entry);
-      const contentType = options.contentType ?? entry?.contentType;
-      return value === undefined ? undefined : { value: valueBytesOf(value), contentType };
-    });
-  }
-
-  get #writes(): WritePort {
-    return {
-      request: (request, options) => this.request(request, options),
-      updates: this.#updates,
-    };
-  }
-
-  get #updates(): UpdatePort {
-    return {
-      row: async (key, options) => {
-        // No key lies between a key and the same key with the smallest character behind it.
-        const range = { start: key, end: `${key}\u0001`, limit: 1 };
-        for await (const { rows } of this.#pages({ ...options, ...range })) return rows[0];
-        return undefined;
-      },
-      txn: () => this.#keyTxn(),
-      closing: this.#signal,
-    };
+    return this.#keys.update(key, change, optionsAtCall(options));
   }
 
   async delete(
     key: string,
     options: DeleteOptions = {},
   ): Promise<{ readonly deleted: boolean; readonly revision: number }> {
-    return this.#together?.delete(key, options) ?? deleteKey(this.#writes, key, options);
+    return this.#keys.delete(key, optionsAtCall(options));
   }
 
   /**
@@ -378,26 +319,18 @@ export class Client {
    */
   list(options: ListOptions = {}): Listing<Entry> {
     checkOptions(options);
-    return listingOf(this.#pages(options), entryOfJson);
+    return listingOf(this.#keys.list(optionsAtCall(options)), entryOfJson);
   }
 
   /** Does what `list` does, without the values. */
   keys(options: ListOptions = {}): Listing<string> {
     checkOptions(options);
-    return listingOf(this.#pages({ ...options, keysOnly: true }), ({ key }) => key);
-  }
-
-  #pages(options: Parameters<typeof pagesOf>[1]): AsyncGenerator<Page, void> {
-    return pagesOf((request, asked) => this.#read(request, asked), options);
+    return listingOf(this.#keys.list({ ...options, keysOnly: true }), ({ key }) => key);
   }
 
   async count(selection: Selection & GetOptions = {}): Promise<number> {
     checkOptions(selection);
-    const parameters = { ...selectionParameters(selection), ...recencyParameters(selection) };
-    const path = `/v1/kv${queryText({ ...parameters, count: "true" })}`;
-    const { count } = jsonOf(await this.#read({ path }, selection)) as { count?: unknown };
-    if (typeof count !== "number") throw notOfNode();
-    return count;
+    return this.#keys.count(optionsAtCall(selection));
   }
 
   /**
@@ -409,10 +342,7 @@ export class Client {
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
     checkSelection(selection, "not_applied");
-    const limit = options.limit?.toString();
-    const path = `/v1/kv${queryText({ ...selectionParameters(selection), limit }, "not_applied")}`;
-    const reply = await this.request({ method: "DELETE", path }, options);
-    return { deleted: Number(jsonOf(reply)["deleted"]), revision: revisionOf(reply, "unknown") };
+    return this.#keys.deleteRange(optionsAtCall(selection), optionsAtCall(options));
   }
 
   /**
@@ -424,27 +354,7 @@ export class Client {
     by: Integer = 1,
     options: IncrementOptions = {},
   ): Promise<{ readonly value: Integer; readonly revision: number }> {
-    const { min, max, ttl } = options;
-    if (isDotKey(key)) {
-      const bounds = {
-        ...(min === undefined ? {} : { min }),
-        ...(max === undefined ? {} : { max }),
-        ...(ttl === undefined ? {} : { ttl }),
-      };
-      const operation = { op: "incr", key, by, ...bounds } as const;
-      const { results, revision } = await writeDotKey(this.#keyTxn(), [operation], options);
-      return { value: results[0]?.op === "incr" ? results[0].value : 0, revision };
-    }
-    const query = queryText({
-      op: "incr",
-      by: by.toString(),
-      min: min?.toString(),
-      max: max?.toString(),
-      ttl: ttlText(ttl),
-    });
-    const path = keyPath(key, "not_applied") + query;
-    const reply = await this.request({ method: "POST", path }, options);
-    return { value: integerOf(jsonOf(reply)["value"]), revision: revisionOf(reply, "unknown") };
+    return this.#keys.incr(key, by, optionsAtCall(options));
   }
 
   /** Sets the time to live of a key and keeps its value. Resolves to undefined if the key does not exist. */
@@ -453,39 +363,19 @@ export class Client {
     ttl: Duration,
     options: WriteCallOptions = {},
   ): Promise<Entry | undefined> {
-    const { results } = await this.#keyTxn().do({ op: "touch", key, ttl }).commit(options);
-    return results[0].entry;
+    return this.#keys.touch(key, ttl, optionsAtCall(options));
   }
 
   /** Deletes a key and resolves to its last entry, atomically. Undefined if the key did not exist. */
   async getAndDelete(key: string, options: WriteCallOptions = {}): Promise<Entry | undefined> {
-    if (isDotKey(key)) {
-      const operations = [{ op: "get", key } as const, { op: "delete", key } as const];
-      const [found] = (await writeDotKey(this.#keyTxn(), operations, options)).results;
-      return found?.op === "get" ? found.entry : undefined;
-    }
-    const path = `${keyPath(key, "not_applied")}?op=getdel`;
-    const reply = await this.request({ method: "POST", path, also: [404] }, options);
-    if (reply.status === 404) return undefined;
-    return entryOf(key, reply, { revision: revisionOf(reply, "unknown") });
+    return this.#keys.getAndDelete(key, optionsAtCall(options));
   }
 
   /** Starts a transaction. Nothing is sent before its `commit`. `view` is for typed stores. */
   txn(): Transaction<[], [], false>;
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E>;
   txn(view: TransactionView<unknown, unknown> = plainView as never): unknown {
-    return new Transaction(
-      transactionSender((request, asked) => this.request(request, asked), partsOfTxn),
-      view,
-    );
-  }
-
-  /** A transaction of a method about one key. The caller knows no parts of it. */
-  #keyTxn(): Transaction<[], [], false> {
-    return new Transaction(
-      transactionSender((request, asked) => this.request(request, asked), partsOfKey),
-      plainView,
-    );
+    return this.#keys.txn(view);
   }
 
   /**
@@ -495,7 +385,11 @@ export class Client {
   watch(selection: WatchSelection, options: CallOptions = {}): AsyncGenerator<Change, void> {
     checkSelection(selection);
     const { signal } = options;
-    return watch(this.#requests, selection, signal ? [this.#signal, signal] : [this.#signal]);
+    return watch(
+      this.#requests,
+      optionsAtCall(selection),
+      signal ? [this.#signal, signal] : [this.#signal],
+    );
   }
 
   /**
@@ -507,12 +401,15 @@ export class Client {
   async mirror<E>(options: MirrorOptions = {}, view?: MirrorView<E>): Promise<unknown> {
     checkOptions(options);
     const port: MirrorPort = {
-      pages: (asked) => this.#pages(asked),
+      pages: (asked) => this.#keys.list(asked),
       requests: this.#requests,
       closing: this.#signal,
     };
-    if (view !== undefined) return Mirror.open(port, options, view);
-    return Mirror.open(port, options, { keyOf: (key) => key, itemOf: (entry) => entry });
+    if (view !== undefined) return Mirror.open(port, optionsAtCall(options), view);
+    return Mirror.open(port, optionsAtCall(options), {
+      keyOf: (key) => key,
+      itemOf: (entry) => entry,
+    });
   }
 
   /** Creates a lease, which the client keeps alive until `end`. The keys that are put with it end with it. */
@@ -530,7 +427,8 @@ export class Client {
 
   /** Waits in a queue until this client leads. All clients can read the `value` of the leader. */
   async campaign(name: string, value: Value, options: LockOptions = {}): Promise<Leadership> {
-    const won = await acquire(this.#locks, { kind: "election", name, value }, options);
+    const own = ArrayBuffer.isView(value) ? valueCopyOf(value) : value;
+    const won = await acquire(this.#locks, { kind: "election", name, value: own }, options);
     return new Leadership(won, this.#locks);
   }
 
@@ -584,6 +482,10 @@ export class Client {
    * method of their own. A `fetch` that parses URLs removes the path segments `.` and `..`.
    */
   async request(request: RawRequest, options: RequestOptions = {}): Promise<Reply> {
+    return this.#request(requestAtCall(request), options);
+  }
+
+  async #request(request: RawRequest, options: RequestOptions): Promise<Reply> {
     const { signal, idempotencyKey: given } = options;
     const isRead = request.method === "GET";
     checkRequest(request, isRead ? undefined : "not_applied");
@@ -603,7 +505,10 @@ export class Client {
       // Without a key, a node gives larger results than it can remember under one.
       const isTooLarge = own !== undefined && request.path === "/v1/txn";
       if (!isTooLarge || !KvError.is(error, "too_large")) throw error;
-      return this.request(request, { ...options, idempotencyKey: false });
+      return this.#request(request, {
+        ...(signal === undefined ? {} : { signal }),
+        idempotencyKey: false,
+      });
     }
   }
 
@@ -612,7 +517,7 @@ export class Client {
    * not change anything.
    */
   async open(request: RawRequest, options: CallOptions = {}): Promise<Response> {
-    const call = { ...request, ...options, write: false, repeatable: true };
+    const call = { ...requestAtCall(request), ...options, write: false, repeatable: true };
     return (await this.#requests.open(call)).response;
   }
 
@@ -628,6 +533,6 @@ export class Client {
   #read({ isWaiting, ...call }: KeyRead, { signal, ...recency }: GetOptions): Promise<Reply> {
     const timing = timingOf(call.path, recency, isWaiting);
     const options = signal === undefined ? {} : { signal };
-    return this.request({ ...call, method: "GET", timing }, options);
+    return this.#request({ ...call, method: "GET", timing }, options);
   }
 }

@@ -19,11 +19,12 @@ import type {
   WaitOptions,
   WriteCallOptions,
 } from "./requests/options.ts";
+import { optionsAtCall } from "./requests/options.ts";
 import type { Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
 import type { Transaction, TransactionView } from "./keys/transaction.ts";
 import { stoppable } from "./watch/stoppable.ts";
-import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
+import { isPromised, type ChangeOf, type UpdateOptions } from "./keys/update.ts";
 import type { Value } from "./values/bytes.ts";
 import type { Change, WatchSelection } from "./watch/watch.ts";
 
@@ -138,9 +139,11 @@ export class TypedStore<T> {
   ): Promise<TypedEntry<T> | undefined> {
     checkChange(change);
     const { contentType } = this.#codec;
-    const encodedChange = async (entry: Entry | undefined): Promise<Uint8Array | undefined> => {
-      const changed = await change(readable(this.#typed(entry))?.value);
-      return changed === undefined ? undefined : encodedBy(this.#codec, changed);
+    const encoded = (changed: T | undefined): Uint8Array | undefined =>
+      changed === undefined ? undefined : encodedBy(this.#codec, changed);
+    const encodedChange: ChangeOf<Entry | undefined, Value> = (entry) => {
+      const changed = change(readable(this.#typed(entry))?.value);
+      return isPromised(changed) ? changed.then(encoded) : encoded(changed);
     };
     const more = { contentType, ...options };
     return this.#typed(await this.#client.update(this.#prefix + key, encodedChange, more));
@@ -195,7 +198,8 @@ export class TypedStore<T> {
     selection: WatchSelection = {},
     options: CallOptions = {},
   ): AsyncGenerator<TypedChange<T> & ValueOfType<T>, void> {
-    return stoppable((stop) => this.#changes(selection, options, stop));
+    const [where, how] = [optionsAtCall(selection), optionsAtCall(options)];
+    return stoppable((stop) => this.#changes(where, how, stop));
   }
 
   async *#changes(

@@ -28,19 +28,13 @@ export interface Sender<T, R> {
   readonly isWrite: boolean;
   /** The maximum time that a request takes. */
   readonly timeoutMs: number;
-  readonly fitting: (calls: readonly { readonly item: T }[]) => Fitting;
+  /** How many of the first calls fit into one request: at least 1. */
+  readonly fitting: (calls: readonly { readonly item: T }[]) => number;
   /** Resolves to the results in the order of the calls. */
   readonly together: (items: readonly T[]) => Promise<readonly (R | typeof again)[]>;
   readonly alone: (item: T, signal: AbortSignal | undefined) => Promise<R>;
   /** Whether an error of a request may concern only some of its calls. They are then sent alone. */
   readonly isForSome: (error: unknown) => boolean;
-}
-
-export interface Fitting {
-  /** How many of the first calls fit into one request: at least 1. */
-  readonly count: number;
-  /** The next call would fit, but must not be in one request with an earlier one. */
-  readonly isCut: boolean;
 }
 
 /** A call without a result. */
@@ -94,13 +88,10 @@ export class CallQueue<T, R> {
     soon(() => {
       this.#isDue = false;
       while (this.#requests < requestsMax && this.#waiting.length > 0) {
-        const { count, isCut } = this.#sender.fitting(this.#waiting);
-        const calls = this.#waiting.splice(0, count);
-        // Many writes of one key would otherwise wait for each other.
-        const weight = isCut ? 0 : 1;
-        this.#requests += weight;
+        const calls = this.#waiting.splice(0, this.#sender.fitting(this.#waiting));
+        this.#requests++;
         void this.#send(calls).finally(() => {
-          this.#requests -= weight;
+          this.#requests--;
           this.#flushSoon();
         });
       }

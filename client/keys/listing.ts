@@ -27,12 +27,13 @@ export interface Page {
   readonly revision: number;
 }
 
+export interface PageOptions extends ListOptions {
+  readonly keysOnly?: boolean;
+}
+
 type Read = (request: { readonly path: string }, options: GetOptions) => Promise<Reply>;
 
-export async function* pagesOf(
-  read: Read,
-  options: ListOptions & { readonly keysOnly?: boolean },
-): AsyncGenerator<Page, void> {
+export async function* pagesOf(read: Read, options: PageOptions): AsyncGenerator<Page, void> {
   const { limit = Infinity, reverse, delimiter, keysOnly } = options;
   if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit >= 0)) {
     throw badArgument("`limit` is a whole number of at least 0", "limit");

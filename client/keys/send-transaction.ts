@@ -1,11 +1,14 @@
-/** Sends a transaction and returns its answer as JSON. */
+/** Sends a transaction and returns its answer as JSON. Tells which keys it uses. */
 
 import type { RawRequest, Reply } from "../requests/call.ts";
-import type { RequestOptions } from "../requests/options.ts";
+import type { IncrementOptions, RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import { withPartNames, type PartNames } from "./part-names.ts";
-import type { TransactionJson } from "./transaction.ts";
+import type { Operation, TransactionJson } from "./transaction.ts";
+import { additionUse, type Claim, type Use } from "./call-order.ts";
+import type { Integer } from "../values/integer.ts";
+import type { Selection } from "../values/selection.ts";
 
 type Send = (request: RawRequest, options: RequestOptions) => Promise<Reply>;
 
@@ -29,3 +32,28 @@ const hasOnlyReads = ({ then, else: otherwise }: TransactionJson): boolean =>
   [...then, ...otherwise].every(
     (operation) => "op" in operation && (operation.op === "get" || operation.op === "range"),
   );
+
+/** The parts of an operation or a condition that decide the order of calls. */
+interface Part extends Selection, Pick<IncrementOptions, "min" | "max"> {
+  readonly op?: Operation["op"];
+  readonly key?: string;
+  readonly by?: Integer;
+}
+
+/** How a transaction uses its keys. */
+export function claimsOf({ if: conditions, then, else: otherwise }: TransactionJson): Claim[] {
+  const uses = new Map<string, Use>();
+  const ranges: Claim[] = [];
+  for (const part of [...conditions, ...then, ...otherwise] as readonly Part[]) {
+    const { op = "get", key, by = 1 } = part;
+    if (op === "range" || op === "deleteRange") {
+      ranges.push({ keys: part, use: op === "range" ? "look" : "write" });
+    } else if (key !== undefined) {
+      const isAddition = op === "incr" && conditions.length === 0;
+      const use = op === "get" ? "read" : isAddition ? additionUse(by, part) : "write";
+      const other = uses.get(key) ?? "read";
+      uses.set(key, other === "read" || other === use ? use : use === "read" ? other : "write");
+    }
+  }
+  return [...ranges, ...Array.from(uses, ([keys, use]) => ({ keys, use }))];
+}

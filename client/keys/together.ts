@@ -8,12 +8,11 @@
 
 import { entriesIn, readsBody, writesBody, writtenIn } from "./batch.ts";
 import type { PlainWrite, Written } from "./batch.ts";
-import { type again, CallQueue, type Fitting } from "./call-queue.ts";
+import { type again, CallQueue } from "./call-queue.ts";
 import { isDotKey } from "./dot-keys.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { newIdempotencyKey } from "../requests/request-parts.ts";
-import { bytesOf, type Value } from "../values/bytes.ts";
 import { Entry } from "../values/entry.ts";
 import { KvError, type KvErrorCode } from "../values/error.ts";
 
@@ -94,14 +93,9 @@ export class Together {
   }
 
   /** Returns null if the call has to be sent alone. */
-  put(key: string, value: Value, options: CallOptions): Promise<Written> | null {
-    const isText = typeof value === "string";
-    if (!isText && !(value instanceof Uint8Array)) return null;
+  put(key: string, value: Uint8Array, options: CallOptions): Promise<Written> | null {
     if (value.length > valueBytesMax || !this.#takes(key, options)) return null;
-    // A copy, because the program may change its bytes before they are sent.
-    const bytes = isText ? bytesOf(value) : new Uint8Array(value);
-    if (bytes.length > valueBytesMax) return null;
-    return this.#writes.call({ key, value: bytes }, options.signal);
+    return this.#writes.call({ key, value }, options.signal);
   }
 
   /** Returns null if the call has to be sent alone. */
@@ -156,22 +150,20 @@ function hasOnlySignal(options: object): boolean {
   return true;
 }
 
-function fittingWrites(calls: readonly { readonly item: PlainWrite }[]): Fitting {
-  const keys = new Set<string>();
+/** The keys differ, because a write waits for the earlier one on its key (`call-order.ts`). */
+function fittingWrites(calls: readonly { readonly item: PlainWrite }[]): number {
+  let count = 0;
   let bytes = 0;
   for (const { item } of calls) {
-    const { key, value } = item;
-    bytes += operationBytes + unitBytes * key.length + (value?.length ?? 0);
-    if (keys.size === operationsMax || bytes > requestBytesMax) break;
-    // A batch has one revision, and a key cannot have two values at one revision.
-    if (keys.has(key)) return { count: keys.size, isCut: true };
-    keys.add(key);
+    bytes += operationBytes + unitBytes * item.key.length + (item.value?.length ?? 0);
+    if (count === operationsMax || bytes > requestBytesMax) break;
+    count++;
   }
-  return { count: keys.size, isCut: false };
+  return count;
 }
 
 /** Several reads of one key have one answer. */
-function fittingReads(calls: readonly { readonly item: string }[]): Fitting {
+function fittingReads(calls: readonly { readonly item: string }[]): number {
   const keys = new Set<string>();
   let count = 0;
   for (const { item: key } of calls) {
@@ -179,7 +171,7 @@ function fittingReads(calls: readonly { readonly item: string }[]): Fitting {
     keys.add(key);
     count++;
   }
-  return { count, isCut: false };
+  return count;
 }
 
 /** The results for `keys`, in which some of the `different` ones are more than once. */

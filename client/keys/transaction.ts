@@ -16,13 +16,14 @@
  *
  * Two files of this folder build on transactions: `update.ts` changes a value that no other client has changed
  * meanwhile, and `dot-keys.ts` writes keys that a URL cannot name. `listing.ts` reads a range of keys in
- * pages. Calls about one key are in `client/client.ts`.
+ * pages. `key-calls.ts` has the calls about one key.
  */
 
 import { base64Of, type Value } from "../values/bytes.ts";
 import { badArgument } from "../values/error.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
 import { integerOf, type Integer } from "../values/integer.ts";
+import { valueCopyOf } from "../values/value-bytes.ts";
 import { ttlText } from "../requests/request-parts.ts";
 import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
@@ -147,7 +148,8 @@ export class Transaction<
   /** Adds conditions. All of them have to be met. */
   when(...conditions: readonly Condition<V>[]): Transaction<Then, Else, true, V, E> {
     conditions.forEach(checkPart, "when");
-    for (const condition of conditions) this.#conditions.push(this.#view.condition(condition));
+    for (const condition of conditions)
+      this.#conditions.push(copyOf(this.#view.condition(condition)));
     return this as never;
   }
 
@@ -156,7 +158,7 @@ export class Transaction<
     ...operations: OperationsOf<N, V>
   ): Transaction<[...Then, ...N], Else, Conditional, V, E> {
     operations.forEach(checkPart, "do");
-    for (const operation of operations) this.#then.push(this.#view.operation(operation));
+    for (const operation of operations) this.#then.push(copyOf(this.#view.operation(operation)));
     return this as never;
   }
 
@@ -165,7 +167,8 @@ export class Transaction<
     ...operations: OperationsOf<N, V>
   ): Transaction<Then, [...Else, ...N], Conditional, V, E> {
     operations.forEach(checkPart, "otherwise");
-    for (const operation of operations) this.#otherwise.push(this.#view.operation(operation));
+    for (const operation of operations)
+      this.#otherwise.push(copyOf(this.#view.operation(operation)));
     return this as never;
   }
 
@@ -179,13 +182,15 @@ export class Transaction<
       then: this.#then.map(operationJson),
       else: this.#otherwise.map(operationJson),
     };
+    // The program may add operations while the request is under way.
+    const [ifMet, otherwise] = [[...this.#then], [...this.#otherwise]];
     const answer = (await this.#send(json, options)) as {
       readonly succeeded: boolean;
       readonly results: readonly unknown[];
       readonly revision: number;
     };
     const { succeeded, results, revision } = answer;
-    const side = succeeded ? this.#then : this.#otherwise;
+    const side = succeeded ? ifMet : otherwise;
     return {
       succeeded,
       results: side.map(({ op }, at) => this.#viewed(resultOf(op, results[at]))),
@@ -213,6 +218,14 @@ function checkPart(this: "when" | "do" | "otherwise", part: unknown): void {
   const example = this === "when" ? '{ key: "a", exists: true }' : '{ op: "get", key: "a" }';
   const detail = `\`${this}\` takes objects, such as ${example}`;
   throw badArgument(detail, this, { outcome: "not_applied" });
+}
+
+/** A condition or an operation as it is now. The program may change or reuse its object and its bytes. */
+function copyOf<Part extends object>(part: Part): Part {
+  const { value } = part as { value?: unknown };
+  return ArrayBuffer.isView(value)
+    ? { ...part, value: valueCopyOf(value as Uint8Array) }
+    : { ...part };
 }
 
 function withBytes(part: object): object {

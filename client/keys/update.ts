@@ -35,6 +35,9 @@ export interface UpdatePort {
 /** The new value, or undefined to leave the key as it is. */
 export type ChangeOf<Old, New> = (old: Old) => New | undefined | Promise<New | undefined>;
 
+export const isPromised = <T>(result: T | Promise<T>): result is Promise<T> =>
+  typeof (result as { then?: unknown } | null | undefined)?.then === "function";
+
 interface NewValue {
   readonly value: Value;
   readonly contentType: string | undefined;

@@ -3,7 +3,13 @@
 import type { Written } from "./batch.ts";
 import { isDotKey, writeDotKey } from "./dot-keys.ts";
 import type { RawRequest, Reply } from "../requests/call.ts";
-import type { DeleteOptions, PutOptions, RequestOptions } from "../requests/options.ts";
+import type {
+  DeleteOptions,
+  IncrementOptions,
+  PutOptions,
+  RequestOptions,
+  WriteCallOptions,
+} from "../requests/options.ts";
 import { jsonOf, revisionOf } from "../requests/reply.ts";
 import {
   headerText,
@@ -13,8 +19,9 @@ import {
   ttlText,
 } from "../requests/request-parts.ts";
 import { putKeepingTtl, type UpdatePort } from "./update.ts";
-import type { Value } from "../values/bytes.ts";
-import { valueBytesOf } from "../values/value-bytes.ts";
+import { integerOf, type Integer } from "../values/integer.ts";
+import type { Entry } from "../values/entry.ts";
+import { entryOf } from "./read-key.ts";
 
 /** The parts of the client that writes use. */
 export interface WritePort {
@@ -24,11 +31,10 @@ export interface WritePort {
 
 export async function putKey(
   { request, updates }: WritePort,
-  { key, value }: { readonly key: string; readonly value: Value },
+  { key, value: body }: { readonly key: string; readonly value: Uint8Array },
   options: PutOptions,
 ): Promise<Written> {
   const { contentType, ttl, lease } = options;
-  const body = valueBytesOf(value);
   if (ttl === "keep") {
     return { ...(await putKeepingTtl(updates, { key, value: body }, options)), deleted: false };
   }
@@ -64,4 +70,49 @@ export async function deleteKey(
   const path = keyPath(key, "not_applied");
   const reply = await request({ method: "DELETE", path, headers: matchHeaders(options) }, options);
   return { revision: revisionOf(reply, "unknown"), deleted: jsonOf(reply)["deleted"] === 1 };
+}
+
+export async function incrementKey(
+  { request, updates }: WritePort,
+  { key, by }: { readonly key: string; readonly by: Integer },
+  options: IncrementOptions,
+): Promise<{ readonly value: Integer; readonly revision: number }> {
+  const { min, max, ttl } = options;
+  if (isDotKey(key)) {
+    const bounds = {
+      ...(min === undefined ? {} : { min }),
+      ...(max === undefined ? {} : { max }),
+      ...(ttl === undefined ? {} : { ttl }),
+    };
+    const operation = { op: "incr", key, by, ...bounds } as const;
+    const { results, revision } = await writeDotKey(updates.txn(), [operation], options);
+    return { value: results[0]?.op === "incr" ? results[0].value : 0, revision };
+  }
+  const query = queryText({
+    op: "incr",
+    by: by.toString(),
+    min: min?.toString(),
+    max: max?.toString(),
+    ttl: ttlText(ttl),
+  });
+  const path = keyPath(key, "not_applied") + query;
+  const reply = await request({ method: "POST", path }, options);
+  return { value: integerOf(jsonOf(reply)["value"]), revision: revisionOf(reply, "unknown") };
+}
+
+/** Resolves to the last entry of the key. Undefined if the key did not exist. */
+export async function getAndDeleteKey(
+  { request, updates }: WritePort,
+  key: string,
+  options: WriteCallOptions,
+): Promise<Entry | undefined> {
+  if (isDotKey(key)) {
+    const operations = [{ op: "get", key } as const, { op: "delete", key } as const];
+    const [found] = (await writeDotKey(updates.txn(), operations, options)).results;
+    return found?.op === "get" ? found.entry : undefined;
+  }
+  const path = `${keyPath(key, "not_applied")}?op=getdel`;
+  const reply = await request({ method: "POST", path, also: [404] }, options);
+  if (reply.status === 404) return undefined;
+  return entryOf(key, reply, { revision: revisionOf(reply, "unknown") });
 }

@@ -123,3 +123,14 @@ export interface IncrementOptions extends WriteCallOptions {
   /** The time to live of a counter that this call creates. An existing counter keeps its own. */
   readonly ttl?: Duration;
 }
+
+/**
+ * The options as they are now, because the program may change its object as soon as a call returns. An instance of a class
+ * stays as it is, because a copy would lose its getters.
+ */
+export function optionsAtCall<T extends object>(options: T): T {
+  // The name also fits an object of another realm, as test runners have. Programs without types may pass null.
+  const isPlain =
+    (options as { constructor?: { name: string } } | null)?.constructor?.name === "Object";
+  return isPlain ? { ...options } : options;
+}

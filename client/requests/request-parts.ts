@@ -3,6 +3,7 @@
 import type { RawRequest, Timing } from "./call.ts";
 import { badArgument, type Outcome } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
+import { valueCopyOf } from "../values/value-bytes.ts";
 import type { Selection } from "../values/selection.ts";
 
 /** The maximum time for which a node waits until its state is recent enough. */
@@ -158,6 +159,16 @@ export function headerText(text: string, field: string): string {
   if (/^[ -~]{1,255}$/.test(text)) return text;
   const detail = `\`${field}\` has to be 1 to 255 printable ASCII characters`;
   throw badArgument(detail, field, { outcome: "not_applied" });
+}
+
+/** A request as it is now. The program may change or reuse its headers and its bytes as soon as a call returns. */
+export function requestAtCall(request: RawRequest): RawRequest {
+  const { headers, body } = request;
+  return {
+    ...request,
+    ...(headers === undefined ? {} : { headers: { ...headers } }),
+    ...(ArrayBuffer.isView(body) ? { body: valueCopyOf(body) } : {}),
+  };
 }
 
 /** Rejects what cannot be sent. It would otherwise look like a lost connection, until the call times out. */

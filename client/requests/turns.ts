@@ -8,21 +8,13 @@
 
 import { KvError } from "../values/error.ts";
 import type { Call, Reply } from "./call.ts";
-import { LastAnswer, notSent } from "./last-answer.ts";
-import { abortedBy } from "./limit.ts";
 import type { RequestLoop } from "./request-loop.ts";
+import { WaitingCalls } from "./waiting-calls.ts";
 
 /** The maximum number of requests under way: enough for a cluster whose answers take 100 ms. */
 const runningMax = 128;
 /** The maximum size of their bodies. A node that gets more is slower than the turn of a call, and gets all of it again. */
 const bytesMax = 8 << 20;
-
-interface Waiting {
-  readonly bytes: number;
-  readonly sinceMs: number;
-  readonly begin: () => void;
-  readonly reject: (error: KvError) => void;
-}
 
 export class Turns {
   readonly #requests: Pick<RequestLoop, "ask">;
@@ -45,39 +37,37 @@ export class Turns {
 }
 
 class Lane {
-  readonly #lastAnswer: LastAnswer;
-  readonly #waiting = new Set<Waiting>();
+  /** Each call has the size of its body. */
+  readonly #waiting: WaitingCalls<number>;
   #running = 0;
   /** The size of the bodies under way. */
   #bytes = 0;
 
   constructor(timeoutMs: number, closing: AbortSignal) {
-    this.#lastAnswer = new LastAnswer(timeoutMs);
-    closing.addEventListener("abort", () => {
-      for (const { reject } of this.#waiting) reject(abortedBy(closing));
-    });
+    this.#waiting = new WaitingCalls(timeoutMs, closing);
   }
 
   /** Calls `ask` when it is the turn of the call. */
   async run(call: Call, ask: () => Promise<Reply>): Promise<Reply> {
+    const waiting = this.#waiting;
     const bytes = call.body?.length ?? 0;
-    if (this.#waiting.size > 0 || !this.#hasRoom(bytes)) await this.#turn(call, bytes);
+    if (waiting.calls.size > 0 || !this.#hasRoom(bytes)) await waiting.add(call, bytes).turn;
     else this.#take(bytes);
     try {
       const reply = await ask();
-      this.#lastAnswer.came();
+      waiting.answered();
       return reply;
     } catch (error) {
-      if (KvError.is(error) && error.status === null) this.#rejectOverdue(error);
-      else this.#lastAnswer.came();
+      if (KvError.is(error) && error.status === null) waiting.rejectOverdue(error);
+      else waiting.answered();
       throw error;
     } finally {
       this.#running--;
       this.#bytes -= bytes;
-      for (const next of this.#waiting) {
-        if (!this.#hasRoom(next.bytes)) break;
-        this.#take(next.bytes);
-        next.begin();
+      for (const { about: nextBytes, begin } of waiting.calls) {
+        if (!this.#hasRoom(nextBytes)) break;
+        this.#take(nextBytes);
+        begin();
       }
     }
   }
@@ -90,39 +80,5 @@ class Lane {
   #take(bytes: number): void {
     this.#running++;
     this.#bytes += bytes;
-  }
-
-  /** Resolves when other calls have ended and there is room for this one. */
-  #turn({ signal, write }: Call, bytes: number): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const leave = (): void => {
-        this.#waiting.delete(waiting);
-        signal?.removeEventListener("abort", abort);
-      };
-      const waiting: Waiting = {
-        bytes,
-        sinceMs: performance.now(),
-        begin: () => {
-          leave();
-          resolve();
-        },
-        reject: (error) => {
-          leave();
-          reject(error.withOutcome(write ? "not_applied" : undefined));
-        },
-      };
-      const abort = (): void => {
-        if (signal !== undefined) waiting.reject(abortedBy(signal));
-      };
-      this.#waiting.add(waiting);
-      if (signal?.aborted === true) abort();
-      else signal?.addEventListener("abort", abort);
-    });
-  }
-
-  #rejectOverdue(cause: KvError): void {
-    for (const { reject } of this.#lastAnswer.overdue(this.#waiting)) {
-      reject(notSent(cause, undefined));
-    }
   }
 }

@@ -24,8 +24,7 @@ const ownNames =
   /^(?:host|connection|content-length|transfer-encoding|accept-encoding|keep-alive|expect|upgrade|te|trailer)$/i;
 
 /**
- * Returns a copy of the body with its head, because the caller may change the body before it is sent. Null if the path
- * or a header is not a plain one. `fetch` then decides what it means, or that it is wrong.
+ * Returns the head with the body. Null if the path or a header is not a plain one. `fetch` then decides what it means, or that it is wrong.
  */
 export function encodedRequest(
   host: string,

@@ -1,5 +1,7 @@
 /** A range of keys, as listings, counts, deletions, transactions and watches take it. */
 
+import { compareAsNodes } from "./key-order.ts";
+
 /**
  * Keys are ordered by their UTF-8 bytes. A key has to match all given parts. Without any part, all keys
  * match.
@@ -10,4 +12,10 @@ export interface Selection {
   readonly start?: string | undefined;
   /** The first key after the range. */
   readonly end?: string | undefined;
+}
+
+export function isSelected(key: string, { prefix = "", start, end }: Selection): boolean {
+  if (!key.startsWith(prefix)) return false;
+  const isAfterStart = typeof start !== "string" || compareAsNodes(key, start) >= 0;
+  return isAfterStart && (typeof end !== "string" || compareAsNodes(key, end) < 0);
 }

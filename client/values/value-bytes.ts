@@ -14,3 +14,7 @@ export function valueBytesOf(value: Value): Uint8Array {
   const detail = "a value is a string or a Uint8Array";
   throw badArgument(detail, "value", { outcome: "not_applied" });
 }
+
+/** The bytes of a value as they are now. The program may change or reuse its array as soon as a call returns. */
+export const valueCopyOf = (value: Value): Uint8Array =>
+  typeof value === "string" ? bytesOf(value) : new Uint8Array(valueBytesOf(value));

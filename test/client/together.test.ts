@@ -98,15 +98,15 @@ test("a call that is alone, or that has options, is a plain request", () =>
     ]);
   }));
 
-test("a second write of a key ends a batch, and reads of one key share an answer", () =>
+test("a second write of a key has the next request, and reads of one key share an answer", () =>
   withBatches(async ({ kv, server, store }) => {
     const writes = ["a", "b", "a", "c"].map((key, at) => kv.put(key, String(at)));
     const revisions = (await Promise.all(writes)).map(({ revision }) => revision);
     assert.is(new Set(revisions).size, 2);
-    assert.equal(sizes(server), [2, 2]);
+    assert.equal(sizes(server), [3, 1]);
     store.rows.set("a", { value: "x", revision: 9 });
     const [one, two, other] = await Promise.all([kv.get("a"), kv.get("a"), kv.get("b")]);
-    assert.equal(sizes(server), [2, 2, 2]);
+    assert.equal(sizes(server), [3, 1, 2]);
     one?.value.fill(0);
     assert.equal([two?.text(), two?.revision, other?.text()], ["x", 9, "1"]);
   }));

@@ -1,0 +1,166 @@
+/**
+ * Calls on one key take effect in the order in which the program made them. Requests travel over several connections and
+ * may be retried, so the client sends a call only after the earlier calls on its keys have ended.
+ *
+ * Calls that cannot change each other's effect form a *group* and run at the same time: reads, and additions to a
+ * counter. A write is a group of its own. Each key has a chain of groups:
+ *
+ *   put ◄── get, get, get ◄── incr, incr ◄── delete
+ *
+ * A group takes no more calls once another call waits for it. So a call waits only for earlier calls, and calls with
+ * several keys cannot wait for each other in a circle.
+ */
+
+import type { Call } from "../requests/call.ts";
+import type { IncrementOptions } from "../requests/options.ts";
+import { WaitingCalls } from "../requests/waiting-calls.ts";
+import { isPassing } from "../values/error.ts";
+import type { Integer } from "../values/integer.ts";
+import { isSelected, type Selection } from "../values/selection.ts";
+
+/**
+ * How a call uses a key. Calls with equal uses form a group, except for `write`. `look` is a read that may take long: it
+ * waits for earlier writes, and no later call waits for it.
+ */
+export type Use = "read" | "look" | "write" | `add${string}`;
+
+/** A range has only the uses `look` and `write`. */
+export interface Claim {
+  readonly keys: string | Selection;
+  readonly use: Use;
+}
+
+/** Additions without bounds give the same sum in any order. Additions with bounds do so only if they are equal. */
+export const additionUse = (
+  by: Integer,
+  { min, max }: Pick<IncrementOptions, "min" | "max">,
+): Use => (min === undefined && max === undefined ? "add" : `add ${by} ${min} ${max}`);
+
+/** Programs without types may pass a number as a key. Anything else is rejected when the call is sent. */
+export const textOfKey = (key: unknown): string =>
+  typeof key === "string" ? key : typeof key === "number" ? String(key) : "";
+
+class Group {
+  readonly keys: Claim["keys"];
+  readonly use: Use;
+  /** The group before this one on its key. Null after this group has ended. */
+  before: Group | null;
+  /** Whether further calls may join. */
+  isOpen: boolean;
+  /** The calls that have not ended. A call ends only after the groups that it waits for. */
+  calls = 0;
+  /** Null until a call waits for the group. */
+  onEnd: (() => void)[] | null = null;
+
+  constructor({ keys, use }: Claim, before: Group | null) {
+    this.keys = keys;
+    this.use = use;
+    this.before = before;
+    this.isOpen = use !== "write";
+  }
+
+  /** Resolves when all calls have ended. */
+  close(): Promise<void> {
+    this.isOpen = false;
+    return new Promise((resolve) => void (this.onEnd ??= []).push(resolve));
+  }
+}
+
+export class CallOrder {
+  /** The newest group of each key that has calls. */
+  readonly #last = new Map<string, Group>();
+  /** The deletions of ranges that have not ended. */
+  readonly #ranges = new Set<Group>();
+  readonly #waiting: WaitingCalls<null>;
+
+  /** `timeoutMs` is the time limit of a call. All waiting calls are rejected when `closing` aborts. */
+  constructor(timeoutMs: number, closing: AbortSignal) {
+    this.#waiting = new WaitingCalls(timeoutMs, closing);
+  }
+
+  /**
+   * Calls `send` when the earlier calls on these keys have ended: at once, if there are none. Later calls wait until its
+   * promise has settled, or until it calls `leave`.
+   */
+  async run<T>(
+    claims: readonly Claim[],
+    call: Pick<Call, "signal" | "write">,
+    send: (leave: () => void) => Promise<T>,
+  ): Promise<T> {
+    const earlier: Promise<void>[] = [];
+    // All waits come before the first join, so that a call does not wait for itself.
+    for (const claim of claims) this.#collectEarlier(claim, earlier);
+    const groups: Group[] = [];
+    for (const claim of claims) if (claim.use !== "look") groups.push(this.#join(claim));
+    const leave = (): void => {
+      for (const group of groups.splice(0)) this.#leave(group);
+    };
+    if (earlier.length > 0) await this.#turn(Promise.all(earlier), call, leave);
+    try {
+      const result = await send(leave);
+      if (this.#waiting.calls.size > 0) this.#waiting.answered();
+      return result;
+    } catch (error) {
+      if (isPassing(error)) this.#waiting.rejectOverdue(error);
+      throw error;
+    } finally {
+      leave();
+    }
+  }
+
+  async #turn(
+    earlier: Promise<unknown>,
+    call: Pick<Call, "signal" | "write">,
+    leave: () => void,
+  ): Promise<void> {
+    const { turn, begin } = this.#waiting.add(call, null);
+    void earlier.then(begin);
+    try {
+      await turn;
+    } catch (error) {
+      // Later calls must not overtake the calls before this one.
+      void earlier.then(leave);
+      throw error;
+    }
+  }
+
+  #collectEarlier({ keys, use }: Claim, earlier: Promise<void>[]): void {
+    for (const range of this.#ranges) {
+      if (overlaps(keys, range.keys as Selection)) earlier.push(range.close());
+    }
+    const waitFor = (last: Group | undefined): void => {
+      if (last === undefined) return;
+      const isAlongside = use === "look" ? last.use === "read" : last.isOpen && last.use === use;
+      const group = isAlongside ? last.before : last;
+      if (group !== null && group.calls > 0) earlier.push(group.close());
+    };
+    if (typeof keys === "string") return waitFor(this.#last.get(keys));
+    for (const [key, last] of this.#last) if (isSelected(key, keys)) waitFor(last);
+  }
+
+  #join(claim: Claim): Group {
+    const { keys, use } = claim;
+    const last = typeof keys === "string" ? this.#last.get(keys) : undefined;
+    const group = last?.isOpen === true && last.use === use ? last : new Group(claim, last ?? null);
+    group.calls++;
+    if (typeof keys === "string") this.#last.set(keys, group);
+    else this.#ranges.add(group);
+    return group;
+  }
+
+  #leave(group: Group): void {
+    if (--group.calls > 0) return;
+    const { keys } = group;
+    group.before = null;
+    if (typeof keys !== "string") this.#ranges.delete(group);
+    else if (this.#last.get(keys) === group) this.#last.delete(keys);
+    for (const resolve of group.onEnd ?? []) resolve();
+  }
+}
+
+/** Two ranges are compared by their prefixes alone, so the answer may be true for ranges without a common key. */
+function overlaps(keys: Claim["keys"], range: Selection): boolean {
+  if (typeof keys === "string") return isSelected(keys, range);
+  const [one, other] = [textOfKey(keys.prefix), textOfKey(range.prefix)];
+  return one.startsWith(other) || other.startsWith(one);
+}

@@ -1,0 +1,230 @@
+/**
+ * The calls of the client about keys and ranges. Each one waits for the earlier calls on its keys (`call-order.ts`), and
+ * then shares a request with other calls (`together.ts`) or sends its own. The arguments belong to the call: `client.ts`
+ * has copied them.
+ */
+
+import { additionUse, CallOrder, textOfKey, type Use } from "./call-order.ts";
+import type { Written } from "./batch.ts";
+import { isDotKey } from "./dot-keys.ts";
+import { pagesOf, type Page, type PageOptions } from "./listing.ts";
+import { partsOfKey, partsOfTxn } from "./part-names.ts";
+import { readKey, type KeyRead } from "./read-key.ts";
+import { claimsOf, transactionSender } from "./send-transaction.ts";
+import { Together, type TogetherPort } from "./together.ts";
+import { plainView, Transaction, type TransactionView } from "./transaction.ts";
+import { isPromised, update, type ChangeOf, type UpdateOptions } from "./update.ts";
+import { deleteKey, getAndDeleteKey, incrementKey, putKey, type WritePort } from "./write-key.ts";
+import type { Reply } from "../requests/call.ts";
+import {
+  optionsAtCall,
+  type CallOptions,
+  type DeleteOptions,
+  type DeleteRangeOptions,
+  type GetOptions,
+  type IncrementOptions,
+  type PutOptions,
+  type WaitOptions,
+  type WriteCallOptions,
+} from "../requests/options.ts";
+import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
+import { queryText, recencyParameters, selectionParameters } from "../requests/request-parts.ts";
+import type { Value } from "../values/bytes.ts";
+import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
+import { badArgument } from "../values/error.ts";
+import type { Integer } from "../values/integer.ts";
+import type { Selection } from "../values/selection.ts";
+import type { Duration } from "../values/time.ts";
+import { valueCopyOf } from "../values/value-bytes.ts";
+
+/** The maximum number of keys that `getMany` reads at the same time. They fit into one request. */
+const keysAtOnceMax = 128;
+
+export interface KeyCallsPort extends Pick<
+  TogetherPort,
+  "hasIdempotencyKeys" | "timeoutMs" | "ask"
+> {
+  readonly closing: AbortSignal;
+  /** Whether calls can share a request at this moment. */
+  readonly sharesRequests: () => boolean;
+  readonly request: WritePort["request"];
+  readonly read: (request: KeyRead, options: GetOptions) => Promise<Reply>;
+}
+
+type ReadOptions = GetOptions & Partial<WaitOptions>;
+
+export class KeyCalls {
+  readonly #port: KeyCallsPort;
+  readonly #order: CallOrder;
+  readonly #together: Together;
+  /** Sends the requests of a call whose turn has come. */
+  readonly #writes: WritePort;
+
+  constructor(port: KeyCallsPort) {
+    const { request, read, timeoutMs, closing } = port;
+    this.#port = port;
+    this.#order = new CallOrder(timeoutMs, closing);
+    const writes: WritePort = {
+      request,
+      updates: {
+        row: (key, options) => this.#row(key, options),
+        txn: () => new Transaction(transactionSender(request, partsOfKey), plainView),
+        closing,
+      },
+    };
+    this.#writes = writes;
+    this.#together = new Together({
+      ...port,
+      isOn: port.sharesRequests,
+      write: ({ key, value }, options) =>
+        value === null ? deleteKey(writes, key, options) : putKey(writes, { key, value }, options),
+      read: async (key, options) => (await readKey(read, key, options)) ?? undefined,
+    });
+  }
+
+  put(key: string, value: Uint8Array, options: PutOptions): Promise<Written> {
+    const send = (): Promise<Written> =>
+      this.#together.put(key, value, options) ?? putKey(this.#writes, { key, value }, options);
+    return this.#inOrder(key, "write", options, send);
+  }
+
+  delete(key: string, options: DeleteOptions): Promise<Written> {
+    const send = (): Promise<Written> =>
+      this.#together.delete(key, options) ?? deleteKey(this.#writes, key, options);
+    return this.#inOrder(key, "write", options, send);
+  }
+
+  get(key: string, options: ReadOptions): Promise<Entry | undefined | null> {
+    return this.#inOrder(key, readingOf(options), options, () => this.#get(key, options));
+  }
+
+  getMany(keys: readonly string[], options: GetOptions): Promise<(Entry | undefined)[]> {
+    const use = readingOf(options);
+    const claims = Array.from(new Set(keys), (key) => ({ keys: textOfKey(key), use }));
+    return this.#order.run(claims, { signal: options.signal, write: false }, async () => {
+      const entries: (Entry | undefined)[] = [];
+      for (let at = 0; at < keys.length; at += keysAtOnceMax) {
+        const some = keys.slice(at, at + keysAtOnceMax).map((key) => this.#get(key, options));
+        entries.push(...((await Promise.all(some)) as (Entry | undefined)[]));
+      }
+      return entries;
+    });
+  }
+
+  async #get(key: string, options: ReadOptions): Promise<Entry | undefined | null> {
+    const { wait, after } = options;
+    if (wait === undefined && after !== undefined) {
+      throw badArgument("`after` needs `wait`", "after");
+    }
+    if (!isDotKey(key)) {
+      return this.#together.get(key, options) ?? readKey(this.#port.read, key, options);
+    }
+    if (wait !== undefined) {
+      throw badArgument("`get` cannot wait for the keys `.` and `..`; use `watch`", "key");
+    }
+    const row = await this.#row(key, options);
+    return row === undefined ? undefined : entryOfJson(row);
+  }
+
+  /** Reads a key with its lifetime. */
+  async #row(key: string, options: GetOptions): Promise<JsonEntry | undefined> {
+    // No key lies between a key and the same key with the smallest character behind it.
+    const range = { start: key, end: `${key}\u0001`, limit: 1 };
+    for await (const { rows } of pagesOf(this.#port.read, { ...options, ...range })) return rows[0];
+    return undefined;
+  }
+
+  update(
+    key: string,
+    change: ChangeOf<Entry | undefined, Value>,
+    options: UpdateOptions,
+  ): Promise<Entry | undefined> {
+    return this.#inOrder(key, "write", options, (leave) =>
+      update(this.#writes.updates, { ...options, key }, async (entry) => {
+        const changed = change(entry);
+        // The function may wait for another call on this key.
+        if (isPromised(changed)) leave();
+        const value = isPromised(changed) ? await changed : changed;
+        const contentType = options.contentType ?? entry?.contentType;
+        return value === undefined ? undefined : { value: valueCopyOf(value), contentType };
+      }),
+    );
+  }
+
+  incr(key: string, by: Integer, options: IncrementOptions): ReturnType<typeof incrementKey> {
+    const use = additionUse(by, options);
+    return this.#inOrder(key, use, options, () => incrementKey(this.#writes, { key, by }, options));
+  }
+
+  touch(key: string, ttl: Duration, options: WriteCallOptions): Promise<Entry | undefined> {
+    return this.#inOrder(key, "write", options, async () => {
+      const touching = this.#writes.updates.txn().do({ op: "touch", key, ttl });
+      const [result] = (await touching.commit(options)).results;
+      return result?.op === "touch" ? result.entry : undefined;
+    });
+  }
+
+  getAndDelete(key: string, options: WriteCallOptions): Promise<Entry | undefined> {
+    return this.#inOrder(key, "write", options, () => getAndDeleteKey(this.#writes, key, options));
+  }
+
+  txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E> {
+    const send = transactionSender(this.#port.request, partsOfTxn);
+    return new Transaction((json, given) => {
+      const options = optionsAtCall(given);
+      const call = { signal: options.signal, write: true };
+      return this.#order.run(claimsOf(json), call, () => send(json, options));
+    }, view);
+  }
+
+  /** The first page waits for the earlier writes in the range. */
+  async *list(options: PageOptions): AsyncGenerator<Page, void> {
+    await this.#onRange(options, "look", options, async () => {});
+    yield* pagesOf(this.#port.read, options);
+  }
+
+  count(selection: Selection & GetOptions): Promise<number> {
+    return this.#onRange(selection, "look", selection, async () => {
+      const parameters = { ...selectionParameters(selection), ...recencyParameters(selection) };
+      const path = `/v1/kv${queryText({ ...parameters, count: "true" })}`;
+      const { count } = jsonOf(await this.#port.read({ path }, selection));
+      if (typeof count !== "number") throw notOfNode();
+      return count;
+    });
+  }
+
+  deleteRange(
+    selection: Selection,
+    options: DeleteRangeOptions,
+  ): Promise<{ readonly deleted: number; readonly revision: number }> {
+    const limit = options.limit?.toString();
+    const path = `/v1/kv${queryText({ ...selectionParameters(selection), limit }, "not_applied")}`;
+    return this.#onRange(selection, "write", options, async () => {
+      const reply = await this.#port.request({ method: "DELETE", path }, options);
+      return { deleted: Number(jsonOf(reply)["deleted"]), revision: revisionOf(reply, "unknown") };
+    });
+  }
+
+  #inOrder<T>(
+    key: string,
+    use: Use,
+    { signal }: CallOptions,
+    send: (leave: () => void) => Promise<T>,
+  ): Promise<T> {
+    const write = use !== "read" && use !== "look";
+    return this.#order.run([{ keys: textOfKey(key), use }], { signal, write }, send);
+  }
+
+  #onRange<T>(
+    keys: Selection,
+    use: "look" | "write",
+    { signal }: CallOptions,
+    send: () => Promise<T>,
+  ): Promise<T> {
+    return this.#order.run([{ keys, use }], { signal, write: use === "write" }, send);
+  }
+}
+
+/** A read that waits for a change, or for a revision, must not hold up the write that it waits for. */
+const readingOf = ({ wait, minRevision }: ReadOptions): Use =>
+  wait === undefined && minRevision === undefined ? "read" : "look";

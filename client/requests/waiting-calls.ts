@@ -1,0 +1,70 @@
+/** Calls that wait for earlier calls before they are sent. A call leaves when it begins, is aborted, or is overdue. */
+
+import type { KvError } from "../values/error.ts";
+import type { Call } from "./call.ts";
+import { LastAnswer, notSent } from "./last-answer.ts";
+import { abortedBy } from "./limit.ts";
+
+export interface WaitingCall<T> {
+  readonly about: T;
+  readonly sinceMs: number;
+  /** Resolves after `begin`. Rejects if the call is not sent. */
+  readonly turn: Promise<void>;
+  readonly begin: () => void;
+  readonly reject: (error: KvError) => void;
+}
+
+export class WaitingCalls<T> {
+  /** In the order of arrival. */
+  readonly calls = new Set<WaitingCall<T>>();
+  readonly #lastAnswer: LastAnswer;
+
+  /** `timeoutMs` is the time limit of a call. All waiting calls are rejected when `closing` aborts. */
+  constructor(timeoutMs: number, closing: AbortSignal) {
+    this.#lastAnswer = new LastAnswer(timeoutMs);
+    closing.addEventListener("abort", () => {
+      for (const { reject } of this.calls) reject(abortedBy(closing));
+    });
+  }
+
+  add({ signal, write }: Pick<Call, "signal" | "write">, about: T): WaitingCall<T> {
+    const leave = (): void => {
+      this.calls.delete(call);
+      signal?.removeEventListener("abort", abort);
+    };
+    let settle: (error: KvError | null) => void = () => {};
+    const turn = new Promise<void>((resolve, reject) => {
+      settle = (error) => {
+        leave();
+        if (error === null) resolve();
+        else reject(error.withOutcome(write ? "not_applied" : undefined));
+      };
+    });
+    const call = {
+      about,
+      sinceMs: performance.now(),
+      turn,
+      begin: () => settle(null),
+      reject: settle,
+    };
+    const abort = (): void => {
+      if (signal !== undefined) settle(abortedBy(signal));
+    };
+    this.calls.add(call);
+    if (signal?.aborted === true) abort();
+    else signal?.addEventListener("abort", abort);
+    return call;
+  }
+
+  /** An earlier call has got its answer. */
+  answered(): void {
+    this.#lastAnswer.came();
+  }
+
+  /** An earlier call has failed with `cause`. Rejects the calls that have waited in vain for the time of a call. */
+  rejectOverdue(cause: KvError): void {
+    for (const { reject } of this.#lastAnswer.overdue(this.calls)) {
+      reject(notSent(cause, undefined));
+    }
+  }
+}
