@@ -52,11 +52,12 @@ export const timeText = (wallMs: number): string => new Date(wallMs).toLocaleTim
 export const momentText = (wallMs: number): string =>
   new Date(wallMs).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
 
-/** A measured number: the four digits that say most. */
+/** A measured number: the four digits that say most, and all before the decimal point. */
 export function numberText(number: number): string {
-  const rounded = Number(number.toPrecision(4));
+  const isLarge = Math.abs(number) >= 1e4 && Math.abs(number) < 1e21;
+  const rounded = isLarge ? Math.round(number) : Number(number.toPrecision(4));
   // Very large and very small numbers have an exponent.
   return /e/.test(String(rounded))
     ? String(rounded)
-    : rounded.toLocaleString(undefined, { maximumSignificantDigits: 4 });
+    : rounded.toLocaleString(undefined, { maximumSignificantDigits: 21 });
 }

@@ -29,7 +29,7 @@ export interface SeriesData {
   readonly from: number;
   /** The time at which the last bucket ends. */
   readonly to: number;
-  /** The time of one bucket, such as `1m`. */
+  /** The time of one bucket, such as `1m`. The first and the last one are cut to the time that was asked for. */
   readonly step: string;
   /** The buckets by the names of the series. Null if there is no such series. */
   readonly series: Readonly<Record<string, readonly SeriesBucket[] | null>>;
@@ -49,7 +49,7 @@ export type SeriesTime = Date | number | string;
 export interface SeriesOptions extends GetOptions {
   /** Default: an hour ago. */
   readonly from?: SeriesTime;
-  /** Default: now. */
+  /** The end, which is not included. Default: now. */
   readonly to?: SeriesTime;
   /** Maximum number of buckets for each series, from 1 to 1,000. Default: 60. */
   readonly points?: number;

@@ -10,7 +10,6 @@ type Found = Extract<SeriesAnswer, { readonly ok: true }>;
 
 const barColumnsMax = 40;
 const minuteMs = 60_000;
-const digits = 4;
 
 /** `columns` is the width of the terminal; null if the output is not a terminal. */
 export function renderSeries({ series, events, stepMs }: Found, columns: number | null): string {
@@ -35,9 +34,8 @@ export function renderSeries({ series, events, stepMs }: Found, columns: number 
 
 function valueTexts(point: SeriesPoint): string[] {
   const { count, min, max } = point;
-  const [average, least, most] = [averageOf(point), min, max].map(numberText);
   const amount = `${count} ${count === 1 ? "value" : "values"}`;
-  return [`avg ${average}`, `min ${least}`, `max ${most}`, amount];
+  return [`avg ${averageText(point)}`, `min ${numberText(min)}`, `max ${numberText(max)}`, amount];
 }
 
 /** Lines whose cells begin below each other. */
@@ -53,11 +51,22 @@ function inColumns(rows: readonly (readonly string[])[]): string[] {
 
 const averageOf = ({ sum, count }: SeriesPoint): number => (count === 0 ? 0 : sum / count);
 
-const numberText = (number: number): string => String(Number(number.toPrecision(digits)));
+/** At least `digits` digits and two decimal places, without zeros at the end. Whole numbers are never rounded. */
+function roundedText(number: number, digits: number): string {
+  const isLarge = Math.abs(number) >= 10 ** (digits - 2);
+  return String(Number(isLarge ? number.toFixed(2) : number.toPrecision(digits)));
+}
 
-/** In UTC, in a form that `--from` takes. */
-const timeText = (timeMs: number, stepMs: number): string =>
-  `${new Date(timeMs).toISOString().slice(0, stepMs % minuteMs === 0 ? 16 : 19)}Z`;
+/** Further digits of a sum are errors of floating-point additions. */
+const numberText = (number: number): string => roundedText(number, 12);
+
+const averageText = (point: SeriesPoint): string => roundedText(averageOf(point), 4);
+
+/** In UTC, in a form that `--from` takes. The first bucket may begin within a minute. */
+function timeText(timeMs: number, stepMs: number): string {
+  const hasSeconds = stepMs % minuteMs !== 0 || timeMs % minuteMs !== 0;
+  return `${new Date(timeMs).toISOString().slice(0, hasSeconds ? 19 : 16)}Z`;
+}
 
 /**
  * Adds a bar to each line. The longest one stands for the greatest number. Bars begin at 0 or, if there are negative
@@ -83,7 +92,8 @@ export const seriesTable = ({ series, stepMs }: Found): Table => ({
       renderKey(name),
       timeText(point.time, stepMs),
       String(point.count),
-      ...[averageOf(point), point.min, point.max, point.sum].map(numberText),
+      averageText(point),
+      ...[point.min, point.max, point.sum].map(numberText),
     ]),
   ),
 });

@@ -85,15 +85,26 @@ export interface SeriesRange {
   readonly fromMs: number;
   /** Where the last bucket ends. */
   readonly toMs: number;
-  /** The time of one bucket. */
+  /** The time of one bucket. The first and the last one may be shorter. */
   readonly stepMs: number;
 }
 
-export interface SeriesQuery extends SeriesRange {
+/** The stored buckets of one level in a time. */
+export interface StoredSpan extends Pick<SeriesRange, "fromMs" | "toMs"> {
+  /** Position of the level. */
+  readonly level: number;
+}
+
+export interface SeriesPlan extends SeriesRange {
+  /** Where the first bucket would begin if it had a whole step. */
+  readonly originMs: number;
+  /** Together they cover the range. No stored bucket lies in two buckets of the answer. */
+  readonly spans: readonly StoredSpan[];
+}
+
+export interface SeriesQuery extends SeriesPlan {
   readonly type: "series";
   readonly name: string;
-  /** Position of the level whose buckets are read. `stepMs` is a multiple of its step. */
-  readonly level: number;
 }
 
 export interface SeriesPointsResult {

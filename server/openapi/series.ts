@@ -58,7 +58,10 @@ const lines =
 const found = object({
   from: { ...time, description: "Where the first bucket begins, in milliseconds since 1970." },
   to: { ...time, description: "Where the last bucket ends, in milliseconds since 1970." },
-  step: { ...textSchema, description: "The time of a bucket, such as `1m`." },
+  step: {
+    ...textSchema,
+    description: "The time of a bucket, such as `1m`. The first and the last may be shorter.",
+  },
   series: {
     type: "object",
     description: "The buckets by the names of the series. Null if there is no such series.",
@@ -86,7 +89,7 @@ const get: Described = {
     query("name", name, `A series. Can be repeated, at most ${seriesReadMax} times.`),
     prefix,
     query("from", moment, "Default: `-1h`, an hour ago."),
-    query("to", moment, "Default: `now`."),
+    query("to", moment, "The end, which is not included. Default: `now`."),
     query(
       "points",
       { type: "integer", minimum: 1, maximum: seriesPointsMax, default: seriesPointsDefault },
@@ -137,7 +140,10 @@ export const seriesPaths: Paths = {
       responses: {
         200: answer(
           "The values were added.",
-          object({ added: { type: "integer" }, revision: indexSchema }),
+          object(
+            { added: { type: "integer" }, revision: indexSchema, warning: textSchema },
+            { optional: ["warning"] },
+          ),
           { "X-KV-Revision": revisionHeader },
         ),
         ...refusals(notYet, [413, `There are more than ${seriesValuesMax} values.`], mismatch, [

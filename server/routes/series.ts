@@ -20,6 +20,7 @@ import { parseTimePoint, timePointForm } from "../format/time-point.ts";
 import type { HttpAnswer } from "../http/answer.ts";
 import { methodNotAllowed, problemAnswer } from "../http/problem.ts";
 import {
+  lineOrder,
   seriesLevelsInJson,
   seriesValuesInJson,
   seriesValuesInText,
@@ -98,16 +99,22 @@ async function add(call: JsonCall, series: SeriesPort): Promise<HttpAnswer> {
   const values = write.ok ? valuesIn(call, write.bytes) : write;
   if (!write.ok || !values.ok) return problemAnswer(values as Failure, asWrite);
   const done = await series.add(values.value, write.idempotency);
-  if (!done.ok) return problemAnswer(done, asWrite);
+  if (!done.ok) {
+    const isTimeOfLine = hasLines(call) && done.field?.endsWith(".time") === true;
+    const detail = isTimeOfLine ? `${done.detail}; ${lineOrder}` : done.detail;
+    return problemAnswer({ ...done, detail }, asWrite);
+  }
   const { added, revision } = done;
-  return jsonAnswer(200, { added, revision }, { "X-KV-Revision": String(revision) });
+  const { warning } = values;
+  return jsonAnswer(200, { added, revision, warning }, { "X-KV-Revision": String(revision) });
 }
 
-function valuesIn({ head }: JsonCall, bytes: Uint8Array) {
-  const type = head.headers.get("content-type") ?? "";
-  if (/^text\/plain\s*(;|$)/i.test(type)) {
-    return seriesValuesInText(new TextDecoder().decode(bytes));
-  }
+const hasLines = ({ head }: JsonCall): boolean =>
+  /^text\/plain\s*(;|$)/i.test(head.headers.get("content-type") ?? "");
+
+function valuesIn(call: JsonCall, bytes: Uint8Array) {
+  if (hasLines(call)) return seriesValuesInText(new TextDecoder().decode(bytes));
+  const type = call.head.headers.get("content-type") ?? "";
   if (!/^application\/json\s*(;|$)/i.test(type)) return neitherForm;
   const json = parseJson(bytes);
   return json.ok ? seriesValuesInJson(json.value) : json;

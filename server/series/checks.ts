@@ -11,6 +11,7 @@ import {
   type SeriesValue,
 } from "../commands/series.ts";
 import { stepText } from "../format/series-json.ts";
+import { isLikeSeconds } from "../format/time-point.ts";
 import { levels } from "../machines/series-levels.ts";
 import { badRequest, invalidValue, type Failure } from "../store/failure.ts";
 import { seriesAnswerMax, seriesPointsMax, seriesReadMax } from "../store/series.ts";
@@ -19,6 +20,7 @@ import type { AskedRange } from "./plan.ts";
 /** The clock of a client may be ahead by this time. A later value is refused. */
 const aheadMsMax = 60_000;
 const dayMs = 86_400_000;
+const keptMsMax = Math.max(...levels.map((level) => level.keptMsMax));
 
 const nameForm = /^[^\s\p{Cc}*][^\s\p{Cc}]*$/u;
 const nameText = `1 to ${seriesNameBytesMax} bytes without spaces and without \`*\` at the beginning`;
@@ -79,10 +81,15 @@ function wrongTime(
   }
   if (timeMs > oldestMs) return null;
   const days = (nowMs - oldestMs) / dayMs;
-  return badRequest(
-    `\`${field}\` is older than ${days} days, and no series reaches back so far`,
-    field,
-  );
+  const detail = `\`${field}\` is older than ${days} days, and no series reaches back so far`;
+  return inSeconds(timeMs, nowMs, field) ?? badRequest(detail, field);
+}
+
+/** As milliseconds, today's seconds since 1970 are a time in 1970, which no level reaches. */
+function inSeconds(time: number, nowMs: number, field: string): Failure | null {
+  if (!isLikeSeconds(time) || time > nowMs - keptMsMax) return null;
+  const detail = `\`${field}\` is ${time}, which seems to be in seconds`;
+  return badRequest(`${detail}; use milliseconds since 1970, such as ${time * 1_000}`, field);
 }
 
 /** `kept` are the levels as they are now. */
@@ -123,7 +130,9 @@ export function wrongNames(names: readonly string[]): Failure | null {
   return null;
 }
 
-export function wrongRange({ fromMs, toMs, points }: AskedRange): Failure | null {
+export function wrongRange({ fromMs, toMs, nowMs, points }: AskedRange): Failure | null {
+  const wrongUnit = inSeconds(fromMs, nowMs, "from") ?? inSeconds(toMs, nowMs, "to");
+  if (wrongUnit !== null) return wrongUnit;
   if (fromMs >= toMs) return badRequest("`from` is not before `to`; exchange them", "from");
   if (Number.isSafeInteger(points) && points >= 1 && points <= seriesPointsMax) return null;
   return invalidValue("points", points, `a whole number from 1 to ${seriesPointsMax}`);

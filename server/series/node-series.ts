@@ -9,6 +9,7 @@ import { prefixRange } from "../commands/key-range.ts";
 import type {
   SeriesCommand,
   SeriesLevel,
+  SeriesPlan,
   SeriesPoint,
   SeriesResult,
   SeriesValue,
@@ -40,7 +41,7 @@ import {
   wrongSize,
   wrongValues,
 } from "./checks.ts";
-import { planOf, type SeriesPlan } from "./plan.ts";
+import { planOf } from "./plan.ts";
 
 export interface NodeSeriesOptions {
   readonly clock: Pick<Clock, "wallMs" | "after">;
@@ -134,8 +135,10 @@ export class NodeSeries implements SeriesPort {
   async read({ names, prefix = "", ...asked }: SeriesReading): Promise<SeriesAnswer> {
     const nowMs = this.#options.clock.wallMs();
     const { from = -hourMs, to = 0, points = seriesPointsDefault, ...options } = asked;
-    // A value of this millisecond belongs to the answer.
-    const range = { fromMs: timeOf(from, nowMs), toMs: timeOf(to, nowMs) + 1, nowMs, points };
+    const [fromMs, endMs] = [timeOf(from, nowMs), timeOf(to, nowMs)];
+    // "Up to now" includes this millisecond, and so does a question about one moment.
+    const toMs = to === 0 || endMs === fromMs ? endMs + 1 : endMs;
+    const range = { fromMs, toMs, nowMs, points };
     const wrong = wrongRange(range) ?? (names === undefined ? null : wrongNames(names));
     if (wrong !== null) return wrong;
     const seen = await this.levels(options);

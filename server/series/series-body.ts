@@ -22,11 +22,15 @@ import {
 } from "../commands/series.ts";
 import { Fields, reading } from "../format/json-fields.ts";
 import { stepText } from "../format/series-json.ts";
-import { parseTimePoint, timePointForm } from "../format/time-point.ts";
+import { isLikeSeconds, parseTimePoint, timePointForm } from "../format/time-point.ts";
 import { levels } from "../machines/series-levels.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../store/failure.ts";
 
-type SeriesValues = Result<{ readonly value: readonly SeriesValue[] }>;
+type SeriesValues = Result<{
+  readonly value: readonly SeriesValue[];
+  /** Says what may be a mistake. */
+  readonly warning?: string | undefined;
+}>;
 
 export const seriesValuesInJson = (json: unknown): SeriesValues =>
   reading(() => {
@@ -92,17 +96,29 @@ function numberIn(fields: Fields, name: string): number {
 const numberForm = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const lineForm = "NAME VALUE, NAME TIME VALUE or NAME TIME SUM SQUARES MIN MAX COUNT";
 
+/** Graphite has the time after the value. */
+export const lineOrder =
+  "a line is NAME TIME VALUE: first the time, in seconds since 1970, then the value";
+
 export function seriesValuesInText(text: string): SeriesValues {
   const values: SeriesValue[] = [];
+  let warning: string | undefined;
   for (const [at, line] of text.split("\n").entries()) {
     const words = line.trim().split(/\s+/);
     if (words[0] === "") continue;
     const value = valueInLine(words, at + 1);
     if ("ok" in value) return value;
     values.push(value);
+    if (words.length === 3 && mayBeExchanged(value)) {
+      warning ??= `the value in line ${at + 1} looks like a time; ${lineOrder}`;
+    }
   }
-  return { ok: true, value: values };
+  return { ok: true, value: values, warning };
 }
+
+/** Such a line is not refused, because a series may have times as its values. */
+const mayBeExchanged = ({ timeMs, bucket: { sum } }: SeriesValue): boolean =>
+  isLikeSeconds(sum) && sum * 1_000 > (timeMs ?? Infinity);
 
 function valueInLine(
   [word = "", ...words]: readonly string[],
@@ -117,7 +133,7 @@ function valueInLine(
   const [first = 0, second = 0, squares = 0, min = 0, max = 0, count = 0] = numbers;
   const timeMs = Math.round(first * 1_000);
   if (numbers.length > 1 && timeMs <= 0) {
-    return invalidValue(field, words[0], "seconds since 1970 as the time");
+    return invalidValue(field, words[0], "seconds since 1970 as the time, before the value");
   }
   switch (numbers.length) {
     case 1:

@@ -28,7 +28,7 @@ test("one thing is no plural", () => {
 
 test("measured numbers have the digits that matter", () => {
   const numbers = [0.578_912, -3, 1_045_678, 1e99, 1e-30].map(numberText);
-  assert.equal(numbers, ["0.5789", "-3", "1,046,000", "1e+99", "1e-30"]);
+  assert.equal(numbers, ["0.5789", "-3", "1,045,678", "1e+99", "1e-30"]);
 });
 
 test("a key shows characters that would be invisible, or would change the order of others", () => {

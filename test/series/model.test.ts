@@ -37,9 +37,10 @@ function drawTime(random: SeededRandom, nowMs: number, keptMs: number): number |
 
 function pointsOf(kept: readonly Kept[], from: number, to: number, step: number): SeriesPoint[] {
   const points = new Map<number, number[]>();
+  const origin = step > dayMs ? Math.floor(from / dayMs) * dayMs : 0;
   for (const { timeMs, value } of kept) {
     if (timeMs < from || timeMs >= to) continue;
-    const time = Math.floor(timeMs / step) * step;
+    const time = Math.max(from, origin + Math.floor((timeMs - origin) / step) * step);
     points.set(time, [...(points.get(time) ?? []), value]);
   }
   return [...points]
@@ -53,6 +54,10 @@ function pointsOf(kept: readonly Kept[], from: number, to: number, step: number)
       squares: values.reduce((sum, value) => sum + value * value, 0),
     }));
 }
+
+/** The step of the finest level that certainly has this time, which is relative to now. */
+const storedStepAt = (time: number): number =>
+  levels.find(({ keptMsMin }) => keptMsMin >= -time)?.stepMs ?? hourMs;
 
 const names = ["cpu/web1", "cpu/web2"];
 
@@ -105,7 +110,9 @@ async function run(seed: number): Promise<void> {
     for (const name of names) {
       const answer = await series.read(name, { from, to, points });
       const { fromMs, toMs, stepMs } = answer;
-      assert.ok(fromMs <= series.nowMs + from && toMs > series.nowMs + to);
+      const [before, after] = [series.nowMs + from - fromMs, toMs - series.nowMs - to];
+      assert.ok(before >= 0 && before < storedStepAt(from), `${before} ms too early`);
+      assert.ok(after >= 0 && after <= storedStepAt(to - 1), `${after} ms too late`);
       assert.ok((toMs - fromMs) / stepMs <= points + 1, `${stepMs} for ${points} points`);
       const mine = kept.get(name) ?? [];
       // Where the longest level ends, the first bucket may have lost some of its values.
@@ -124,25 +131,38 @@ test("answers equal those of a program that keeps every value", async () => {
   for (let seed = 1; seed <= 12; seed++) await run(seed);
 });
 
-test("an answer that begins with an older bucket than its level keeps is whole", async () => {
+test("a month has its own sales, in any number of points", async () => {
   const series = new MemorySeries();
-  // A page of 10-second buckets ends within a bucket of two minutes.
+  const [from, to] = [Date.UTC(2025, 10, 1), Date.UTC(2025, 11, 1)];
+  for (let timeMs = Date.UTC(2025, 8, 1); timeMs < series.nowMs; timeMs += dayMs) {
+    await series.port.add([{ name: "sales", timeMs, isCount: true, bucket: bucketOf(1) }]);
+  }
+  for (const points of [1, 4, 7, 30, 1_000]) {
+    const answer = await series.read("sales", { from, to, points });
+    const sales = answer.points?.reduce((all, { sum }) => all + sum, 0);
+    assert.equal([sales, answer.fromMs, answer.toMs], [30, from, to], `${points} points`);
+    assert.ok((answer.points?.length ?? 0) <= points);
+  }
+});
+
+test("an answer that ends where a level begins has the buckets of that level from before", async () => {
+  const series = new MemorySeries();
+  // A page of 10-second buckets ends within a bucket of five minutes.
   const pageMs = 1_000_000;
   const edgeMs = Math.ceil(series.nowMs / pageMs) * pageMs;
-  const firstMs = Math.floor((edgeMs - 1) / (2 * minuteMs)) * 2 * minuteMs;
-  assert.ok(firstMs < edgeMs && edgeMs % (2 * minuteMs) !== 0);
+  assert.is.not(edgeMs % (5 * minuteMs), 0);
   const add = (timeMs: number): Promise<unknown> => {
     series.nowMs = timeMs;
     return series.port.add([{ name: "a", timeMs: null, isCount: false, bucket: bucketOf(1) }]);
   };
-  await add(firstMs);
+  for (const afterMs of [-1, 30_000]) await add(edgeMs + afterMs);
   // The last value closes a bucket of a new page, so outdated pages are deleted.
   for (const afterMs of [1, 20_000]) await add(edgeMs + dayMs + afterMs);
-  const { stepMs, points } = await series.read("a", {
-    from: -dayMs,
-    points: 1_000,
-  });
-  assert.equal([stepMs, points?.[0]?.time], [2 * minuteMs, firstMs]);
+  const { points } = await series.read("a", { from: -2 * dayMs, to: edgeMs + 30_000 });
+  assert.equal(
+    points?.map(({ count }) => count),
+    [1],
+  );
 });
 
 test("a lengthened level answers for the longer time as soon as it has all buckets of it", async () => {

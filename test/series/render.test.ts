@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { renderSeries } from "../../repl/render/series.ts";
+import { renderSeries, seriesTable } from "../../repl/render/series.ts";
 import { index } from "../../server/raft/entry.ts";
 
 const points = [1, 4, 0].map((sum, at) => ({
@@ -44,6 +44,17 @@ test("temperatures below zero have bars too, and the lowest has none", () => {
   const text = renderSeries({ ...found, events: [], series: [["a", degrees]] }, 80);
   const bars = text.split("\n").map((line) => line.replace(/[^█]/g, "").length);
   assert.equal(bars, [0, 12, 23, 0]);
+});
+
+test("no digit of a count, a sum or a value is wrong", () => {
+  const lineOf = (value: number, events: string[]): string =>
+    renderSeries({ ...found, events, series: [["a", [at(0, value)]]] }, null).slice(22);
+  assert.is(lineOf(12_345 / 2, ["a"]), "12345");
+  assert.is(lineOf((2 ** 53 - 1) / 2, ["a"]), "9007199254740991");
+  assert.is(lineOf((0.1 + 0.2) / 2, ["a"]), "0.3");
+  assert.is(lineOf(123_456.789, []), "avg 123456.79  min 123456.789  max 123456.789  2 values");
+  const { rows } = seriesTable({ ...found, series: [["a", [at(0, 12_345)]]] });
+  assert.equal(rows[0]?.slice(2), ["2", "12345", "12345", "12345", "24690"]);
 });
 
 test("a narrow terminal and a file get no bars", () => {

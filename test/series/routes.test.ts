@@ -53,7 +53,9 @@ test("late values count, and early ones are refused with a reason", async () => 
   const old = await add({ name: "a", value: 2, time: nowMs - 86_400_000 * 731 });
   assert.match(String(old.json["detail"]), "is older than 730 days");
   assert.is(store.writes, 2);
-  const { series } = (await read("name=a&from=-729d&points=1000")) as { series: { a: unknown[] } };
+  const { series } = (await read("name=a&from=-729d&to=2027-01-01&points=1000")) as {
+    series: { a: unknown[] };
+  };
   assert.is(series.a.length, 2);
 });
 
@@ -95,6 +97,45 @@ test("lines as istatd takes them", async () => {
     assert.is(status, 400, wrong);
     assert.match(String(json["detail"]), detail);
   }
+});
+
+test("a time in another unit or order is refused with the right one", async () => {
+  const { ask, add, lines, nowMs } = scene();
+  const seconds = nowMs / 1_000;
+  const inMs = `use milliseconds since 1970, such as ${nowMs}`;
+  const order = "NAME TIME VALUE: first the time, in seconds since 1970";
+  for (const [asked, detail] of [
+    [ask("GET", `${path}?name=a&from=${seconds}&to=${seconds + 60}`), inMs],
+    [ask("GET", `${path}?name=a&from=${seconds}`), inMs],
+    [ask("GET", `${path}?name=a&to=${seconds}`), inMs],
+    [add({ name: "a", value: 2, time: seconds }), inMs],
+    [lines(`a 42 ${seconds}`), order],
+    [lines(`a 9000000000 ${seconds}`), order],
+    [lines(`a ${nowMs} 42`), order],
+    [lines(`a -1 ${seconds}`), "seconds since 1970 as the time, before the value"],
+  ] as const) {
+    assert.match(String((await asked).json["detail"]), detail);
+  }
+  const { json } = await lines(`a ${seconds} 5\na ${seconds - 9_000} ${seconds}`);
+  assert.match(String(json["warning"]), `line 2 looks like a time; a line is ${order}`);
+  assert.is((await ask("GET", `${path}?name=a&from=1`)).status, 200);
+});
+
+test("a day that does not exist is refused, and one before 1970 is not a relative time", async () => {
+  const { ask, add } = scene();
+  for (const time of [
+    "2025-02-29",
+    "2025-04-31T10:00Z",
+    "2025-02-30T00:00%2B01:00",
+    "2025-13-01",
+  ]) {
+    assert.is((await ask("GET", `${path}?name=a&from=${time}`)).json["field"], "from", time);
+  }
+  for (const time of ["2024-02-29", "2025-03-01T00:30%2B01:00", "1970-01-01"]) {
+    assert.is((await ask("GET", `${path}?name=a&from=${time}`)).status, 200, time);
+  }
+  const old = await add({ name: "a", value: 2, time: "1969-12-31T23:00Z" });
+  assert.match(String(old.json["detail"]), "older than 730 days");
 });
 
 test("names in pages, and deletions by name and by prefix", async () => {

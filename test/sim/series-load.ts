@@ -97,7 +97,8 @@ export class SeriesLoad {
   /** Each of these nodes has applied everything. */
   check(processes: readonly SimProcess[]): void {
     if (!this.#isOn) return;
-    const range = { fromMs: 0, toMs: 50 * hourMs, stepMs: hourMs, level: 2 };
+    const time = { fromMs: 0, toMs: 50 * hourMs };
+    const range = { ...time, stepMs: hourMs, originMs: 0, spans: [{ ...time, level: 2 }] };
     for (const { id, life } of processes) {
       const found = life?.node.machine.lookup({ type: "series", name: counted, ...range });
       if (found?.type !== "series") continue;
