@@ -4,13 +4,23 @@
 groups:
   - name: kv
     rules:
+      # The metrics of a node vanish when it stops answering, and only `up` remains. This is `up` of the targets that
+      # are nodes: those that have ever answered as one, and those of a job named kv, kv-… or kv_….
+      - record: kv:up
+        expr: >-
+          up{job=~"kv([-_].*)?"}
+          or (up and on (job, instance) (kv_raft_leader_known or kv_standby_connected or last_over_time(kv:up[1d])))
+
       - alert: KvNoLeader
-        expr: kv_raft_leader_known == 0 or absent(kv_raft_leader_known)
+        expr: >-
+          kv_raft_leader_known == 0
+          or max by (job) (kv:up) == 0
+          or (absent(kv_raft_leader_known) unless on () kv:up)
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: >-
-            {{ if $labels.instance }}{{ $labels.instance }} knows no leader{{ else }}No node of kv answers{{ end }}
+            {{ if $labels.instance }}{{ $labels.instance }} knows no leader{{ else }}No node of {{ or $labels.job "kv" }} answers{{ end }}
           description: Most nodes are down, or cannot reach each other. Start them, and check the network between them.
 
       - alert: KvNodeDown
@@ -20,6 +30,14 @@ groups:
         annotations:
           summary: Node {{ $labels.peer }} of {{ $labels.job }} is down or cannot be reached
           description: The cluster works as long as most nodes do. Start the node before another one fails.
+
+      - alert: KvUnreachable
+        expr: kv:up == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Prometheus gets no metrics from {{ $labels.instance }} of {{ $labels.job }}
+          description: The node or standby is down, or refuses the token. No other alert watches it meanwhile.
 
       - alert: KvDiskFull
         expr: kv_disk_low == 1 or kv_disk_free_bytes < 2 * kv_disk_needed_bytes

@@ -69,6 +69,10 @@ const scenes: readonly (readonly [alert: string | null, differing: Record<string
   [null, {}],
   ["KvNoLeader", { kv_raft_leader_known: "0x40" }],
   ["KvNoLeader", absent],
+  [
+    "KvUnreachable",
+    { 'kv:up{job="a",instance="1"}': "0x40", 'kv:up{job="a",instance="2"}': "1x40" },
+  ],
   ["KvNodeDown", { 'kv_peer_connected{peer="2"}': "0x40" }],
   ["KvDiskFull", { kv_disk_low: "1x40" }],
   ["KvDiskFull", { kv_disk_free_bytes: "199x40" }],
@@ -99,6 +103,42 @@ test("each alert fires for its reason, and none for a healthy node", () => {
     ],
   }));
   check(["test", "rules"], { rule_files: [rulesPath], evaluation_interval: "15s", tests });
+});
+
+/** For a target that answers for `samples` scrapes, and then no more. A scrape takes place every five minutes. */
+function target(labels: string, metric: string, samples: number) {
+  const up = samples === 0 ? "0x600" : `1x${samples - 1} 0x${600 - samples}`;
+  const own =
+    samples === 0 ? [] : [{ series: `${metric}{${labels}}`, values: `1x${samples - 1} stale` }];
+  return [{ series: `up{${labels}}`, values: up }, ...own];
+}
+
+test("a dead cluster or standby is noticed beside one that works, also after two days", () => {
+  if (!hasPromtool) return skipped(whySkipped);
+  const [node, standby] = ["kv_raft_leader_known", "kv_standby_connected"];
+  const series = [
+    ...target('job="shop",instance="a"', node, 600),
+    ...target('job="shop",instance="standby"', standby, 2),
+    ...target('job="billing",instance="b"', node, 2),
+    ...target('job="billing",instance="c"', node, 2),
+    ...target('job="kv-new",instance="never-reached"', node, 0),
+    ...target('job="kvm",instance="another-program"', "machines", 2),
+  ];
+  const firing = [
+    'alertname="KvNoLeader",job="billing"',
+    'alertname="KvNoLeader",job="kv-new"',
+    'alertname="KvUnreachable",job="shop",instance="standby"',
+    'alertname="KvUnreachable",job="billing",instance="b"',
+    'alertname="KvUnreachable",job="billing",instance="c"',
+    'alertname="KvUnreachable",job="kv-new",instance="never-reached"',
+  ];
+  const checks = ["15m", "48h"].map((time) => ({
+    expr: 'count by (alertname, job, instance) (ALERTS{alertstate="firing"})',
+    eval_time: time,
+    exp_samples: firing.map((labels) => ({ labels: `{${labels}}`, value: 1 })),
+  }));
+  const tests = [{ interval: "5m", input_series: series, promql_expr_test: checks }];
+  check(["test", "rules"], { rule_files: [rulesPath], evaluation_interval: "5m", tests });
 });
 
 test.run();
