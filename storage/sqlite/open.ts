@@ -38,7 +38,7 @@ async function loadBetter(): Promise<SqliteDriver | null> {
       .replaceAll(/\s+/g, " ")
       .replace(/ (?:Tried:|Require stack:|Please try).*/, "");
     throw new SqliteMissing(
-      `the package better-sqlite3 cannot be loaded (${reason}); allow its install script, and run: npm rebuild better-sqlite3`,
+      `the package better-sqlite3 cannot be loaded (${reason}); allow its install script, and run \`npm rebuild better-sqlite3\``,
       { cause: error },
     );
   }

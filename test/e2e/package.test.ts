@@ -8,6 +8,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -343,8 +344,21 @@ async function released(scope: Scope, platform: string): Promise<string> {
 }
 
 scenario("a release has an executable that runs, with its checksum", async (scope) => {
-  const answer = await mustRun(scope, root, [await released(scope, ownPlatform), "--version"]);
+  const folder = scope.temporaryDirectory();
+  writeFileSync(join(folder, "bunfig.toml"), 'preload = ["./missing.js"]');
+  const answer = await mustRun(scope, folder, [await released(scope, ownPlatform), "--version"]);
   assert.ok(answer.startsWith(`kv/${version} `), answer);
+});
+
+scenario("a renamed package is released twice, and its archive is named rightly", async (scope) => {
+  const source = await sourceRepository(scope);
+  symlinkSync(join(root, "node_modules"), join(source, "node_modules"));
+  // Without `prepack` the archive has no program, but the same name.
+  await mustRun(scope, source, ["npm", "pkg", "set", "name=@example/kv", "scripts.prepack="]);
+  for (const _ of ["first", "second"]) {
+    const printed = await mustRun(scope, source, ["node", ".ci/release.ts", "package"]);
+    assert.is(printed, `release/example-kv-${version}.tgz\nrelease/SHA256SUMS\n`);
+  }
 });
 
 scenario("a release has executables for other systems", async (scope) => {
