@@ -1,0 +1,47 @@
+/** What cannot be run here: the scripts on Windows, the unit under systemd, and the comparison with etcd. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { root } from "../e2e/executable.ts";
+
+const textOf = (path: string): string => readFileSync(join(root, path), "utf8");
+/** Paragraphs and items of lists, each as one line. */
+const paragraphsOf = (path: string): string[] =>
+  textOf(path)
+    .split(/\n\n|\n- /)
+    .map((text) => text.replaceAll(/\s+/g, " "));
+
+function assertSaid(path: string, about: RegExp, said: RegExp): void {
+  const paragraphs = paragraphsOf(path).filter((text) => about.test(text));
+  assert.ok(paragraphs.length > 0, `${path} has nothing about ${about}`);
+  for (const text of paragraphs) assert.match(text, said);
+}
+
+test("the scripts that install, build and pack have no syntax that cmd.exe lacks", () => {
+  const { scripts } = JSON.parse(textOf("package.json")) as { scripts: Record<string, string> };
+  for (const name of ["ready", "build", "prepare", "prepack", "postpack", "release"]) {
+    for (const command of (scripts[name] ?? "").split(" && ")) {
+      assert.match(command, /^(?:npm|node)(?: [\w./-]+)+$/, `${name}: ${command}`);
+    }
+  }
+  assertSaid("README.md", /You need npm/, /WSL/);
+});
+
+test("a secret that systemd copies is replaced with restarts", () => {
+  assert.match(textOf("deploy/kv.service"), /^LoadCredential=/m);
+  assertSaid("docs/security.md", /LoadCredential/, /restart the nodes after each/);
+  assertSaid("docs/deployment.md", /LoadCredential/, /systemctl restart kv/);
+});
+
+test("the README says when a cluster is open", () => {
+  assertSaid("README.md", /API is open/, /network .*`--open`/);
+});
+
+test("figures beside etcd name its version", () => {
+  assertSaid("README.md", /etcd/, /etcd \d\.\d/);
+  assertSaid("docs/performance.md", /three (?:nodes )?of etcd/, /etcd \d\.\d/);
+});
+
+test.run();
