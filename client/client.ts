@@ -194,6 +194,7 @@ export class Client {
   readonly #closing = new AbortController();
   readonly #signal: AbortSignal;
   readonly #idempotencyKeys: boolean;
+  readonly #warn: (message: string) => void;
   readonly #keys: KeyCalls;
   readonly #objects: ObjectsInUse;
 
@@ -205,6 +206,7 @@ export class Client {
   ) {
     const { signal } = options;
     const warn = options.warn ?? ((message) => console.warn(message));
+    this.#warn = warn;
     const { onRequest, fetch: own = (url, init) => fetch(url, init) } = options;
     const observer = onRequest === undefined ? null : { onRequest, warn };
     const send: Fetch = observer === null ? own : observed(own, observer);
@@ -244,7 +246,7 @@ export class Client {
       warn,
       closing: this.#signal,
     });
-    this.#objects = fetchedObjects(this);
+    this.#objects = fetchedObjects(this, warn);
     this.cluster = new ClusterAdmin(this);
   }
 
@@ -455,8 +457,11 @@ export class Client {
     const port: JobPort = {
       add: (call) => this.request(call, { idempotencyKey: newIdempotencyKey() }),
       write: (call) => this.#locks.enter(call),
-      repeat: (call) => this.#locks.repeat(call),
+      writeUncut: (call) => this.#locks.enter(call),
+      claim: (call) => this.#locks.repeat(call),
       read: (path) => this.request({ method: "GET", path }),
+      wait: (call, signal) => this.#read({ ...call, isWaiting: true }, { signal }),
+      warn: this.#warn,
       closing: this.#signal,
     };
     return new Jobs(port, name);

@@ -6,18 +6,26 @@ import type { Call, Reply } from "../requests/call.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { decoded, KvError } from "../values/error.ts";
-import { millisecondsOf, type Duration, type Moment } from "../values/time.ts";
+import { pauseMsOf, type Duration, type Moment } from "../values/time.ts";
+
+type Write = Pick<Call, "method" | "path" | "headers" | "body">;
 
 export interface JobPort {
   /** Does what `write` does. Many calls at once wait for their turn, which a lease could not bear. */
   readonly add: JobPort["write"];
   /** Sends a write with a new idempotency key. */
-  readonly write: (call: Pick<Call, "method" | "path" | "headers" | "body">) => Promise<Reply>;
-  /** Sends a write that may be executed twice. */
-  readonly repeat: (
-    call: Pick<Call, "method" | "path" | "headers" | "body" | "signal" | "waitMs">,
-  ) => Promise<Reply>;
+  readonly write: (call: Write) => Promise<Reply>;
+  /** Does what `write` does, also after the client was closed. */
+  readonly writeUncut: JobPort["write"];
+  /** Sends a write that may be executed twice. `signal` prevents further tries, but does not cut one off. */
+  readonly claim: (call: Write, signal: AbortSignal) => Promise<Reply>;
   readonly read: (path: string) => Promise<Reply>;
+  /** Sends a read that the node holds for at most `waitMs`. */
+  readonly wait: (
+    call: { readonly path: string; readonly waitMs: number },
+    signal: AbortSignal,
+  ) => Promise<Reply>;
+  readonly warn: (message: string) => void;
   readonly closing: AbortSignal;
 }
 
@@ -86,13 +94,13 @@ export class Job {
     return this.#end({ method: "DELETE", path: "" });
   }
 
-  /** Gives the job to another taker after `delay`. Default: the pause that the job names. */
-  giveBack({ delay }: { readonly delay?: Duration } = {}): Promise<void> {
-    const body = JSON.stringify(delay === undefined ? {} : { delay: delayText(delay) });
+  /** Gives the job to another taker after `delay`. Default: the pause that the job names. After its last try, the job fails. */
+  async giveBack({ delay }: { readonly delay?: Duration } = {}): Promise<void> {
+    const body = JSON.stringify(delay === undefined ? {} : { delay: pauseJson(delay, "delay") });
     return this.#end({ method: "POST", path: "/back", headers: jsonHeaders, body });
   }
 
-  async #end(call: Pick<Call, "method" | "path" | "headers" | "body">): Promise<void> {
+  async #end(call: Write): Promise<void> {
     this.#isOver = true;
     let left: Promise<unknown> = Promise.resolve();
     this.#leave = async () => {
@@ -109,19 +117,19 @@ export class Job {
 
   async #renew(ttlMs: number): Promise<void> {
     const held = { path: this.#path, token: this.#token, ttlMs };
-    this.#token = await renewedToken(this.#port, held);
+    this.#token = await renewedToken(this.#port.write, held);
   }
 }
 
 /** Gives the lease of a job its whole time again. Rejects with `not_found` if the job is lost. */
 export async function renewedToken(
-  port: JobPort,
+  write: JobPort["write"],
   job: Pick<HeldJob, "path" | "token" | "ttlMs">,
 ): Promise<string> {
   const path = `${job.path}/${job.token}/renew`;
   const body = JSON.stringify({ ttl: `${job.ttlMs}ms` });
   try {
-    const reply = await port.write({ method: "POST", path, headers: jsonHeaders, body });
+    const reply = await write({ method: "POST", path, headers: jsonHeaders, body });
     const { token } = jsonOf(reply);
     if (typeof token !== "string") throw notOfNode("unknown");
     return token;
@@ -131,6 +139,8 @@ export async function renewedToken(
   }
 }
 
-/** 0 is a delay too. */
-export const delayText = (delay: Duration): string | number =>
-  delay === 0 ? 0 : `${millisecondsOf(delay, "delay", "not_applied")}ms`;
+/** A delay or a pause for a request. Nodes of older versions accept zero only without a unit. */
+export function pauseJson(pause: Duration, field: string): string | 0 {
+  const ms = pauseMsOf(pause, field, "not_applied");
+  return ms === 0 ? 0 : `${ms}ms`;
+}

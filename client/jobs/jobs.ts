@@ -11,17 +11,17 @@
  */
 
 import { jsonOfValue } from "../locks/lock.ts";
+import type { Reply } from "../requests/call.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { waitInParts } from "../requests/long-wait.ts";
 import { escaped, jsonHeaders, requestWaitMsMax } from "../requests/request-parts.ts";
 import type { Value } from "../values/bytes.ts";
-import { bytesOfJson } from "../values/entry.ts";
-import { badArgument, KvError } from "../values/error.ts";
-import { elapsedMs, millisecondsOf, pause, thisMoment, type Duration } from "../values/time.ts";
-import { delayText, Job, renewedToken, type JobPort } from "./job.ts";
+import { badArgument, errorWith, KvError } from "../values/error.ts";
+import { millisecondsOf, pause, pauseMsOf, type Duration } from "../values/time.ts";
+import { Job, pauseJson, type JobPort } from "./job.ts";
+import { isOutage, takeJob } from "./taking.ts";
 
 export interface AddOptions {
-  /** The job can be taken after this time. */
+  /** The job can be taken after this time, which is at most 3650d. If it is 0 or negative, at once. */
   readonly delay?: Duration;
   /** The pauses between the tries. Default: 100 ms, 1 s, 5 s, 30 s and 1 min, so there are six tries. */
   readonly retry?: readonly Duration[];
@@ -35,13 +35,14 @@ export interface TakeOptions {
   readonly ttl?: Duration;
   /** How long to wait for a job. Default: not at all. */
   readonly wait?: Duration;
+  /** Ends the wait. If a node is handing over a job at that moment, the client first gives the job back. */
   readonly signal?: AbortSignal;
 }
 
 export interface WorkOptions extends Pick<TakeOptions, "ttl" | "signal"> {
   /** The number of jobs that are done at the same time. Default: 1. */
   readonly concurrency?: number;
-  /** Is called with each error of the handler. Default: `console.error`. */
+  /** Is called with each error of the handler, and if a job cannot be finished or given back. Default: `console.error`. */
   readonly onError?: (error: unknown, job: Job) => void;
 }
 
@@ -50,13 +51,18 @@ const ttlMsDefault = 30_000;
 const takersMax = 4;
 /** The pause after a request that has failed. */
 const againMs = 1_000;
-/** Errors that another try would get too. */
-const lasting = ["bad_request", "unauthorized", "forbidden", "not_found", "protocol"] as const;
+/** Errors that another try would get too, unless they come from a proxy without a node behind it. */
+const lasting = [
+  ...(["bad_request", "unauthorized", "forbidden", "not_found", "protocol"] as const),
+  ...(["method_not_allowed", "not_implemented", "too_large", "key_too_long"] as const),
+];
 
 export class Jobs {
   readonly name: string;
   readonly #port: JobPort;
   readonly #path: string;
+  /** The code of the error that `work` has last warned of. Null after a success. */
+  #warned: string | null = null;
 
   constructor(port: JobPort, name: string) {
     this.name = name;
@@ -74,14 +80,17 @@ export class Jobs {
     options: AddOptions = {},
   ): Promise<{ readonly revision: number; readonly cancel: () => Promise<void> }> {
     const { delay, retry, keysIfFailed, contentType } = options;
-    const body = JSON.stringify({
+    if (retry !== undefined && !Array.isArray(retry)) {
+      const detail = '`retry` is a list of pauses, such as ["1s", "1m"], or [] for a single try';
+      throw badArgument(detail, "retry", { outcome: "not_applied" });
+    }
+    const reply = await this.#add({
       ...jsonOfValue(value),
       ...{ contentType, keysIfFailed },
-      ...(delay === undefined ? {} : { delay: delayText(delay) }),
-      retry: retry?.map((ms) => `${millisecondsOf(ms, "retry", "not_applied")}ms`),
+      ...(delay === undefined ? {} : { delay: pauseJson(delay, "delay") }),
+      retry: retry?.map((each: Duration) => pauseJson(each, "retry")),
     });
-    const call = { method: "POST", path: this.#path, headers: jsonHeaders, body } as const;
-    const { token, revision } = jsonOf(await this.#port.add(call));
+    const { token, revision } = jsonOf(reply);
     if (typeof token !== "string" || typeof revision !== "number") throw notOfNode("unknown");
     const cancel = async (): Promise<void> => {
       await this.#port.write({ method: "DELETE", path: `${this.#path}/${token}` });
@@ -89,53 +98,45 @@ export class Jobs {
     return { revision, cancel };
   }
 
-  /** Takes the job that is due first. Resolves to undefined if no job is due in time. */
-  async take({ ttl = ttlMsDefault, wait, signal }: TakeOptions = {}): Promise<Job | undefined> {
-    const ttlMs = millisecondsOf(ttl, "ttl", "not_applied");
-    const waitMs = wait === undefined || wait === 0 ? 0 : millisecondsOf(wait, "wait");
-    return waitInParts(waitMs, (partMs) => this.#takeOnce({ ttlMs, waitMs: partMs, signal }));
+  async #add(job: { readonly retry: readonly (string | 0)[] | undefined }): Promise<Reply> {
+    const body = JSON.stringify(job);
+    try {
+      return await this.#port.add({ method: "POST", path: this.#path, headers: jsonHeaders, body });
+    } catch (error) {
+      const isRefused = KvError.is(error, "bad_request") && error.field === "retry";
+      if (!isRefused || job.retry?.includes(0) !== true) throw error;
+      // Nodes of older versions refuse a pause of zero.
+      const retry = job.retry.map((each) => each || "1ms");
+      return this.#add({ ...(JSON.parse(body) as object), retry });
+    }
   }
 
-  async #takeOnce({
-    ttlMs,
-    waitMs,
-    signal,
-  }: {
-    readonly ttlMs: number;
-    readonly waitMs: number;
-    readonly signal: AbortSignal | undefined;
-  }): Promise<Job | undefined> {
-    const path = `${this.#path}/take`;
-    const body = JSON.stringify({
-      ttl: `${ttlMs}ms`,
-      ...(waitMs === 0 ? {} : { wait: `${waitMs}ms` }),
+  /** Takes the job that is due first. Resolves to undefined if no job is due in time. */
+  async take(options: TakeOptions = {}): Promise<Job | undefined> {
+    const { ttl = ttlMsDefault, wait = 0, signal } = options;
+    const { closing } = this.#port;
+    const held = await takeJob(this.#port, {
+      path: this.#path,
+      ttlMs: millisecondsOf(ttl, "ttl", "not_applied"),
+      waitMs: pauseMsOf(wait, "wait", "not_applied"),
+      signal: signal === undefined ? closing : AbortSignal.any([closing, signal]),
     });
-    const call = { method: "POST", path, headers: jsonHeaders, body, waitMs, signal } as const;
-    const asked = thisMoment();
-    const answer = jsonOf(await this.#port.repeat(call));
-    const { job } = answer as { readonly job?: Readonly<Record<string, unknown>> | null };
-    if (job === null) return undefined;
-    const { token, attempt, contentType } = job ?? {};
-    if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
-    const type = typeof contentType === "string" ? contentType : undefined;
-    const taken = { path: this.#path, token, attempt, ttlMs, from: asked };
-    const about = { value: bytesOfJson(job ?? {}), contentType: type };
-    if (elapsedMs(asked) <= ttlMs / 3) return new Job(this.#port, { ...taken, ...about });
-    // The request has waited, and the age of the answer is unknown. A renewal gives the lease its whole time.
-    const from = thisMoment();
-    const renewed = await renewedToken(this.#port, taken);
-    return new Job(this.#port, { ...taken, ...about, token: renewed, from });
+    return held === undefined ? undefined : new Job(this.#port, held);
   }
 
   /**
    * Takes jobs and passes them to `handler`, until `signal` aborts or the client is closed. A job is finished when the
    * handler returns, and given back if it throws, unless the handler has done one of both itself. Resolves when the last
-   * handler has returned. Rejects with an error of `onError`.
+   * handler has returned. Every job that was taken was then passed to `handler`, or given back without using up a try.
+   * Rejects with an error of `onError`, or with one that another request would get too, such as `forbidden`.
    */
   async work(handler: (job: Job) => unknown, options: WorkOptions = {}): Promise<void> {
     const { concurrency = 1, ttl = ttlMsDefault, signal } = options;
     if (!Number.isSafeInteger(concurrency) || concurrency < 1) {
       throw badArgument("`concurrency` is a whole number from 1 on", "concurrency");
+    }
+    if (typeof handler !== "function") {
+      throw badArgument("`handler` is not a function; use one that does a job", "handler");
     }
     const { onError = (error: unknown) => console.error(error) } = options;
     const over = new AbortController();
@@ -173,12 +174,23 @@ export class Jobs {
   /** Waits for a job. Rejects only with errors that another try would get too. */
   async #next(ttl: Duration, signal: AbortSignal): Promise<Job | undefined> {
     try {
-      return await this.take({ ttl, wait: requestWaitMsMax, signal });
+      const job = await this.take({ ttl, wait: requestWaitMsMax, signal });
+      this.#warned = null;
+      return job;
     } catch (error) {
-      if (lasting.some((code) => KvError.is(error, code))) throw error;
+      if (KvError.is(error, ...lasting) && !isOutage(error)) throw error;
+      if (!signal.aborted) this.#warnOnce(error);
       await pause(againMs, signal);
       return undefined;
     }
+  }
+
+  #warnOnce(error: unknown): void {
+    const code = KvError.is(error) ? error.code : "";
+    if (code === this.#warned) return;
+    this.#warned = code;
+    const reason = error instanceof Error ? error.message : String(error);
+    this.#port.warn(`kv: the worker of ${this.name} cannot take jobs, and tries again: ${reason}`);
   }
 
   /** The number of jobs that can be taken now, and of those that are taken or wait for their time. */
@@ -201,7 +213,17 @@ async function doJob(
     hasFailed = true;
     onError(error, job);
   } finally {
-    // If this reaches no node, the job returns after its lease.
-    if (!job.isOver) await (hasFailed ? job.giveBack() : job.finish()).catch(() => {});
+    if (!job.isOver) {
+      const ending = hasFailed ? job.giveBack() : job.finish();
+      await ending.catch((error: unknown) => onError(notEnded(error, job, hasFailed), job));
+    }
   }
+}
+
+/** The error for a job that could not be finished or given back. */
+function notEnded(error: unknown, { signal }: Job, hasFailed: boolean): unknown {
+  if (!KvError.is(error)) return error;
+  const { message } = KvError.is(signal.reason) ? signal.reason : error;
+  const what = hasFailed ? "given back" : "finished, and may be done again";
+  return errorWith(error, { message: `the job could not be ${what}: ${message}` });
 }

@@ -21,9 +21,13 @@ interface RowSource {
 }
 
 /** The objects of a client. */
-export const fetchedObjects = (kv: RowSource & ObjectHost["kv"]): ObjectsInUse =>
+export const fetchedObjects = (
+  kv: RowSource & ObjectHost["kv"],
+  warn: (text: string) => void,
+): ObjectsInUse =>
   new ObjectsInUse({
     kv,
+    warn,
     data: () => new FetchedData(kv),
     clock: { monotonicMs: () => performance.now() },
   });

@@ -1,0 +1,118 @@
+/**
+ * Takes one job. If the answer to a request that takes a job is lost, the job has used up a try and no program has
+ * seen it. So waiting and taking are different requests:
+ *
+ *   1. A claim takes the job that is due first, and does not wait. An abort waits for its answer.
+ *   2. If no job is due, a read waits until there is one. It can be aborted at any moment. Then 1 follows again.
+ *   3. If the caller has aborted during a claim, the job is given back, and the try does not count.
+ *
+ * Nodes of older versions know neither 2 nor 3. With them, the client claims twice a second, and a job that it has taken
+ * goes to the caller even after an abort.
+ */
+
+import { abortedBy } from "../requests/limit.ts";
+import { waitInParts } from "../requests/long-wait.ts";
+import { jsonOf, notOfNode } from "../requests/reply.ts";
+import { jsonHeaders } from "../requests/request-parts.ts";
+import { bytesOfJson } from "../values/entry.ts";
+import { KvError } from "../values/error.ts";
+import { elapsedMs, pause, thisMoment } from "../values/time.ts";
+import { renewedToken, type HeldJob, type JobPort } from "./job.ts";
+
+interface Taking {
+  /** The path of the queue. */
+  readonly path: string;
+  readonly ttlMs: number;
+  readonly waitMs: number;
+  /** Aborts when the caller aborts or the client is closed. */
+  readonly signal: AbortSignal;
+}
+
+/** The time between two claims, if the node cannot wait for a job without taking it. */
+const pollMs = 500;
+
+/** Resolves to undefined if no job is due in time. */
+export async function takeJob(port: JobPort, taking: Taking): Promise<HeldJob | undefined> {
+  const endMs = performance.now() + taking.waitMs;
+  for (;;) {
+    try {
+      const job = await claim(port, taking);
+      if (job !== undefined) return job;
+    } catch (error) {
+      // The wait lasts until a node serves again.
+      if (!isOutage(error) || performance.now() >= endMs) throw error;
+    }
+    const leftMs = endMs - performance.now();
+    if (leftMs <= 0) return undefined;
+    const mayBeDue = await waitInParts(leftMs, (waitMs) => awaitDue(port, { ...taking, waitMs }));
+    if (mayBeDue === undefined) return undefined;
+  }
+}
+
+/** Whether no node could serve the request. A proxy says so with a status of its own. */
+export const isOutage = (error: unknown): boolean =>
+  KvError.is(error, "unreachable", "timeout", "no_leader", "overloaded", "stale") ||
+  (KvError.is(error, "protocol") && (error.status === 429 || (error.status ?? 0) >= 500));
+
+/** Resolves to undefined if no job is due within `waitMs`. */
+async function awaitDue(
+  port: JobPort,
+  { path, waitMs, signal }: Taking,
+): Promise<true | undefined> {
+  try {
+    const { isDue } = jsonOf(await port.wait({ path: `${path}/due`, waitMs }, signal));
+    return isDue === true || undefined;
+  } catch (error) {
+    if (!KvError.is(error)) throw error;
+    if (error.code !== "method_not_allowed") throw error.withOutcome("not_applied");
+    await pause(Math.min(pollMs, waitMs), signal);
+    return true;
+  }
+}
+
+async function claim(port: JobPort, { path, ttlMs, signal }: Taking): Promise<HeldJob | undefined> {
+  const throwIfAborted = (): void => {
+    if (signal.aborted) throw abortedBy(signal).withOutcome("not_applied");
+  };
+  throwIfAborted();
+  const from = thisMoment();
+  const body = JSON.stringify({ ttl: `${ttlMs}ms` });
+  const call = { method: "POST", path: `${path}/take`, headers: jsonHeaders, body } as const;
+  const answer = jsonOf(await port.claim(call, signal));
+  const { job = {} } = answer as { readonly job?: Readonly<Record<string, unknown>> | null };
+  if (job === null) return undefined;
+  const { token, attempt, contentType } = job;
+  if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
+  const type = typeof contentType === "string" ? contentType : undefined;
+  const taken = { path, token, attempt, ttlMs, from, value: bytesOfJson(job), contentType: type };
+  const held = signal.aborted ? taken : await withFreshLease(port, taken);
+  if (held === undefined || !signal.aborted) return held;
+  if (!(await gaveBack(port, held))) return held;
+  throwIfAborted();
+  return undefined;
+}
+
+/** After a slow claim, the age of the lease is unknown. Resolves to undefined if another client has the job by now. */
+async function withFreshLease(port: JobPort, job: HeldJob): Promise<HeldJob | undefined> {
+  if (elapsedMs(job.from) <= job.ttlMs / 3) return job;
+  const from = thisMoment();
+  try {
+    return { ...job, token: await renewedToken(port.writeUncut, job), from };
+  } catch (error) {
+    if (!KvError.is(error, "not_found")) return job;
+    const what = `the job ${job.path}/${job.token} was lost before this program could begin it`;
+    port.warn(`kv: ${what}, which has used up a try; use a \`ttl\` above ${job.ttlMs} ms`);
+    return undefined;
+  }
+}
+
+/** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
+async function gaveBack(port: JobPort, { path, token }: HeldJob): Promise<boolean> {
+  const call = { method: "POST", path: `${path}/${token}/back`, headers: jsonHeaders } as const;
+  try {
+    await port.writeUncut({ ...call, body: JSON.stringify({ tried: false }) });
+    return true;
+  } catch (error) {
+    return KvError.is(error, "conflict");
+  }
+}

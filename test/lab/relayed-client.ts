@@ -1,0 +1,47 @@
+/** A client of a simulated cluster whose requests pass a function of the test, which may delay or replace them. */
+
+import { connect, KvError, type Client, type RawRequest } from "../../client/client.ts";
+import type { Lab } from "../../lab/simulate.ts";
+
+export type Relay = (request: RawRequest, send: () => Promise<Response>) => Promise<Response>;
+
+const statuses = Array.from({ length: 300 }, (_, at) => 300 + at);
+
+export function relayedClient(lab: Lab, relay: Relay = (_request, send) => send()) {
+  const warnings: string[] = [];
+  const kv: Client = connect("relay:80", {
+    discover: false,
+    warn: (message) => warnings.push(message),
+    fetch: async (url, { signal, ...init }) => {
+      const { pathname, search } = new URL(url);
+      const request = { ...init, path: pathname + search } as RawRequest;
+      const send = async (): Promise<Response> => {
+        const call = { ...request, also: statuses, waitMs: 600_000 };
+        const options = { idempotencyKey: false, ...(signal && { signal }) } as const;
+        const { bytes, status, headers } = await lab.kv.request(call, options);
+        return new Response(bytes as BodyInit, { status, headers });
+      };
+      const response = await relay(request, send);
+      // As with `fetch`, an abort cuts off an answer that is on its way.
+      signal?.throwIfAborted();
+      return response;
+    },
+  });
+  return { kv, warnings };
+}
+
+/** The answer of a node that refuses a request. */
+export const refusal = async (status: number, code: string, field?: string): Promise<Response> =>
+  Response.json(
+    { code, field, detail: `refused with ${code}`, outcome: "not_applied" },
+    { status },
+  );
+
+export async function rejection(call: Promise<unknown>): Promise<KvError> {
+  const error = await call.then(
+    () => "the call has resolved",
+    (reason: unknown) => reason,
+  );
+  if (!KvError.is(error)) throw new Error(String(error));
+  return error;
+}
