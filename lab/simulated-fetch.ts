@@ -56,6 +56,8 @@ export class SimulatedFetch {
   #pending = 0;
   /** The story has opened a watch. Any event may bring it a change. */
   #hasWatched = false;
+  /** A client has left a request. The node may still work on it after any event. */
+  hasAbandoned = false;
 
   constructor(cluster: LabCluster, random: SeededRandom, kinds: readonly AnyKind[]) {
     this.#cluster = cluster;
@@ -122,7 +124,10 @@ export class SimulatedFetch {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     open.add(reject);
     this.#pending++;
-    const abort = (): void => reject(signal?.reason);
+    const abort = (): void => {
+      this.hasAbandoned = true;
+      reject(signal?.reason);
+    };
     signal?.addEventListener("abort", abort);
     process.enter(life, () => {
       ask(this.#appOf(life, process)).then(resolve, reject);

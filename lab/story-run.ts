@@ -117,7 +117,7 @@ class StoryRun {
     while (this.#ended === "running") {
       if (this.#isStuck) await this.#waitForRealThings();
       const { storyEvents } = this.#cluster;
-      const mayContinue = this.#fetch.isBusy;
+      const mayContinue = this.#fetch.isBusy || this.#fetch.hasAbandoned;
       this.#step(endMs, "the story has not ended after a simulated day");
       // Waiting costs more than most events.
       if (mayContinue || this.#cluster.storyEvents !== storyEvents) await this.#settled();

@@ -24,6 +24,8 @@ export interface QueuePlace {
   readonly lease: number;
   /** TTL of the lease if it was granted with the place: it is renewed while the place waits. Null for another lease. */
   readonly ownTtlMs: number | null;
+  /** A request with the same idempotency key or lease may have this place too, on any node. */
+  readonly isShared: boolean;
 }
 
 export interface Waiting {
@@ -48,11 +50,13 @@ export type Turn = "first" | "late" | "kept" | "lost" | Failure;
 /** Number of renewals of a lease within its TTL. */
 const renewalsPerTtl = 3;
 
-/** Waits for the turn of `place`. Removes the place after `late`, but not after a failure: the client may ask again. */
+/**
+ * Waits for the turn of `place`. Removes the place if the time is over or the client disconnects, but not after a failure:
+ * the client may ask again.
+ */
 export async function turnOf(place: QueuePlace, waiting: Waiting): Promise<Turn> {
   const turn = await awaitTurn(place, waiting);
-  if (turn === "late") await withdraw(place, waiting.store);
-  return turn;
+  return turn === "late" ? withdraw(place, waiting.store) : turn;
 }
 
 async function awaitTurn(place: QueuePlace, waiting: Waiting): Promise<Turn> {
@@ -140,7 +144,17 @@ async function untilGone(
   }
 }
 
-/** Removes a place from the queue. If this fails, the place disappears when its lease ends. */
-export async function withdraw({ queue, token }: QueuePlace, store: SessionStore): Promise<void> {
-  await store.transact(transactionOf([], { op: "leave", key: queue, token }));
+/**
+ * Removes a place from the queue. If this fails, the place disappears when its lease ends.
+ *
+ * A shared place that is first stays. This node may have been frozen, and another node may have told the client meanwhile
+ * that it holds the lock. Without its place, the client would hold the lock together with the next one.
+ */
+async function withdraw(
+  { queue: key, token, isShared }: QueuePlace,
+  store: SessionStore,
+): Promise<"late" | "first"> {
+  const conditions = isShared ? [{ kind: "holder", key, not: true, token } as const] : [];
+  const answer = await store.transact(transactionOf(conditions, { op: "leave", key, token }));
+  return answer.ok && !answer.succeeded ? "first" : "late";
 }

@@ -8,7 +8,7 @@
  */
 
 import type { Failure, Result } from "../store/failure.ts";
-import { turnOf, withdraw, type QueuePlace, type SessionStore } from "./queue-turn.ts";
+import { turnOf, type QueuePlace, type SessionStore } from "./queue-turn.ts";
 import type {
   EnterAnswer,
   Entering,
@@ -153,13 +153,12 @@ export class StoreSessions implements SessionPort {
     const isOwn = joined.lease === token;
     const ownTtlMs = !isOwn ? null : lease === null ? ttlMs : await this.#ttlOf(lease);
     if (ownTtlMs !== null && typeof ownTtlMs !== "number") return ownTtlMs;
-    const place: QueuePlace = { queue, token, lease: joined.lease, ownTtlMs };
+    const isShared = lease !== null || once.idempotencyKey !== undefined;
+    const place: QueuePlace = { queue, token, lease: joined.lease, ownTtlMs, isShared };
     const turn = await turnOf(place, { store, nowMs: this.#nowMs, waitMs, keepsPlace, gone });
     // The place is still in the queue. A request with the same idempotency key or lease continues with it.
     if (typeof turn === "object") return { ...turn, outcome: "unknown" };
     if (turn === "late" || turn === "lost") return turn === "late" ? taken : lost;
-    // The client has disconnected and does not learn that it is first.
-    if (gone.aborted) await withdraw(place, store);
     const entered = { ok: true, token, lease: place.lease } as const;
     return turn === "kept" ? { ...entered, isWaiting: true } : entered;
   }
