@@ -6,19 +6,17 @@ import { fileURLToPath } from "node:url";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** `released executable` is the one that `test/released/history.ts` builds. */
-export type ProgramForm =
-  | "executable"
-  | "bun"
-  | "deno"
-  | "node"
-  | "deno executable"
-  | "released executable";
+/** The commits that are released, oldest first. */
+export const releases = ["5eab9d2", "2b670db5"] as const;
+export type Release = (typeof releases)[number];
+
+/** A release stands for its executable, which `test/released/history.ts` builds. */
+export type ProgramForm = "executable" | "bun" | "deno" | "node" | "deno executable" | Release;
 
 /** `KV_BINARY` names another executable than the one that the build leaves in the project. */
 export const executable = resolve(process.env["KV_BINARY"] ?? join(root, "kv"));
 export const denoExecutable = join(root, "kv-deno");
-export const releasedExecutable = join(root, "kv-5eab9d2");
+export const releasedExecutable = (release: Release): string => join(root, `kv-${release}`);
 
 const source = join(root, "cmd/kv.ts");
 const runtime = (name: string): string => join(root, "node_modules/.bin", name);
@@ -33,8 +31,6 @@ export function commandLineOf(form: ProgramForm): [program: string, ...args: str
       return [executable];
     case "deno executable":
       return [denoExecutable];
-    case "released executable":
-      return [releasedExecutable];
     case "bun":
       return [runtime("bun"), source];
     case "deno":
@@ -42,7 +38,7 @@ export function commandLineOf(form: ProgramForm): [program: string, ...args: str
     case "node":
       return [runtime("node"), source];
     default:
-      return form satisfies never;
+      return [releasedExecutable(form)];
   }
 }
 

@@ -17,10 +17,10 @@ scenario(
   async (scope) => {
     const secret = join(scope.temporaryDirectory(), "secret");
     writeFileSync(secret, "a secret of both versions\n", { mode: 0o600 });
-    const released = await startReleased(scope, ["--secret-file", secret]);
-    if (released === null) return skipped(whyNoHistory() ?? "");
-    const { cluster, modules } = released;
-    await underLoad(scope, cluster, { name: "encrypted", modules, seed: 3 }, [
+    const released = await startReleased(scope, "5eab9d2", ["--secret-file", secret]);
+    if (released === null) return skipped(whyNoHistory("5eab9d2") ?? "");
+    const { cluster } = released;
+    await underLoad(scope, released, { name: "encrypted", seed: 3 }, [
       () => replaceNode(cluster, 1, "executable"),
       () => replaceNode(cluster, 2, "deno"),
       () => replaceNode(cluster, 3, "node"),
@@ -32,7 +32,7 @@ scenario(
     const old = cluster.node(3);
     await old.stop();
     old.wipe();
-    old.form = "released executable";
+    old.form = "5eab9d2";
     old.start();
     await until("the others refuse the old version", featuresMs, () =>
       /does not know .*encrypted-peers/.test(cluster.node(1).process.stderr),

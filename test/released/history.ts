@@ -1,11 +1,10 @@
-/** The released version, taken from the project's own history. */
+/** The released versions, taken from the project's own history. */
 
 import { spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { copyFileSync, existsSync, renameSync, rmSync, symlinkSync, utimesSync } from "node:fs";
 import { join } from "node:path";
-import { releasedExecutable, root } from "../e2e/executable.ts";
-
-export const releasedCommit = "5eab9d2";
+import { type Release, releasedExecutable, root } from "../e2e/executable.ts";
+import type { Scope } from "../e2e/scope.ts";
 
 function run(program: string, args: readonly string[], directory = root): void {
   const { status, stderr, error } = spawnSync(program, args, { cwd: directory, encoding: "utf8" });
@@ -13,29 +12,31 @@ function run(program: string, args: readonly string[], directory = root): void {
 }
 
 /** Why the released version is not to be had here; null if it is. */
-export function whyNoHistory(): string | null {
-  const { status } = spawnSync("git", ["cat-file", "-e", `${releasedCommit}^{commit}`], {
-    cwd: root,
-  });
-  return status === 0 ? null : `the history here does not go back to ${releasedCommit}`;
+export function whyNoHistory(release: Release): string | null {
+  const { status } = spawnSync("git", ["cat-file", "-e", `${release}^{commit}`], { cwd: root });
+  return status === 0 ? null : `the history here does not go back to ${release}`;
 }
 
-/** Writes the released source into `directory`, with the packages of this checkout. */
-export function checkOutReleased(directory: string): void {
-  mkdirSync(directory, { recursive: true });
+/** Returns a directory with the released source, and with the packages of this checkout. */
+export function checkOutReleased(scope: Scope, release: Release): string {
+  const directory = scope.temporaryDirectory();
   const archive = join(directory, "released.tar");
-  run("git", ["archive", "--output", archive, releasedCommit]);
+  run("git", ["archive", "--output", archive, release]);
   run("tar", ["-xf", archive, "-C", directory]);
   rmSync(archive);
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
+  // If the lock file looked newer than the packages, the build would install them again.
+  utimesSync(join(directory, "package-lock.json"), 0, 0);
+  return directory;
 }
 
 /** Builds the released executable from `source`, unless an earlier run has left it. */
-export function buildReleased(source: string): void {
-  if (existsSync(releasedExecutable)) return;
+export function buildReleased(release: Release, source: string): void {
+  const executable = releasedExecutable(release);
+  if (existsSync(executable)) return;
   run("npm", ["run", "--silent", "build"], source);
   // Another test may build it at the same time, so the name must never stand for half a file.
-  const whole = `${releasedExecutable}.${process.pid}`;
+  const whole = `${executable}.${process.pid}`;
   copyFileSync(join(source, "kv"), whole);
-  renameSync(whole, releasedExecutable);
+  renameSync(whole, executable);
 }

@@ -1,7 +1,7 @@
 /**
- * The shell examples of the released manual print what they printed then, and every name that a program
- * may use is still there. With KV_REWRITE=1 both are recorded anew, which is right on a commit that is
- * released.
+ * The shell examples of the manual of 5eab9d2 print what they printed then, and every name of a released version
+ * that a program may use is still there. With KV_REWRITE=1 the output is recorded anew and the names are added,
+ * which is right on a commit that is released.
  */
 
 import { spawn, spawnSync } from "node:child_process";
@@ -12,7 +12,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { cleanEnvironment, executable, root } from "../e2e/executable.ts";
-import { inTime } from "../e2e/wait.ts";
+import { inTime, until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { namesIn } from "./names.ts";
 import { scenario, type Scope, shared } from "../e2e/scope.ts";
@@ -128,14 +128,29 @@ scenario("the shell examples of the released manual print what they did", async 
   else assert.is(wrong.join("\n\n"), "");
 });
 
-scenario("every released command, flag, route, field and metric is still there", async () => {
-  const names = await namesIn(await cluster().leader());
-  if (isRewriting) return writeFileSync(namesPath, `${names.join("\n")}\n`);
-  const released = readFileSync(namesPath, "utf8").trimEnd().split("\n");
-  assert.equal(
-    released.filter((name) => !names.includes(name)),
-    [],
-  );
-});
+scenario(
+  "every released command, flag, export, route, field and metric is still there",
+  async (scope) => {
+    const leader = await cluster().leader();
+    const flags = ["--follow", `http://127.0.0.1:${leader.httpPort}`];
+    const standby = (await Cluster.prepare(scope, { size: 1, flags })).node(1);
+    standby.start();
+    await leader.mustPut("key", "value");
+    await until("the standby knows its lag", commandMs, async () => {
+      return typeof (await standby.ask("GET", "/v1/standby")).json()["lagMs"] === "number";
+    });
+    const names = await namesIn(leader, standby);
+    const released = readFileSync(namesPath, "utf8").trimEnd().split("\n");
+    if (isRewriting)
+      return writeFileSync(
+        namesPath,
+        `${[...new Set([...released, ...names])].sort().join("\n")}\n`,
+      );
+    assert.equal(
+      released.filter((name) => !names.includes(name)),
+      [],
+    );
+  },
+);
 
 test.run();

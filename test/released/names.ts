@@ -1,9 +1,11 @@
-/** The names that programs may use, one a line: commands, flags, client members, routes, fields, metrics. */
+/** The names that programs may use, one a line: commands, flags, exports and their members, routes, fields, metrics. */
 
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { connect } from "../../client/client.ts";
-import * as client from "../../client/client.ts";
 import { commands } from "../../cmd/commands.ts";
 import type { ClusterNode } from "../e2e/cluster.ts";
+import { root } from "../e2e/executable.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -18,15 +20,19 @@ interface Document {
   };
 }
 
-/** The names that this version offers, sorted. `node` leads a cluster and is asked. */
-export async function namesIn(node: ClusterNode): Promise<string[]> {
+/** The names that this version offers, sorted. `node` leads a cluster, and `standby` follows it. */
+export async function namesIn(node: ClusterNode, standby: ClusterNode): Promise<string[]> {
   const document = (await node.ask("GET", "/openapi.json")).json() as unknown as Document;
   const names = [
     ...commandNames(),
+    ...(await exportedNames()),
     ...clientNames(),
     ...routeNames(document),
     ...fieldNames("status", (await node.ask("GET", "/v1/status")).json()),
+    ...fieldNames("nodes", (await node.ask("GET", "/v1/nodes")).json()),
+    ...fieldNames("standby", (await standby.ask("GET", "/v1/standby")).json()),
     ...metricNames((await node.ask("GET", "/metrics")).text),
+    ...metricNames((await standby.ask("GET", "/metrics")).text),
   ];
   return [...new Set(names)].sort();
 }
@@ -39,13 +45,37 @@ function commandNames(): string[] {
   });
 }
 
+/** Values and types of each entry of the package, such as `client connect` and `client type Job`. */
+async function exportedNames(): Promise<string[]> {
+  const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+    exports: Record<string, string>;
+  };
+  const names: string[] = [];
+  for (const [entry, path] of Object.entries(exports)) {
+    if (!path.endsWith(".ts")) continue;
+    const values = Object.keys((await import(join(root, path))) as object);
+    const types = readFileSync(join(root, path), "utf8").matchAll(
+      /^export (?:type \{([^}]*)\}|(?:interface|type) (\w+))/gm,
+    );
+    const typeNames = [...types].flatMap(([, list, one]) => (list ?? one)?.match(/\w+/g) ?? []);
+    names.push(
+      ...[...values, ...typeNames.map((name) => `type ${name}`)].map(
+        (name) => `${entry.slice("./".length)} ${name}`,
+      ),
+    );
+  }
+  return names;
+}
+
+/** The members of a client, and of the objects that it makes without a request. */
 function clientNames(): string[] {
   const kv = connect("localhost:1");
-  const methods = Object.getOwnPropertyNames(Object.getPrototypeOf(kv));
-  return [
-    ...Object.keys(client).map((name) => `client ${name}`),
-    ...methods.filter((name) => name !== "constructor").map((name) => `client kv.${name}`),
-  ];
+  const objects = { kv, jobs: kv.jobs("jobs"), series: kv.series, txn: kv.txn() };
+  return Object.entries(objects).flatMap(([name, object]) =>
+    [...Object.keys(object), ...Object.getOwnPropertyNames(Object.getPrototypeOf(object))]
+      .filter((member) => member !== "constructor")
+      .map((member) => `client ${name}.${member}`),
+  );
 }
 
 function routeNames({ paths, components }: Document): string[] {

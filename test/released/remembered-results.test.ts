@@ -1,4 +1,4 @@
-/** This version remembers results as the released version does, as long as a cluster may have members of both. */
+/** This version remembers results as 5eab9d2 does, as long as a cluster may have members of both. */
 
 import { join } from "node:path";
 import { test } from "uvu";
@@ -111,10 +111,9 @@ function remembered(modules: typeof present, remembersCodes: boolean): Uint8Arra
 scenario(
   "a rejection is remembered as the released version does while it may have members",
   async (scope) => {
-    const reason = whyNoHistory();
+    const reason = whyNoHistory("5eab9d2");
     if (reason !== null) return skipped(reason);
-    const source = join(scope.temporaryDirectory(), "released");
-    checkOutReleased(source);
+    const source = checkOutReleased(scope, "5eab9d2");
     const load = async (path: string): Promise<typeof present> =>
       (await import(join(source, path))) as typeof present;
     const released = {

@@ -1,24 +1,81 @@
-/** Data that the released version has stored opens whole in this version. */
+/** Data that the released versions have stored opens whole in this version. */
 
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { builtInPorts, Cluster, type ClusterNode } from "../e2e/cluster.ts";
-import { commandLineOf } from "../e2e/executable.ts";
+import { commandLineOf, type Release, root } from "../e2e/executable.ts";
 import { isFree } from "../e2e/ports.ts";
 import { KvProcess } from "../e2e/process.ts";
-import { scenario } from "../e2e/scope.ts";
+import { scenario, type Scope } from "../e2e/scope.ts";
+import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
-import {
-  backupRevision,
-  type ListedRow,
-  stored,
-  storedRows,
-  unpackStored,
-} from "./stored-content.ts";
+import { backupRevision, type ListedRow, stored, storedRows } from "./stored-5eab9d2.ts";
+import { allKinds, assertChanges, assertReads, assertValues } from "./stored-2b670db5.ts";
 
 /** The row `years` was put with the longest time to live there is: ten years. */
 const yearsMs = 10 * 365 * 86_400_000;
+const commandMs = 20_000;
+
+/** Returns a directory with the files that the release has stored. */
+function unpackStored(scope: Scope, release: Release): string {
+  const directory = scope.temporaryDirectory();
+  const archive = join(root, `test/released/${release}.tgz`);
+  const { status, stderr } = spawnSync("tar", ["-xzf", archive, "-C", directory], {
+    encoding: "utf8",
+  });
+  assert.is(status, 0, stderr);
+  return directory;
+}
+
+/** Returns the standard output of a command that succeeds. */
+async function kv(scope: Scope, ...words: readonly string[]): Promise<string> {
+  const command = [...commandLineOf("executable"), ...words];
+  const child = new KvProcess(scope, { name: `kv ${words[0]}`, command });
+  assert.is((await child.endsWithin(commandMs)).code, 0, child.stderr);
+  return child.stdout;
+}
+
+/** Starts the three stored nodes. Null if their ports are in use. */
+async function openStored(
+  scope: Scope,
+  directory: string,
+  token: string | null = null,
+): Promise<Cluster | null> {
+  for (const port of builtInPorts) if (port !== 0 && !(await isFree(port))) return null;
+  const cluster = await Cluster.prepare(scope, { ports: builtInPorts });
+  cluster.dataDirectory = join(directory, "kv-data");
+  cluster.token = token;
+  cluster.startAll();
+  await cluster.whole();
+  return cluster;
+}
+
+const portsInUse = "the ports of the built-in cluster are in use, and the stored nodes need them";
+
+/** Starts a cluster of one node from the stored backup. */
+async function restored(
+  scope: Scope,
+  release: Release,
+  token: string | null = null,
+): Promise<ClusterNode> {
+  const cluster = await Cluster.prepare(scope, { size: 1 });
+  const backup = join(unpackStored(scope, release), "backup.sqlite");
+  await kv(
+    scope,
+    "restore",
+    backup,
+    "--data-dir",
+    cluster.dataDirectory,
+    "--cluster",
+    cluster.spec,
+  );
+  cluster.token = token;
+  cluster.startAll();
+  return cluster.whole();
+}
 
 async function json(node: ClusterNode, path: string): Promise<Record<string, unknown>> {
   const answer = await node.ask("GET", path);
@@ -56,18 +113,9 @@ async function assertSessions(node: ClusterNode): Promise<void> {
   assert.is(again.json()["value"], idempotent.value, again.text);
 }
 
-scenario("a released data directory opens with everything in it", async (scope) => {
-  for (const port of builtInPorts) {
-    if (port !== 0 && !(await isFree(port))) {
-      return skipped(`port ${port} is in use, and the stored nodes need it`);
-    }
-  }
-  const cluster = await Cluster.prepare(scope, { ports: builtInPorts });
-  const directory = scope.temporaryDirectory();
-  unpackStored(directory);
-  cluster.dataDirectory = join(directory, "kv-data");
-  cluster.startAll();
-  await cluster.whole();
+scenario("the data directories of 5eab9d2 open with everything in them", async (scope) => {
+  const cluster = await openStored(scope, unpackStored(scope, "5eab9d2"));
+  if (cluster === null) return skipped(portsInUse);
   for (const node of cluster.nodes) {
     const { mending, stateHash, members } = await node.status();
     assert.is(mending, null, `node ${node.id}`);
@@ -85,23 +133,71 @@ scenario("a released data directory opens with everything in it", async (scope) 
   await cluster.assertSameState();
 });
 
-scenario("a released backup is restored", async (scope) => {
-  const cluster = await Cluster.prepare(scope, { size: 1 });
-  const directory = scope.temporaryDirectory();
-  unpackStored(directory);
-  const into = ["--data-dir", cluster.dataDirectory, "--cluster", cluster.spec];
-  const restore = new KvProcess(scope, {
-    name: "kv restore",
-    command: [...commandLineOf("executable"), "restore", join(directory, "backup.sqlite"), ...into],
-  });
-  const { code } = await restore.endsWithin(15_000);
-  assert.is(code, 0, restore.stderr);
-  cluster.startAll();
-  await cluster.whole();
-  const node = cluster.node(1);
+scenario("a backup of 5eab9d2 is restored", async (scope) => {
+  const node = await restored(scope, "5eab9d2");
   await assertRows(node, backupRevision);
   await assertSessions(node);
   assert.ok((await node.mustPut("new", "")) > backupRevision, "revisions go on");
+});
+
+scenario("the nodes and the standby of 2b670db5 open with everything in them", async (scope) => {
+  const { tokens, stateHash, features, members } = allKinds;
+  const directory = unpackStored(scope, "2b670db5");
+  const cluster = await openStored(scope, directory, tokens.ops);
+  if (cluster === null) return skipped(portsInUse);
+  const far = await Cluster.prepare(scope, { size: 1 });
+  far.dataDirectory = join(directory, "standby");
+  far.token = tokens.ops;
+  const standby = far.node(1);
+  standby.environment = { KV_TOKEN: tokens.standby };
+  standby.start();
+  await until("the standby is ready", commandMs, () => standby.isReady());
+  for (const node of [...cluster.nodes, standby]) {
+    const status = await node.status();
+    assert.equal([status.mending, status.stateHash], [null, stateHash], `node ${node.id}`);
+    for (const feature of features) assert.ok(status.features?.includes(feature), feature);
+    assert.is(status.members.find(({ id }) => id === 4)?.role, members["4"]);
+    await assertValues(node, { hasLater: true });
+    await assertReads(node);
+  }
+  assert.is((await json(standby, "/v1/standby"))["copies"], 0, "the standby keeps its data");
+  await assertChanges(cluster.node(2));
+  await cluster.assertSameState();
+  await until("the standby has the changes", commandMs, async () => {
+    return (await standby.status()).stateHash === (await cluster.node(1).status()).stateHash;
+  });
+});
+
+scenario("a backup of 2b670db5 is restored", async (scope) => {
+  const node = await restored(scope, "2b670db5", allKinds.tokens.ops);
+  await assertValues(node, { hasLater: false });
+  await assertReads(node);
+  await assertChanges(node);
+});
+
+scenario("an export of 2b670db5 is imported, and exported again", async (scope) => {
+  const node = (await Cluster.start(scope, { size: 1 })).node(1);
+  const file = join(unpackStored(scope, "2b670db5"), "export.ndjson");
+  const endpoints = ["--endpoints", `127.0.0.1:${node.httpPort}`];
+  await kv(scope, "import", file, ...endpoints);
+  const rowsIn = (text: string): string[] =>
+    text
+      .trimEnd()
+      .split("\n")
+      .map((line) => JSON.parse(line) as ListedRow)
+      .filter(({ key }) => key !== undefined)
+      .map(({ key, value, valueBase64, contentType, ttlMs }) => [
+        // The key of a job has a time, which each cluster counts by its own clock.
+        key.replace(/\/due\/\d+-/, "/due/"),
+        value ?? valueBase64,
+        contentType,
+        ttlMs !== undefined,
+      ])
+      .map((row) => JSON.stringify(row))
+      .sort();
+  const exported = rowsIn(readFileSync(file, "utf8"));
+  assert.is(exported.length, allKinds.exportedKeys);
+  assert.equal(rowsIn(await kv(scope, "export", ...endpoints)), exported);
 });
 
 test.run();

@@ -17,6 +17,8 @@ export interface UpgradeClientOptions {
   readonly endpoints: readonly string[];
   /** No other client may have it: it begins the names of keys, locks and elections. */
   readonly name: string;
+  /** Whether all clients and nodes know them. */
+  readonly hasJobsAndSeries: boolean;
 }
 
 /** For one call, all tries together. */
@@ -41,11 +43,11 @@ export class UpgradeClient {
   readonly #over = new AbortController();
   readonly #running: Promise<unknown>;
 
-  constructor({ module, endpoints, name }: UpgradeClientOptions) {
+  constructor({ module, endpoints, name, hasJobsAndSeries }: UpgradeClientOptions) {
     this.#module = module;
     this.#name = name;
     this.#kv = module.connect(endpoints, { timeout: callMs });
-    this.#running = this.#run();
+    this.#running = this.#run(hasJobsAndSeries);
     this.#running.catch((reason: unknown) => {
       this.failure = reason instanceof Error ? reason : new Error(String(reason));
     });
@@ -61,13 +63,14 @@ export class UpgradeClient {
     }
   }
 
-  async #run(): Promise<void> {
+  async #run(hasJobsAndSeries: boolean): Promise<void> {
     const { revision } = await this.#kv.put(`${this.#name}/begin`, "");
     const watching = this.#watch(revision);
     watching.catch(() => {});
     while (!this.#over.signal.aborted) {
       await this.#turn(this.turns);
       if (this.turns % sessionEvery === 0) await this.#sessions(this.turns);
+      if (hasJobsAndSeries) await this.#jobAndSeries(this.turns);
       this.turns++;
       await pauseFor(pauseMs);
     }
@@ -134,6 +137,25 @@ export class UpgradeClient {
     const leadership = await kv.campaign(`election-${this.#name}`, `${turn}`, { ttl: "60s" });
     assert.is((await kv.leader(`election-${this.#name}`))?.text(), `${turn}`);
     await leadership.resign();
+  }
+
+  async #jobAndSeries(turn: number): Promise<void> {
+    const jobs = this.#kv.jobs(`jobs-${this.#name}`);
+    await jobs.add(`${turn}`);
+    const job = await jobs.take({ ttl: "60s", wait: "10s" });
+    assert.equal([job?.text(), job?.attempt], [`${turn}`, 1], `the job of ${this.#name}`);
+    await job?.finish();
+    assert.equal(await jobs.count(), { due: 0, later: 0 });
+    const { series } = this.#kv;
+    const name = `turns-${this.#name}`;
+    series.count(name);
+    await series.flush();
+    const points = (await series.get(name)).series[name] ?? [];
+    assert.is(
+      points.reduce((all, { sum }) => all + sum, 0),
+      turn + 1,
+      name,
+    );
   }
 
   async #refuses(code: KvError["code"], call: Promise<unknown>): Promise<void> {

@@ -1,7 +1,12 @@
-/** Nodes of the released version are replaced by nodes of this one while clients go on. */
+/** Nodes of each released version are replaced by nodes of this one while clients go on. */
 
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "uvu";
+import * as assert from "uvu/assert";
 import { knownFeatures } from "../../server/state-machine/known-features.ts";
+import { commandLineOf, releases, root } from "../e2e/executable.ts";
+import { KvProcess } from "../e2e/process.ts";
 import { type Scope, scenario, shared } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
@@ -17,45 +22,76 @@ import {
 } from "./upgrade.ts";
 
 const featuresMs = 10_000;
+const commandMs = 20_000;
 
-const started = shared(async (scope) => ({ released: await startReleased(scope) }));
+const manual = readFileSync(join(root, "docs/upgrades.md"), "utf8");
 
-/** The tests use one cluster, each as the test before has left it. */
-function stage(name: string, run: (released: Released, scope: Scope) => Promise<void>): void {
-  scenario(name, async (scope) => {
-    const { released } = started();
-    if (released === null) skipped(whyNoHistory() ?? "");
-    else await run(released, scope);
+for (const release of releases) {
+  const started = shared(async (scope) => ({ released: await startReleased(scope, release) }));
+  /** Whether this version has features that the release lacks. */
+  const isOutdated = release === "5eab9d2";
+
+  /** The stages of a release use one cluster, each as the stage before has left it. */
+  const stage = (name: string, run: (released: Released, scope: Scope) => Promise<void>): void => {
+    scenario(`${release}: ${name}`, async (scope) => {
+      const { released } = started();
+      if (released === null) skipped(whyNoHistory(release) ?? "");
+      else await run(released, scope);
+    });
+  };
+
+  stage("half a cluster is upgraded under load, and partly taken back", async (released, scope) => {
+    const { cluster } = released;
+    await underLoad(scope, released, { name: "half", seed: 1 }, [
+      () => replaceNode(cluster, 1, "executable"),
+      () => lead(cluster, cluster.node(1)),
+      () => replaceNode(cluster, 2, "executable"),
+      () => lead(cluster, cluster.node(3)),
+      () => replaceNode(cluster, 2, release),
+    ]);
+  });
+
+  stage("the versions send each other snapshots", async ({ cluster }, scope) => {
+    await forceSnapshot(cluster, cluster.node(1), cluster.node(2));
+    await forceSnapshot(cluster, cluster.node(3), cluster.node(1));
+    await assertSameDigest(scope, cluster);
+  });
+
+  stage("the other nodes are upgraded under load", async (released, scope) => {
+    const { cluster } = released;
+    await underLoad(scope, released, { name: "all", seed: 2 }, [
+      () => replaceNode(cluster, 2, "executable"),
+      () => replaceNode(cluster, 3, "executable"),
+    ]);
+    await until("all features are in force", featuresMs, async () => {
+      const states = await Promise.all(cluster.nodes.map((node) => node.status()));
+      return states.every(({ features }) => features?.join() === knownFeatures.toSorted().join());
+    });
+  });
+
+  stage("after the upgrade, its kv backup does what the manual says", async (released, scope) => {
+    const file = join(scope.temporaryDirectory(), "backup.sqlite");
+    const endpoints = `127.0.0.1:${released.cluster.node(1).httpPort}`;
+    const command = [...commandLineOf(release), "backup", file, "--endpoints", endpoints];
+    const backup = new KvProcess(scope, { name: "kv backup", command });
+    assert.is((await backup.endsWithin(commandMs)).code, isOutdated ? 1 : 0, backup.stderr);
+    if (!isOutdated) return;
+    for (const text of [backup.stderr, manual]) assert.match(text, "not a whole backup");
+  });
+
+  stage("after the upgrade, its node does what the manual says", async ({ cluster }) => {
+    const node = cluster.node(3);
+    if (isOutdated) {
+      await node.stop();
+      node.form = release;
+      assert.is((await node.start().endsWithin(commandMs)).code, 4, node.process.stderr);
+      for (const text of [node.process.stderr, manual]) assert.match(text, "is damaged");
+    }
+    await replaceNode(cluster, 3, isOutdated ? "executable" : release);
+    assert.is((await node.status()).mending, null);
+    await cluster.assertSameState();
+    await cluster.stopAll();
   });
 }
-
-stage("half a cluster is upgraded under load, and partly taken back", async (released, scope) => {
-  const { cluster, modules } = released;
-  await underLoad(scope, cluster, { name: "half", modules, seed: 1 }, [
-    () => replaceNode(cluster, 1, "executable"),
-    () => lead(cluster, cluster.node(1)),
-    () => replaceNode(cluster, 2, "executable"),
-    () => lead(cluster, cluster.node(3)),
-    () => replaceNode(cluster, 2, "released executable"),
-  ]);
-});
-
-stage("the versions send each other snapshots", async ({ cluster }, scope) => {
-  await forceSnapshot(cluster, cluster.node(1), cluster.node(2));
-  await forceSnapshot(cluster, cluster.node(3), cluster.node(1));
-  await assertSameDigest(scope, cluster);
-});
-
-stage("the other nodes are upgraded under load", async (released, scope) => {
-  const { cluster, modules } = released;
-  await underLoad(scope, cluster, { name: "all", modules, seed: 2 }, [
-    () => replaceNode(cluster, 2, "executable"),
-    () => replaceNode(cluster, 3, "executable"),
-  ]);
-  await until("all features are in force", featuresMs, async () => {
-    const { features } = await cluster.node(1).status();
-    return JSON.stringify(features) === JSON.stringify([...knownFeatures].sort());
-  });
-});
 
 test.run();

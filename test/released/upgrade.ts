@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { Cluster, type ClusterNode, electionMs } from "../e2e/cluster.ts";
-import { type ProgramForm, root } from "../e2e/executable.ts";
+import { type ProgramForm, type Release, root } from "../e2e/executable.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { FaultClients } from "../faults/clients.ts";
@@ -21,12 +21,11 @@ const checkedClients = 3;
 interface LoadOptions {
   /** Of the clients' keys; no other load may have had it. */
   readonly name: string;
-  /** Each has a client of its own. */
-  readonly modules: readonly ClientModule[];
   readonly seed: number;
 }
 
 export interface Released {
+  readonly release: Release;
   /** All nodes of the released version run. */
   readonly cluster: Cluster;
   /** The client libraries of the released version and of this one. */
@@ -36,15 +35,15 @@ export interface Released {
 /** Null if the history here does not have the released version. */
 export async function startReleased(
   scope: Scope,
+  release: Release,
   flags: readonly string[] = [],
 ): Promise<Released | null> {
-  if (whyNoHistory() !== null) return null;
-  const source = join(scope.temporaryDirectory(), "released");
-  checkOutReleased(source);
-  buildReleased(source);
+  if (whyNoHistory(release) !== null) return null;
+  const source = checkOutReleased(scope, release);
+  buildReleased(release, source);
   const modules = await Promise.all([source, root].map(clientIn));
-  const form = "released executable";
-  return { cluster: await Cluster.start(scope, { forms: [form, form, form], flags }), modules };
+  const cluster = await Cluster.start(scope, { forms: [release, release, release], flags });
+  return { release, cluster, modules };
 }
 
 async function clientIn(project: string): Promise<ClientModule> {
@@ -54,7 +53,7 @@ async function clientIn(project: string): Promise<ClientModule> {
 /** Stops a node in order and starts another version on its directory. */
 export async function replaceNode(cluster: Cluster, id: number, form: ProgramForm): Promise<void> {
   const node = cluster.node(id);
-  await node.stop();
+  if (node.isRunning) await node.stop();
   node.form = form;
   node.start();
   await cluster.whole(wholeMs);
@@ -80,13 +79,14 @@ export async function lead(cluster: Cluster, node: ClusterNode): Promise<void> {
  */
 export async function underLoad(
   scope: Scope,
-  cluster: Cluster,
-  { name, modules, seed }: LoadOptions,
+  { release, cluster, modules }: Released,
+  { name, seed }: LoadOptions,
   steps: readonly (() => Promise<void>)[],
 ): Promise<void> {
   const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
+  const hasJobsAndSeries = release !== "5eab9d2";
   const programs = modules.map((module, at) => {
-    return new UpgradeClient({ module, endpoints, name: `${name}-${at}` });
+    return new UpgradeClient({ module, endpoints, name: `${name}-${at}`, hasJobsAndSeries });
   });
   const clients = FaultClients.start(cluster, {
     seed,

@@ -3,9 +3,6 @@
  * version 5eab9d2. `5eab9d2.json` has the values; this file adds the rows' other fields.
  */
 
-import { spawnSync } from "node:child_process";
-import { join } from "node:path";
-import { root } from "../e2e/executable.ts";
 import stored from "./5eab9d2.json" with { type: "json" };
 
 export { stored };
@@ -63,13 +60,4 @@ export function storedRows(): Map<string, ListedRow> {
     return [row.key, { ...row, ...more, createRevision: more.revision }] as const;
   });
   return new Map(rows);
-}
-
-/** Unpacks `kv-data` and `backup.sqlite` into `directory`. */
-export function unpackStored(directory: string): void {
-  const archive = join(root, `test/released/${stored.commit}.tgz`);
-  const { status, stderr } = spawnSync("tar", ["-xzf", archive, "-C", directory], {
-    encoding: "utf8",
-  });
-  if (status !== 0) throw new Error(`tar cannot unpack ${archive}: ${stderr}`);
 }
