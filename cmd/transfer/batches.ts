@@ -3,7 +3,7 @@
 import { operationsMax } from "../../server/commands/transaction.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { Store } from "../../server/store/store.ts";
-import type { Put } from "./entry.ts";
+import type { Exported, Put } from "./entry.ts";
 
 /** Maximum bytes of the values in a batch, if it has more than one. */
 const batchBytesMax = 1 << 20;
@@ -25,7 +25,7 @@ export interface Batches {
   /** The line of the first key that is not stored yet. Null if the keys come from a document. */
   readonly line: number | null;
   /** Throws a `StoreRefused`. */
-  add(put: Put, line: number | null): Promise<void>;
+  add(entry: Exported, line: number | null): Promise<void>;
   flush(): Promise<void>;
 }
 
@@ -40,11 +40,11 @@ export class BatchWriter implements Batches {
     this.#store = store;
   }
 
-  async add(put: Put, line: number | null): Promise<void> {
+  async add({ dueInMs: _dueInMs, ...put }: Exported, line: number | null): Promise<void> {
     const isFull = this.#puts.length === operationsMax;
     if (isFull || this.#bytes + put.value.length > batchBytesMax) await this.flush();
     if (this.#puts.length === 0) this.line = line;
-    this.#puts.push(put);
+    this.#puts.push({ ...put, op: "put" });
     this.#bytes += put.value.length;
   }
 

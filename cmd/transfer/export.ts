@@ -4,10 +4,13 @@
  */
 
 import { counted } from "../../repl/render/answers.ts";
+import type { JobStore } from "../../server/store/jobs.ts";
 import { exitCodeOf, exitCodes, StartError } from "../process/exit.ts";
 import { printStderr, write } from "../process/output.ts";
 import { patientStore } from "./patient-store.ts";
-import { lineOf } from "./entry.ts";
+import { StoreRefused } from "./batches.ts";
+import { lineOf, type Exported } from "./entry.ts";
+import { JobClock } from "./jobs.ts";
 import { TransferProgress } from "./progress.ts";
 
 const pageRowsMax = 1_000;
@@ -28,27 +31,50 @@ export async function runExport({ prefix, after, endpoints }: ExportOptions): Pr
   let last = after ?? null;
   let count = 0;
   let leased = 0;
-  do {
-    const page = await store.list({ prefix, after: last, limit: pageRowsMax });
-    if (!page.ok) {
-      progress.end();
-      const isOver = last === null && exitCodeOf(page) !== exitCodes.unreachable;
-      if (isOver) throw new StartError(page.detail, exitCodeOf(page));
-      const advice = last === null ? "try again" : `continue with --after '${last}'`;
-      const done = `${counted(count, "key was", "keys were")} exported`;
-      throw new StartError(`${page.detail}; ${done}; ${advice}`, exitCodeOf(page));
-    }
-    if (!(await write(process.stdout, page.rows.map(lineOf).join("")))) process.exit();
-    count += page.rows.length;
-    leased += page.rows.filter(({ lease }) => lease !== undefined).length;
-    last = page.more ? page.last : null;
-    progress.show(() => `${counted(count, "key", "keys")} …`);
-  } while (last !== null);
+  const clock = new JobClock(store);
+  try {
+    do {
+      const page = await store.list({ prefix, after: last, limit: pageRowsMax });
+      if (!page.ok) throw new StoreRefused(page);
+      const rows: Exported[] = [];
+      for (const row of page.rows) rows.push(await clock.exported(row));
+      if (!(await write(process.stdout, rows.map(lineOf).join("")))) process.exit();
+      count += rows.length;
+      leased += rows.filter(({ lease }) => lease !== undefined).length;
+      last = page.more ? page.last : null;
+      progress.show(() => `${counted(count, "key", "keys")} …`);
+    } while (last !== null);
+  } catch (error) {
+    progress.end();
+    if (!(error instanceof StoreRefused)) throw error;
+    const code = exitCodeOf(error.failure);
+    if (last === null && code !== exitCodes.unreachable) throw new StartError(error.message, code);
+    const advice =
+      last === null ? "try again" : `continue with --after '${last.replaceAll("'", "'\\''")}'`;
+    const done = `${counted(count, "key was", "keys were")} exported`;
+    throw new StartError(`${error.message}; ${done}; ${advice}`, code);
+  }
   progress.end();
   if (leased > 0) {
     const belong = counted(leased, "key belongs to a lease", "keys belong to leases");
     printStderr(`kv: ${belong}; an import stores such keys without a time to live`);
   }
+  const left = await leftOut(store, prefix);
+  if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);
   printStderr(`(${counted(count, "key", "keys")})`);
   process.exit(exitCodes.done);
+}
+
+/** The data below `prefix` that is not in keys. A node does not tell which databases of Deno KV it has. */
+async function leftOut(store: JobStore, prefix: string): Promise<string[]> {
+  const answer = await store.status();
+  const has = (feature: string): boolean =>
+    !answer.ok || answer.status.features?.includes(feature) === true;
+  const series = has("series") ? await store.series.names({ prefix, after: null, limit: 1 }) : null;
+  const isOfDeno = prefix.startsWith("deno/") || "deno/".startsWith(prefix);
+  return [
+    ...(series?.ok === true && series.names.length > 0 ? ["series"] : []),
+    ...(has("deno-kv") && isOfDeno ? ["any databases of Deno KV (except their queues)"] : []),
+    ...(has("tokens") && prefix === "" ? ["any tokens, leases and locks"] : []),
+  ];
 }

@@ -1,7 +1,7 @@
 /**
  * `kv import`: stores the keys of a file. Everything is a stream, so memory does not grow with the file:
  *
- *   bytes ──text-source──> text ──json-records or csv-records──> records ──entry──> puts ──batches──> cluster
+ *   bytes ──text-source──> text ──json-records or csv-records──> records ──entry-reader──> keys ──batches──> cluster
  *
  * A batch is one transaction, so it is stored as a whole or not at all. Wrong input ends the import after the
  * keys before it are stored, and the message says how to continue. To import a line twice changes nothing.
@@ -9,7 +9,6 @@
 
 import { createReadStream, statSync } from "node:fs";
 import { counted } from "../../repl/render/answers.ts";
-import { renderKey } from "../../repl/render/text.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../process/exit.ts";
 import { standardInputName } from "../process/input.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
@@ -18,21 +17,19 @@ import { BatchWriter, StoreRefused, type Batches } from "./batches.ts";
 import { csvRecords, withStart } from "./csv-records.ts";
 import { isSqlite } from "./deno-file.ts";
 import { runDenoImport } from "./deno-import.ts";
-import {
-  defaultKeyName,
-  EntryReader,
-  InputProblem,
-  lineOf,
-  type EntryNames,
-  type Put,
-} from "./entry.ts";
+import { EntryReader } from "./entry-reader.ts";
+import { InputProblem, lineOf, type EntryNames, type Exported } from "./entry.ts";
+import { JobWriter } from "./jobs.ts";
 import { jsonRecords, type InputRecord } from "./json-records.ts";
 import { patientStore } from "./patient-store.ts";
 import { TransferProgress } from "./progress.ts";
 import { TextSource } from "./text-source.ts";
 
 export const importFlags = {
-  format: { usage: "--format <FORMAT>", help: "Input format: json or csv (default: recognized)" },
+  format: {
+    usage: "--format <FORMAT>",
+    help: "json, csv, or plain-json for JSON that only looks like a dump (default: recognized)",
+  },
   encoding: {
     usage: "--encoding <NAME>",
     help: "Such as windows-1252 (default: UTF-8, or as the byte order mark says)",
@@ -83,11 +80,25 @@ export async function* recordsOf(
   options: RecordOptions,
 ): AsyncGenerator<InputRecord> {
   const pieces = source.pieces();
-  const start = String((await pieces.next()).value ?? "");
+  let start = "";
+  while (start.trim() === "") {
+    const next = await pieces.next();
+    if (next.done === true) break;
+    start += next.value;
+  }
   if (source.guess !== null) options.note(source.guess);
   const format = options.format ?? (/^\s*[[{]/.test(start) ? "json" : "csv");
   const text = withStart(start, pieces);
-  const records = format === "json" ? jsonRecords(text, options) : csvRecords(text, options);
+  const isPlain = format === "plain-json";
+  const records =
+    format === "csv" ? csvRecords(text, options) : jsonRecords(text, { ...options, isPlain });
+  for (const flag of ["separator", "columns"] as const) {
+    if (format !== "csv" && options[flag] !== undefined) {
+      options.note(
+        `--${flag} has no effect, because the input is read as JSON; --format csv changes that`,
+      );
+    }
+  }
   try {
     for await (const record of records) {
       // A record that only ends there was not complete when the import stopped.
@@ -128,19 +139,29 @@ export async function runImport({ file, endpoints, text, isDry }: ImportOptions)
   }
   const options = recordOptions(text, name);
   const source = new TextSource(bytesOf(name), encodingOf(text));
-  const writer = isDry ? new Printer() : new BatchWriter(await patientStore(endpoints));
+  const store = isDry ? null : await patientStore(endpoints);
+  const writer =
+    store === null ? new Printer() : new JobWriter(store, new BatchWriter(store), Date.now);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
-  const reader = new EntryReader(options.names);
+  const reader = new EntryReader({ names: options.names, wallMs: Date.now });
+  const printNotes = (): void => {
+    for (const note of [...reader.notes(), ...writer.notes()]) printStderr(`kv: ${note}`);
+  };
   const keep = cleanOnSignal(() => {
     progress.end();
+    printNotes();
     if (!isDry) printStderr(`kv: stopped; ${howToGoOn(writer)}`);
   });
   /** A document is checked as a whole before its first key is stored. */
-  const checked: Put[] = [];
+  const checked: Exported[] = [];
+  let isEmpty = true;
   try {
-    for await (const { fields, firstLine } of recordsOf(source, options)) {
-      const put = reader.read(fields, firstLine);
+    for await (const record of recordsOf(source, options)) {
+      isEmpty = false;
+      const put = reader.read(record);
+      const { firstLine } = record;
+      if (put === null) continue;
       if (firstLine === null) checked.push(put);
       else await writer.add(put, firstLine);
       progress.show(() => progressText(writer.count, source.bytesRead, size));
@@ -152,12 +173,15 @@ export async function runImport({ file, endpoints, text, isDry }: ImportOptions)
     await writer.flush();
   } catch (error) {
     progress.end();
-    throw await explained(error, { shown, writer });
+    const explanation = await explained(error, { shown, writer });
+    // The notes concern the keys that are stored too.
+    if (writer.count > 0) printNotes();
+    throw explanation;
   }
   keep();
   progress.end();
-  for (const note of notesOf(reader)) printStderr(`kv: ${note}`);
-  if (writer.count === 0) printStderr(`kv: ${shown} has no keys from line ${options.fromLine} on`);
+  printNotes();
+  if (isEmpty) printStderr(`kv: ${shown} has no keys from line ${options.fromLine} on`);
   const summary = counted(writer.count, "key", "keys");
   if (isDry) printStderr(`(${summary}; nothing was stored)`);
   else await write(process.stdout, `imported ${summary}\n`);
@@ -171,8 +195,10 @@ async function* bytesOf(name: string): AsyncGenerator<Uint8Array> {
 
 function recordOptions(text: ImportOptions["text"], name: string): RecordOptions {
   const format = text("format") ?? formatOf(name);
-  if (format !== undefined && format !== "json" && format !== "csv") {
-    throw new UsageError(`--format "${format}" is not json or csv`);
+  if (format !== undefined && !["json", "csv", "plain-json"].includes(format)) {
+    throw new UsageError(
+      `--format "${format}" is not json or csv, or plain-json; dumps of other stores are json`,
+    );
   }
   const separator = text("separator")?.replace(/^(?:tab|\\t)$/, "\t");
   if (separator?.length === 0) throw new UsageError("--separator is empty; use a character or tab");
@@ -182,8 +208,8 @@ function recordOptions(text: ImportOptions["text"], name: string): RecordOptions
   }
   return {
     names: {
-      key: text("key") ?? defaultKeyName,
-      value: text("value") ?? "value",
+      key: text("key"),
+      value: text("value"),
       prefix: text("prefix") ?? "",
     },
     ...{ format, separator, fromLine: Number(fromLine) },
@@ -215,35 +241,21 @@ function progressText(count: number, done: number, all: number): string {
   return `${counted(count, "key", "keys")}${share} …`;
 }
 
-/** Returns notes on what was not stored as it was. */
-function notesOf({ ignored, joined, leased, replaced }: EntryReader): string[] {
-  const notes: string[] = [];
-  const list = (names: ReadonlySet<string>): string => [...names].slice(0, 20).join(", ");
-  if (ignored.size > 0) notes.push(`not imported, because there is a value: ${list(ignored)}`);
-  if (joined.size > 0) notes.push(`each value is a JSON object of: ${list(joined)}`);
-  if (replaced.key !== null) {
-    const lost = counted(replaced.count, "value was replaced", "values were replaced");
-    const advice = "each key keeps the last one";
-    notes.push(`${lost}, because keys are repeated, such as ${renderKey(replaced.key)}: ${advice}`);
-  }
-  if (leased > 0) {
-    const had = counted(leased, "key had a lease and has", "keys had leases and have");
-    notes.push(`${had} no time to live now`);
-  }
-  return notes;
-}
-
 /** Prints the entries instead of storing them. */
 class Printer implements Batches {
   count = 0;
   readonly line = null;
 
-  async add(put: Put): Promise<void> {
+  async add(entry: Exported): Promise<void> {
     this.count++;
-    if (!(await write(process.stdout, lineOf(put)))) process.exit();
+    if (!(await write(process.stdout, lineOf(entry)))) process.exit();
   }
 
   async flush(): Promise<void> {}
+
+  notes(): string[] {
+    return [];
+  }
 }
 
 function howToGoOn({ count, line }: Batches): string {

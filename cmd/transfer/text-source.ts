@@ -20,6 +20,9 @@ const foreign: readonly (readonly [start: string, advice: string])[] = [
   ["53514c69746520", "is a database of SQLite; a backup of kv is restored with kv restore"],
 ];
 
+/** Bytes 16 to 19 of a database of bbolt, in which etcd keeps its keys. */
+const boltMark = "edda0ced";
+
 export class TextSource {
   /** The error that ended the text before the end of the input. Null if there was none. */
   problem: InputProblem | null = null;
@@ -28,8 +31,10 @@ export class TextSource {
   guess: string | null = null;
   readonly #input: AsyncIterable<Uint8Array>;
   readonly #encoding: string | undefined;
-  /** The number of line feeds in the text so far. */
-  #lineFeeds = 0;
+  /** The number of line ends in the text so far. */
+  #lineEnds = 0;
+  /** Whether the text so far ends with a CR, which may be the first half of a line end. */
+  #isAfterReturn = false;
 
   /** `encoding` is a label that `TextDecoder` knows. */
   constructor(input: AsyncIterable<Uint8Array>, encoding: string | undefined) {
@@ -72,14 +77,24 @@ export class TextSource {
   }
 
   #counted(text: string): string {
-    for (let at = text.indexOf("\n"); at !== -1; at = text.indexOf("\n", at + 1)) this.#lineFeeds++;
+    this.#lineEnds += this.#lineEndsIn(text);
+    if (text !== "") this.#isAfterReturn = text.endsWith("\r");
     return text;
+  }
+
+  #lineEndsIn(text: string): number {
+    const isHalf = this.#isAfterReturn && text.startsWith("\n");
+    return (text.match(/\r\n|\n|\r/g)?.length ?? 0) - (isHalf ? 1 : 0);
   }
 
   #decoderFor(start: Uint8Array): (chunk: Uint8Array, isLast: boolean) => string {
     const hex = Buffer.from(start.subarray(0, 8)).toString("hex");
     const advice = foreign.find(([first]) => hex.startsWith(first))?.[1];
     if (advice !== undefined) throw new InputProblem(null, advice);
+    if (Buffer.from(start.subarray(16, 20)).toString("hex") === boltMark) {
+      const dump = "etcdctl get --prefix '' -w json";
+      throw new InputProblem(null, `is a snapshot of etcd; import the output of ${dump}`);
+    }
     const encoding = this.#encoding ?? this.#recognized(start);
     if (/^utf-?8$/i.test(encoding)) return this.#utf8();
     const decoder = new TextDecoder(encoding, { fatal: true });
@@ -87,7 +102,7 @@ export class TextSource {
       try {
         return decoder.decode(chunk, { stream: !isLast });
       } catch {
-        this.problem = new InputProblem(this.#lineFeeds + 1, `or a later one is not ${encoding}`);
+        this.problem = new InputProblem(this.#lineEnds + 1, `or a later one is not ${encoding}`);
         return "";
       }
     };
@@ -137,13 +152,13 @@ export class TextSource {
   #untilWrongLine(bytes: Buffer, strict: TextDecoder): string {
     let text = "";
     for (let start = 0; start < bytes.length;) {
-      const feed = bytes.indexOf(0x0a, start);
-      const end = feed === -1 ? bytes.length : feed + 1;
+      const length = bytes.subarray(start).findIndex((byte) => byte === 0x0a || byte === 0x0d);
+      const end = length === -1 ? bytes.length : start + length + 1;
       const line = bytes.subarray(start, end);
       try {
         text += strict.decode(line);
       } catch {
-        const number = this.#lineFeeds + text.split("\n").length;
+        const number = this.#lineEnds + this.#lineEndsIn(text) + 1;
         this.problem = new InputProblem(number, notUtf8(line));
         break;
       }

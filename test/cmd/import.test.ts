@@ -4,69 +4,14 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { UsageError } from "../../cmd/process/exit.ts";
 import { BatchWriter, StoreRefused } from "../../cmd/transfer/batches.ts";
-import { EntryReader, InputProblem, lineOf, type Put } from "../../cmd/transfer/entry.ts";
-import { recordsOf, runImport, type RecordOptions } from "../../cmd/transfer/import.ts";
+import { lineOf, type Put } from "../../cmd/transfer/entry.ts";
+import { runImport } from "../../cmd/transfer/import.ts";
 import { lineLengthMax } from "../../cmd/transfer/json-records.ts";
-import { startBytes, TextSource } from "../../cmd/transfer/text-source.ts";
+import { startBytes } from "../../cmd/transfer/text-source.ts";
 import { index } from "../../server/raft/entry.ts";
 import { badRequest } from "../../server/store/failure.ts";
 import { Random } from "../raft/random.ts";
-
-interface Given extends Partial<RecordOptions> {
-  readonly encoding?: string;
-  readonly key?: string;
-  readonly value?: string;
-}
-
-interface Read {
-  readonly puts: Put[];
-  readonly notes: string[];
-  readonly reader: EntryReader;
-}
-
-/** The first bytes are decoded together in any case. */
-async function* cut(bytes: Uint8Array, chunkBytes: number): AsyncGenerator<Uint8Array> {
-  yield bytes.subarray(0, startBytes);
-  for (let at = startBytes; at < bytes.length; at += chunkBytes)
-    yield bytes.subarray(at, at + chunkBytes);
-}
-
-async function read(
-  input: string | Uint8Array,
-  given: Given = {},
-  chunkBytes = 7 + (input.length >> 8),
-): Promise<Read> {
-  const notes: string[] = [];
-  const names = { key: given.key ?? "key", value: given.value ?? "value", prefix: "" };
-  const note = (text: string): void => void notes.push(text);
-  const none = { format: undefined, separator: undefined, columns: undefined, fromLine: 1 };
-  const source = new TextSource(cut(Buffer.from(input), chunkBytes), given.encoding);
-  const reader = new EntryReader(names);
-  const puts: Put[] = [];
-  for await (const record of recordsOf(source, { ...none, names, note, ...given })) {
-    puts.push(reader.read(record.fields, record.firstLine));
-  }
-  return { puts, notes, reader };
-}
-
-async function pairs(input: string | Uint8Array, given: Given = {}): Promise<string> {
-  const { puts } = await read(input, given);
-  return puts.map(({ key, value }) => `${key}=${Buffer.from(value).toString()}`).join(" ");
-}
-
-async function problem(
-  input: string | Uint8Array,
-  given: Given = {},
-  chunkBytes?: number,
-): Promise<string> {
-  try {
-    await read(input, given, chunkBytes);
-  } catch (error) {
-    if (error instanceof InputProblem) return `${error.line ?? ""} ${error.message}`;
-    throw error;
-  }
-  throw new Error("it was accepted");
-}
+import { importedPairs, importProblem, readImport } from "./import-reading.ts";
 
 test("CSV is understood with every separator, line end, mark and title", async () => {
   const expected = "a=Müller, J. b=007";
@@ -79,23 +24,23 @@ test("CSV is understood with every separator, line end, mark and title", async (
     'All "users"\n\nkey,value,\na,"Müller, J.",\nb,007,\n',
     'value,key\n"Müller, J.",a\nvalue,key\n007,b',
   ]) {
-    assert.is(await pairs(text), expected, text);
+    assert.is(await importedPairs(text), expected, text);
   }
-  assert.is(await pairs('a;"1\r\n2"\nb;3', { columns: ["key", "value"] }), "a=1\r\n2 b=3");
+  assert.is(await importedPairs('a;"1\r\n2"\nb;3', { columns: ["key", "value"] }), "a=1\r\n2 b=3");
 });
 
 test("UTF-16 is recognized, and other encodings are named and not guessed", async () => {
   const text = "key;value\na;Müller €\n";
-  assert.is(await pairs(Buffer.from(`\ufeff${text}`, "utf16le")), "a=Müller €");
-  assert.is(await pairs(Buffer.from(`\ufeff${text}`, "utf16le").swap16()), "a=Müller €");
-  const { notes } = await read(Buffer.from(text, "utf16le"));
+  assert.is(await importedPairs(Buffer.from(`\ufeff${text}`, "utf16le")), "a=Müller €");
+  assert.is(await importedPairs(Buffer.from(`\ufeff${text}`, "utf16le").swap16()), "a=Müller €");
+  const { notes } = await readImport(Buffer.from(text, "utf16le"));
   assert.match(notes.join(), /read as utf-16le/);
   const windows = Buffer.from("key;value\na;1\nb;M\xfcller\n", "latin1");
   assert.match(
-    await problem(windows),
+    await importProblem(windows),
     /^3 is not UTF-8; if "Müller" is right.*--encoding windows-1252/,
   );
-  assert.is(await pairs(windows, { encoding: "windows-1252" }), "a=1 b=Müller");
+  assert.is(await importedPairs(windows, { encoding: "windows-1252" }), "a=1 b=Müller");
 });
 
 test("of a line that is not UTF-8, no part is imported, and an earlier mistake comes first", async () => {
@@ -103,11 +48,12 @@ test("of a line that is not UTF-8, no part is imported, and an earlier mistake c
   for (const [rows, expected] of [
     ["a,12\xff", /^3 is not UTF-8/],
     ['a,"1\n2\xff"', /^3 is not UTF-8/],
+    ["a,1\rb,\xff", /^4 is not UTF-8/],
     ["a,1,2\nb,\xff", /^3 has 3 cells/],
   ] as const) {
     const bytes = Buffer.from(`key,value\n${long}\n${rows}\n`, "latin1");
     for (const chunkBytes of [1, 4, 1_000]) {
-      assert.match(await problem(bytes, {}, chunkBytes), expected);
+      assert.match(await importProblem(bytes, {}, chunkBytes), expected);
     }
   }
 });
@@ -124,38 +70,121 @@ test("JSON is understood as lines, as a list, as an object, and as a listing of 
     `{\n  "a": 1,\n  "b": ${b}\n}\n`,
     `{"rows":[{"key":"a","value":"1"},{"key":"b","value":${b}}],"more":false,"revision":7}\n`,
   ]) {
-    assert.is(await pairs(text), expected, text);
+    assert.is(await importedPairs(text), expected, text);
   }
 });
 
 test("a table without a column for the value gives objects", async () => {
-  const { puts, reader } = await read("id,name,city\n7,Ada,London\n", { key: "id" });
+  const { puts, notes } = await readImport("id,name,city\n7,Ada,London\n", { key: "id" });
   assert.is(Buffer.from(puts[0]?.value ?? []).toString(), '{"name":"Ada","city":"London"}');
   assert.is(puts[0]?.contentType, "application/json");
-  assert.equal([...reader.joined], ["name", "city"]);
-  assert.is(await pairs("id,name,city\n7,Ada,London", { key: "id", value: "name" }), "7=Ada");
+  assert.equal(notes, ["each value is a JSON object of: name, city"]);
+  assert.is(
+    await importedPairs("id,name,city\n7,Ada,London", { key: "id", value: "name" }),
+    "7=Ada",
+  );
 });
 
 test("leases, and columns without a meaning, are reported", async () => {
-  const { puts, reader } = await read(
+  const { puts, notes } = await readImport(
     '{"key":"a","value":"1","lease":7,"revision":9,"colour":"red"}',
   );
-  assert.equal([reader.leased, [...reader.ignored]], [1, ["colour"]]);
+  assert.equal(notes, [
+    "not imported, because there is a value: revision, colour",
+    "1 key had a lease and has no time to live now",
+  ]);
   assert.equal([puts[0]?.lease, puts[0]?.ttlMs], [undefined, undefined]);
 });
 
 test("keys that are repeated are counted, because only their last value remains", async () => {
-  const { reader } = await read("name,id\nAda,1\nBob,2\nAda,3\nAda,4\n", { key: "name" });
-  assert.equal(reader.replaced, { count: 2, key: "Ada" });
-  assert.equal((await read("key,value\na,1\nb,1\n")).reader.replaced, { count: 0, key: null });
+  const { notes } = await readImport("name,id\nAda,1\nBob,2\nAda,3\nAda,4\n", { key: "name" });
+  assert.match(notes.join(), /2 values were replaced, because keys are repeated, such as "?Ada/);
+  assert.match(
+    (await readImport('{"a":"\\":","b":{"a":1},"a":2}')).notes.join(),
+    /^1 value was replaced/,
+  );
+  assert.equal((await readImport("key,value\na,1\nb,1\n")).notes, []);
 });
 
 test("a misspelled field for the key is refused, even if there is one record only", async () => {
   const record = '{"email":"ada@example.org","name":"Ada"}';
   for (const input of [record, `${record}\n${record}`, `[${record}]`]) {
-    assert.match(await problem(input, { key: "mail" }), /has no field "mail"/);
+    assert.match(await importProblem(input, { key: "mail" }), /has no field "mail"/);
   }
-  assert.is(await pairs('{"a":"1","b":"2"}'), "a=1 b=2");
+  assert.is(await importedPairs('{"a":"1","b":"2"}'), "a=1 b=2");
+});
+
+test("a misspelled field for the value is refused", async () => {
+  for (const input of [
+    "key,name\na,Ada",
+    '{"key":"a","name":"Ada"}',
+    '{"key":"a","valueBase64":"AA=="}',
+  ]) {
+    assert.match(
+      await importProblem(input, { value: "nmae" }),
+      /has no field "nmae".*there are key, /,
+    );
+  }
+});
+
+test("keys that will expire are reported, and an empty key gets no prefix", async () => {
+  const { notes } = await readImport("name,ttl,value\nwww,1,x\nmail,,y", { key: "name" });
+  assert.equal(notes, ['1 key will expire, because "ttl" is read as the time to live']);
+  for (const input of ["key,value\n,x", '{"":"x"}']) {
+    assert.match(await importProblem(input, { prefix: "p/" }), /`key` is empty/);
+  }
+});
+
+test("a field or a flag that loses against another one is reported", async () => {
+  const both = '{"key":"a","value":"1","valueBase64":"Mg==","ttl":5,"ttlMs":9}';
+  assert.match((await readImport(both)).notes.join(), /not imported.*: value, ttl,/);
+  assert.match(
+    (await readImport("[]", { separator: ";" })).notes.join(),
+    /--separator has no effect/,
+  );
+  assert.match((await readImport("key, value\na, 1")).notes.join(), /spaces around the cells/);
+});
+
+test("a column without a name is skipped, and a name may have a line break", async () => {
+  const { notes } = await readImport(",key,value\n0,a,x\n");
+  assert.equal(notes, ["skipped column 1, because it has no name"]);
+  assert.is(await importedPairs('"","key","value"\n"1","a","x"\n'), "a=x");
+  assert.is(await importedPairs('key,"net\nprice"\na,1'), 'a={"net\\nprice":"1"}');
+  assert.is(await importedPairs('Title\n"net\r\nprice";key;value\r\n1;a;x'), "a=x");
+  assert.match(await importProblem('key,"net\nprice"\na,1,2'), /^3 has 3 cells/);
+});
+
+test("a quote inside a cell is text, unless the cell may have swallowed others", async () => {
+  assert.is(
+    await importedPairs('key\tvalue\na\t{"x":1}\nb\t"Hi" I said\nc\t"1\t2"'),
+    'a={"x":1} b="Hi" I said c=1\t2',
+  );
+  assert.is(await importedPairs('key,value\na,5" pipe\nb,"""q"""'), 'a=5" pipe b="q"');
+  for (const input of [
+    'key,value\na,"1\nb,"2"',
+    'key\tvalue\na\t"1\nb\t"2"',
+    'key,value\na, "1"',
+  ]) {
+    assert.match(await importProblem(input), /^2 has a quote inside a cell/);
+  }
+});
+
+test("a CRLF inside a cell counts as one line", async () => {
+  const text = 'key,value\r\na,"1\r\n2"\r\nb,3';
+  assert.match(await importProblem(`${text},4\r\n`), /^4 has 3 cells/);
+  assert.is(await importedPairs(text, { fromLine: 4 }), "b=3");
+});
+
+test("milliseconds may be written as a floating-point number", async () => {
+  for (const ttlMs of ["60000.0", "6e4", '"6.0E+4"', "59999.5"]) {
+    const { puts } = await readImport(`{"key":"a","value":"1","ttlMs":${ttlMs}}`);
+    assert.is(puts[0]?.ttlMs, 60_000);
+  }
+});
+
+test("a blank line before a long first line hides no key", async () => {
+  const { puts } = await readImport(`\n{"key":"a","value":"${"x".repeat(2 * startBytes)}"}`);
+  assert.is(puts.length, 1);
 });
 
 test("wrong input is refused with its line", async () => {
@@ -176,21 +205,21 @@ test("wrong input is refused with its line", async () => {
     ["key,value,note\na,1", /^2 has 2 cells for 3 columns; add the others/],
     ["key,value,ttlMs\na,1,soon", /^2 is wrong: "ttlMs" is soon; use milliseconds/],
     ['key,value\na,"1\n2"\nb,"2', /^4 opens a quote that is never closed/],
-    ['key,value\na,5" pipe', /^2 has a quote inside a cell/],
+    ['key,value\na,"5" pipe', /^2 has a quote inside a cell/],
     ["key,value,value\na,1,2", /^1 has two columns "value"/],
     ["key\na", /^2 has a key and no value/],
     [Buffer.from("504b030414000600", "hex"), /^ is a workbook/],
     [`{"key":"a","value":"1"}\n${" ".repeat(lineLengthMax)}{}`, /^2 has more than \d+ characters/],
   ];
-  for (const [input, says] of wrong) assert.match(await problem(input), says);
+  for (const [input, says] of wrong) assert.match(await importProblem(input), says);
 });
 
 test("an import continues at a line, and with the whole record that ends there", async () => {
   const lines = '{"key":"a","value":"1"}\nwrong\n{"key":"c","value":"3"}';
-  assert.is(await pairs(lines, { fromLine: 3 }), "c=3");
+  assert.is(await importedPairs(lines, { fromLine: 3 }), "c=3");
   const csv = 'key,value\na,1\nb,"2\n3"\nc,4';
-  for (const fromLine of [3, 4]) assert.is(await pairs(csv, { fromLine }), "b=2\n3 c=4");
-  assert.match(await problem("[]", { fromLine: 2 }), /omit --from-line/);
+  for (const fromLine of [3, 4]) assert.is(await importedPairs(csv, { fromLine }), "b=2\n3 c=4");
+  assert.match(await importProblem("[]", { fromLine: 2 }), /omit --from-line/);
 });
 
 test("what is exported is imported as it was, however the file is cut", async () => {
@@ -223,7 +252,7 @@ test("what is exported is imported as it was, however the file is cut", async ()
     });
     const long = Buffer.from("x".repeat(startBytes));
     rows.unshift({ op: "put", key: "long", value: Uint8Array.from(long), contentType: null });
-    const { puts } = await read(rows.map(lineOf).join(""), {}, 1 + random.below(40));
+    const { puts } = await readImport(rows.map(lineOf).join(""), {}, 1 + random.below(40));
     assert.equal(
       puts.map((put) => ({ ...put, value: Uint8Array.from(put.value) })),
       rows,
@@ -240,7 +269,7 @@ test("each batch is one transaction, and a refused one counts none of its keys",
       return { ok: true, succeeded: true, results: [], revision: index(1) };
     },
   });
-  const { puts } = await read(
+  const { puts } = await readImport(
     Array.from({ length: 300 }, (_, at) => `{"key":"${at}","value":1}\n`).join(""),
   );
   let line = 0;

@@ -9,30 +9,8 @@ import { serveRows } from "../server/raw-http.ts";
 import { skipped } from "../harness/skipped.ts";
 import { executable } from "./executable.ts";
 import { KvProcess, whyNoTerminal } from "./process.ts";
-import { type Scope, scenario } from "./scope.ts";
-
-const commandMs = 20_000;
-
-interface Said {
-  readonly code: number | null;
-  readonly out: string;
-  readonly err: string;
-}
-
-/** Runs scripts of a shell in which `$kv` is the program, beside a store that it asks. */
-async function shell(scope: Scope) {
-  const { port, listener, store } = await serveRows();
-  scope.onEnd(() => listener.close(0));
-  const directory = scope.temporaryDirectory();
-  const environment = { kv: executable, KV_ENDPOINTS: `127.0.0.1:${port}` };
-  const run = async (script: string): Promise<Said> => {
-    const command = ["sh", "-c", script];
-    const child = new KvProcess(scope, { name: script, command, directory, environment });
-    const { code } = await child.endsWithin(commandMs);
-    return { code, out: child.stdout, err: child.stderr };
-  };
-  return { store, run };
-}
+import { scenario } from "./scope.ts";
+import { commandMs, shell } from "./shell-scripts.ts";
 
 async function fill(store: MapStore, count: number): Promise<void> {
   for (let at = 0; at < count; at++) await store.put(`l/${at}`, new Uint8Array([0x76]));

@@ -1,7 +1,8 @@
 /** `kv import` reads files of any origin: each gives entries or a clear problem, however it is cut. */
 
 import * as assert from "uvu/assert";
-import { EntryReader, InputProblem, lineOf, type Put } from "../../cmd/transfer/entry.ts";
+import { EntryReader } from "../../cmd/transfer/entry-reader.ts";
+import { InputProblem, lineOf } from "../../cmd/transfer/entry.ts";
 import { recordsOf } from "../../cmd/transfer/import.ts";
 import { startBytes, TextSource } from "../../cmd/transfer/text-source.ts";
 import { chunksOf } from "./mutation.ts";
@@ -27,6 +28,17 @@ const pieces = [
   '{"key":"b","valueBase64":"YQD/","contentType":null,"ttlMs":5}\n',
   '{"key":"c","value":{"n":1e400}}',
   '{"__proto__":1}',
+  '{"key":"d","flags":1,"value":"AP8="}\n',
+  '{"Key":"e","Flags":0,"Value":null,"Session":"s"}\n',
+  '{"header":{},"kvs":[{"key":"Zg==","value":"MQ==","lease":"7"}],"count":2}\n',
+  '{"key":"g","value":"MQ","base64":true,"expiration":1000000060}\n',
+  '{"key":"q/due/00000000000001-a","value":"{}","dueInMs":-6e4}\n',
+  '{"h":{"value":"1"},"i":{"value":null}}',
+  '{"items":[{"key":"j","value":1}]}',
+  "\nSuccess!\n",
+  ",key,value\n",
+  'key\t"a\r\nb"\n',
+  'a\t{"x":1}\n',
   "{",
   "[",
   "]",
@@ -44,7 +56,7 @@ const longStarts: readonly string[] = [
   `key,value\nz,${"x".repeat(startBytes)}\n`,
 ];
 
-const names = { key: "key", value: "value", prefix: "" };
+const names = { key: undefined, value: undefined, prefix: "" };
 
 function drawFile(tape: Tape): Uint8Array {
   let text = "";
@@ -61,13 +73,14 @@ async function* streamOf(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Arr
 /** The lines of an export with what was understood, and the problem at the end. */
 async function read(chunks: readonly Uint8Array[], fromLine = 1): Promise<string[]> {
   const found: string[] = [];
-  const reader = new EntryReader(names);
+  const reader = new EntryReader({ names, wallMs: () => 1e12 });
   const columns = undefined;
   const options = { names, format: undefined, separator: undefined, columns, fromLine };
   try {
     const source = new TextSource(streamOf(chunks), undefined);
-    for await (const { fields, firstLine } of recordsOf(source, { ...options, note: () => {} })) {
-      const put: Put = reader.read(fields, firstLine);
+    for await (const record of recordsOf(source, { ...options, note: () => {} })) {
+      const put = reader.read(record);
+      if (put === null) continue;
       assert.ok(put.key.length > 0 && !put.key.includes("\0"));
       found.push(lineOf(put));
     }

@@ -1,0 +1,239 @@
+/** Turns the records of an import into keys, and remembers what the user has to know about that. */
+
+import { contentTypeOf } from "../../repl/parse/content-type.ts";
+import { counted } from "../../repl/render/answers.ts";
+import { renderKey } from "../../repl/render/text.ts";
+import { compareKeys } from "../../server/commands/key-range.ts";
+import { transactionOfJson } from "../../server/format/transaction-json.ts";
+import { dumpRecord, plainAdvice } from "./dumps.ts";
+import {
+  atLine,
+  InputProblem,
+  keyNameOf,
+  listed,
+  shortened,
+  type EntryNames,
+  type Exported,
+  type Put,
+} from "./entry.ts";
+import { isNumber, isRounded, plainText, type RecordFields } from "./exact-json.ts";
+import type { InputRecord } from "./json-records.ts";
+
+const jsonType = "application/json";
+
+/** Characters of keys that are remembered, because memory must not grow with the file. */
+const knownKeysLengthMax = 8 << 20;
+
+export interface ReaderOptions {
+  readonly names: EntryNames;
+  /** The time since 1970. */
+  readonly wallMs: () => number;
+}
+
+/** The first record decides where the values are. */
+export class EntryReader {
+  readonly #options: ReaderOptions;
+  /** The stores whose records were recognized. */
+  readonly #stores = new Set<string>();
+  /** Names of fields that have no meaning. */
+  readonly #ignored = new Set<string>();
+  /** Names of the fields that form the values, if there is no field with the value. */
+  readonly #joined = new Set<string>();
+  readonly #counts = { leased: 0, expired: 0, expiring: 0 };
+  readonly #repeats = new RepeatedKeys();
+  /** The field that has given the first time to live. */
+  #ttlName = "";
+  #hasValue: boolean | null = null;
+
+  constructor(options: ReaderOptions) {
+    this.#options = options;
+  }
+
+  /** Null if the key has expired. Throws an `InputProblem`. If the record has no line, the message shows the record. */
+  read({ fields, firstLine: line, isPlain }: InputRecord): Exported | null {
+    if (line !== null) return atLine(line, () => this.#read(fields, isPlain));
+    try {
+      return this.#read(fields, isPlain);
+    } catch (error) {
+      if (!(error instanceof InputProblem)) throw error;
+      throw new InputProblem(null, `${error.message}; see ${shortened(JSON.stringify(fields))}`);
+    }
+  }
+
+  /** What was guessed, and what was not stored as it was written. */
+  notes(): string[] {
+    const { leased, expired, expiring } = this.#counts;
+    const [stores, ignored, joined] = [this.#stores, this.#ignored, this.#joined].map(listed);
+    const source = stores ? "" : `, because "${this.#ttlName}" is read as the time to live`;
+    return [
+      stores && `read as a dump of ${stores}; ${plainAdvice}`,
+      ignored && `not imported, because there is a value: ${ignored}`,
+      joined && `each value is a JSON object of: ${joined}`,
+      ...this.#repeats.notes(),
+      expiring && `${counted(expiring, "key", "keys")} will expire${source}`,
+      expired &&
+        `${counted(expired, "key has expired and was", "keys have expired and were")} skipped`,
+      leased &&
+        `${counted(leased, "key had a lease and has", "keys had leases and have")} no time to live now`,
+    ].filter((note): note is string => Boolean(note));
+  }
+
+  #read(fields: RecordFields, isPlain: boolean): Exported | null {
+    const { names, wallMs } = this.#options;
+    const [keyName, valueName] = [keyNameOf(names), names.value ?? "value"];
+    // Other names are a choice that a dump does not offer.
+    const mayBeDump = !isPlain && /^key value$/i.test(`${keyName} ${valueName}`);
+    const dumped = mayBeDump ? dumpRecord(fields, wallMs()) : null;
+    if (dumped === null) {
+      const { [keyName]: key, ...others } = fields;
+      if (!Object.hasOwn(fields, keyName)) throw missing(fields, keyName, "key");
+      const hasValue = Object.hasOwn(fields, valueName);
+      // An export has `valueBase64` in place of `value`.
+      const hasBytes = valueName === "value" && Object.hasOwn(fields, "valueBase64");
+      if (names.value !== undefined && !hasValue && !hasBytes) {
+        throw missing(fields, valueName, "value");
+      }
+      this.#hasValue ??= hasValue || hasBytes;
+      if (!this.#hasValue) return this.#entry(key, this.#whole(others));
+      const { [valueName]: _value, ...rest } = others;
+      return this.#single(key, fields[valueName], rest);
+    }
+    this.#stores.add(dumped.store);
+    this.#hasValue ??= true;
+    if (dumped.fields === null) {
+      this.#counts.expired++;
+      return null;
+    }
+    const { key, value, ...rest } = dumped.fields;
+    return this.#single(key, value, rest);
+  }
+
+  /** The value is in one field. Other fields have the names that an export gives them. */
+  #single(key: unknown, value: unknown, others: RecordFields): Exported {
+    const { valueBase64, contentType, ttl, ttlMs, lease, dueInMs, ...unknown } = others;
+    const isNamed = (this.#options.names.value ?? "value").toLowerCase() !== "value";
+    const isBytes = isGiven(valueBase64) && !(isNamed && isGiven(value));
+    const isEmpty = valueBase64 === "" && value === undefined;
+    const lost = {
+      ...unknown,
+      ...(isBytes ? { value } : { valueBase64 }),
+      ...(isGiven(ttlMs) && { ttl }),
+    };
+    for (const [name, each] of Object.entries(lost)) if (isGiven(each)) this.#ignored.add(name);
+    if (isGiven(lease)) this.#counts.leased++;
+    const type = contentType === "" ? undefined : contentType;
+    const rest = { contentType: type, ...this.#lasting(ttl, ttlMs) };
+    const due = isGiven(dueInMs) ? { dueInMs: Math.ceil(millisecondsIn("dueInMs", dueInMs)) } : {};
+    if (isBytes || isEmpty) return { ...this.#entry(key, { valueBase64, ...rest }), ...due };
+    if (value === null || value === undefined) {
+      const name = this.#options.names.value ?? "value";
+      throw new InputProblem(null, `has no value in "${name}"; use a string or other JSON`);
+    }
+    const content =
+      typeof value === "string"
+        ? { value }
+        : { value: jsonOf(value), contentType: type ?? jsonType };
+    return { ...this.#entry(key, { ...rest, ...content }), ...due };
+  }
+
+  #lasting(ttl: unknown, ttlMs: unknown): { readonly ttl?: string } {
+    if (!isGiven(ttl) && !isGiven(ttlMs)) return {};
+    this.#counts.expiring++;
+    this.#ttlName ||= isGiven(ttlMs) ? "ttlMs" : "ttl";
+    return {
+      ttl: isGiven(ttlMs) ? `${Math.ceil(millisecondsIn("ttlMs", ttlMs))}ms` : plainText(ttl),
+    };
+  }
+
+  /** The value is an object of all fields but the key. */
+  #whole(others: RecordFields): RecordFields {
+    if (Object.keys(others).length === 0) {
+      const advice = "name the field with the value: --value NAME";
+      throw new InputProblem(null, `has a key and no value; ${advice}`);
+    }
+    for (const name in others) this.#joined.add(name);
+    return { value: jsonOf(others), contentType: jsonType };
+  }
+
+  /** Checks the key and the fields of a `put` as a node does. */
+  #entry(key: unknown, { contentType, ...rest }: RecordFields): Put {
+    const text = isNumber(key) ? jsonOf(key) : key;
+    // An empty key stays empty, so that the prefix alone does not become a key.
+    const named =
+      typeof text === "string" && text !== "" ? this.#options.names.prefix + text : text;
+    const operation = {
+      op: "put",
+      key: named,
+      ...rest,
+      ...(isGiven(contentType) && { contentType }),
+    };
+    const read = transactionOfJson({ then: [operation] });
+    if (!read.ok) throw new InputProblem(null, `is wrong: ${read.detail.replace("then[0].", "")}`);
+    const put = read.value.then[0] as Put;
+    this.#repeats.add(put.key);
+    // An export writes null for a value without a type.
+    return contentType === undefined ? { ...put, contentType: contentTypeOf(put.value) } : put;
+  }
+}
+
+function missing(fields: RecordFields, name: string, flag: "key" | "value"): InputProblem {
+  const names = listed(Object.keys(fields)) || "none";
+  const advice = `name the field with the ${flag}: --${flag} NAME (there are ${names})`;
+  return new InputProblem(null, `has no field "${name}"; ${advice}`);
+}
+
+/** An empty cell of a table means that there is nothing. */
+const isGiven = (value: unknown): boolean => value !== undefined && value !== null && value !== "";
+
+/** Programs that have only floating-point numbers write `60000.0` or `6e4`. */
+function millisecondsIn(name: string, value: unknown): number {
+  const text = plainText(value);
+  const ms = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
+  if (Math.abs(ms) <= Number.MAX_SAFE_INTEGER) return ms;
+  throw new InputProblem(null, `is wrong: "${name}" is ${shortened(text)}; use milliseconds`);
+}
+
+function jsonOf(value: unknown): string {
+  if (!isRounded(value)) return JSON.stringify(value);
+  const advice = "write it as a string, or use Node.js 22 or newer";
+  throw new InputProblem(null, `has a number that this runtime would round; ${advice}`);
+}
+
+/** A column that seems to have different keys often has repeated ones. */
+class RepeatedKeys {
+  readonly #keys = new Set<string>();
+  #keyLengths = 0;
+  #last = "";
+  /** Keys in ascending order, as in an export, are different even if they are not remembered. */
+  #isAscending = true;
+  /** Values that a later one with the same key has replaced, and the first key with one. */
+  #replaced = 0;
+  #example: string | null = null;
+
+  add(key: string): void {
+    this.#isAscending &&= compareKeys(this.#last, key) < 0;
+    this.#last = key;
+    if (this.#keys.has(key)) {
+      this.#replaced++;
+      this.#example ??= key;
+      return;
+    }
+    this.#keyLengths += key.length;
+    if (this.#keyLengths <= knownKeysLengthMax) this.#keys.add(key);
+  }
+
+  notes(): string[] {
+    const notes: string[] = [];
+    const advice = "each key keeps the last one";
+    if (this.#example !== null) {
+      const lost = counted(this.#replaced, "value was replaced", "values were replaced");
+      notes.push(
+        `${lost}, because keys are repeated, such as ${renderKey(this.#example)}: ${advice}`,
+      );
+    }
+    if (this.#keyLengths > knownKeysLengthMax && !this.#isAscending) {
+      notes.push(`only repetitions of the first ${this.#keys.size} keys were looked for`);
+    }
+    return notes;
+  }
+}

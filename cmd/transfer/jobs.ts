@@ -1,0 +1,149 @@
+/**
+ * Jobs in an export and an import. The key of a job has the time at which it is due (`server/commands/job-rows.ts`). That
+ * is the time of the log, which differs between clusters, because it stands still while all nodes are down. So an export
+ * adds the time that remains, and an import makes a new key of it.
+ */
+
+import { counted } from "../../repl/render/answers.ts";
+import { dueKey, duePrefix, jobToken, partsOfToken } from "../../server/commands/job-rows.ts";
+import { queueNameProblem } from "../../server/format/transaction-json.ts";
+import type { JobStore } from "../../server/store/jobs.ts";
+import { StoreRefused, type Batches } from "./batches.ts";
+import type { Exported } from "./entry.ts";
+
+interface JobKey {
+  readonly queue: string;
+  readonly dueMs: number;
+  readonly id: string;
+}
+
+const pageRowsMax = 1_000;
+/** A token has no more digits for its time. */
+const dueMsMax = 10 ** 14 - 1;
+
+/** Null if the key is not that of a job. */
+function jobIn(key: string): JobKey | null {
+  const at = key.lastIndexOf("/due/");
+  const parts = at > 0 ? partsOfToken(key.slice(at + "/due/".length)) : null;
+  const queue = key.slice(0, at);
+  return parts === null || queueNameProblem(queue) !== null ? null : { queue, ...parts };
+}
+
+/** The time of the log. It is read once, so that the jobs keep their order. */
+export class JobClock {
+  readonly #store: Pick<JobStore, "jobs">;
+  #timeMs: number | null | undefined;
+
+  constructor(store: Pick<JobStore, "jobs">) {
+    this.#store = store;
+  }
+
+  /** Null if the node is of an older version, or if the token has no right to the whole queue. Throws a `StoreRefused`. */
+  async timeMs(queue: string): Promise<number | null> {
+    if (this.#timeMs !== undefined) return this.#timeMs;
+    const answer = await this.#store.jobs.count(queue);
+    if (!answer.ok && answer.code !== "forbidden" && answer.code !== "not_found") {
+      throw new StoreRefused(answer);
+    }
+    this.#timeMs = answer.ok ? (answer.timeMs ?? null) : null;
+    return this.#timeMs;
+  }
+
+  /** Adds `dueInMs` to the row of a job. Throws a `StoreRefused`. */
+  async exported(row: Exported): Promise<Exported> {
+    const job = jobIn(row.key);
+    const timeMs = job === null ? null : await this.timeMs(job.queue);
+    return job === null || timeMs === null ? row : { ...row, dueInMs: job.dueMs - timeMs };
+  }
+}
+
+interface HeldJob extends JobKey {
+  readonly entry: Exported;
+  readonly line: number | null;
+}
+
+/**
+ * Stores jobs after all other keys, because a taker deletes a job whose value is missing. A job that the cluster has already is
+ * kept, because a second key would make two jobs of it.
+ */
+export class JobWriter implements Batches {
+  readonly #store: Pick<JobStore, "jobs" | "list">;
+  readonly #batches: Batches;
+  readonly #clock: JobClock;
+  readonly #wallMs: () => number;
+  #held: HeldJob[] = [];
+  /** Jobs that the cluster had already, and jobs whose remaining time is not known. */
+  readonly #counts = { kept: 0, untimed: 0 };
+
+  constructor(store: Pick<JobStore, "jobs" | "list">, batches: Batches, wallMs: () => number) {
+    this.#store = store;
+    this.#batches = batches;
+    this.#clock = new JobClock(store);
+    this.#wallMs = wallMs;
+  }
+
+  get count(): number {
+    return this.#batches.count;
+  }
+
+  get line(): number | null {
+    const [held, pending] = [this.#held[0]?.line ?? null, this.#batches.line];
+    return held === null ? pending : Math.min(held, pending ?? held);
+  }
+
+  async add(entry: Exported, line: number | null): Promise<void> {
+    const job = jobIn(entry.key);
+    if (job === null) return this.#batches.add(entry, line);
+    // The value is a view of a larger buffer, which must not stay in memory.
+    this.#held.push({ ...job, entry: { ...entry, value: Uint8Array.from(entry.value) }, line });
+  }
+
+  async flush(): Promise<void> {
+    await this.#batches.flush();
+    const wallMs = this.#wallMs();
+    const known = new Map<string, Set<string>>();
+    for (const job of this.#held) {
+      const ids = known.get(job.queue) ?? (await this.#idsIn(job.queue));
+      known.set(job.queue, ids);
+      if (ids.has(job.id)) {
+        this.#counts.kept++;
+        continue;
+      }
+      ids.add(job.id);
+      const dueMs = Math.max(0, Math.min(dueMsMax, await this.#dueMsOf(job, wallMs)));
+      const key = dueKey(job.queue, jobToken(dueMs, job.id));
+      await this.#batches.add({ ...job.entry, key }, job.line);
+    }
+    await this.#batches.flush();
+    this.#held = [];
+  }
+
+  notes(): string[] {
+    const { kept, untimed } = this.#counts;
+    const keeps = `${counted(kept, "job was", "jobs were")} not imported, because the cluster has the same id`;
+    const late = `${counted(untimed, "job", "jobs")} may be due early or late: an older version of kv does not tell its time`;
+    return [...(kept > 0 ? [keeps] : []), ...(untimed > 0 ? [late] : [])];
+  }
+
+  async #dueMsOf({ queue, dueMs, entry }: HeldJob, wallMs: number): Promise<number> {
+    const timeMs = await this.#clock.timeMs(queue);
+    if (timeMs !== null && entry.dueInMs !== undefined) return timeMs + entry.dueInMs;
+    // An older export does not say what remains. The wall clock is the best guess for the time of its cluster.
+    if (timeMs !== null && dueMs <= wallMs) return Math.min(dueMs, timeMs);
+    this.#counts.untimed++;
+    return dueMs;
+  }
+
+  async #idsIn(queue: string): Promise<Set<string>> {
+    const ids = new Set<string>();
+    const part = { prefix: duePrefix(queue), limit: pageRowsMax, keysOnly: true };
+    let after: string | null = null;
+    do {
+      const page = await this.#store.list({ ...part, after });
+      if (!page.ok) throw new StoreRefused(page);
+      for (const { key } of page.rows) ids.add(jobIn(key)?.id ?? "");
+      after = page.more ? page.last : null;
+    } while (after !== null);
+    return ids;
+  }
+}

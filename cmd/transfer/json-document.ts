@@ -1,0 +1,136 @@
+/** Finds the records in one JSON document. */
+
+import { renderKey, shorten } from "../../repl/render/text.ts";
+import { etcdRecords, plainAdvice, wranglerEnd, wranglerRecords } from "./dumps.ts";
+import { InputProblem, keyNameOf, listed, shortened, type EntryNames } from "./entry.ts";
+import { isObject, memberNames, parseExactly, type RecordFields } from "./exact-json.ts";
+
+export interface JsonOptions {
+  readonly names: EntryNames;
+  /** Whether dumps of other stores, and lists inside an object, are not looked for. */
+  readonly isPlain: boolean;
+  /** Is called with what was skipped or guessed. */
+  readonly note: (text: string) => void;
+}
+
+/** A list of records lies in at most this many objects. */
+const depthMax = 3;
+
+/** Throws an `InputProblem`. */
+export function documentRecords(whole: string, options: JsonOptions): readonly RecordFields[] {
+  const hasEnd = whole.endsWith(wranglerEnd);
+  const text = hasEnd ? whole.slice(0, -wranglerEnd.length) : whole;
+  const document = parseExactly(text);
+  if (document === undefined) {
+    const advice = "use one JSON document, or one object on each line";
+    throw new InputProblem(null, `is not valid JSON (${whyInvalid(text)}); ${advice}`);
+  }
+  if (Array.isArray(document)) return objectsIn(document);
+  if (!isObject(document)) throw new InputProblem(null, "is neither a JSON object nor a list");
+  const { names, isPlain, note } = options;
+  // With `--key`, the user expects records. A misspelled name must not make a key of each field.
+  const isNamed = keyNameOf(names) !== "key";
+  const mayBeWrangler = !isPlain && !isNamed;
+  const found =
+    answerRecords(document, options) ??
+    (mayBeWrangler ? wranglerRecords(document, { hasEnd, note }) : null);
+  if (found !== null) return found;
+  if (Object.hasOwn(document, keyNameOf(names))) return [document];
+  const inner = isPlain ? null : innerRecords(document, options);
+  if (inner !== null) return inner;
+  return isNamed ? [document] : memberRecords(document, text, options);
+}
+
+function whyInvalid(text: string): string {
+  try {
+    JSON.parse(text);
+    return "";
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+function objectsIn(list: readonly unknown[]): readonly RecordFields[] {
+  if (list.every(isObject)) return list;
+  const other = shortened(JSON.stringify(list.find((each) => !isObject(each))));
+  throw new InputProblem(null, `has an element that is no object: ${other}`);
+}
+
+/** The records in a listing of kv or of etcd. Null if `document` is neither. */
+export function answerRecords(
+  document: RecordFields,
+  { isPlain, note }: JsonOptions,
+): readonly RecordFields[] | null {
+  const { rows, more, revision, prefixes } = document;
+  const isListing = Array.isArray(rows) && more !== undefined && revision !== undefined;
+  if (!isListing || "key" in document) return isPlain ? null : etcdRecords(document, note);
+  const records = objectsIn(rows);
+  if (records.some((row) => !("value" in row || "valueBase64" in row))) {
+    throw new InputProblem(null, "is a listing without values; make it without --keys-only");
+  }
+  if (more === true || (Array.isArray(prefixes) && prefixes.length > 0)) {
+    note("the listing has only a part of the keys; kv export prints all of them");
+  }
+  return records;
+}
+
+interface InnerList {
+  readonly path: string;
+  readonly records: readonly RecordFields[];
+}
+
+/** The lists of objects in `object`. */
+function listsIn(object: RecordFields, above: readonly string[] = []): InnerList[] {
+  return Object.entries(object).flatMap(([name, member]) => {
+    const path = [...above, name];
+    if (isObject(member)) return path.length < depthMax ? listsIn(member, path) : [];
+    const isList = Array.isArray(member) && member.length > 0 && member.every(isObject);
+    return isList ? [{ path: path.join("."), records: member }] : [];
+  });
+}
+
+/** The records in a document such as `{"items": […]}`. Null if no list has records. */
+function innerRecords(
+  document: RecordFields,
+  { names, note }: JsonOptions,
+): readonly RecordFields[] | null {
+  const lists = listsIn(document);
+  const hasKey = (record: RecordFields): boolean => Object.hasOwn(record, keyNameOf(names));
+  const keyed = lists.filter(({ records }) => records.some(hasKey));
+  const [list] = keyed;
+  if (list === undefined) {
+    if (lists.length > 0 && keyNameOf(names) === "key") {
+      const paths = listed(lists.map(({ path }) => path));
+      note(`a list is not split into keys without --key NAME: ${paths}`);
+    }
+    return null;
+  }
+  if (keyed.length > 1) {
+    const paths = listed(keyed.map(({ path }) => path));
+    throw new InputProblem(null, `has several lists of keys: ${paths}; keep one (${plainAdvice})`);
+  }
+  const others = namesBeside(document, list.records);
+  const without = others.length === 0 ? "" : `, and skipped ${listed(others)}`;
+  note(`read the list ${renderKey(shorten(list.path))}${without}; ${plainAdvice}`);
+  return list.records;
+}
+
+/** The names of all members that do not lead to `list`. */
+function namesBeside(object: RecordFields, list: readonly RecordFields[]): string[] {
+  return Object.entries(object).flatMap(([name, member]) => {
+    if (member === list) return [];
+    const leads = isObject(member) && listsIn(member).some(({ records }) => records === list);
+    return leads ? namesBeside(member, list).map((inner) => `${name}.${inner}`) : [name];
+  });
+}
+
+/** An object of keys and values. A name that is repeated gives repeated records, so that it is reported. */
+function memberRecords(
+  document: RecordFields,
+  text: string,
+  { names, note }: JsonOptions,
+): readonly RecordFields[] {
+  const { value = "value" } = names;
+  if (value !== "value") note("--value has no effect on an object of keys and values");
+  return Array.from(memberNames(text), (key) => ({ key, [value]: document[key] }));
+}

@@ -1,0 +1,160 @@
+/** `kv import` reads the dumps of other stores. The samples are from Consul 1.7, etcd 3.4 and Wrangler 4.86. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { importWallMs, importedPairs, importProblem, readImport } from "./import-reading.ts";
+
+/** Each key with its bytes and its time to live, and all notes. */
+async function imported(text: string) {
+  const { puts, notes } = await readImport(text);
+  const keys = puts.map(({ key, value, ttlMs }) =>
+    [key, Buffer.from(value).toString("latin1"), ...(ttlMs === undefined ? [] : [ttlMs])].join("="),
+  );
+  return { keys, notes: notes.join("\n") };
+}
+
+const lines = (records: readonly object[]): string =>
+  records.map((record) => `${JSON.stringify(record)}\n`).join("");
+
+const expected = ["app/=", "app/bin=\0\xff\x01", "app/port=8080"];
+
+test("an export of Consul is decoded, as a list and as lines", async () => {
+  const records = [
+    { key: "app/", flags: 0, value: "" },
+    { key: "app/bin", flags: 0, value: "AP8B" },
+    { key: "app/port", flags: 0, value: "ODA4MA==" },
+  ];
+  for (const text of [JSON.stringify(records, null, "\t"), lines(records)]) {
+    const { keys, notes } = await imported(text);
+    assert.equal(keys, expected);
+    assert.match(notes, /^read as a dump of Consul; --format plain-json[^\n]*$/);
+  }
+  assert.match(
+    (await imported(lines([{ ...records[1], flags: 42 }]))).notes,
+    /not imported.*flags/,
+  );
+});
+
+test("an answer of Consul's HTTP API is decoded, and its sessions are reported", async () => {
+  const indexes = { LockIndex: 0, Flags: 0, CreateIndex: 15, ModifyIndex: 15 };
+  const text = JSON.stringify([
+    { ...indexes, Key: "app/", Value: null },
+    { ...indexes, Key: "app/bin", Value: "AP8B", Session: "59094de3-8cdb-58eb-f314-e9a3f3de0a1c" },
+    { ...indexes, Key: "app/port", Value: "ODA4MA==" },
+  ]);
+  const { keys, notes } = await imported(text);
+  assert.equal(keys, expected);
+  assert.match(notes, /1 key had a lease/);
+  assert.match(
+    await importedPairs(text, { key: "Key", value: "Value", prefix: "c/" }),
+    / c\/app\/port=8080$/,
+  );
+});
+
+const header = '"header":{"cluster_id":14841639068965178418,"revision":5,"raft_term":2}';
+const kvs = [
+  '{"key":"YXBwLw==","create_revision":3,"mod_revision":3,"version":1}',
+  '{"key":"YXBwL2Jpbg==","create_revision":4,"mod_revision":4,"version":1,"value":"AP8B","lease":7587899817347376906}',
+  '{"key":"YXBwL3BvcnQ=","create_revision":2,"mod_revision":2,"version":1,"value":"ODA4MA=="}',
+];
+const page = (records: readonly string[], count = records.length): string =>
+  `{${header},"kvs":[${records.join()}],"count":${count}}\n`;
+
+test("a dump of etcd is decoded: from etcdctl, from the gateway, in pages and as lines", async () => {
+  const gateway = page(kvs).replaceAll(/:(\d+)/g, ':"$1"');
+  const pages = page(kvs.slice(0, 2)) + page(kvs.slice(2));
+  for (const text of [page(kvs), gateway, pages, kvs.join("\n")]) {
+    const { keys, notes } = await imported(text);
+    assert.equal(keys, expected);
+    assert.match(
+      notes,
+      /^read as a dump of etcd.*\n1 key had a lease and has no time to live now$/,
+    );
+  }
+  assert.is(
+    await importedPairs('{"header":{},"kvs":[{"key":"YQ==","value":"MQ=="}],"count":1}'),
+    "a=1",
+  );
+});
+
+test("a dump of etcd that is empty, cut off or without values says so", async () => {
+  assert.equal(await imported(`{${header}}`), { keys: [], notes: "" });
+  assert.match((await imported(page(kvs.slice(1), 9))).notes, /has only 2 of 9 keys/);
+  assert.match((await imported(page(kvs.slice(0, 1)))).notes, /--keys-only/);
+  assert.match(await importProblem(page(['{"key":"/w=="}'])), /key that is not UTF-8/);
+  const snapshot = Buffer.from("00000000000000000400000000000000edda0ced02000000", "hex");
+  assert.match(await importProblem(snapshot), /is a snapshot of etcd/);
+});
+
+test("a file for wrangler kv bulk put keeps its bytes and its times", async () => {
+  const now = importWallMs / 1_000;
+  const { keys, notes } = await imported(
+    JSON.stringify([
+      { key: "a", value: "AP8B" },
+      { key: "b", value: "AP8B", base64: true, metadata: { x: 1 } },
+      { key: "c", value: "1", base64: false, expiration_ttl: 60 },
+      { key: "d", value: "1", expiration: now + 90 },
+      { key: "e", value: "1", expiration: now + 90, expiration_ttl: 60 },
+      { key: "f", value: "1", expiration: now - 1 },
+    ]),
+  );
+  assert.equal(keys, ["a=AP8B", "b=\0\xff\x01", "c=1=60000", "d=1=90000", "e=1=60000"]);
+  assert.match(notes, /Wrangler.*\n.*metadata\n3 keys will expire\n1 key has expired/);
+  const inMilliseconds = lines([{ key: "a", value: "1", expiration: importWallMs }]);
+  assert.match(
+    await importProblem(inMilliseconds),
+    /^1 .*Wrangler, but "expiration" is not a time in seconds/,
+  );
+});
+
+test("the output of wrangler kv bulk get gives the values of the keys that exist", async () => {
+  const local = { a: { value: "1" }, key: { value: "2" }, none: { value: null } };
+  const remote = { a: "1", key: "2", none: null };
+  const printed = (values: object): string => `${JSON.stringify(values, null, 2)}\n\nSuccess!\n`;
+  for (const text of [printed(local), printed(remote), JSON.stringify(local, null, 2)]) {
+    const { keys, notes } = await imported(text);
+    assert.equal(keys, ["a=1", "key=2"]);
+    assert.match(notes, /wrangler kv bulk get.*\nskipped 1 of 3 keys/);
+  }
+});
+
+test("JSON that only looks like a dump is refused by name, and read with plain-json", async () => {
+  const text = '[{"key":"a","flags":0,"value":"hello!"}]';
+  assert.match(await importProblem(text), /dump of Consul, but a value is not base64.*plain-json/);
+  assert.is(await importedPairs(text, { format: "plain-json" }), "a=hello!");
+  assert.is(
+    await importedPairs('{"a":{"value":"1"}}', { format: "plain-json" }),
+    'a={"value":"1"}',
+  );
+  assert.is(
+    await importedPairs('{"header":{"title":"x"},"count":1}'),
+    'header={"title":"x"} count=1',
+  );
+  assert.is(await importedPairs("key,value,mod_revision,expiration\nYQ==,1,2,3"), "YQ===1");
+});
+
+test("a list of records inside an object is found, and the rest is reported", async () => {
+  const items = [{ key: "a", value: "1" }];
+  const { keys, notes } = await imported(JSON.stringify({ ok: true, data: { items, next: 2 } }));
+  assert.equal(keys, ["a=1"]);
+  assert.match(notes, /read the list "?data.items"?, and skipped ok, data.next/);
+  assert.match(
+    await importProblem(JSON.stringify({ items, old: items })),
+    /several lists.*items, old/,
+  );
+  const users = '{"items":[{"id":7,"name":"Ada"}]}';
+  assert.is(await importedPairs(users, { key: "id", value: "name" }), "7=Ada");
+  assert.match((await imported(users)).notes, /not split into keys without --key NAME: items/);
+});
+
+test("a listing of kv that is not complete says so", async () => {
+  const listing = (row: object, more: boolean) =>
+    JSON.stringify({ rows: [row], more, revision: 2 });
+  assert.match((await imported(listing({ key: "a", value: "1" }, true))).notes, /only a part/);
+  assert.match(
+    await importProblem(listing({ key: "a", revision: 2 }, false)),
+    /without --keys-only/,
+  );
+});
+
+test.run();

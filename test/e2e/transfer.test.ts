@@ -1,0 +1,67 @@
+/** What `kv export` and `kv import` do with data that is more than a key. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Cluster } from "./cluster.ts";
+import { scenario } from "./scope.ts";
+import { scripts, shell } from "./shell-scripts.ts";
+
+const hourMs = 3_600_000;
+
+for (const [how, shiftMs] of [
+  ["behind", -5 * hourMs],
+  ["ahead", 5 * hourMs],
+] as const) {
+  scenario(
+    `jobs keep their order and their delay in a cluster whose time is ${how}`,
+    async (scope) => {
+      const [source, target] = [await shell(scope), await shell(scope)];
+      source.store.timeMs = 100 * hourMs;
+      target.store.timeMs = source.store.timeMs + shiftMs;
+      await source.run("$kv job add mail second --delay 1s; $kv job add mail first");
+      await source.run("$kv job add mail third --delay 1h");
+      source.store.timeMs += 2_000;
+      const copy = `$kv export --endpoints 127.0.0.1:${source.port} | $kv import`;
+      assert.is(
+        (await target.run(`${copy}; $kv job show mail`)).out,
+        "imported 6 keys\n2 due, 1 later\n",
+      );
+      const jobs = [...target.store.rows.keys()]
+        .filter((key) => key.startsWith("mail/due/"))
+        .sort();
+      const restsMs = jobs.map((key) => Number(/\d+/.exec(key)?.[0]) - target.store.timeMs);
+      assert.equal(restsMs, [-2_000, -1_000, hourMs - 2_000]);
+      const revisionOf = (key = ""): number => target.store.rows.get(key)?.revision ?? 0;
+      const value = [...target.store.rows.keys()].findLast((key) => key.startsWith("mail/job/"));
+      assert.ok(revisionOf(jobs[0]) > revisionOf(value), "a job is stored after its value");
+
+      target.store.timeMs += 1_000;
+      const again = await target.run(`${copy}; $kv job show mail`);
+      assert.match(again.out, "2 due, 1 later");
+      assert.match(again.err, "3 jobs were not imported, because the cluster has the same id");
+    },
+  );
+}
+
+scenario("a due job of an export without remaining times stays due", async (scope) => {
+  const { store, run } = await shell(scope);
+  store.timeMs = Date.now() - hourMs;
+  const token = `${String(store.timeMs + hourMs / 2).padStart(14, "0")}-a`;
+  const file = `{"key":"q/due/${token}","value":"{}"}\n{"key":"q/job/a","value":"x"}`;
+  const { out } = await run(`echo '${file}' | $kv import; $kv job show q`);
+  assert.is(out, "imported 2 keys\n1 due, 0 later\n");
+});
+
+scenario("an export names the data that it leaves out", async (scope) => {
+  const cluster = await Cluster.start(scope, { size: 1 });
+  const run = scripts(scope, `127.0.0.1:${cluster.node(1).httpPort}`);
+  assert.is((await run("$kv put app/a 1 && $kv series add cpu/web 1")).code, 0);
+  assert.match(
+    (await run("$kv export")).err,
+    /^kv: left out: series, .*Deno KV.*kv backup.*\n\(1 key\)\n$/,
+  );
+  assert.match((await run("$kv export cpu/")).err, /^kv: left out: series;/);
+  assert.is((await run("$kv export app/")).err, "(1 key)\n");
+});
+
+test.run();
