@@ -351,7 +351,7 @@ function commandLine(): Uint8Array | null {
 async function main(words: readonly string[]): Promise<void> {
   ignoreProxies();
   // Another flag may be wrong, and the error must already have this format.
-  if (/ --log-format[= ]json(?: |$)/.test(` ${words.join(" ")}`)) endFormat = "json";
+  if (/ --?log-format[= ]json(?: |$)/.test(` ${words.join(" ")}`)) endFormat = "json";
   requireUtf8(words, commandLine());
   const literal = new LiteralArguments(words, knownFlags);
   const cli = build(literal);

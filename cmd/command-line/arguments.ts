@@ -14,7 +14,7 @@ export interface KnownFlags {
   readonly lists?: ReadonlySet<string>;
 }
 
-const longFlag = /^--([^=]+)(?:=([\s\S]*))?$/;
+const longFlag = /^(--?)([^=]+)(?:=([\s\S]*))?$/;
 const shortFlag = /^-([a-zA-Z])(?:=?([\s\S]+))?$/;
 /** A single dash and a negative number are arguments, not flags. */
 const plainWord = /^(?!-)|^-$|^-\.?\d/;
@@ -31,6 +31,8 @@ export class LiteralArguments {
   readonly wordsBehind: number | null = null;
   readonly #flags: KnownFlags;
   readonly #values: string[] = [];
+  /** Flags without a value. They come last, because `cac` takes the word after `--dry-run` for its value. */
+  readonly #bare = new Set<string>();
   /** The place of the value of each flag. */
   readonly #seen = new Map<string, number>();
 
@@ -47,16 +49,30 @@ export class LiteralArguments {
       if (plainWord.test(word)) this.argv.push(this.#hide(word, word));
       else i += this.#takeFlag(word, words[i + 1]);
     }
+    this.argv.push(...this.#bare);
+  }
+
+  /** The name of a flag as it was typed, and the text after it. A long flag may have one dash, as in Go. */
+  #partsOf(word: string): {
+    name: string | undefined;
+    typed: string;
+    attached: string | undefined;
+  } {
+    const { values, bare, short } = this.#flags;
+    const [, dashes = "", long = "", value] = longFlag.exec(word) ?? [];
+    if (dashes === "--" || values.has(long) || bare.has(long)) {
+      return { name: long, typed: dashes + long, attached: value };
+    }
+    const [, letter = "", attached] = shortFlag.exec(word) ?? [];
+    return { name: short.get(letter), typed: `-${letter}`, attached };
   }
 
   /** Returns the number of following words that belong to the flag: 0 or 1. */
   #takeFlag(word: string, next: string | undefined): number {
-    const short = shortFlag.exec(word);
-    const [, typed = "", attached] = short ?? longFlag.exec(word) ?? [];
-    const name = short ? this.#flags.short.get(typed) : typed;
+    const { name, attached } = this.#partsOf(word);
     if (name !== undefined && this.#flags.bare.has(name)) {
       if (attached !== undefined) throw new UsageError(`${word}: --${name} takes no value`);
-      this.argv.push(`--${name}`);
+      this.#bare.add(`--${name}`);
       return 0;
     }
     if (name === undefined || !this.#flags.values.has(name)) {
@@ -91,10 +107,8 @@ export class LiteralArguments {
   typedFlag(camelCased: string): string {
     const plain = (name: string): string => name.replaceAll("-", "").toLowerCase();
     for (const word of this.words) {
-      const letter = shortFlag.exec(word)?.[1] ?? "";
-      const name = this.#flags.short.get(letter) ?? longFlag.exec(word)?.[1];
-      if (name === undefined || plain(name) !== plain(camelCased)) continue;
-      return letter === "" ? `--${name}` : `-${letter}`;
+      const { name, typed } = this.#partsOf(word);
+      if (name !== undefined && plain(name) === plain(camelCased)) return typed;
     }
     return `--${camelCased}`;
   }

@@ -45,6 +45,15 @@ test("values are what was typed, however they look", () => {
   assert.equal(given("-o=json"), ["--output=json"]);
 });
 
+test("a long flag may have one dash", () => {
+  assert.equal(given("-data-dir", "d", "-output=json", "-help"), [
+    "--data-dir=d",
+    "--output=json",
+    "--help",
+  ]);
+  assert.is(refusal("-data-dir=a", "--data-dir=b"), "--data-dir is given twice; use it once");
+});
+
 test("a negative number and a dash alone are words", () => {
   assert.equal(given("put", "k", "-5"), ["put", "k", "-5"]);
   assert.equal(given("put", "-.5", "-"), ["put", "-.5", "-"]);
