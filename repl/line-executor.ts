@@ -1,10 +1,10 @@
 /** Executes the lines of one terminal or pipe. A transaction may have several lines, other commands one. */
 
 import type { JobStore } from "../server/store/jobs.ts";
-import { executeLine, type ExecutedLine } from "./execute/execute.ts";
+import { executeLine, refusedLine, type ExecutedLine } from "./execute/execute.ts";
 import { defaultSettings, type ExecuteOptions } from "./execute/options.ts";
 import { endOfJson } from "./parse/transaction-line.ts";
-import { lineBytesMax } from "./parse/words.ts";
+import { lineBytesMax, type Problem } from "./parse/words.ts";
 
 const noOutput: ExecutedLine = { text: null, exit: false };
 
@@ -45,6 +45,12 @@ export class LineExecutor {
     }
     this.#open = null;
     return this.#execute(text, options);
+  }
+
+  /** The answer to a line that cannot be read. A transaction is discarded, because it would lack that line. */
+  refuse(problem: Problem): ExecutedLine {
+    this.drop();
+    return refusedLine(problem, this.#settings.mode);
   }
 
   /** Call it after the last line. It executes an incomplete transaction. */

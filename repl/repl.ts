@@ -12,8 +12,10 @@
  * HTTP, and the shell commands of `cmd/requests/` use the same parser and the same texts.
  */
 
-import { renderProblem, lineTooLong, type Problem } from "./parse/words.ts";
+import { lineTooLong, type Problem } from "./parse/words.ts";
 import type { JobStore } from "../server/store/jobs.ts";
+import type { Failure } from "../server/store/failure.ts";
+import type { ExecutedLine } from "./execute/execute.ts";
 import { completer } from "./terminal/completion.ts";
 import { drained, type Drainable } from "./terminal/drained.ts";
 import { History } from "./terminal/history.ts";
@@ -139,7 +141,7 @@ class TerminalRunner {
   }
 
   async #run(line: string, signal: AbortSignal): Promise<void> {
-    const { text, exit } = await this.#executor.execute(line, {
+    const { text, exit, warning } = await this.#executor.execute(line, {
       signal,
       columns: this.terminal.columns,
       print: (shown) => {
@@ -147,6 +149,7 @@ class TerminalRunner {
         return this.terminal.drained();
       },
     });
+    if (warning !== undefined) this.terminal.printAbove(warning);
     if (text !== null) this.terminal.printAbove(text);
     await this.terminal.drained();
     this.#running = null;
@@ -164,6 +167,10 @@ export interface RunPipeOptions {
   /** For example `process.stdin`. */
   readonly input: AsyncIterable<Uint8Array>;
   readonly output: PipeOutput;
+  /** Takes the texts of errors and warnings. Default: `output`. */
+  readonly errors?: PipeOutput;
+  /** Is called for each line that fails. */
+  readonly onFailure?: (code: Failure["code"]) => void;
   /** The clock for `.timing`. */
   readonly monotonicMs?: () => number;
 }
@@ -184,33 +191,30 @@ const notText: Problem = {
 export async function runPipe(options: RunPipeOptions): Promise<"exit" | "end"> {
   const splitter = new LineSplitter();
   const printer = new PipePrinter(options.output);
+  const errors = options.errors === undefined ? printer : new PipePrinter(options.errors);
   const executor = new LineExecutor(options.store, options.monotonicMs);
+  const print = (shown: string): Promise<void> => printer.print(shown);
+  const show = async (executed: ExecutedLine): Promise<boolean> => {
+    const { text, warning, failure, isErrorText = false } = executed;
+    if (failure !== undefined) options.onFailure?.(failure);
+    if (warning !== undefined) await errors.print(warning);
+    if (text !== null) await (isErrorText ? errors : printer).print(text);
+    return executed.exit;
+  };
+  const run = async (line: Line): Promise<boolean> =>
+    show(
+      line.ok
+        ? await executor.execute(line.text, { columns: null, print })
+        : executor.refuse(line.reason === "tooLong" ? lineTooLong : notText),
+    );
   const text = new TextInput();
   for await (const chunk of options.input) {
-    for (const line of splitter.push(text.push(chunk))) {
-      if (await runPipeLine(executor, line, printer)) return "exit";
-    }
+    for (const line of splitter.push(text.push(chunk))) if (await run(line)) return "exit";
   }
   const last = splitter.end();
-  const exit = last !== null && (await runPipeLine(executor, last, printer));
-  const answer = await executor.end({ columns: null });
-  if (answer.text !== null) await printer.print(answer.text);
+  const exit = last !== null && (await run(last));
+  await show(await executor.end({ columns: null }));
   return exit ? "exit" : "end";
-}
-
-async function runPipeLine(
-  executor: LineExecutor,
-  line: Line,
-  printer: PipePrinter,
-): Promise<boolean> {
-  if (!line.ok) {
-    await printer.print(renderProblem(line.reason === "tooLong" ? lineTooLong : notText));
-    return false;
-  }
-  const print = (shown: string): Promise<void> => printer.print(shown);
-  const { text, exit } = await executor.execute(line.text, { columns: null, print });
-  if (text !== null) await printer.print(text);
-  return exit;
 }
 
 /** Writes answers. It waits for a slow reader, so that answers do not accumulate in memory. */

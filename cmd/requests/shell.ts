@@ -6,6 +6,7 @@ import { runPipe, runTerminal } from "../../repl/repl.ts";
 import { exitCodeOf, exitCodes, StartError } from "../process/exit.ts";
 import { standardInput } from "../process/input.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
+import { OutputError, write } from "../process/output.ts";
 import { systemClock } from "../process/system.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 
@@ -14,7 +15,7 @@ const historyName = ".kv_history";
 
 /**
  * Runs a prompt until the user leaves it. If standard input is not a terminal, its lines are commands.
- * Throws a `StartError` if no node answers.
+ * The exit code is then the highest one of the commands that have failed. Throws a `StartError` if no node answers.
  */
 export async function runShell(endpoints: readonly string[]): Promise<never> {
   const store = new RemoteStore(endpoints);
@@ -32,6 +33,19 @@ export async function runShell(endpoints: readonly string[]): Promise<never> {
     const keep = cleanOnSignal(() => session.close());
     await session.ended;
     keep();
-  } else await runPipe(talk);
-  process.exit(exitCodes.done);
+    process.exit(exitCodes.done);
+  }
+  let code: number = exitCodes.done;
+  let lost: string | null = null;
+  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+    if (error.code !== "EPIPE") lost ??= error.code ?? error.name;
+  });
+  await runPipe({
+    ...{ ...talk, errors: process.stderr },
+    onFailure: (failure) => (code = Math.max(code, exitCodeOf({ code: failure }))),
+  });
+  // The process must not end before the last answers are written.
+  await write(process.stdout, "");
+  if (lost !== null) throw new OutputError(lost);
+  process.exit(code);
 }

@@ -10,11 +10,11 @@
 import type { JobStore } from "../../server/store/jobs.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { renderFailure, type FailureOf } from "../render/answers.ts";
-import { renderProblem } from "../parse/words.ts";
+import { renderProblem, type Problem } from "../parse/words.ts";
 import { helpText } from "../parse/help.ts";
 import type { Mode } from "../render/mode.ts";
 import { parseLine } from "../parse/parser.ts";
-import { type Question } from "../parse/question.ts";
+import { type Question, type ReplCommand } from "../parse/question.ts";
 import { jsonLine } from "../render/text.ts";
 import { printPages } from "./listing.ts";
 import { ask } from "./reply.ts";
@@ -28,6 +28,12 @@ import { printChanges, printLeaders } from "./watch.ts";
 export interface ExecutedLine {
   readonly text: string | null;
   readonly exit: boolean;
+  /** The code of the error, if the command has failed. An answer such as "not found" is no error. */
+  readonly failure?: Failure["code"];
+  /** Whether `text` is an error for a person. With `.mode json`, an error is an answer like all others. */
+  readonly isErrorText?: boolean;
+  /** A line to print before `text`. */
+  readonly warning?: string;
 }
 
 export async function executeLine(
@@ -35,16 +41,28 @@ export async function executeLine(
   line: string,
   options: ExecuteOptions,
 ): Promise<ExecutedLine> {
-  const { settings = defaultSettings(), monotonicMs = () => 0 } = options;
   const parsed = parseLine(line);
-  const { mode } = settings;
-  if (!parsed.ok) {
-    const { detail, advice } = parsed;
-    const failure = { ok: false, code: "bad_request", detail: `${detail}; ${advice}` };
-    return print(mode === "json" ? jsonLine(failure) : renderProblem(parsed));
-  }
-  const command = parsed.command;
+  if (!parsed.ok) return refusedLine(parsed, options.settings?.mode ?? "text");
+  const { command, warning } = parsed;
   if (command === null) return { text: null, exit: false };
+  const executed = await executeCommand(store, command, options);
+  return warning === undefined ? executed : { ...executed, warning: `warning: ${warning}` };
+}
+
+/** The answer to a line that is not executed. */
+export function refusedLine(problem: Problem, mode: Mode): ExecutedLine {
+  const code = "bad_request";
+  const failure = { ok: false, code, detail: `${problem.detail}; ${problem.advice}` };
+  return failed(mode === "json" ? jsonLine(failure) : renderProblem(problem), code, mode);
+}
+
+async function executeCommand(
+  store: JobStore,
+  command: ReplCommand,
+  options: ExecuteOptions,
+): Promise<ExecutedLine> {
+  const { settings = defaultSettings(), monotonicMs = () => 0 } = options;
+  const { mode } = settings;
   switch (command.name) {
     case "exit":
       return { text: null, exit: true };
@@ -57,9 +75,13 @@ export async function executeLine(
       settings.showsTime = command.isOn ?? settings.showsTime;
       return print(`timing ${settings.showsTime ? "on" : "off"}`);
     case "watch":
-      return print(await printChanges(store, command.options, { ...options, mode }));
-    case "leaders":
-      return print(await printLeaders(store, command.election, { ...options, mode }));
+    case "leaders": {
+      const text = await (command.name === "watch"
+        ? printChanges(store, command.options, { ...options, mode })
+        : printLeaders(store, command.election, { ...options, mode }));
+      // Without a signal, nothing would end the watch, so it was refused.
+      return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
+    }
     default: {
       const startMs = monotonicMs();
       const answer = await answerTo(store, command, { ...options, mode });
@@ -67,12 +89,18 @@ export async function executeLine(
         ? renderReply(mode, answer, options.columns)
         : refusedIn(mode, answer, command);
       const tookMs = monotonicMs() - startMs;
-      return print(settings.showsTime ? `${text}\n(${tookMs.toFixed(1)} ms)` : text);
+      const timed = settings.showsTime ? `${text}\n(${tookMs.toFixed(1)} ms)` : text;
+      return answer.ok ? print(timed) : failed(timed, answer.code, mode);
     }
   }
 }
 
 const print = (text: string): ExecutedLine => ({ text, exit: false });
+
+const failed = (text: string, failure: Failure["code"], mode: Mode): ExecutedLine => ({
+  ...{ text, exit: false, failure },
+  isErrorText: mode !== "json",
+});
 
 async function answerTo(
   store: JobStore,

@@ -32,6 +32,7 @@ import type { ReplCommand, TracedWrite } from "./question.ts";
 import { parseJob } from "./job-words.ts";
 import { parseSession } from "./session-words.ts";
 import { parseSeries } from "./series-words.ts";
+import { slipProblem, slipWarning } from "./slips.ts";
 import { parseToken } from "./token-words.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
 import { decode, WordArguments } from "./word-arguments.ts";
@@ -44,8 +45,10 @@ import {
   type Word,
 } from "./words.ts";
 
-/** `command` is null for an empty or blank line. */
-export type Parsed = { readonly ok: true; readonly command: ReplCommand | null } | Problem;
+/** `command` is null for an empty or blank line. A `warning` says that a word may not mean what the user thinks. */
+export type Parsed =
+  | { readonly ok: true; readonly command: ReplCommand | null; readonly warning?: string }
+  | Problem;
 
 /** Time and memory are linear in the length of the line. A line over `lineBytesMax` is rejected unread. */
 export function parseLine(line: string): Parsed {
@@ -58,7 +61,12 @@ export function parseLine(line: string): Parsed {
   const name = commandName(first);
   if (name === null) return unknownCommand(line, first);
   const words = WordArguments.of(line, name, rest);
-  return words instanceof WordArguments ? parseCommand(words) : words;
+  if (!(words instanceof WordArguments)) return words;
+  const slip = slipProblem(line, rest);
+  if (slip !== null) return slip;
+  const parsed = parseCommand(words);
+  const warning = slipWarning(line, rest) ?? words.flagWarning();
+  return parsed.ok && warning !== null ? { ...parsed, warning } : parsed;
 }
 
 /** Parses the words and flags of a shell command, such as `kv put key value`. */

@@ -111,6 +111,14 @@ export class WordArguments {
     return this.#words.map(({ bytes }) => decode(bytes) ?? "\ufffd");
   }
 
+  /** Says that an argument looks like a flag. Null if none does. */
+  flagWarning(): string | null {
+    const word = this.#words.find((each) => /^[a-z]/.test(flagIn(this.#line, each)[0]));
+    if (word === undefined) return null;
+    const text = renderLine(shorten(decode(word.bytes) ?? ""));
+    return `${text} is read as an argument, not as a flag (help ${this.name} lists the flags, which come last)`;
+  }
+
   wrong({ position, detail, advice }: Omit<WrongWord, "ok">): Problem {
     if (this.has(position)) return this.problem(position, [detail, advice]);
     return problemAt(this.#line, this.#line.trimEnd().length, [detail, advice]);

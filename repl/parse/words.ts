@@ -3,6 +3,8 @@
  * literal, text in double quotes may contain escapes, and a backslash outside quotes makes the next
  * character literal. There are no comments, variables or continuation lines. A word consists of bytes,
  * because `\xHH` can stand for any byte.
+ *
+ * So quotes and backslashes disappear from a word. If the user has probably meant them as text, the word has a `slip`.
  */
 
 import { keyBytesMax, valueBytesMax } from "../../server/commands/row.ts";
@@ -10,17 +12,22 @@ import { keyBytesMax, valueBytesMax } from "../../server/commands/row.ts";
 /** Maximum length of a line: enough for a key and a value of maximum size with every byte as `\xHH`. */
 export const lineBytesMax = 4 * valueBytesMax + 4 * keyBytesMax + 64;
 
-/**
- * No command has as many words, even with all its flags, so the rest of the line is not read. Without
- * this limit, a megabyte of short words would become half a million objects.
- */
-export const wordsMax = 24;
+/** Maximum words in a line. Without this limit, a megabyte of short words would become half a million objects. */
+export const wordsMax = 256;
+
+/** Quotes or a backslash that a word has lost. */
+export interface Slip {
+  readonly what: "quotes" | "backslash";
+  /** Whether they serve no purpose as syntax. Otherwise a script may mean them so, as it would in a shell. */
+  readonly isCertain: boolean;
+}
 
 export interface Word {
   readonly bytes: Uint8Array;
   /** Offsets in the line, in UTF-16 units. They include the quotes; `end` is exclusive. */
   readonly start: number;
   readonly end: number;
+  readonly slip?: Slip;
 }
 
 /** An error in a line, with its position and the correction. */
@@ -39,7 +46,6 @@ export function renderProblem(problem: Problem): string {
   return `error: ${problem.detail}${where} (${problem.advice})`;
 }
 
-/** At most `wordsMax` words. The rest of the line is ignored. */
 export type Words = { readonly ok: true; readonly words: readonly Word[] } | Problem;
 
 export const lineTooLong: Problem = {
@@ -53,7 +59,13 @@ export function splitWords(line: string): Words {
   if (line.length > lineBytesMax) return lineTooLong;
   const words: Word[] = [];
   let offset = skipSpaces(line, 0);
-  while (offset < line.length && words.length < wordsMax) {
+  while (offset < line.length) {
+    if (words.length === wordsMax) {
+      return problemAt(line, offset, [
+        `the line has more than ${wordsMax} words and was not executed`,
+        "put quotes around a value that contains spaces",
+      ]);
+    }
     const read = new WordReader(line, offset).read();
     if (!read.ok) return read;
     words.push(read.word);
@@ -92,6 +104,10 @@ class WordReader {
   readonly #start: number;
   #offset: number;
   readonly #bytes = new ByteBuilder();
+  #hasQuotes = false;
+  /** Whether the word has text outside quotes, other than the name of a flag. */
+  #hasBareText = false;
+  #backslashSlip: Slip | null = null;
 
   constructor(line: string, start: number) {
     this.#line = line;
@@ -107,20 +123,35 @@ class WordReader {
       if (problem !== null) return problem;
     }
     const word = { bytes: this.#bytes.take(), start: this.#start, end: this.#offset };
-    return { ok: true, word };
+    const slip = this.#slip();
+    return { ok: true, word: slip === null ? word : { ...word, slip } };
+  }
+
+  #slip(): Slip | null {
+    const first = this.#line.slice(this.#start, this.#start + 5);
+    const isJson = this.#hasQuotes && /^[[{]/.test(first);
+    if (isJson) return { what: "quotes", isCertain: true };
+    if (this.#backslashSlip !== null) return this.#backslashSlip;
+    if (this.#hasQuotes && this.#hasBareText) return { what: "quotes", isCertain: false };
+    // In a path of Windows, \t and \n are hardly meant as escapes.
+    return /^"[A-Z]:\\[ntr]/.test(first) ? { what: "backslash", isCertain: false } : null;
   }
 
   #part(character: string | undefined): Problem | null {
     switch (character) {
       case "'":
+        this.#hasQuotes = true;
         return this.#singleQuoted();
       case '"':
+        this.#hasQuotes = true;
         return this.#doubleQuoted();
       case "\\":
         return this.#backslash();
-      default:
+      default: {
         this.#copyUntil(/[ \t'"\\]/g);
+        this.#hasBareText ||= !/^--[a-z-]+=$/.test(this.#line.slice(this.#start, this.#offset));
         return null;
+      }
     }
   }
 
@@ -167,6 +198,13 @@ class WordReader {
       ]);
     }
     const character = String.fromCodePoint(next);
+    if (!/[ \t'"\\]/.test(character) && this.#backslashSlip?.isCertain !== true) {
+      // A shell needs a backslash before punctuation, and `printf %q` writes one.
+      this.#backslashSlip = {
+        what: "backslash",
+        isCertain: /[\p{L}\p{N}_]/u.test(character),
+      };
+    }
     this.#bytes.append(character);
     this.#offset += 1 + character.length;
     return null;

@@ -1,6 +1,6 @@
 /** One-shot commands in a shell's pipes: data on standard output, remarks on standard error. */
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -183,6 +183,35 @@ scenario("kv shell executes the lines of a pipe, and says if no node answers", a
   const none = await run("$kv shell --endpoints 127.0.0.1:1 </dev/null");
   assert.is(none.code, 3);
   assert.match(none.err, /^kv: .*127\.0\.0\.1:1/);
+});
+
+scenario(
+  "a script with a line that fails goes on, and ends with the code of the error",
+  async (scope) => {
+    const { run } = await shell(scope);
+    const wrong = await run("printf 'bogus\\nput a x\\nget none' | $kv shell");
+    assert.equal([wrong.code, wrong.out], [2, "created, revision 1\nnot found\n"]);
+    assert.match(wrong.err, /^error: there is no command bogus/);
+    const refused = await run("printf 'incr a\\nexit' | $kv shell");
+    assert.equal([refused.code, refused.out], [1, ""]);
+    const json = await run("printf '.mode json\\nincr a' | $kv shell");
+    assert.equal([json.code, json.err], [1, ""]);
+    assert.match(json.out, /\n\{"ok":false,/);
+    const warned = await run(`echo 'put k a="b"' | $kv shell`);
+    assert.equal([warned.code, warned.err.split(" (")[0]], [0, 'warning: a="b" is read as a=b']);
+    assert.is((await run("echo 'get none' | $kv shell")).code, 0);
+    if (existsSync("/dev/full"))
+      assert.is((await run("echo 'get a' | $kv shell >/dev/full")).code, 3);
+  },
+);
+
+scenario("a flag without a value does not swallow the next word", async (scope) => {
+  const { store, run } = await shell(scope);
+  const dry = await run(`echo '{"a":"1"}' >file; echo '{"b":"1"}' | $kv import --dry-run file`);
+  assert.match(dry.out, /^\{"key":"a"/);
+  assert.is(store.writes, 0);
+  await run("$kv put a 1; $kv put b 2");
+  assert.is((await run("$kv list --keys-only b")).out, "b\n");
 });
 
 scenario(

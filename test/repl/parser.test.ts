@@ -161,4 +161,50 @@ test("a line over the maximum is refused as a whole", () => {
   assert.is(problemOf(`put k ${"v".repeat(lineBytesMax)}`).column, null);
 });
 
+test("a word that would lose the quotes of JSON or the backslashes of a path is refused", () => {
+  for (const word of [
+    '{"a":"b"}',
+    '["1"]',
+    String.raw`C:\temp\new`,
+    String.raw`^\d+$`,
+    String.raw`.\Übung`,
+  ]) {
+    for (const line of [`put k ${word}`, `job add q ${word}`, `get ${word}`]) {
+      assert.match(problemOf(line).advice, `single quotes around it: '${word}'`);
+    }
+    assert.equal(commandOf(`append k '${word}'`), {
+      name: "atomic",
+      operation: { op: "append", key: "k", value: text(word) },
+      options: {},
+    });
+  }
+  assert.match(problemOf('put k {"a": "b"}').advice, "single quotes");
+});
+
+test("a word that a shell would read in the same way gets a warning if it may be a mistake", () => {
+  const warningOf = (line: string): string | undefined => {
+    const parsed = parseLine(line);
+    return parsed.ok ? parsed.warning : parsed.detail;
+  };
+  assert.match(warningOf('put k a="b"') ?? "", /^a="b" is read as a=b/);
+  assert.match(warningOf(String.raw`put k a\.b`) ?? "", "is read as a.b");
+  assert.match(warningOf(String.raw`put k "C:\temp"`) ?? "", "keep its backslash");
+  assert.match(warningOf("list --revrese") ?? "", "--revrese is read as an argument");
+  for (const word of [
+    String.raw`'it'\''s'`,
+    String.raw`a\ b\\`,
+    String.raw`{\"a\":1}`,
+    "'--ttl'",
+    'v --ttl="5s"',
+  ]) {
+    assert.is(warningOf(`put k ${word}`), undefined, word);
+  }
+});
+
+test("no word at the end of a long line is ignored", () => {
+  const rights = (count: number): string => `token create t${" --read p".repeat(count)} --admin`;
+  assert.match(JSON.stringify(commandOf(rights(20))), '"admin":true');
+  assert.match(problemOf(rights(200)).detail, "more than 256 words");
+});
+
 test.run();

@@ -121,4 +121,14 @@ test("lines may begin with a byte order mark, or be UTF-16", async () => {
   }
 });
 
+test("a transaction is not executed without one of its lines", async () => {
+  const wrong = Buffer.from('"if": [{"key": "\xff", "exists": true}],\n', "latin1");
+  const { store } = await run(
+    "txn {\n",
+    wrong,
+    '"then": [{"op": "put", "key": "a", "value": "1"}]}\n',
+  );
+  assert.not.ok(store.values.has("a"));
+});
+
 test.run();

@@ -1,0 +1,29 @@
+/** The messages about words that lose quotes or backslashes which the user may have meant as text. */
+
+import { renderLine, shorten } from "../render/text.ts";
+import { problemAt, type Problem, type Word } from "./words.ts";
+
+const decoder = new TextDecoder();
+
+/** The problem if a word certainly is not what the user means. Otherwise null. */
+export function slipProblem(line: string, words: readonly Word[]): Problem | null {
+  const word = words.find(({ slip }) => slip?.isCertain === true);
+  if (word === undefined) return null;
+  const typed = line.slice(word.start, word.end);
+  const isShown = !typed.includes("'") && shorten(typed) === typed;
+  const advice = `put single quotes around it${isShown ? `: '${renderLine(typed)}'` : ""}`;
+  return problemAt(line, word.start, [
+    `the word would lose its ${word.slip?.what}`,
+    `the line was not executed; ${advice}`,
+  ]);
+}
+
+/** Null if no word has lost something. */
+export function slipWarning(line: string, words: readonly Word[]): string | null {
+  const word = words.find(({ slip }) => slip !== undefined);
+  if (word === undefined) return null;
+  const [typed, read] = [line.slice(word.start, word.end), decoder.decode(word.bytes)].map((text) =>
+    renderLine(shorten(text)),
+  );
+  return `${typed} is read as ${read} (single quotes around the whole word keep its ${word.slip?.what})`;
+}
