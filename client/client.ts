@@ -424,14 +424,15 @@ export class Client {
    * block. Rejects with `conflict` if other clients hold the lock for all of `wait`.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    return new Lock(...(await acquire(this.#locks, { kind: "lock", name }, options)));
+    const [lock] = await acquire(this.#locks, { kind: "lock", name }, options);
+    return new Lock(...lock);
   }
 
   /** Waits in a queue until this client leads. All clients can read the `value` of the leader. */
   async campaign(name: string, value: Value, options: LockOptions = {}): Promise<Leadership> {
     const own = ArrayBuffer.isView(value) ? valueCopyOf(value) : value;
     const won = await acquire(this.#locks, { kind: "election", name, value: own }, options);
-    return new Leadership(won, this.#locks);
+    return new Leadership(...won, this.#locks);
   }
 
   /** Resolves to undefined if the election has no leader. */
@@ -445,7 +446,7 @@ export class Client {
     return {
       enter: (call) => {
         const headers = { ...call.headers, "Idempotency-Key": newIdempotencyKey() };
-        return this.#requests.ask({ method: "POST", ...call, ...always, headers });
+        return this.#requests.ask({ ...call, ...always, headers });
       },
       repeat: (call) => this.#requests.ask({ ...call, ...always }),
       closing: this.#signal,
@@ -457,8 +458,8 @@ export class Client {
     const port: JobPort = {
       add: (call) => this.request(call, { idempotencyKey: newIdempotencyKey() }),
       write: (call) => this.#locks.enter(call),
-      writeUncut: (call) => this.#locks.enter(call),
-      claim: (call) => this.#locks.repeat(call),
+      writeUncut: (call) => this.#locks.enter({ ...call, isUncut: true }),
+      claim: (call, signal) => this.#locks.repeat({ ...call, signal, isUncut: true }),
       read: (path) => this.request({ method: "GET", path }),
       wait: (call, signal) => this.#read({ ...call, isWaiting: true }, { signal }),
       warn: this.#warn,

@@ -74,6 +74,7 @@ class LocalExchange implements Exchange {
   readonly url = localOrigin;
   readonly ended: Promise<Reply | Silence>;
   readonly isAnswering = false;
+  readonly mayBeStale = false;
   readonly #given = Promise.withResolvers<Silence>();
 
   constructor(answer: HttpAnswer | Promise<HttpAnswer>) {

@@ -13,7 +13,8 @@
 import { jsonOfValue } from "../locks/lock.ts";
 import type { Reply } from "../requests/call.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { escaped, jsonHeaders, requestWaitMsMax } from "../requests/request-parts.ts";
+import { outageMsMax } from "../requests/long-wait.ts";
+import { escaped, jsonHeaders } from "../requests/request-parts.ts";
 import type { Value } from "../values/bytes.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { millisecondsOf, pause, pauseMsOf, type Duration } from "../values/time.ts";
@@ -174,7 +175,7 @@ export class Jobs {
   /** Waits for a job. Rejects only with errors that another try would get too. */
   async #next(ttl: Duration, signal: AbortSignal): Promise<Job | undefined> {
     try {
-      const job = await this.take({ ttl, wait: requestWaitMsMax, signal });
+      const job = await this.take({ ttl, wait: outageMsMax, signal });
       this.#warned = null;
       return job;
     } catch (error) {

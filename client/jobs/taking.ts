@@ -11,11 +11,11 @@
  */
 
 import { abortedBy } from "../requests/limit.ts";
-import { waitInParts } from "../requests/long-wait.ts";
+import { waitInParts, type WaitPart } from "../requests/long-wait.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import { bytesOfJson } from "../values/entry.ts";
-import { KvError } from "../values/error.ts";
+import { isPassing, KvError } from "../values/error.ts";
 import { elapsedMs, pause, thisMoment } from "../values/time.ts";
 import { renewedToken, type HeldJob, type JobPort } from "./job.ts";
 
@@ -44,28 +44,29 @@ export async function takeJob(port: JobPort, taking: Taking): Promise<HeldJob | 
     }
     const leftMs = endMs - performance.now();
     if (leftMs <= 0) return undefined;
-    const mayBeDue = await waitInParts(leftMs, (waitMs) => awaitDue(port, { ...taking, waitMs }));
+    const mayBeDue = await waitInParts(leftMs, (part) => awaitDue(port, taking, part));
     if (mayBeDue === undefined) return undefined;
   }
 }
 
 /** Whether no node could serve the request. A proxy says so with a status of its own. */
 export const isOutage = (error: unknown): boolean =>
-  KvError.is(error, "unreachable", "timeout", "no_leader", "overloaded", "stale") ||
+  isPassing(error) ||
   (KvError.is(error, "protocol") && (error.status === 429 || (error.status ?? 0) >= 500));
 
-/** Resolves to undefined if no job is due within `waitMs`. */
+/** Resolves to undefined if no job is due within this part of the wait. */
 async function awaitDue(
   port: JobPort,
-  { path, waitMs, signal }: Taking,
+  { path, signal }: Taking,
+  part: WaitPart,
 ): Promise<true | undefined> {
   try {
-    const { isDue } = jsonOf(await port.wait({ path: `${path}/due`, waitMs }, signal));
+    const { isDue } = jsonOf(await port.wait({ path: `${path}/due`, ...part }, signal));
     return isDue === true || undefined;
   } catch (error) {
     if (!KvError.is(error)) throw error;
     if (error.code !== "method_not_allowed") throw error.withOutcome("not_applied");
-    await pause(Math.min(pollMs, waitMs), signal);
+    await pause(Math.min(pollMs, part.holdMs), signal);
     return true;
   }
 }

@@ -14,7 +14,7 @@
 import type { Call } from "../requests/call.ts";
 import type { IncrementOptions } from "../requests/options.ts";
 import { WaitingCalls } from "../requests/waiting-calls.ts";
-import { isPassing } from "../values/error.ts";
+import { isPassing, KvError } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
 import { isSelected, type Selection } from "../values/selection.ts";
 
@@ -101,7 +101,7 @@ export class CallOrder {
       if (this.#waiting.calls.size > 0) this.#waiting.answered();
       return result;
     } catch (error) {
-      if (isPassing(error)) this.#waiting.rejectOverdue(error);
+      if (KvError.is(error) && isPassing(error)) this.#waiting.rejectOverdue(error);
       throw error;
     } finally {
       leave();

@@ -4,7 +4,8 @@ import { isJsonRow, type JsonEntry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import type { GetOptions, ListOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import type { Reply } from "../requests/call.ts";
+import type { Call, Reply } from "../requests/call.ts";
+import type { ClusterPin } from "../requests/cluster-pin.ts";
 import { queryText, recencyParameters, selectionParameters } from "../requests/request-parts.ts";
 
 const pageRowsDefault = 1_000;
@@ -29,12 +30,14 @@ export interface Page {
 
 export interface PageOptions extends ListOptions {
   readonly keysOnly?: boolean;
+  /** All pages come from this cluster. */
+  readonly pin?: ClusterPin;
 }
 
-type Read = (request: { readonly path: string }, options: GetOptions) => Promise<Reply>;
+type Read = (request: Pick<Call, "path" | "pin">, options: GetOptions) => Promise<Reply>;
 
 export async function* pagesOf(read: Read, options: PageOptions): AsyncGenerator<Page, void> {
-  const { limit = Infinity, reverse, delimiter, keysOnly } = options;
+  const { limit = Infinity, reverse, delimiter, keysOnly, pin } = options;
   if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit >= 0)) {
     throw badArgument("`limit` is a whole number of at least 0", "limit");
   }
@@ -50,7 +53,7 @@ export async function* pagesOf(read: Read, options: PageOptions): AsyncGenerator
       limit: String(count),
       cursor,
     });
-    const json = jsonOf(await read({ path: `/v1/kv${query}` }, options));
+    const json = jsonOf(await read({ path: `/v1/kv${query}`, pin }, options));
     const { rows, prefixes = [], revision } = json;
     if (!Array.isArray(rows) || !rows.every(isJsonRow)) throw notOfNode();
     if (!Array.isArray(prefixes) || typeof revision !== "number") throw notOfNode();

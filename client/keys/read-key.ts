@@ -3,27 +3,30 @@
 import type { RawRequest, Reply } from "../requests/call.ts";
 import type { GetOptions, WaitOptions } from "../requests/options.ts";
 import { headerOf, revisionOf } from "../requests/reply.ts";
-import {
-  keyPath,
-  queryText,
-  recencyParameters,
-  requestWaitMsMax,
-} from "../requests/request-parts.ts";
+import { ClusterPin } from "../requests/cluster-pin.ts";
+import { waitInParts, type WaitPart } from "../requests/long-wait.ts";
+import { keyPath, queryText, recencyParameters } from "../requests/request-parts.ts";
+import { KvError } from "../values/error.ts";
 import { Entry } from "../values/entry.ts";
 import { millisecondsOf } from "../values/time.ts";
 
-export interface KeyRead extends Pick<RawRequest, "path" | "also" | "waitMs"> {
+export interface KeyRead extends Pick<RawRequest, "path" | "also" | "waitMs" | "holdMs" | "pin"> {
   readonly isWaiting?: boolean;
 }
 
+type Read = (request: KeyRead, options: GetOptions) => Promise<Reply>;
+
 /** Resolves to undefined if the key does not exist, and to null if a wait has ended without a change. */
 export async function readKey(
-  read: (request: KeyRead, options: GetOptions) => Promise<Reply>,
+  read: Read,
   key: string,
   options: GetOptions & Partial<WaitOptions>,
 ): Promise<Entry | undefined | null> {
-  const reply = await replyFor(read, key, options);
-  if (reply.status === 304) return null;
+  const { wait } = options;
+  const reply = await (wait === undefined
+    ? replyFor(read, key, options)
+    : changeOf(read, key, options as WaitOptions));
+  if (reply === undefined) return null;
   if (reply.status === 404) return undefined;
   const revision = revisionOf(reply);
   // The header is missing if both revisions are equal.
@@ -31,24 +34,32 @@ export async function readKey(
   return entryOf(key, reply, { revision, createRevision });
 }
 
-/** Resolves to an answer with status 200, 404, or 304 if the wait ended without a change. */
-async function replyFor(
-  read: (request: KeyRead, options: GetOptions) => Promise<Reply>,
-  key: string,
-  options: GetOptions & Partial<WaitOptions>,
-): Promise<Reply> {
-  const { wait } = options;
-  const isWaiting = wait !== undefined;
-  let leftMs = isWaiting ? millisecondsOf(wait, "wait") : 0;
+/** Resolves to an answer with status 200 or 404. */
+const replyFor = (read: Read, key: string, options: GetOptions): Promise<Reply> =>
+  read({ path: keyPath(key) + queryText(recencyParameters(options)), also: [404] }, options);
+
+/** Resolves to an answer with status 200 or 404, or to undefined if the wait has ended without a change. */
+async function changeOf(read: Read, key: string, options: WaitOptions): Promise<Reply | undefined> {
   let after = options.after?.toString();
-  for (;;) {
-    const waitMs = Math.min(requestWaitMsMax, leftMs);
+  const pin = ClusterPin.ofRevision(options.after);
+  const ask = async (part: WaitPart): Promise<Reply | undefined> => {
     const path = keyPath(key) + queryText({ ...recencyParameters(options), after });
-    const reply = await read({ path, also: [404, 304], waitMs, isWaiting }, options);
-    leftMs -= waitMs;
-    if (reply.status !== 304 || leftMs <= 0) return reply;
+    const reply = await read({ path, also: [404, 304], ...part, pin, isWaiting: true }, options);
     // A change between two requests must end the wait too.
     after = headerOf(reply, "x-kv-revision") ?? after;
+    return reply.status === 304 ? undefined : reply;
+  };
+  try {
+    // Without a revision, a change would be missed while a node is frozen. So the first request only fetches one.
+    return await waitInParts(
+      millisecondsOf(options.wait, "wait"),
+      ask,
+      after === undefined ? 1 : undefined,
+    );
+  } catch (error) {
+    if (!KvError.is(error, "compacted")) throw error;
+    // The key of another cluster counts as changed.
+    return replyFor(read, key, options);
   }
 }
 

@@ -21,6 +21,7 @@
  */
 
 import type { Call, Reply } from "../requests/call.ts";
+import type { ClusterPin } from "../requests/cluster-pin.ts";
 import { base64Of, textOf, type Value } from "../values/bytes.ts";
 import { valueBytesOf } from "../values/value-bytes.ts";
 import { bytesOfJson } from "../values/entry.ts";
@@ -37,17 +38,14 @@ export interface LockOptions {
   readonly signal?: AbortSignal;
 }
 
+type Write = Omit<Call, "write" | "repeatable">;
+
 /** The requests that locks and leases need. */
 export interface LockPort {
-  /** Sends a write with a new idempotency key, so that a retry after a lost answer finds the same place in the queue. */
-  readonly enter: (
-    call: Pick<Call, "path" | "headers" | "body" | "signal" | "waitMs"> &
-      Partial<Pick<Call, "method">>,
-  ) => Promise<Reply>;
+  /** Sends a write with a new idempotency key, so that it is executed once. */
+  readonly enter: (call: Write) => Promise<Reply>;
   /** Sends a write that does no harm if it is executed twice. */
-  readonly repeat: (
-    call: Pick<Call, "method" | "path" | "headers" | "body" | "signal" | "waitMs">,
-  ) => Promise<Reply>;
+  readonly repeat: (call: Write) => Promise<Reply>;
   readonly closing: AbortSignal;
 }
 
@@ -85,9 +83,11 @@ export class Lock {
 /** The leadership in an election: a lock with a value that all clients can read. */
 export class Leadership extends Lock {
   readonly #port: LockPort;
+  readonly #pin: ClusterPin;
 
-  constructor(lock: ConstructorParameters<typeof Lock>, port: LockPort) {
+  constructor(lock: ConstructorParameters<typeof Lock>, pin: ClusterPin, port: LockPort) {
     super(...lock);
+    this.#pin = pin;
     this.#port = port;
   }
 
@@ -95,7 +95,7 @@ export class Leadership extends Lock {
   async proclaim(value: Value): Promise<void> {
     const path = `${lockPath("election", this.name)}?token=${this.token}`;
     const body = JSON.stringify(jsonOfValue(value));
-    await this.#port.repeat({ method: "PUT", path, headers: jsonHeaders, body });
+    await this.#port.repeat({ method: "PUT", path, headers: jsonHeaders, body, pin: this.#pin });
   }
 
   /** Ends the leadership. The next client in the queue leads. */

@@ -1,5 +1,6 @@
 /** Begins a lease. Keys that are put with it end with it. */
 
+import { ClusterPin } from "../requests/cluster-pin.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import type { CallOptions } from "../requests/options.ts";
@@ -15,13 +16,15 @@ export async function newLease(
   const ttlMs = millisecondsOf(ttl, "ttl", "not_applied");
   const from = thisMoment();
   const body = JSON.stringify({ ttl: `${ttlMs}ms` });
-  const call = { path: "/v1/leases", headers: jsonHeaders, body };
+  const pin = ClusterPin.ofLease();
+  const call = { method: "POST", path: "/v1/leases", headers: jsonHeaders, body, pin } as const;
   const { id } = jsonOf(await port.enter({ ...call, signal }));
   if (typeof id !== "number") throw notOfNode("unknown");
   const path = `/v1/leases/${id}`;
   return new Lease({
     ...{ id, ttlMs, from, closing: port.closing },
-    renew: (during) => port.repeat({ method: "POST", path: `${path}/keepalive`, signal: during }),
-    end: () => port.repeat({ method: "DELETE", path }),
+    renew: (during) =>
+      port.repeat({ method: "POST", path: `${path}/keepalive`, signal: during, pin }),
+    end: () => port.repeat({ method: "DELETE", path, pin }),
   });
 }

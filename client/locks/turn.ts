@@ -1,19 +1,20 @@
 /**
  * Waits in the queue of a lock or an election until this client is the first.
  *
- * One request waits for at most four minutes, because runtimes and proxies close connections that are silent for
- * longer. If other clients are still in front when the request ends, the node keeps the place together with a
- * lease, and the next request continues with that lease. Nodes of older versions cannot keep a place. With them,
- * each request begins at the end of the queue.
+ * One request waits for a few seconds (`long-wait.ts`). If other clients are still in front when the request ends, the
+ * node keeps the place together with a lease, and the next request continues with that lease. Nodes of older versions
+ * cannot keep a place. With them, each request waits for minutes, and begins at the end of the queue.
  */
 
-import type { Reply } from "../requests/call.ts";
+import type { Call, Reply } from "../requests/call.ts";
 import { textOf, type Value } from "../values/bytes.ts";
 import { KvError, objectIn } from "../values/error.ts";
 import { Lease } from "./lease.ts";
 import { lockPath, jsonOfValue, type Lock, type LockOptions, type LockPort } from "./lock.ts";
 import type { LockKind } from "./lock.ts";
-import { jsonHeaders, requestWaitMsMax } from "../requests/request-parts.ts";
+import { ClusterPin } from "../requests/cluster-pin.ts";
+import { outageMsMax, waitPartOf } from "../requests/long-wait.ts";
+import { jsonHeaders, newIdempotencyKey } from "../requests/request-parts.ts";
 import { elapsedMs, millisecondsOf, pause, thisMoment, type Duration } from "../values/time.ts";
 import type { Moment } from "../values/time.ts";
 
@@ -30,7 +31,7 @@ export interface LockTarget {
   readonly value?: Value;
 }
 
-type Held = ConstructorParameters<typeof Lock>;
+type Held = readonly [lock: ConstructorParameters<typeof Lock>, pin: ClusterPin];
 
 /** Rejects with `conflict` if other clients are in front for all of `wait`. */
 export async function acquire(
@@ -49,12 +50,13 @@ export async function acquire(
       try {
         const reply = await places.enter(leftMs);
         if (reply === null) continue;
-        const held = await holding(port, { ...queue, ttlMs, asked }, reply);
+        const held = await holding(port, { ...queue, ttlMs, asked, pin: places.pin }, reply);
         if (held !== null) return held;
       } catch (error) {
         const isOver = KvError.is(error, "conflict") && performance.now() >= endMs;
         if (isOver || !isPlaceLost(error)) throw error;
       }
+      places.forget();
       await pause(againMs, signal ?? port.closing);
     }
   } catch (error) {
@@ -65,10 +67,11 @@ export async function acquire(
 
 /**
  * Whether the place in the queue is gone, because its connection or its lease has ended. A node answers the same at
- * the end of a wait.
+ * the end of a wait. A conflict that names a field is a limit of the cluster, which another try would meet too.
  */
 const isPlaceLost = (error: unknown): boolean =>
-  KvError.is(error, "conflict") || (KvError.is(error, "not_found") && error.field === "lease");
+  (KvError.is(error, "conflict") && error.field === undefined) ||
+  (KvError.is(error, "not_found") && error.field === "lease");
 
 function waitMsOf(wait: Duration | undefined): number {
   if (wait === undefined) return Infinity;
@@ -80,8 +83,12 @@ class Places {
   readonly #port: LockPort;
   readonly #queue: LockTarget;
   readonly #options: { readonly ttlMs: number; readonly signal: AbortSignal | undefined };
-  /** The lease of the place that is kept between two requests. Null if no place is kept. */
+  /** The cluster in whose queue the place is. */
+  pin = ClusterPin.ofLease();
+  /** The lease of the place. Null until a node has named it. */
   #lease: number | null = null;
+  /** A request that may have got a place, and has no answer. */
+  #unanswered: Pick<Call, "method" | "path" | "headers" | "body" | "pin"> | null = null;
   #canKeep = true;
 
   constructor(
@@ -98,25 +105,33 @@ class Places {
   async enter(leftMs: number): Promise<Reply | null> {
     const { kind, name, value } = this.#queue;
     const { ttlMs, signal } = this.#options;
-    const waitMs = Math.min(requestWaitMsMax, leftMs);
-    const keepsPlace = this.#canKeep && leftMs > requestWaitMsMax;
+    const part = waitPartOf(leftMs, this.#canKeep ? undefined : outageMsMax);
+    const { holdMs } = part;
+    const keepsPlace = this.#canKeep && leftMs > holdMs;
     const lease = this.#lease;
     const json = {
       ...(lease === null ? { ttl: `${ttlMs}ms` } : { lease }),
-      ...(waitMs === 0 ? {} : { wait: `${waitMs}ms` }),
+      ...(holdMs === 0 ? {} : { wait: `${holdMs}ms` }),
       ...(keepsPlace ? { keepPlace: true } : {}),
       ...(value === undefined ? {} : jsonOfValue(value)),
     };
     const path = lockPath(kind, name, "not_applied");
-    const call = { path, headers: jsonHeaders, body: JSON.stringify(json), waitMs };
+    // With the key, a retry after a lost answer finds the same place.
+    const headers = { ...jsonHeaders, "Idempotency-Key": newIdempotencyKey() };
+    const call = {
+      method: "POST",
+      path,
+      headers,
+      body: JSON.stringify(json),
+      pin: this.pin,
+    } as const;
     try {
-      const reply = await this.#port.enter(signal === undefined ? call : { ...call, signal });
-      const isKept = reply.status === 202;
-      const { lease: kept } = isKept ? objectIn(textOf(reply.bytes)) : {};
-      this.#lease = typeof kept === "number" ? kept : null;
-      return isKept ? null : reply;
+      const reply = await this.#port.repeat({ ...call, ...part, signal });
+      this.#lease = leaseIn(reply);
+      return reply.status === 202 ? null : reply;
     } catch (error) {
-      if (isPlaceLost(error)) this.#lease = null;
+      this.#unanswered = KvError.is(error, "aborted") && error.outcome === "unknown" ? call : null;
+      if (isPlaceLost(error)) this.forget();
       if (!keepsPlace || !KvError.is(error, "bad_request") || error.field !== "keepPlace")
         throw error;
       // The node is of an older version.
@@ -126,29 +141,57 @@ class Places {
     }
   }
 
-  /** Leaves a place that a node has kept. Any other place ends with the connection of its request. */
-  abandon(): void {
-    if (this.#lease === null) return;
-    const path = `/v1/leases/${this.#lease}`;
+  /** The place is gone. The next request enters the queue again. */
+  forget(): void {
     this.#lease = null;
-    // If the request does not arrive, the place ends with its lease.
-    const signal = AbortSignal.timeout(abandonMs);
-    this.#port.repeat({ method: "DELETE", path, signal }).catch(() => {});
+    this.pin = ClusterPin.ofLease();
   }
+
+  /** Leaves the place. If no node is reached, the place ends with its lease. */
+  abandon(): void {
+    const { pin } = this;
+    const [lease, unanswered] = [this.#lease, this.#unanswered];
+    this.forget();
+    if (lease === null && unanswered === null) return;
+    const signal = AbortSignal.timeout(abandonMs);
+    const leave = async (): Promise<void> => {
+      // A node removes a waiting client that disconnects, but not one that has just got the lock.
+      const id =
+        lease ?? (unanswered && leaseIn(await this.#port.repeat({ ...unanswered, signal })));
+      if (id !== null)
+        await this.#port.repeat({ method: "DELETE", path: `/v1/leases/${id}`, signal, pin });
+    };
+    leave().catch(() => {});
+  }
+}
+
+function leaseIn({ bytes }: Reply): number | null {
+  const { lease } = objectIn(textOf(bytes));
+  return typeof lease === "number" ? lease : null;
 }
 
 /** Null if the lock is lost already. */
 async function holding(
   port: LockPort,
-  { kind, name, ttlMs, asked }: LockTarget & { readonly ttlMs: number; readonly asked: Moment },
+  {
+    kind,
+    name,
+    ttlMs,
+    asked,
+    pin,
+  }: LockTarget & { readonly ttlMs: number; readonly asked: Moment; readonly pin: ClusterPin },
   reply: Reply,
 ): Promise<Held | null> {
   const { token, lease: id } = objectIn(textOf(reply.bytes));
   if (typeof token !== "number" || typeof id !== "number") {
     throw new KvError("protocol", "the answer is not one of this store", { outcome: "unknown" });
   }
-  const renewing = { method: "POST", path: `/v1/leases/${id}/keepalive` } as const;
-  const releasing = { method: "DELETE", path: `${lockPath(kind, name)}?token=${token}` } as const;
+  const renewing = { method: "POST", path: `/v1/leases/${id}/keepalive`, pin } as const;
+  const releasing = {
+    method: "DELETE",
+    path: `${lockPath(kind, name)}?token=${token}`,
+    pin,
+  } as const;
   let from = asked;
   if (elapsedMs(asked) > ttlMs / 3) {
     // The request has waited, and the age of the answer is unknown. A renewal gives the lease its full time.
@@ -168,5 +211,5 @@ async function holding(
     end: () => port.repeat(releasing),
     closing: port.closing,
   });
-  return [name, token, lease];
+  return [[name, token, lease], pin];
 }

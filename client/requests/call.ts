@@ -1,5 +1,7 @@
 /** A request as the rest of the client describes it, and the answer that comes back. */
 
+import type { ClusterPin } from "./cluster-pin.ts";
+
 export interface Call {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
   /** The path with its query. */
@@ -20,6 +22,20 @@ export interface Call {
   readonly signal?: AbortSignal | undefined;
   /** The node is asked to wait this long before it answers. The call may take that much longer. */
   readonly waitMs?: number;
+  /** The part of `waitMs` for which one node holds the request. Default: all of it. */
+  readonly holdMs?: number;
+  /**
+   * For a stream that the caller opens again if it fails: the stream fails if its node goes silent. The client probes the
+   * node until `signal` aborts.
+   */
+  readonly isResumable?: boolean;
+  /**
+   * The answer must not be lost, because the node gives the client something with it. `close()` does not end the call.
+   * `signal` prevents further tries, but a try that is under way gets its answer, or its share of the time.
+   */
+  readonly isUncut?: boolean;
+  /** The cluster whose revision or lease the call names. */
+  readonly pin?: ClusterPin | undefined;
   /** Returns the end of the path if the node has to be told how long it may take. */
   readonly timing?: ((times: Timing) => string) | undefined;
 }
@@ -27,7 +43,18 @@ export interface Call {
 /** A request of the HTTP interface. The client adds the rest of a `Call`. */
 export type RawRequest = Pick<
   Call,
-  "method" | "path" | "headers" | "body" | "also" | "waitMs" | "timing" | "isExclusive"
+  | "method"
+  | "path"
+  | "headers"
+  | "body"
+  | "also"
+  | "waitMs"
+  | "holdMs"
+  | "timing"
+  | "isExclusive"
+  | "isResumable"
+  | "isUncut"
+  | "pin"
 > & {
   /** Set it for a request that only reads but is no `GET`. It needs no idempotency key to be sent again. */
   readonly readsOnly?: boolean;
@@ -37,7 +64,7 @@ export type RawRequest = Pick<
 export interface Timing {
   /** The time for the answer itself, without the wait. */
   readonly shareMs: number;
-  /** The rest of the call's `waitMs`, in milliseconds. */
+  /** The time for which the node may hold the request: at most the rest of the call's `waitMs`. */
   readonly waitMs: number;
 }
 

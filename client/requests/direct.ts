@@ -12,6 +12,8 @@ export interface DirectOptions {
   readonly timeoutMs: number;
   /** The maximum time until there is a connection. */
   readonly connectMs?: number | undefined;
+  /** The free connections to the node may be dead. They are closed, and the request gets a new one. */
+  readonly needsNewConnection?: boolean;
 }
 
 /** A way to the nodes that gives the same results as `fetch`, for less. */

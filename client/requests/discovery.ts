@@ -1,13 +1,12 @@
 /** Learns from the status of the nodes which cluster they belong to, and who its members are. No call waits for it. */
 
 import { textOf } from "../values/bytes.ts";
-import type { DirectPort } from "./direct.ts";
+import { beginExchange, type Ways } from "./exchange.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { objectIn } from "../values/error.ts";
 import { statusIn } from "./node-status.ts";
-import { requestHeaders, requestInit, type Fetch } from "./request-parts.ts";
+import { requestHeaders } from "./request-parts.ts";
 import type { TokenSource } from "./token.ts";
-import { after } from "../values/time.ts";
 
 /** The maximum age of the member list while the client makes calls. */
 const refreshMs = 30_000;
@@ -20,14 +19,9 @@ const refreshInHurryMs = 500;
 /** The time limit for the status of one node. */
 const statusMs = 2_000;
 
-export interface DiscoveryOptions {
-  readonly fetch: Fetch;
-  /** Null if all requests go over `fetch`. */
-  readonly direct: DirectPort | null;
+export interface DiscoveryOptions extends Ways {
   readonly endpoints: Endpoints;
   readonly token: TokenSource;
-  /** Aborts all requests. */
-  readonly signal: AbortSignal;
 }
 
 export class Discovery {
@@ -106,23 +100,10 @@ export class Discovery {
   }
 
   async #statusText(url: string, headers: Readonly<Record<string, string>>): Promise<string> {
-    const { fetch, direct, signal: closing } = this.#options;
-    const request = { method: "GET", path: "/v1/status", headers } as const;
+    const request = { method: "GET", path: "/v1/status", headers };
     const bounds = { repeatable: true, timeoutMs: statusMs };
-    const exchange = direct?.ask(url, request, bounds) ?? null;
-    if (exchange !== null) {
-      const ended = await exchange.ended;
-      if ("sent" in ended) throw new Error(ended.why, { cause: ended.cause });
-      return textOf(ended.bytes);
-    }
-    const late = new AbortController();
-    const cancel = after(statusMs, () => late.abort());
-    try {
-      const signal = AbortSignal.any([late.signal, closing]);
-      const response = await fetch(url + request.path, requestInit({ ...request, signal }));
-      return await response.text();
-    } finally {
-      cancel();
-    }
+    const ended = await beginExchange(this.#options, url, request, bounds).ended;
+    if ("sent" in ended) throw new Error(ended.why, { cause: ended.cause });
+    return textOf(ended.bytes);
   }
 }

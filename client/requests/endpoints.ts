@@ -134,6 +134,11 @@ export class Endpoints {
     return this.#named.includes(url);
   }
 
+  /** The cluster that the client uses. Null until the first status of a node. */
+  get clusterId(): string | null {
+    return this.#clusterId;
+  }
+
   /** The value of the header `X-KV-Cluster` for this address. Null if the node does not check it. */
   clusterFor(url: string): string | null {
     // A browser does not let a page send the header to a node that does not know it.

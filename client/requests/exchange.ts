@@ -1,7 +1,10 @@
 /** One request to one node, and its whole answer. */
 
 import type { Reply } from "./call.ts";
-import type { Fetch, FetchInit } from "./request-parts.ts";
+import type { DirectOptions, DirectPort } from "./direct.ts";
+import { requestInit, type Fetch, type FetchInit } from "./request-parts.ts";
+import type { PlainRequest } from "../sockets/request.ts";
+import { after } from "../values/time.ts";
 import { answerBytesMax } from "../sockets/answer.ts";
 import { joined } from "../values/bytes.ts";
 import { silenceOf, type Silence } from "../sockets/silence.ts";
@@ -13,27 +16,56 @@ export interface Exchange {
   readonly ended: Promise<Reply | Silence>;
   /** The status and the headers have arrived, and the body is on its way. */
   readonly isAnswering: boolean;
+  /** The connection may be an old one, which has died without a sign. */
+  readonly mayBeStale: boolean;
   giveUp(): void;
 }
+
+/** The ways to the nodes. */
+export interface Ways {
+  readonly fetch: Fetch;
+  /** Null if all requests go over `fetch`. */
+  readonly direct: DirectPort | null;
+  /** Aborts all requests. */
+  readonly signal: AbortSignal;
+}
+
+/** Sends a request over a socket if that is possible, otherwise over `fetch`. `url` is the origin of the node. */
+export const beginExchange = (
+  ways: Ways,
+  url: string,
+  request: PlainRequest,
+  options: DirectOptions,
+): Exchange =>
+  ways.direct?.ask(url, request, options) ??
+  new FetchExchange(url, request, { ...ways, ...options });
 
 /** A request over `fetch`. */
 export class FetchExchange implements Exchange {
   readonly url: string;
   readonly ended: Promise<Reply | Silence>;
+  /** `fetch` does not tell which connection it uses. */
+  readonly mayBeStale = true;
   readonly #given = new AbortController();
   #isAnswering = false;
 
-  /** `url` is the origin of the node, `target` the path with its query. */
+  /** `url` is the origin of the node. */
   constructor(
     url: string,
-    target: string,
-    { fetch, init, signal }: { fetch: Fetch; init: FetchInit; signal: AbortSignal },
+    request: PlainRequest,
+    options: Pick<Ways, "fetch" | "signal"> & Pick<DirectOptions, "timeoutMs" | "connectMs">,
   ) {
+    const { fetch, timeoutMs, connectMs } = options;
     this.url = url;
-    const ends = AbortSignal.any([signal, this.#given.signal]);
-    this.ended = this.#exchange(fetch, url + target, { ...init, signal: ends }).catch(
-      (error: unknown) => silenceOf(error, ends.aborted),
+    const signal = AbortSignal.any([options.signal, this.#given.signal]);
+    const init = {
+      ...requestInit({ ...request, signal }),
+      ...(connectMs === undefined ? {} : { connectMs }),
+    };
+    this.ended = this.#exchange(fetch, url + request.path, init).catch((error: unknown) =>
+      silenceOf(error, signal.aborted),
     );
+    if (timeoutMs !== Infinity) void this.ended.then(after(timeoutMs, () => this.giveUp()));
   }
 
   get isAnswering(): boolean {

@@ -2,6 +2,7 @@
 
 import type { Call } from "./call.ts";
 import { KvError, type KvErrorCode, type Outcome } from "../values/error.ts";
+import type { Silence } from "../sockets/silence.ts";
 import type { Limit } from "./limit.ts";
 
 /** One try without a result. */
@@ -9,7 +10,7 @@ export interface Miss {
   readonly url: string;
   readonly error: KvError;
   /** The reason why no answer came. Null if the node has answered with an error. */
-  readonly silence: string | null;
+  readonly silence: Silence | null;
   /** The node may have executed the call. */
   readonly perhapsDone: boolean;
   /** A retry may succeed, on another node or later on this one. */
@@ -36,8 +37,8 @@ export class Misses {
   /** The last error that a node has answered with. It says more than a node that was silent. */
   #answered: KvError | null = null;
   #last: Miss | null = null;
-  /** The reasons why no answer came, by host. */
-  readonly #silences = new Map<string, string>();
+  /** The reasons why no answer came, by origin. */
+  readonly #silences = new Map<string, Silence>();
 
   constructor(call: Call) {
     this.#call = call;
@@ -48,7 +49,7 @@ export class Misses {
     this.#perhapsDone ||= perhapsDone;
     this.#last = miss;
     if (silence === null) this.#answered = error;
-    else this.#silences.set(new URL(url).host, silence);
+    else this.#silences.set(url, silence);
   }
 
   /**
@@ -58,6 +59,13 @@ export class Misses {
   isTooLate(leftMs: number): boolean {
     if (!this.#call.write || this.#perhapsDone || this.#last === null) return false;
     return leftMs < (this.#last.silence === null ? heldMs : connectMs);
+  }
+
+  /** Whether every node has failed in a way that only a person can change, such as with a wrong certificate. */
+  get isHopeless(): boolean {
+    const silences = [...this.#silences.values()];
+    const isLasting = silences.length > 0 && silences.every(({ remedy }) => remedy !== undefined);
+    return isLasting && this.#answered === null;
   }
 
   /** The error after a node has answered with one that no other node can help with. */
@@ -80,14 +88,23 @@ export class Misses {
   #silence(): KvError {
     if (this.#last === null) return new KvError("timeout", "the request timed out");
     const hosts = new Map<string, string[]>();
-    for (const [host, why] of this.#silences) hosts.set(why, [...(hosts.get(why) ?? []), host]);
+    for (const [url, { why }] of this.#silences) {
+      hosts.set(why, [...(hosts.get(why) ?? []), new URL(url).host]);
+    }
     const told = [...hosts].map(([why, of]) => `${of.join(", ")}: ${why}`).join("; ");
-    const advice =
-      this.#outcome === "unknown"
-        ? "check whether it was executed before you retry"
-        : "check that the nodes are running";
+    const isOpen = this.#outcome === "unknown";
+    const check = isOpen
+      ? "check whether it was executed before you retry"
+      : "check that the nodes are running";
+    const remedy = [...this.#silences.values()].find((each) => each.remedy !== undefined)?.remedy;
+    const advice = remedy === undefined ? check : isOpen ? `${remedy}; ${check}` : remedy;
+    // A port that speaks TLS closes a connection that begins with plain HTTP.
+    const isPlainClosed = ([url, { isClosed }]: [string, Silence]): boolean =>
+      isClosed === true && url.startsWith("http:");
+    const mayUseTls = [...this.#silences].every(isPlainClosed);
+    const hint = mayUseTls ? "; if the nodes use HTTPS, begin their endpoints with https://" : "";
     const { code, cause } = this.#last.error;
-    return new KvError(code, `${told}; ${advice}`, { cause });
+    return new KvError(code, `${told}${hint}; ${advice}`, { cause });
   }
 
   get #outcome(): Outcome | undefined {

@@ -93,7 +93,7 @@ export interface WaitOptions extends GetOptions {
   readonly wait: Duration;
   /**
    * The revision that the caller knows. A later change ends the wait, even if it happened before the call.
-   * Without `after`, the wait begins when a node receives the request, and a change between two tries is missed.
+   * Without `after`, the wait begins when a node receives the request.
    */
   readonly after?: number;
 }

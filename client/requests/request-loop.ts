@@ -9,6 +9,9 @@
  *   4. A node that stays silent loses its turn after its share of the time.
  *   5. After a pause, the next round begins, until the time limit of the call.
  *
+ * A connection that was kept from an earlier request may have died without a sign. So if the last node of a round is silent,
+ * it gets the request again on another connection, and the first result counts.
+ *
  * With `eachNodeOnce` there is one round. A silent node then keeps its request when its turn is over, the
  * next node is asked as well, and the first result counts. So a frozen node costs one turn, and a slow node
  * still has all of the time.
@@ -19,44 +22,29 @@
  *   discovery.ts       learns the members and the leader from the nodes, beside the calls
  *   request-parts.ts   paths, queries and headers
  *   direct.ts          which requests go over sockets
- *   exchange.ts        one request to one node, over `fetch`
+ *   exchange.ts        one request to one node
+ *   verdicts.ts        what the end of that request means
+ *   node-probes.ts     notices that a node which holds a request has gone silent
+ *   cluster-pin.ts     notices that another cluster has taken the addresses
  *   misses.ts          makes one error of all tries that have failed
  */
 
 import type { Call, Reply, Timing } from "./call.ts";
-import type { Discovery } from "./discovery.ts";
-import type { Endpoints } from "./endpoints.ts";
-import { errorOf, KvError, objectIn, type KvErrorCode } from "../values/error.ts";
-import type { DirectPort } from "./direct.ts";
-import { FetchExchange, type Exchange } from "./exchange.ts";
+import { KvError } from "../values/error.ts";
+import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
 import { Limit } from "./limit.ts";
 import { Misses, type Miss } from "./misses.ts";
-import { headerOf } from "./reply.ts";
-import {
-  checkRequest,
-  clusterHeader,
-  requestHeaders,
-  requestInit,
-  type Fetch,
-} from "./request-parts.ts";
-import { silenceOf, type Silence } from "../sockets/silence.ts";
+import { NodeProbes } from "./node-probes.ts";
+import { checkRequest, requestHeaders, requestInit } from "./request-parts.ts";
+import { silenceOf } from "../sockets/silence.ts";
 import type { TokenSource } from "./token.ts";
 import { after, pause } from "../values/time.ts";
+import { Verdicts, type VerdictsOptions } from "./verdicts.ts";
 
-export interface RequestLoopOptions {
-  readonly fetch: Fetch;
-  /** Null if all requests go over `fetch`. */
-  readonly direct: DirectPort | null;
-  /** Whether the only node is in this process. No other one can accept what it rejects. */
-  readonly isInProcess: boolean;
-  readonly endpoints: Endpoints;
-  /** Null if the client uses the given endpoints only. */
-  readonly discovery: Discovery | null;
+export interface RequestLoopOptions extends Ways, VerdictsOptions {
   readonly timeoutMs: number;
   readonly eachNodeOnce: boolean;
   readonly token: TokenSource;
-  /** Aborts every call. */
-  readonly signal: AbortSignal;
 }
 
 /** Pauses between rounds grow from the first to the maximum. Each is drawn between half of it and all of it. */
@@ -69,6 +57,8 @@ const shareMsMin = 1_000;
 const writeShareMsMin = 2_500;
 /** Time limit of one try with `eachNodeOnce`. A healthy node answers most calls in a few milliseconds. */
 const turnMsMax = 1_000;
+/** The maximum number of connections on which the last node of a round gets one call. */
+const connectionsTriedMax = 4;
 
 interface Effort {
   /** The time for the answers, without the waits that the call asks for. */
@@ -89,9 +79,19 @@ interface OpenedStream {
 
 export class RequestLoop {
   readonly #options: RequestLoopOptions;
+  /** Null if the node is in this process. */
+  readonly #probes: NodeProbes | null;
+  readonly #verdicts: Verdicts;
 
   constructor(options: RequestLoopOptions) {
     this.#options = options;
+    this.#probes = options.isInProcess ? null : new NodeProbes(options);
+    this.#verdicts = new Verdicts(options, this.#probes);
+  }
+
+  /** The cluster that the client uses. Null if it has not asked for a status. */
+  get clusterId(): string | null {
+    return this.#options.endpoints.clusterId;
   }
 
   /** Rejects only with a `KvError`, or with an error of the function that returns the token. */
@@ -114,18 +114,20 @@ export class RequestLoop {
 
   async #ask(call: Call, effort: Effort): Promise<Reply> {
     const { timeoutMs, eachNodeOnce } = effort;
-    const limit = new Limit(timeoutMs + (call.waitMs ?? 0), call.signal, this.#options.signal);
-    const progress = { limit, misses: new Misses(call), timeoutMs, eachNodeOnce };
+    const closing = call.isUncut === true ? undefined : this.#options.signal;
+    const limit = new Limit(timeoutMs + (call.waitMs ?? 0), call.signal, closing);
+    const misses = new Misses(call);
+    const progress = { limit, misses, timeoutMs, eachNodeOnce };
     try {
       if (call.isExclusive === true) await this.#findNode(call);
       for (let round = 0; round < roundsMax; round++) {
         const reply = await this.#askEach(call, progress);
         if (reply !== null) return reply;
-        if (eachNodeOnce || progress.misses.isTooLate(limit.leftMs)) break;
+        if (eachNodeOnce || misses.isHopeless || misses.isTooLate(limit.leftMs)) break;
         await pauseAfter(round, limit.signal);
         if (limit.isOver) break;
       }
-      throw progress.misses.errorAfter(limit);
+      throw misses.errorAfter(limit);
     } finally {
       limit.end();
     }
@@ -171,7 +173,7 @@ export class RequestLoop {
           misses.add(got);
         }
         if (compacted !== null && (lostAt === null || !mayRemember)) break;
-        if (eachNodeOnce && lostAt === null) break;
+        if ((eachNodeOnce || misses.isHopeless) && lostAt === null) break;
         // The next try needs the whole wait again.
         if (limit.leftMs < (call.waitMs ?? 0)) break;
         await pauseAfter(round, limit.signal);
@@ -189,26 +191,39 @@ export class RequestLoop {
   async #askEach(call: Call, progress: Progress): Promise<Reply | null> {
     const { limit, misses, eachNodeOnce, timeoutMs } = progress;
     const { endpoints } = this.#options;
-    const isParallel = eachNodeOnce && call.repeatable && call.isExclusive !== true;
+    const mayOverlap = call.repeatable && call.isExclusive !== true && call.isUncut !== true;
+    const isParallel = eachNodeOnce && mayOverlap;
+    const staleMs = Math.max(shareMsMin, timeoutMs / connectionsTriedMax);
     const turnMs = Math.min(turnMsMax, Math.ceil(timeoutMs / endpoints.count));
     const asked = new Set<string>();
     const running = new Set<Exchange>();
     try {
+      let newest: Exchange | null = null;
       for (let asksNext = true; ;) {
         const url = asksNext && !limit.isOver ? this.#next(asked) : undefined;
         if (url !== undefined && !misses.isTooLate(limit.leftMs)) {
-          running.add(this.#send(url, call, { ...progress, asked, turnMs }));
+          newest = this.#send(url, call, { ...progress, asked, turnMs });
+          running.add(newest);
         }
-        if (running.size === 0) return null;
-        const hasMore = isParallel && endpoints.candidates().some((each) => !asked.has(each));
-        const exchange = await firstEnded(running, hasMore ? turnMs : null);
+        if (newest === null || running.size === 0) return null;
+        const hasMore = endpoints.candidates().some((each) => !asked.has(each));
+        const isDoubted: boolean = !hasMore && mayOverlap && !isHeld(call) && newest.mayBeStale;
+        const patienceMs = isDoubted ? staleMs : hasMore && isParallel ? turnMs : null;
+        const exchange = await firstEnded(running, patienceMs);
         if (exchange === null) {
           asksNext = [...running].every(({ isAnswering }) => !isAnswering);
+          if (isDoubted && asksNext && running.has(newest) && !limit.isOver) {
+            newest = this.#send(newest.url, call, { ...progress, asked, turnMs });
+            running.add(newest);
+          }
           continue;
         }
         asksNext = true;
         running.delete(exchange);
-        const got = this.#judged(exchange.url, call, { ended: await exchange.ended, limit });
+        const got = this.#verdicts.judged(exchange.url, call, {
+          ended: await exchange.ended,
+          limit,
+        });
         if (!("error" in got)) return got;
         misses.add(got);
         if (got.passing) continue;
@@ -228,7 +243,8 @@ export class RequestLoop {
       const ended = await exchange.ended;
       const perhapsDone = call.write && (!("sent" in ended) || ended.sent);
       const error = new KvError("timeout", "the request timed out");
-      misses.add({ url: exchange.url, error, silence: error.message, perhapsDone, passing: true });
+      const silence = { sent: perhapsDone, why: error.message, cause: null };
+      misses.add({ url: exchange.url, error, silence, perhapsDone, passing: true });
     }
     running.clear();
   }
@@ -246,6 +262,7 @@ export class RequestLoop {
   ): Exchange {
     const { endpoints, fetch, direct } = this.#options;
     const left = Math.max(1, endpoints.count - asked.size);
+    const needsNewConnection = asked.has(url);
     asked.add(url);
     const times = timesOf(call, {
       leftMs: limit.leftMs,
@@ -254,25 +271,26 @@ export class RequestLoop {
     });
     const { method, body, repeatable } = call;
     const path = call.path + (call.timing?.(times) ?? "");
-    const headers = this.#headers(url, call);
+    const request = { method, path, headers: this.#headers(url, call), body };
     const isOnce = !repeatable || call.isExclusive === true;
     const connectMs = isOnce && left > 1 ? turnMs : undefined;
     // A write that must not be repeated waits for its answer as long as there is time.
-    const shareMs = repeatable && !eachNodeOnce ? times.shareMs + times.waitMs : Infinity;
+    const mayLeave = repeatable && !eachNodeOnce;
+    const shareMs = mayLeave ? times.shareMs + times.waitMs : Infinity;
     if (isPlain(call)) {
-      const bounds = { repeatable, connectMs, timeoutMs: Math.min(shareMs, limit.leftMs) };
-      const exchange = direct?.ask(url, { method, path, headers, body }, bounds) ?? null;
+      const bounds = { repeatable, connectMs, needsNewConnection };
+      const exchange =
+        direct?.ask(url, request, { ...bounds, timeoutMs: Math.min(shareMs, limit.leftMs) }) ??
+        null;
       if (exchange !== null) return exchange;
     }
-    const init = requestInit({ method, headers, body, signal: limit.signal });
-    const exchange = new FetchExchange(url, path, {
-      fetch,
-      init: connectMs === undefined ? init : { ...init, connectMs },
-      signal: limit.signal,
-    });
-    if (shareMs !== Infinity) {
-      const cancel = after(shareMs, () => exchange.giveUp());
-      void exchange.ended.then(cancel);
+    const bounds =
+      call.isUncut === true
+        ? { signal: new AbortController().signal, timeoutMs: Math.min(shareMs, limit.leftMs) }
+        : { signal: limit.signal, timeoutMs: shareMs };
+    const exchange = new FetchExchange(url, request, { fetch, connectMs, ...bounds });
+    if (mayLeave && isHeld(call) && this.#probes !== null) {
+      void exchange.ended.then(this.#probes.attend(url, () => exchange.giveUp()));
     }
     return exchange;
   }
@@ -307,6 +325,7 @@ export class RequestLoop {
   // ------------------------------------------------------------------ one try
 
   async #begin(url: string, call: Call, limit: Limit): Promise<Response | Miss> {
+    const headers = this.#headers(url, call);
     // The time limit is for the start of the stream, not for the stream itself.
     const given = new AbortController();
     const giveUp = (): void => given.abort();
@@ -315,91 +334,53 @@ export class RequestLoop {
     limit.signal.addEventListener("abort", giveUp);
     const streams = [call.signal, this.#options.signal].filter((each) => each !== undefined);
     const signal = AbortSignal.any([...streams, given.signal]);
+    if (call.isResumable === true) this.#attendStream(url, signal, giveUp);
+    let refusal: { readonly status: number; readonly headers: Headers; readonly body: string };
     try {
-      const { method, body } = call;
-      const init = requestInit({ method, headers: this.#headers(url, call), body, signal });
+      const init = requestInit({ method: call.method, headers, body: call.body, signal });
       const response = await this.#options.fetch(url + call.path, init);
       if (response.ok) {
-        this.#answered(url);
+        this.#verdicts.answered(url, call, response);
         return response;
       }
-      const { status, headers } = response;
-      return this.#refused(url, call, { status, headers, body: await response.text() });
+      refusal = { status: response.status, headers: response.headers, body: await response.text() };
     } catch (error) {
-      return this.#silent(url, call, { silence: silenceOf(error, signal.aborted), limit });
+      const silence = silenceOf(error, signal.aborted);
+      giveUp();
+      return this.#verdicts.silent(url, call, { silence, limit });
     } finally {
       cancel();
       limit.signal.removeEventListener("abort", giveUp);
     }
+    giveUp();
+    return this.#verdicts.refused(url, call, refusal);
   }
 
-  #headers(url: string, { headers }: Call): Readonly<Record<string, string>> {
+  /** Calls `giveUp` if the node goes silent before `signal` aborts. */
+  #attendStream(url: string, signal: AbortSignal, giveUp: () => void): void {
+    if (this.#probes === null || signal.aborted) return;
+    const stop = this.#probes.attend(url, () => {
+      giveUp();
+      this.#verdicts.lost(url);
+    });
+    signal.addEventListener("abort", stop, { once: true });
+  }
+
+  /** Throws if the call is for another cluster than the one that the address has proved. */
+  #headers(url: string, { headers, pin }: Call): Readonly<Record<string, string>> {
     const { token, endpoints } = this.#options;
-    return requestHeaders(headers, { token: token.current, cluster: endpoints.clusterFor(url) });
-  }
-
-  #judged(
-    url: string,
-    call: Call,
-    { ended, limit }: { readonly ended: Reply | Silence; readonly limit: Limit },
-  ): Reply | Miss {
-    if ("sent" in ended) return this.#silent(url, call, { silence: ended, limit });
-    const { status } = ended;
-    const isOk = status >= 200 && status < 300;
-    if (isOk || (call.also?.includes(status) === true && isOfNode(ended))) {
-      this.#answered(url);
-      return ended;
-    }
-    const { headers, bytes } = ended;
-    return this.#refused(url, call, { status, headers, body: new TextDecoder().decode(bytes) });
-  }
-
-  #answered(url: string): void {
-    this.#options.endpoints.answered(url);
-    this.#options.discovery?.refresh();
-  }
-
-  #refused(
-    url: string,
-    call: Call,
-    answer: { readonly status: number; readonly headers: Headers; readonly body: string },
-  ): Miss {
-    const { endpoints, discovery } = this.#options;
-    const error = errorOf(answer, call.write);
-    const leader = objectIn(answer.body)["leader"];
-    if (typeof leader === "number") endpoints.hint(leader);
-    const perhapsDone = call.write && error.outcome === "unknown";
-    const isFinal = this.#options.isInProcess && error.code === "wrong_host";
-    const passing = !isFinal && isPassing(error) && (!perhapsDone || call.repeatable);
-    if (passing) {
-      const isLost = error.code === "wrong_host" && error.field === clusterHeader;
-      if (error.code !== "overloaded") endpoints.failed(url, isLost);
-      discovery?.hurry();
-    } else endpoints.answered(url);
-    return { url, error, silence: null, perhapsDone, passing };
-  }
-
-  #silent(
-    url: string,
-    call: Call,
-    { silence, limit }: { readonly silence: Silence; readonly limit: Limit },
-  ): Miss {
-    const { sent, why, cause } = silence;
-    const perhapsDone = call.write && sent;
-    const outcome = call.write ? (sent ? "unknown" : "not_applied") : undefined;
-    const code = limit.isOver ? "timeout" : "unreachable";
-    const error = new KvError(code, why, { outcome, cause });
-    if (!limit.isOver) {
-      this.#options.endpoints.failed(url, true);
-      this.#options.discovery?.hurry();
-    }
-    return { url, error, silence: why, perhapsDone, passing: !perhapsDone || call.repeatable };
+    const proved = endpoints.clusterFor(url);
+    pin?.expect(proved);
+    return requestHeaders(headers, { token: token.current, cluster: pin?.id ?? proved });
   }
 }
 
+/** Whether the node is asked to wait before it answers. */
+const isHeld = ({ waitMs = 0 }: Call): boolean => waitMs > 0;
+
 /** Sockets have no signals, and long waits would keep their connections from other calls. */
-const isPlain = ({ signal, timing, waitMs = 0 }: Call): boolean =>
-  signal === undefined && timing === undefined && waitMs === 0;
+const isPlain = ({ signal, timing, waitMs = 0, isUncut }: Call): boolean =>
+  isUncut !== true && signal === undefined && timing === undefined && waitMs === 0;
 
 const pauseAfter = (round: number, signal: AbortSignal): Promise<void> => {
   const pauseMs = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(round, 10));
@@ -433,32 +414,19 @@ function withMoreHistory(error: KvError, other: KvError | null): KvError {
 
 /** `left`: the number of nodes that have not been asked in this round. */
 function timesOf(
-  { write, waitMs = 0, timing }: Call,
+  { write, waitMs = 0, holdMs, timing }: Call,
   { leftMs, left, timeoutMs }: { leftMs: number; left: number; timeoutMs: number },
 ): Timing {
   const shareMsLeast = write ? writeShareMsMin : shareMsMin;
+  // A try of a long wait is short also if there is only one node, because its connection may be dead.
+  const shares = holdMs === undefined ? left : Math.max(left, 3);
   // A node that is not told how long to wait waits as long as the call said at first.
-  if (timing === undefined) return { shareMs: Math.max(shareMsLeast, leftMs / left), waitMs };
-  const waitMsLeft = Math.min(waitMs, Math.max(0, leftMs - timeoutMs));
-  const answerMs = leftMs - waitMsLeft;
-  const shareMs = Math.min(answerMs, Math.max(shareMsLeast, answerMs / left));
-  return { shareMs, waitMs: waitMsLeft };
-}
-
-const passingCodes: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
-  "no_leader",
-  "overloaded",
-  "stale",
-  "timeout",
-  "wrong_host",
-]);
-
-function isPassing({ code, status }: KvError): boolean {
-  // A gateway between the client and the nodes does not use the codes of the nodes.
-  return passingCodes.has(code) || (code === "protocol" && status !== null && status >= 502);
-}
-
-/** A 404 from a proxy says nothing about a key. */
-function isOfNode(reply: Reply): boolean {
-  return reply.status !== 404 || headerOf(reply, "content-type") === "application/problem+json";
+  const waitMsLeft =
+    timing === undefined ? waitMs : Math.min(waitMs, Math.max(0, leftMs - timeoutMs));
+  const answerMs = Math.min(timeoutMs, leftMs);
+  const shareMs = Math.max(shareMsLeast, answerMs / shares);
+  return {
+    shareMs: timing === undefined ? shareMs : Math.min(answerMs, shareMs),
+    waitMs: Math.min(waitMsLeft, holdMs ?? Infinity),
+  };
 }

@@ -10,8 +10,6 @@ import type { Selection } from "../values/selection.ts";
 const recencyMsMax = 60_000;
 /** The time for the answer, between the end of a node's wait and the end of the client's. */
 const answerMs = 500;
-/** The maximum wait of one request, because Node and Bun close a connection after five minutes without an answer. */
-export const requestWaitMsMax = 240_000;
 
 /**
  * The function that sends a request: `fetch`, or one like it. If it rejects with an error that has `sent: false`, the request

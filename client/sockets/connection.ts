@@ -29,7 +29,7 @@ export interface ConnectionFailure {
 /** The functions that are told what becomes of a connection. */
 export interface ConnectionOwner {
   onFree(connection: Connection): void;
-  onClose(connection: Connection): void;
+  onClose(connection: Connection, error: unknown): void;
   /** The server sends answers that this client cannot read. */
   onStrange(): void;
 }
@@ -73,6 +73,11 @@ export class Connection {
     return this.#isConnected
       ? this.#task.endMs
       : Math.min(this.#task.endMs, this.#task.connectEndMs);
+  }
+
+  /** Whether an earlier request has got its answer over this connection. */
+  get wasUsed(): boolean {
+    return this.#freeSince !== null;
   }
 
   /** Whether the connection is free, and the node has not closed it as far as is known. */
@@ -121,11 +126,11 @@ export class Connection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#socket.destroy();
-    this.#owner.onClose(this);
+    this.#owner.onClose(this, error);
     const task = this.#task;
     this.#task = null;
     const sent = this.#isConnected && !isUnsent(error);
-    const isStale = byServer && this.#freeSince !== null && !this.#reader.hasBegun;
+    const isStale = byServer && this.wasUsed && !this.#reader.hasBegun;
     task?.fails(error, { sent, isStale });
   }
 }

@@ -7,7 +7,8 @@
  *   4. One timer looks at all connections, for requests and connections that time out.
  *
  * A node that stops closes its free connections, and a request may be on its way at that moment. It is sent again on a
- * new connection if it may be executed twice.
+ * new connection if it may be executed twice. A firewall or a proxy that forgets a connection forgets the others too. So
+ * if a request times out on a connection that was used before, the free connections to that node are closed.
  *
  *   runtime.ts      whether there are sockets, and whether `fetch` would do something else than a socket
  *   request.ts      writes the requests
@@ -30,6 +31,8 @@ export interface SocketRequest {
   readonly timeoutMs: number;
   /** The maximum time until there is a connection. */
   readonly connectMs?: number | undefined;
+  /** The free connections may be dead. They are closed, and the request gets a new one. */
+  readonly needsNewConnection?: boolean;
   /** Called with the status as soon as it has come, or with an error. */
   readonly onEnd?: ((status: number | null, error?: unknown) => void) | undefined;
 }
@@ -62,12 +65,17 @@ export class Sockets {
   }
 
   ask(origin: string, request: SocketRequest): SocketExchange {
+    if (request.needsNewConnection === true) this.#closeFree(origin);
     return new SocketExchange(origin, request, (task, isNew) => {
       const connection = (isNew ? undefined : this.#usable(origin)) ?? this.#connect(origin);
       connection.begin(task);
       this.#lookAt(connection.endMs);
       return connection;
     });
+  }
+
+  #closeFree(origin: string): void {
+    for (const connection of this.#free.get(origin)?.splice(0) ?? []) connection.close();
   }
 
   #usable(origin: string): Connection | undefined {
@@ -84,10 +92,11 @@ export class Sockets {
     this.#free.set(origin, free);
     const connection = new Connection(this.#net, origin, {
       onFree: () => void free.push(connection),
-      onClose: () => {
+      onClose: (_, error) => {
         this.#connections.delete(connection);
         const at = free.indexOf(connection);
         if (at !== -1) free.splice(at, 1);
+        else if (error === timeIsOver && connection.wasUsed) this.#closeFree(origin);
       },
       onStrange: () => void this.#strange.add(origin),
     });
@@ -150,6 +159,10 @@ export class SocketExchange implements Task {
       this.#end = resolve;
     });
     this.#connection = begin(this, false);
+  }
+
+  get mayBeStale(): boolean {
+    return this.#connection.wasUsed;
   }
 
   giveUp(): void {

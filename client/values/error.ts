@@ -42,7 +42,7 @@ export type KvErrorCode =
   | "undecodable";
 
 /** Errors of a cluster that cannot answer at the moment. Another node, or a later try, may give a result. */
-export const isPassing = (error: unknown): error is KvError =>
+export const isPassing = (error: unknown): boolean =>
   KvError.is(error, "unreachable", "timeout", "no_leader", "overloaded", "stale");
 
 /** Whether a failed write has changed something: certainly not, or it is not known. */

@@ -1,13 +1,17 @@
 /** A stream of JSON lines from the nodes, such as a watch, over as many connections as it takes. */
 
-import { KvError, objectIn } from "../values/error.ts";
+import type { ClusterPin } from "../requests/cluster-pin.ts";
+import { isPassing, KvError, objectIn } from "../values/error.ts";
 import type { RequestLoop } from "../requests/request-loop.ts";
+import { clusterHeader } from "../requests/request-parts.ts";
 import { pause } from "../values/time.ts";
 import { stoppable } from "./stoppable.ts";
 
 export interface LineReader<T> {
   /** Returns the path for the next connection, with the place from which it continues. */
   readonly path: () => string;
+  /** Set it if the path names a revision. The stream then ends with `compacted` if another cluster answers. */
+  readonly pin?: ClusterPin;
   /** Called before each connection. */
   readonly begin?: () => void;
   /** Returns what a line says. Null if the caller does not need it. */
@@ -45,8 +49,8 @@ async function* batchesOf<T>(
     reader.begin?.();
     try {
       const headers = { Accept: "application/x-ndjson" };
-      const read = { method: "GET", write: false, repeatable: true } as const;
-      const call = { ...read, path: reader.path(), headers, signal };
+      const read = { method: "GET", write: false, repeatable: true, isResumable: true } as const;
+      const call = { ...read, path: reader.path(), headers, signal, pin: reader.pin };
       const { url, response } = await requests.open(call, { lostAt });
       lostAt = url;
       for await (const lines of linesOf(response, given)) {
@@ -75,8 +79,9 @@ function mayResume(error: unknown, isFirst: boolean): boolean {
   if (code === "compacted") return false;
   // A node that has applied less than the last one rejects our revision, because it is in its future.
   if (code === "bad_request") return !isFirst && field === "since";
-  const passing = ["unreachable", "timeout", "no_leader", "overloaded", "stale", "internal"];
-  return !isFirst && passing.includes(code);
+  // A node whose cluster has not formed yet rejects a request that names a cluster.
+  const isUnformed = code === "wrong_host" && field === clusterHeader;
+  return !isFirst && (code === "internal" || isUnformed || isPassing(error));
 }
 
 async function* linesOf(

@@ -1,5 +1,6 @@
 /** The memory of a mirror: the entries of one revision, their size, and their order. */
 
+import type { ClusterPin } from "../requests/cluster-pin.ts";
 import type { Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 import { compareAsNodes } from "../values/key-order.ts";
@@ -28,6 +29,8 @@ interface Held<E> {
 export class MirrorCopy<E> {
   /** The copy has every change up to this revision, and none after it. */
   revision: number;
+  /** The cluster whose revision this is. */
+  readonly pin: ClusterPin;
   readonly #view: MirrorView<E>;
   readonly #bytesMax: number;
   readonly #held = new Map<string, Held<E>>();
@@ -35,7 +38,12 @@ export class MirrorCopy<E> {
   /** Null after a change of the keys. */
   #keys: readonly string[] | null = null;
 
-  constructor(view: MirrorView<E>, bytesMax: number, revision: number) {
+  constructor(
+    view: MirrorView<E>,
+    bytesMax: number,
+    { revision, pin }: Pick<MirrorCopy<E>, "revision" | "pin">,
+  ) {
+    this.pin = pin;
     this.#view = view;
     this.#bytesMax = bytesMax;
     this.revision = revision;
@@ -63,13 +71,15 @@ export class MirrorCopy<E> {
   /** The changes that lead from an older copy to this one. */
   changesSince(older: MirrorCopy<E>): MirrorChange<E>[] {
     const changes: MirrorChange<E>[] = [];
+    // In another cluster, an equal revision says nothing about the value.
+    const isSameCluster = !this.pin.differsFrom(older.pin.id);
     for (const key of older.keys) {
       if (this.#held.has(key)) continue;
       changes.push({ type: "delete", key, entry: undefined, prev: older.get(key) });
     }
     for (const [key, { item, revision }] of this.#held) {
       const before = older.#held.get(key);
-      if (before?.revision === revision) continue;
+      if (isSameCluster && before?.revision === revision) continue;
       changes.push({ type: "put", key, entry: item, prev: before?.item });
     }
     return changes;

@@ -5,19 +5,20 @@
  *   2. Watch from A on, and apply each revision as a whole.
  *   3. At revision B the copy equals the store, so readers see it. Before that they see the last copy.
  *   4. Go on with the watch. If the connection breaks, continue after the last revision.
- *   5. If no node remembers the changes after that revision, begin again with 1.
+ *   5. If no node remembers the changes after that revision, or if another cluster answers, begin again with 1.
  *
  * Step 3 holds because each page has all changes up to its own revision, which is at most B, and the watch
  * repeats all changes between A and B in order: the last change of a key decides.
  */
 
 import { entryOfJson, type Entry } from "../values/entry.ts";
-import { KvError } from "../values/error.ts";
+import { isPassing, KvError } from "../values/error.ts";
 import { inspectMethod, printed } from "../values/print.ts";
 import { follow } from "./line-stream.ts";
-import type { Page } from "../keys/listing.ts";
+import { ClusterPin } from "../requests/cluster-pin.ts";
+import type { Page, PageOptions } from "../keys/listing.ts";
 import { MirrorCopy, type MirrorChange, type MirrorView, type Step } from "./mirror-copy.ts";
-import type { CallOptions, ListOptions } from "../requests/options.ts";
+import type { CallOptions } from "../requests/options.ts";
 import type { RequestLoop } from "../requests/request-loop.ts";
 import type { Selection } from "../values/selection.ts";
 import { afterQuietly, pause } from "../values/time.ts";
@@ -36,7 +37,7 @@ export interface MirrorOptions extends Selection, CallOptions {
 
 /** The part of the client that a mirror uses. */
 export interface MirrorPort {
-  readonly pages: (options: ListOptions) => AsyncGenerator<Page, void>;
+  readonly pages: (options: PageOptions) => AsyncGenerator<Page, void>;
   readonly requests: RequestLoop;
   readonly closing: AbortSignal;
 }
@@ -46,6 +47,8 @@ const bytesMaxDefault = 64 << 20;
 const silenceMsMax = 30_000;
 const pauseMsFirst = 100;
 const pauseMsMax = 10_000;
+/** The maximum pause while the cluster cannot answer. Such a try costs the nodes nothing. */
+const outagePauseMsMax = 1_000;
 /** A first copy that fails so often is larger than what the nodes remember of the changes meanwhile. */
 const firstCopiesMax = 5;
 
@@ -82,7 +85,7 @@ export class Mirror<E = Entry> {
     this.#view = view;
     this.#signals = [this.#closing.signal, port.closing, ...(signal === undefined ? [] : [signal])];
     this.#ended = AbortSignal.any([...this.#signals]);
-    this.#copy = this.#newCopy(0);
+    this.#copy = this.#newCopy(0, ClusterPin.ofRevision());
   }
 
   /** Resolves when the first copy is complete. */
@@ -159,7 +162,7 @@ export class Mirror<E = Entry> {
         },
       };
       const abort = (): void => waiting.done(endedBy(signal));
-      if (this.#isComplete && this.revision >= revision) return resolve();
+      if (this.#isComplete && this.#hasReached(revision)) return resolve();
       if (this.#ended.aborted) return waiting.done(endedBy(this.#ended));
       if (signal?.aborted === true) return abort();
       signal?.addEventListener("abort", abort);
@@ -187,6 +190,7 @@ export class Mirror<E = Entry> {
     let failures = 0;
     while (!this.#ended.aborted) {
       const from = this.#heardMs;
+      let mostMs = pauseMsMax;
       try {
         await this.#follow();
       } catch (error) {
@@ -200,9 +204,10 @@ export class Mirror<E = Entry> {
           this.close();
           return;
         }
+        if (isPassing(reason)) mostMs = outagePauseMsMax;
         if (!isGap) callOwn(() => this.#options.onError?.(reason));
       }
-      const pauseMs = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(failures, 10));
+      const pauseMs = Math.min(mostMs, pauseMsFirst * 2 ** Math.min(failures, 10));
       await pause(pauseMs * (0.5 + Math.random() / 2), this.#ended);
     }
     for (const { done } of this.#waiting) done(endedBy(this.#ended));
@@ -217,7 +222,7 @@ export class Mirror<E = Entry> {
       if (copy !== this.#copy && copy.revision >= until) this.#replace(copy);
     };
     publish();
-    const place = new WatchPlace(copy.revision);
+    const place = new WatchPlace(copy.revision, copy.pin);
     let changes: ChangeJson[] = [];
     const reach = (revision: number): void => {
       const made = copy.apply(changes.map(stepOf));
@@ -245,8 +250,9 @@ export class Mirror<E = Entry> {
     let copy: MirrorCopy<E> | null = null;
     let until = 0;
     const began = performance.now();
-    for await (const page of this.#port.pages({ prefix, start, end, signal: this.#ended })) {
-      copy ??= this.#newCopy(page.revision);
+    const pin = ClusterPin.ofRevision();
+    for await (const page of this.#port.pages({ prefix, start, end, pin, signal: this.#ended })) {
+      copy ??= this.#newCopy(page.revision, pin);
       copy.apply(page.rows.map((row) => ({ key: row.key, entry: entryOf(row) })));
       until = Math.max(until, page.revision);
     }
@@ -267,6 +273,7 @@ export class Mirror<E = Entry> {
     const wait = (): (() => void) => afterQuietly(silenceMsMax, () => silence.abort());
     const reader = {
       path: () => watchPath(range, place),
+      pin: place.pin,
       begin: () => place.begin(),
       read: (json: Readonly<Record<string, unknown>>): Line | null => {
         const change = place.next(json);
@@ -292,8 +299,13 @@ export class Mirror<E = Entry> {
 
   // ------------------------------------------------------------------ what readers see
 
-  #newCopy(revision: number): MirrorCopy<E> {
-    return new MirrorCopy(this.#view, this.#options.bytesMax ?? bytesMaxDefault, revision);
+  #newCopy(revision: number, pin: ClusterPin): MirrorCopy<E> {
+    return new MirrorCopy(this.#view, this.#options.bytesMax ?? bytesMaxDefault, { revision, pin });
+  }
+
+  /** If the client has followed to another cluster, `revision` is one of that cluster. */
+  #hasReached(revision: number): boolean {
+    return this.revision >= revision && !this.#copy.pin.differsFrom(this.#port.requests.clusterId);
   }
 
   #replace(copy: MirrorCopy<E>): void {

@@ -1,5 +1,6 @@
 /** The position of a watch. With it, the next connection neither skips nor repeats a change. */
 
+import { ClusterPin } from "../requests/cluster-pin.ts";
 import type { JsonEntry } from "../values/entry.ts";
 
 export interface ChangeJson extends JsonEntry {
@@ -12,14 +13,17 @@ export interface ChangeJson extends JsonEntry {
 export class WatchPlace {
   /** All changes up to this revision have been returned. Undefined until the first revision is known. */
   revision: number | undefined;
+  /** The cluster whose revision this is. */
+  readonly pin: ClusterPin;
   /**
    * The unfinished revision: how many of its changes were returned (`given`), and how many have arrived over the
    * current connection (`come`).
    */
   #partial = { revision: -1, given: 0, come: 0 };
 
-  constructor(since: number | undefined) {
+  constructor(since: number | undefined, pin = ClusterPin.ofRevision(since)) {
     this.revision = since;
+    this.pin = pin;
   }
 
   /** Returns the change in `json`. Null if it is not a change, or if it was returned before. */

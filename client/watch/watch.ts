@@ -10,8 +10,8 @@
  *      that revision.
  *   3. One revision can have many changes, and a connection can break between them. The next one repeats the
  *      whole revision, so `watch-place.ts` counts its changes and skips those that were returned before.
- *   4. If no node remembers the changes after that revision, the watch ends with `compacted`. A mirror then
- *      lists all keys again.
+ *   4. If no node remembers the changes after that revision, or if another cluster answers, the watch ends with
+ *      `compacted`. A mirror then lists all keys again.
  */
 
 import { strictTextOf, textOf } from "../values/bytes.ts";
@@ -109,6 +109,7 @@ async function* changesOf(
   const place = new WatchPlace(selection.since);
   const reader = {
     path: () => watchPath(selection, place),
+    pin: place.pin,
     begin: () => place.begin(),
     read: (json: Readonly<Record<string, unknown>>) => place.next(json),
   };

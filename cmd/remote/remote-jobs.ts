@@ -2,7 +2,7 @@
 
 import type { Client, RawRequest, Reply } from "../../client/client.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
-import { waitInParts } from "../../client/requests/long-wait.ts";
+import { waitInParts, type WaitPart } from "../../client/requests/long-wait.ts";
 import { jsonHeaders } from "../../client/requests/request-parts.ts";
 import { valueJson, valueOfJson } from "../../server/format/json-row.ts";
 import { pathOfJobs } from "../../server/format/key-path.ts";
@@ -27,7 +27,7 @@ export class RemoteJobs implements JobAccess {
   }
 
   take(queue: string, { leaseMs, waitMs, gone }: Taking) {
-    const takeOnce = async (partMs: number): Promise<TakenJob | undefined> => {
+    const takeOnce = async ({ holdMs: partMs }: WaitPart): Promise<TakenJob | undefined> => {
       const wait = partMs === 0 ? {} : { wait: `${partMs}ms` };
       const body = JSON.stringify({ ttl: `${leaseMs}ms`, ...wait });
       const path = `${pathOfJobs(queue)}/take`;

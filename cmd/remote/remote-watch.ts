@@ -40,6 +40,7 @@ export const watchReader = (
   place: WatchPlace,
 ): LineReader<WatchEvent> => ({
   path: () => watchPath(selection, place),
+  pin: place.pin,
   begin: () => place.begin(),
   read: (json) => {
     const isNew = place.next(json) !== null || json["type"] === "progress";

@@ -29,3 +29,16 @@ export function otherCluster(
       : `this node belongs to cluster ${own}, and the request is for another one; see ${clusterIdHeader}`;
   return { ok: false, code: "wrong_host", detail, field: clusterIdHeader };
 }
+
+/**
+ * Whether the answer to this target names the cluster. Clients continue from its revision or lease, which would mean something
+ * else in a cluster that takes over the address.
+ */
+export const namesCluster = (target: string): boolean =>
+  /^\/v1\/(?:kv(?:$|\?|\/[^?]*\?(?:.*&)?wait=)|watch|leases|locks|elections)/.test(target);
+
+export function withClusterId(response: Response, { clusterId }: ClusterGuardOptions): Response {
+  const own = clusterId?.() ?? null;
+  if (own !== null) response.headers.set(clusterIdHeader, own);
+  return response;
+}

@@ -20,7 +20,10 @@ function ownText({ reason, key, numbers: [a, b] }: Rejection): RejectionText {
   const keyText = JSON.stringify(key);
   switch (reason) {
     case "deadlinesFull":
-      return { detail: `there are already ${a} keys with a TTL and leases, the maximum` };
+      return {
+        detail: `there are already ${a} keys with a TTL and leases, the maximum`,
+        field: "ttl",
+      };
     case "leaseGone":
       return { detail: `there is no lease ${a}: it has expired, or was revoked`, field: "lease" };
     case "leaseFull":

@@ -465,7 +465,8 @@ export function openApi(version: string): object {
   const description =
     "A strongly consistent, replicated key-value store. Every node answers every request: a follower asks the " +
     "leader. A revision is the number of the log entry that made a change. `X-KV-Cluster` names the cluster " +
-    "that a request is meant for, by the `clusterId` of the status. Nodes of other clusters reject the request.";
+    "that a request is meant for, by the `clusterId` of the status. Nodes of other clusters reject the request. " +
+    "Lists, watches, reads that wait, leases, locks and elections name their cluster in this header of the answer.";
   return {
     openapi: "3.1.0",
     info: { title: "kv", version, description, license: { name: "MIT", identifier: "MIT" } },

@@ -45,7 +45,12 @@ import type { GateAnswer, Gate } from "../access/gate.ts";
 import type { NodeId } from "../raft/entry.ts";
 import type { Store } from "../store/store.ts";
 import { type Failure, badRequest } from "../store/failure.ts";
-import { type ClusterGuardOptions, otherCluster } from "../access/cluster-guard.ts";
+import {
+  type ClusterGuardOptions,
+  namesCluster,
+  otherCluster,
+  withClusterId,
+} from "../access/cluster-guard.ts";
 import {
   answerCompact,
   answerMember,
@@ -244,7 +249,12 @@ function guarded(options: HttpOptions, handler: Handler) {
       if (rejection === null) return handler(request, env, admission.port);
       return problemResponse(rejection, { write: isWrite(request.method, env.target) });
     };
-    return unlessForeign(request, env, { options, isTrusted, answer });
+    const named: FreeHandler = async () => withClusterId(await answer(request), options);
+    return unlessForeign(request, env, {
+      options,
+      isTrusted,
+      answer: namesCluster(env.target) ? named : answer,
+    });
   };
   return (request: Request, env: RequestEnv): Response | Promise<Response> => {
     const admission = options.gate.admit(request, env.target, env.requester);
@@ -432,7 +442,8 @@ export function createDirect(options: HttpOptions): DirectHandler {
     if (path !== null && path.action !== "watch" && !head.headers.has("origin")) {
       return answerDeno({ head, target, body, requester }, path, options) as Promise<HttpAnswer>;
     }
-    const isOfKey = target.startsWith(keyPathPrefix) && !isFolderPath(pathOf(target));
+    const isOfKey =
+      target.startsWith(keyPathPrefix) && !isFolderPath(pathOf(target)) && !namesCluster(target);
     const isDirect = isOfKey || isBatch(target) || target === transactionPath;
     if (!isDirect || head.headers.has("origin")) return null;
     const request = { head, target, body, requester };

@@ -9,6 +9,7 @@ import * as assert from "uvu/assert";
 import { KvError } from "../../client/client.ts";
 import { currentRuntime, runtimeCommand } from "../harness/run-file.ts";
 import { until } from "../e2e/wait.ts";
+import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, type FakeRequest, type Handler } from "./fake-server.ts";
 
 const json = (value: object, status = 200): Response =>
@@ -122,7 +123,7 @@ test("a wait that is longer than a request goes on with the same place", async (
   });
   const lock = await kv.lock("a", { ttl: "9s" });
   assert.equal([lock.token, lock.lease], [7, 7]);
-  const wait = "240000ms";
+  const wait = "10000ms";
   assert.equal(asked.map(bodyOf), [
     { ttl: "9000ms", wait, keepPlace: true },
     { lease: 7, wait, keepPlace: true },
@@ -155,10 +156,9 @@ test("nodes that cannot keep a place are asked as before", async () => {
     return isNew ? problem(400, "bad_request", { field: "keepPlace" }) : entered();
   });
   await (await kv.lock("a")).release();
-  const wait = "240000ms";
   assert.equal(asked.filter(isEntering).map(bodyOf), [
-    { ttl: "10000ms", wait, keepPlace: true },
-    { ttl: "10000ms", wait },
+    { ttl: "10000ms", wait: "10000ms", keepPlace: true },
+    { ttl: "10000ms", wait: "240000ms" },
   ]);
 });
 
@@ -184,6 +184,25 @@ test("a lock that was waited for longer than its time is renewed before it is gi
   const lock = await kv.lock("a", { ttl: 300 });
   assert.is(renewals, 2);
   await lock.release();
+});
+
+test("a limit of the cluster ends the wait at once", async () => {
+  const { kv, asked } = fakeClient(() => problem(409, "conflict", { field: "ttl" }));
+  const error = await kvErrorOf(kv.lock("a", { signal: AbortSignal.timeout(5_000) }));
+  assert.equal([error.code, error.field, asked.length], ["conflict", "ttl", 1]);
+});
+
+test("a lock that is given while the wait is aborted is released", async () => {
+  const stop = new AbortController();
+  const { kv, asked } = fakeClient((question, turn) => {
+    if (turn > 1) return isEntering(question) ? entered() : json({});
+    queueMicrotask(() => stop.abort());
+    return new Promise(() => {});
+  });
+  assert.is((await kvErrorOf(kv.lock("a", { signal: stop.signal }))).code, "aborted");
+  await until("it is released", 5_000, async () => asked.at(-1)?.path === "/v1/leases/7");
+  const keys = asked.filter(isEntering).map(({ headers }) => headers.get("idempotency-key"));
+  assert.equal(keys, [keys[0], keys[0]]);
 });
 
 test.run();

@@ -17,7 +17,7 @@ function timeIn(
 }
 
 test("a read that waits gives the row, undefined where it is gone, null where nothing came", async () => {
-  const answers = [written(7), problem(404, "not_found"), unchanged()];
+  const answers = [written(7), problem(404, "not_found")];
   const { kv, asked } = fakeClient((_, turn) => answers[turn - 1] ?? unchanged());
   const asks = { wait: "30s", after: 3 };
   assert.is((await kv.get("k", asks))?.revision, 7);
@@ -25,19 +25,19 @@ test("a read that waits gives the row, undefined where it is gone, null where no
   assert.is(await kv.get("k", asks), null);
   assert.is(await kv.typed(text).get("k", asks), null);
   const { path = "" } = asked[0] ?? {};
-  assert.match(path, /^\/v1\/kv\/k\?after=3&wait=(30000|29\d\d\d)ms$/);
+  assert.match(path, /^\/v1\/kv\/k\?after=3&wait=10000ms$/);
 });
 
 test("a wait that is longer than a request may take goes on where the last request ended", async () => {
   const still = (revision: number): Response =>
     new Response(null, { status: 304, headers: { "X-KV-Revision": String(revision) } });
   const { kv, asked } = fakeClient((_, turn) => (turn < 3 ? still(turn + 4) : written(9)));
-  assert.is((await kv.get("k", { wait: "10m" }))?.revision, 9);
+  assert.is((await kv.get("k", { wait: "15s" }))?.revision, 9);
   const last = fakeClient(() => still(5));
-  assert.is(await last.kv.get("k", { wait: "10m" }), null);
+  assert.is(await last.kv.get("k", { wait: "15s" }), null);
   for (const requests of [asked, last.asked]) {
-    const waits = requests.map((each) => Math.round(timeIn(each, "wait") / 10_000));
-    assert.equal(waits, [24, 24, 12]);
+    const waits = requests.map((each) => Math.round(timeIn(each, "wait") / 1_000));
+    assert.equal(waits, [0, 10, 5], "the first request only fetches the revision");
   }
   const positions = asked.map(({ path }) => new URLSearchParams(path.split("?")[1]).get("after"));
   assert.equal(positions, [null, "5", "6"]);
@@ -45,13 +45,13 @@ test("a wait that is longer than a request may take goes on where the last reque
 
 test("it has its wait and the time of a call besides", async () => {
   const { kv } = fakeClient(() => after(150, unchanged), { timeout: 100 });
-  assert.is(await kv.get("k", { wait: 200 }), null);
+  assert.is(await kv.get("k", { wait: 200, after: 3 }), null);
 });
 
 test("another server is asked to wait for what is left", async () => {
   const lost = (): Promise<Response> => after(100, () => Promise.reject(new TypeError("reset")));
   const { kv, asked } = fakeClient((_, turn) => (turn === 1 ? lost() : unchanged()));
-  assert.is(await kv.get("k", { wait: 5_000 }), null);
+  assert.is(await kv.get("k", { wait: 5_000, after: 3 }), null);
   assert.ok(timeIn(asked[1], "wait") <= 4_910, asked[1]?.path);
   assert.ok(timeIn(asked[1], "wait") > 0, asked[1]?.path);
 });

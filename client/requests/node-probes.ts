@@ -1,0 +1,88 @@
+/**
+ * Finds out whether a node that holds a request is still there. A waiting request is silent by design, so a frozen node,
+ * a node without a leader and a dead connection all look like a node that has nothing to say.
+ *
+ *   1. While a node holds a request or a stream of this client, it is asked for `/readyz` once a second.
+ *   2. If it has given no good answer for three seconds, all these requests are ended. They go on with another node.
+ *
+ * Time is counted in ticks of a timer, not by a clock. So a program that blocks its event loop does not blame the node.
+ */
+
+import type { Reply } from "./call.ts";
+import { beginExchange, type Exchange, type Ways } from "./exchange.ts";
+import { jsonOf } from "./reply.ts";
+import type { Silence } from "../sockets/silence.ts";
+import { afterQuietly } from "../values/time.ts";
+
+const tickMs = 500;
+/** The ticks between a good answer and the next probe. */
+const probeTicks = 2;
+/** The ticks without a good answer after which the client leaves a node. */
+const silentTicks = 6;
+
+/** A node that holds requests. */
+interface Probed {
+  /** Each function ends one request. */
+  readonly held: Set<() => void>;
+  /** The ticks since the last good answer. */
+  ticks: number;
+  probe: Exchange | null;
+  cancelTimer: () => void;
+}
+
+export class NodeProbes {
+  readonly #ways: Ways;
+  readonly #nodes = new Map<string, Probed>();
+
+  constructor(ways: Ways) {
+    this.#ways = ways;
+  }
+
+  /** Calls `leave` if the node at `url` goes silent. The returned function ends this. */
+  attend(url: string, leave: () => void): () => void {
+    const node = this.#nodes.get(url) ?? this.#begin(url);
+    node.held.add(leave);
+    return () => void node.held.delete(leave);
+  }
+
+  /** Another call has found the node silent. If a probe is overdue as well, no further ticks are needed. */
+  suspect(url: string): void {
+    const node = this.#nodes.get(url);
+    if (node !== undefined && node.ticks > probeTicks) this.#end(url, node);
+  }
+
+  #begin(url: string): Probed {
+    const node: Probed = { held: new Set(), ticks: 0, probe: null, cancelTimer: () => {} };
+    this.#nodes.set(url, node);
+    node.cancelTimer = afterQuietly(tickMs, () => this.#tick(url, node));
+    return node;
+  }
+
+  #tick(url: string, node: Probed): void {
+    if (node.held.size === 0 || ++node.ticks >= silentTicks) return this.#end(url, node);
+    node.cancelTimer = afterQuietly(tickMs, () => this.#tick(url, node));
+    if (node.ticks >= probeTicks && node.probe === null) void this.#probe(url, node);
+  }
+
+  async #probe(url: string, node: Probed): Promise<void> {
+    const request = { method: "GET", path: "/readyz", headers: {} };
+    node.probe = beginExchange(this.#ways, url, request, { repeatable: true, timeoutMs: Infinity });
+    const ended = await node.probe.ended;
+    node.probe = null;
+    if (isGood(ended)) node.ticks = 0;
+  }
+
+  #end(url: string, { held, probe, cancelTimer }: Probed): void {
+    this.#nodes.delete(url);
+    cancelTimer();
+    probe?.giveUp();
+    for (const leave of held) leave();
+  }
+}
+
+function isGood(ended: Reply | Silence): boolean {
+  // A browser may hide the answer, and a proxy may hide the path. Neither says anything against the node.
+  if ("sent" in ended) return ended.sent;
+  // A node that catches up has a leader, and makes progress.
+  return ended.status < 500 || jsonOf(ended)["code"] === "stale";
+}
