@@ -1,12 +1,11 @@
 /** The message `AtomicWrite` of KV Connect, and its answer. */
 
-import { fieldsIn, messageOf, packedIn, packedOf, type MessageField } from "./message.ts";
+import { bytesIn, field, fieldsIn, hexOf, messageOf, packedIn, packedOf } from "./message.ts";
+import type { MessageField } from "./message.ts";
+import type { StoredValue } from "./stored-value.ts";
 
-export interface DenoSet {
+export interface DenoSet extends StoredValue {
   readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  /** 1: a value of V8; 2: an unsigned number of 64 bits; 3: bytes. */
-  readonly encoding: number;
   /** The wall time at which the key expires. 0: never. */
   readonly expireAtMs: number;
 }
@@ -25,29 +24,60 @@ export interface DenoWrite {
   readonly enqueues: readonly DenoEnqueue[];
 }
 
-const setType = 1;
+/** The numbers of KV Connect. `setStamped` adds the versionstamp of the write to the key. */
+const mutationTypes = { set: 1, delete: 2, sum: 3, max: 4, min: 5, setStamped: 9 } as const;
 
-const field = (number: number, value: MessageField["value"]): MessageField => ({ number, value });
+export type DenoMutationType = keyof typeof mutationTypes;
+
+interface Mutation extends Pick<DenoSet, "key" | "expireAtMs"> {
+  readonly type: DenoMutationType;
+  /** Null for a deletion. */
+  readonly stored: StoredValue | null;
+}
+
+/** If `versionstamp` is empty, the key has to be missing. */
+export const checkField = (key: Uint8Array, versionstamp: Uint8Array): MessageField =>
+  field(
+    1,
+    messageOf([field(1, key), ...(versionstamp.length > 0 ? [field(2, versionstamp)] : [])]),
+  );
+
+export function mutationField({ type, key, stored, expireAtMs }: Mutation): MessageField {
+  const value =
+    stored === null
+      ? []
+      : [field(2, messageOf([field(1, stored.value), field(2, stored.encoding)]))];
+  return field(
+    2,
+    messageOf([field(1, key), ...value, field(3, mutationTypes[type]), field(4, expireAtMs)]),
+  );
+}
+
+export function enqueueField({
+  payload,
+  deadlineMs,
+  keysIfUndelivered,
+  pausesMs,
+}: DenoEnqueue): MessageField {
+  const keys = keysIfUndelivered.map((key) => field(3, key));
+  return field(
+    3,
+    messageOf([field(1, payload), field(2, deadlineMs), ...keys, field(4, packedOf(pausesMs))]),
+  );
+}
 
 export const denoWriteBytes = ({ absent, sets, enqueues }: DenoWrite): Uint8Array<ArrayBuffer> =>
   messageOf([
-    ...absent.map((key) => field(1, messageOf([field(1, key)]))),
-    ...sets.map(({ key, value, encoding, expireAtMs }) => {
-      const stored = messageOf([field(1, value), field(2, encoding)]);
-      const fields = [field(1, key), field(2, stored), field(3, setType), field(4, expireAtMs)];
-      return field(2, messageOf(fields));
-    }),
-    ...enqueues.map(({ payload, deadlineMs, keysIfUndelivered, pausesMs }) => {
-      const keys = keysIfUndelivered.map((key) => field(3, key));
-      const fields = [
-        field(1, payload),
-        field(2, deadlineMs),
-        ...keys,
-        field(4, packedOf(pausesMs)),
-      ];
-      return field(3, messageOf(fields));
-    }),
+    ...absent.map((key) => checkField(key, new Uint8Array())),
+    ...sets.map(({ key, expireAtMs, ...stored }) =>
+      mutationField({ type: "set", key, stored, expireAtMs }),
+    ),
+    ...enqueues.map(enqueueField),
   ]);
+
+/** The versionstamp in the answer to a write that was done. */
+export const versionstampIn = (answer: Uint8Array): string =>
+  bytesIn(answer, 2).map(hexOf).join("");
 
 /** The numbers of the checks that did not hold. Null if the write was done. Throws if writing is disabled. */
 export function failedChecksIn(answer: Uint8Array): readonly number[] | null {

@@ -7,10 +7,46 @@
  *   3  keys_if_undelivered  keys that get the value if no handler returns
  *   4  backoff_schedule     pauses between the tries, in milliseconds
  *
- * The library `@deno/kv` always sends the same pauses. So `withPauses` puts others into the payload.
+ * Older clients put their pauses before the payload: the byte 1, their number, and 4 bytes for each.
  */
 
+import type { DenoKey } from "./key-parts.ts";
 import { fieldsIn, packedIn } from "./message.ts";
+
+export interface EnqueueOptions {
+  /** The time in milliseconds after which the value is delivered: at most 30 days. Default: 0. */
+  readonly delay?: number;
+  /** Keys that get the value if no handler has returned after all tries. */
+  readonly keysIfUndelivered?: readonly DenoKey[];
+  /** Pauses between the tries, in milliseconds: at most 5, each at most an hour. Default: 100 ms, 1, 5, 30 and 60 s. */
+  readonly backoffSchedule?: readonly number[];
+}
+
+/** The limits of Deno, and its pauses. */
+const [pausesMax, pauseMsMax, delayMsMax] = [5, 3_600_000, 30 * 86_400_000];
+const pausesMsDefault = [100, 1_000, 5_000, 30_000, 60_000];
+
+/** Throws a `TypeError` if the delay or a pause is outside its limits. */
+export function scheduleOf(options?: EnqueueOptions): {
+  readonly delayMs: number;
+  readonly pausesMs: readonly number[];
+} {
+  const delay = options?.delay ?? 0;
+  const backoffSchedule = options?.backoffSchedule ?? pausesMsDefault;
+  if (!(Number.isFinite(delay) && delay >= 0 && delay <= delayMsMax)) {
+    throw new TypeError(`\`delay\` is ${delay}; use 0 to ${delayMsMax} ms`);
+  }
+  if (backoffSchedule.length > pausesMax) {
+    throw new TypeError(`Invalid backoffSchedule, max ${pausesMax} intervals allowed`);
+  }
+  const isPause = (ms: number): boolean => Number.isFinite(ms) && ms >= 0 && ms <= pauseMsMax;
+  const wrong = backoffSchedule.findIndex((ms) => !isPause(ms));
+  if (wrong === -1)
+    return { delayMs: Math.floor(delay), pausesMs: backoffSchedule.map(Math.floor) };
+  throw new TypeError(
+    `Invalid backoffSchedule, interval at index ${wrong} is invalid; use 0 to ${pauseMsMax} ms`,
+  );
+}
 
 export interface Enqueued {
   readonly payload: Uint8Array;
@@ -20,16 +56,6 @@ export interface Enqueued {
 
 /** The first byte of a payload with pauses. Values of V8 begin with 255. */
 const pausesMark = 1;
-
-/** Puts the pauses before the payload. */
-export function withPauses(payload: Uint8Array, pausesMs: readonly number[]): Uint8Array {
-  const bytes = new Uint8Array(2 + 4 * pausesMs.length + payload.length);
-  const view = new DataView(bytes.buffer);
-  bytes.set([pausesMark, pausesMs.length]);
-  for (const [at, ms] of pausesMs.entries()) view.setUint32(2 + 4 * at, ms);
-  bytes.set(payload, 2 + 4 * pausesMs.length);
-  return bytes;
-}
 
 /** Throws a `TypeError` if the bytes are not such a message. */
 export function enqueuedIn(message: Uint8Array): Enqueued {

@@ -8,6 +8,11 @@ export interface MessageField {
   readonly value: number | Uint8Array;
 }
 
+export const field = (number: number, value: MessageField["value"]): MessageField => ({
+  number,
+  value,
+});
+
 const wrong = (): TypeError => new TypeError("this is not a message of KV Connect");
 
 /** Throws a `TypeError` if the bytes are not a message. Numbers beyond 2^53 lose their last digits. */
@@ -23,9 +28,15 @@ export function* fieldsIn(message: Uint8Array): Generator<MessageField> {
     }
     at += content.value;
     if (tag.value % 8 !== 2 || at > message.length) throw wrong();
-    yield { number, value: message.slice(content.end, at) };
+    yield { number, value: message.subarray(content.end, at) };
   }
 }
+
+/** The contents of all fields with this number that are bytes or messages. */
+export const bytesIn = (message: Uint8Array, wanted: number): Uint8Array[] =>
+  [...fieldsIn(message)].flatMap(({ number, value }) =>
+    number === wanted && typeof value !== "number" ? [value] : [],
+  );
 
 /** The numbers of a packed list. */
 export function* packedIn(bytes: Uint8Array): Generator<number> {
@@ -67,3 +78,10 @@ export function messageOf(fields: readonly MessageField[]): Uint8Array<ArrayBuff
 
 export const packedOf = (values: readonly number[]): Uint8Array =>
   Uint8Array.from(values.flatMap(varintOf));
+
+export const hexOf = (bytes: Uint8Array): string =>
+  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+
+/** `hex` has two digits for each byte. */
+export const bytesOfHex = (hex: string): Uint8Array =>
+  Uint8Array.from(hex.match(/../g) ?? [], (digits) => Number.parseInt(digits, 16));

@@ -3,14 +3,14 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { denoWriteBytes, failedChecksIn } from "../../client/deno/atomic-write.ts";
-import { enqueuedIn, withPauses } from "../../client/deno/enqueued.ts";
-import { partsOfDenoKey } from "../../client/deno/key-parts.ts";
+import { enqueuedIn } from "../../client/deno/enqueued.ts";
+import { denoKeyOf, partsOfDenoKey, type DenoKey } from "../../client/deno/key-parts.ts";
 import { fieldsIn, messageOf, packedOf } from "../../client/deno/message.ts";
 
 const bytesOf = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, "hex"));
 
 /** Written by `Deno.openKv` of Deno 2.9.5. */
-const keys: readonly (readonly [hex: string, parts: readonly unknown[]])[] = [
+const keys: readonly (readonly [hex: string, parts: DenoKey])[] = [
   ["026100ff6200", ["a\0b"]],
   ["0100ff01ff00", [new Uint8Array([0, 1, 255])]],
   ["21bff8000000000000214007ffffffffffff218000000000000000", [1.5, -1.5, 0]],
@@ -23,8 +23,11 @@ const keys: readonly (readonly [hex: string, parts: readonly unknown[]])[] = [
   ["21fff000000000000021000fffffffffffff", [Infinity, -Infinity]],
 ];
 
-test("each part of a key is read as it was", () => {
-  for (const [hex, parts] of keys) assert.equal(partsOfDenoKey(bytesOf(hex)), parts, hex);
+test("each part of a key is written as Deno writes it, and read as it was", () => {
+  for (const [hex, parts] of keys) {
+    assert.equal(denoKeyOf(parts), bytesOf(hex), hex);
+    assert.equal(partsOfDenoKey(bytesOf(hex)), parts, hex);
+  }
   assert.ok(Object.is(partsOfDenoKey(bytesOf("217fffffffffffffff"))[0], -0));
 });
 
@@ -34,7 +37,7 @@ test("what is no key is rejected", () => {
   }
 });
 
-test("a queued value has its own pauses, or those of the library", () => {
+test("a queued value has its pauses in their field, or before the payload", () => {
   const payload = bytesOf("ff0f30");
   const message = (value: Uint8Array): Uint8Array =>
     messageOf([
@@ -46,9 +49,9 @@ test("a queued value has its own pauses, or those of the library", () => {
   const keysIfUndelivered = [bytesOf("026100")];
   const plain = { payload, keysIfUndelivered, pausesMs: [100, 200, 400] };
   assert.equal(enqueuedIn(message(payload)), plain);
-  for (const pausesMs of [[], [0, 3_600_000]]) {
-    assert.equal(enqueuedIn(message(withPauses(payload, pausesMs))), { ...plain, pausesMs });
-  }
+  assert.equal(enqueuedIn(message(bytesOf("0100ff0f30"))), { ...plain, pausesMs: [] });
+  const pausesMs = [0, 3_600_000];
+  assert.equal(enqueuedIn(message(bytesOf("0102000000000036ee80ff0f30"))), { ...plain, pausesMs });
 });
 
 test("a write and its answer have the numbers of the specification", () => {

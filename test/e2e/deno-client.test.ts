@@ -26,7 +26,6 @@ function connected(scope: Scope): Client {
 scenario("a sum is exact and a watch goes on, although leaders are killed", async (scope) => {
   const db = await openKv(library, connected(scope));
   let seen: bigint | undefined;
-  // The stream of the library does not end with the database.
   void (async () => {
     for await (const [entry] of db.watch<library.KvU64[]>([["visits"]])) seen = entry?.value?.value;
   })();

@@ -298,11 +298,14 @@ const clientRooms: Readonly<Record<string, readonly string[]>> = {
   "client/series/": ["client/values/", "client/requests/"],
   "client/objects/": ["client/values/", "client/requests/", "client/keys/", "client/locks/"],
   "client/v8/": ["client/values/"],
-  "client/deno/": ["client/values/"],
-  "client/adapters/": [
-    ...["client/values/", "client/v8/", "client/jobs/", "client/deno/"],
-    "client/client.ts",
+  "client/deno/": [
+    "client/values/",
+    "client/requests/",
+    "client/keys/",
+    "client/jobs/",
+    "client/v8/",
   ],
+  "client/adapters/": ["client/values/", "client/deno/", "client/client.ts"],
 };
 
 const builtins = new Set(builtinModules);

@@ -1,0 +1,97 @@
+/**
+ * A database of Deno KV, with the methods of `Deno.Kv`. It speaks KV Connect, the protocol of Deno's own client:
+ *
+ *   program ──► `DenoDatabase` ──► `DenoConnection` ──► `Client` ──► any node
+ *
+ * | File | Job |
+ * |---|---|
+ * | `atomic-operation.ts`, `listing.ts`, `watch.ts`, `queue.ts` | writes, listings, watches and the queue |
+ * | `connection.ts` | the requests of one database |
+ * | `limits.ts` | the sizes that Deno allows |
+ * | `library-fetcher.ts` | the requests of `@deno/kv`, if a program uses that library instead |
+ * | `key-parts.ts`, `stored-value.ts` | keys and values as bytes |
+ * | `message.ts`, `atomic-write.ts`, `enqueued.ts` | messages of the protocol |
+ *
+ * Three rules hold in all of them:
+ *
+ *   - A call turns its keys and values into bytes before it returns, so the caller may change them afterwards.
+ *   - Calls on one key take effect in the order in which they were made (`keys/call-order.ts`).
+ *   - A mistake of the caller has the error class that it has in Deno, and is thrown at the same step. Some messages
+ *     begin with Deno's words, because programs look for them.
+ */
+
+import { DenoOperation, type Committed, type SetOptions } from "./atomic-operation.ts";
+import { versionstampPart } from "./atomic-operation.ts";
+import { rangeOfKey, type DenoConnection, type DenoReadOptions } from "./connection.ts";
+import type { EnqueueOptions } from "./enqueued.ts";
+import { denoKeyOf, type DenoKey } from "./key-parts.ts";
+import { DenoListing, type DenoListOptions, type DenoSelector } from "./listing.ts";
+import { listenTo } from "./queue.ts";
+import type { DenoEntry } from "./stored-value.ts";
+import { watchDenoKeys } from "./watch.ts";
+
+export class DenoDatabase {
+  readonly #connection: DenoConnection;
+
+  constructor(connection: DenoConnection) {
+    this.#connection = connection;
+  }
+
+  async get(key: DenoKey, options?: DenoReadOptions): Promise<DenoEntry> {
+    const asked = denoKeyOf(key);
+    const [found] = await this.#connection.read([rangeOfKey(asked)], options);
+    return this.#connection.values.entryOf(asked, found?.[0]);
+  }
+
+  async getMany(keys: readonly DenoKey[], options?: DenoReadOptions): Promise<DenoEntry[]> {
+    const asked = Array.from(keys, denoKeyOf);
+    const found = await this.#connection.read(asked.map(rangeOfKey), options);
+    return asked.map((key, at) => this.#connection.values.entryOf(key, found[at]?.[0]));
+  }
+
+  list(selector: DenoSelector, options: DenoListOptions = {}): DenoListing {
+    return new DenoListing(this.#connection, selector, options);
+  }
+
+  async set(key: DenoKey, value: unknown, options?: SetOptions): Promise<Committed> {
+    return this.atomic().set(key, value, options).commit();
+  }
+
+  async delete(key: DenoKey): Promise<void> {
+    await this.atomic().delete(key).commit();
+  }
+
+  async enqueue(value: unknown, options?: EnqueueOptions): Promise<Committed> {
+    return this.atomic().enqueue(value, options).commit();
+  }
+
+  atomic(): DenoOperation {
+    return new DenoOperation(this.#connection);
+  }
+
+  /** As the last part of the key of a `set`, it stands for the versionstamp of the write. */
+  commitVersionstamp(): symbol {
+    return versionstampPart;
+  }
+
+  watch(
+    keys: readonly DenoKey[],
+    options?: { readonly raw?: boolean },
+  ): ReadableStream<DenoEntry[]> {
+    return watchDenoKeys(this.#connection, Array.from(keys, denoKeyOf), options?.raw ?? false);
+  }
+
+  listenQueue(handler: (value: unknown) => unknown): Promise<void> {
+    return listenTo(this.#connection, handler);
+  }
+
+  /** Ends watches and listeners. Reads and writes that are under way finish. The client stays open. */
+  close(): void {
+    this.#connection.checkOpen();
+    this.#connection.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.#connection.close();
+  }
+}
