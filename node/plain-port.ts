@@ -34,6 +34,12 @@ export function plainOptions(secure: ListenOptions, { host, port }: SocketAddres
 /** Several ports that stop together. */
 export const together = (listeners: readonly Listener[]): Listener => ({
   port: listeners[0]?.port ?? 0,
+  get openRequests() {
+    return listeners.reduce((sum, { openRequests }) => sum + openRequests, 0);
+  },
+  get bodyBytes() {
+    return listeners.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0);
+  },
   get hasClients() {
     return listeners.some(({ hasClients }) => hasClients);
   },

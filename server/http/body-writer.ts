@@ -20,26 +20,26 @@ export class BodyWriter {
   }
 
   /**
-   * Resolves with true when the whole body is written, and with false if the source fails or the writer is
-   * cancelled. Never rejects. At most about `waitingBytesMax` bytes wait for the client.
+   * Resolves when the whole body is written, or the writer is cancelled. Rejects if the source fails. At most about
+   * `waitingBytesMax` bytes wait for the client.
    */
-  async write(waitingBytesMax: number): Promise<boolean> {
+  async write(waitingBytesMax: number): Promise<void> {
     const source = this.#source;
     const isChunked = this.#framing === "chunks";
     try {
       for (let part = await source.read(); !part.done; part = await source.read()) {
-        if (this.#isCancelled) return false;
+        if (this.#isCancelled) return;
         // An empty chunk would end the body.
         if (part.value.byteLength === 0) continue;
         this.#target.write(isChunked ? encodeBodyChunk(part.value) : part.value);
         if (this.#target.waitingBytes > waitingBytesMax) await this.#drain();
       }
-    } catch {
-      return false;
+    } catch (error) {
+      // If the source itself has failed, this rejects with the same error.
+      await this.cancel();
+      throw error;
     }
-    if (this.#isCancelled) return false;
-    if (isChunked) this.#target.write(lastChunk);
-    return true;
+    if (isChunked && !this.#isCancelled) this.#target.write(lastChunk);
   }
 
   /** Also ends if the source fails, so that the client learns of it while it still reads slowly. */
@@ -57,8 +57,8 @@ export class BodyWriter {
   }
 
   /** Cancels the source, because the rest is not needed. */
-  cancel(): void {
+  cancel(): Promise<void> {
     this.#isCancelled = true;
-    this.#source.cancel().catch(() => {});
+    return this.#source.cancel();
   }
 }

@@ -1,6 +1,6 @@
-/** Reads request bodies, with a known length or in chunks (RFC 9112 §7.1). No I/O. */
+/** Reads request bodies, with a known length, in chunks (RFC 9112 §7.1), or in the frames of HTTP/2. No I/O. */
 
-import type { Buffer } from "node:buffer";
+import { Buffer } from "node:buffer";
 import { assert } from "../raft/assert.ts";
 import { HeaderFields, hasBareLineFeed, parseFields } from "./head.ts";
 
@@ -15,10 +15,15 @@ export type BodyStep =
   | { readonly state: "tooLarge" };
 
 export interface BodyReader {
+  /** Bytes of the body that have arrived. */
+  readonly length: number;
   push(chunk: Buffer): BodyStep;
+  /** No more input follows. */
+  end(): BodyStep;
 }
 
 const more: BodyStep = { state: "more" };
+const cut: BodyStep = { state: "malformed", detail: "its body ends too early" };
 
 /**
  * The first buffer of a body. The buffer grows only when bytes arrive, so that a client cannot make the server
@@ -31,18 +36,20 @@ const none = new Uint8Array(0);
 /** A buffer that grows at its end, up to a limit. */
 class GrowingBytes {
   readonly #bytesMax: number;
+  readonly #bytesMin: number;
   #bytes = none;
   length = 0;
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, bytesMin = firstBytes) {
     this.#bytesMax = bytesMax;
+    this.#bytesMin = bytesMin;
   }
 
   add(bytes: Uint8Array): void {
     const needed = this.length + bytes.byteLength;
     assert(needed <= this.#bytesMax, "a body stays within its limit");
     if (needed > this.#bytes.byteLength) {
-      const grown = Math.max(needed, firstBytes, 2 * this.#bytes.byteLength);
+      const grown = Math.max(needed, this.#bytesMin, 2 * this.#bytes.byteLength);
       const larger = new Uint8Array(Math.min(this.#bytesMax, grown));
       if (this.length > 0) larger.set(this.#bytes.subarray(0, this.length));
       this.#bytes = larger;
@@ -66,6 +73,14 @@ export class LengthReader implements BodyReader {
     this.#body = new GrowingBytes(length);
   }
 
+  get length(): number {
+    return this.#body.length;
+  }
+
+  end(): BodyStep {
+    return cut;
+  }
+
   push(chunk: Buffer): BodyStep {
     const missing = this.#length - this.#body.length;
     if (chunk.byteLength < missing) {
@@ -76,6 +91,42 @@ export class LengthReader implements BodyReader {
     return { state: "complete", body: this.#body.bytes, rest: chunk.subarray(missing) };
   }
 }
+
+/** Reads a body of HTTP/2, which ends with its stream. If `isDeclared`, it must have exactly `bytesMax` bytes. */
+export class FramedReader implements BodyReader {
+  readonly #bytesMax: number;
+  readonly #isDeclared: boolean;
+  readonly #body: GrowingBytes;
+
+  constructor(bytesMax: number, isDeclared: boolean) {
+    this.#bytesMax = bytesMax;
+    this.#isDeclared = isDeclared;
+    // One connection has many bodies, and most of them arrive in one small frame.
+    this.#body = new GrowingBytes(bytesMax, 0);
+  }
+
+  get length(): number {
+    return this.#body.length;
+  }
+
+  push(chunk: Buffer): BodyStep {
+    if (this.length + chunk.byteLength <= this.#bytesMax) {
+      this.#body.add(chunk);
+      return more;
+    }
+    const detail = "its body is longer than its Content-Length";
+    return this.#isDeclared ? { state: "malformed", detail } : { state: "tooLarge" };
+  }
+
+  end(): BodyStep {
+    if (this.#isDeclared && this.length < this.#bytesMax) {
+      return { state: "malformed", detail: "its body is shorter than its Content-Length" };
+    }
+    return { state: "complete", body: this.#body.bytes, rest: noRest };
+  }
+}
+
+const noRest = Buffer.alloc(0);
 
 /** Maximum bytes of a trailer, and of the line with the size of a chunk and its extensions. */
 const lineBytesMax = 1_024;
@@ -99,6 +150,14 @@ export class ChunkedReader implements BodyReader {
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.#body = new GrowingBytes(bytesMax);
+  }
+
+  get length(): number {
+    return this.#body.length;
+  }
+
+  end(): BodyStep {
+    return cut;
   }
 
   push(chunk: Buffer): BodyStep {

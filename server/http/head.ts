@@ -119,9 +119,8 @@ export function parseHead(text: string): HeadResult {
   const body = framingOf(headers, isCurrent);
   if (typeof body === "object") return reject(body.problem);
   const expects = headers.get("expect");
-  if (expects !== null && !continueOnly.test(expects)) {
-    return reject(`the expectation \`${expects}\` is not supported; use \`100-continue\``, 417);
-  }
+  const unsupported = unsupportedExpectation(expects);
+  if (unsupported !== null) return unsupported;
   const head: Head = {
     method: line[1] ?? "",
     target,
@@ -137,6 +136,12 @@ export function parseHead(text: string): HeadResult {
 /** Other codings before a final `chunked`. The end of the body is clear, but the server cannot decode it. */
 const unknownCoding = /^(?:(?!chunked)[\w-]+[ \t]*,[ \t]*)+chunked$/i;
 const continueOnly = /^100-continue(?:[ \t]*,[ \t]*100-continue)*$/i;
+
+/** RFC 9110 §10.1.1. `expects` is the value of the header `Expect`. */
+export function unsupportedExpectation(expects: string | null): HeadResult | null {
+  if (expects === null || continueOnly.test(expects)) return null;
+  return reject(`the expectation \`${expects}\` is not supported; use \`100-continue\``, 417);
+}
 
 /**
  * Checks `Host`, and returns the target without scheme and host. RFC 9112 §3.2: there is exactly one `Host`,

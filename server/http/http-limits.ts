@@ -19,12 +19,16 @@ export interface Http1Limits {
   readonly readAheadBytesMax: number;
   /** Larger bodies count against `readingBytesMax` while they arrive. */
   readonly smallBodyBytesMax: number;
+  /** Replaces `smallBodyBytesMax` in HTTP/2, where one connection has many requests. */
+  readonly smallStreamBytesMax: number;
   /** Larger bodies count against `readingBytesMax` until they are answered, because the store parses them. */
   readonly valueBodyBytesMax: number;
   /** Maximum memory for all large bodies together. If it is exhausted, requests with a large body are rejected. */
   readonly readingBytesMax: number;
   /** Maximum bytes of a streamed answer that wait for a slow client. */
   readonly streamWaitingBytesMax: number;
+  /** If more bytes of answers wait on one HTTP/2 connection, its new requests are rejected. */
+  readonly answersWaitingBytesMax: number;
   /** Maximum input that is discarded after the last answer, so that a client that still sends can read the answer. */
   readonly lingerBytesMax: number;
   /** Time between two checks of the timeouts. The timeouts below are multiples of it. */
@@ -53,9 +57,11 @@ export const http1Limits: Http1Limits = {
   headBytesMax: 16 << 10,
   readAheadBytesMax: 64 << 10,
   smallBodyBytesMax: 64 << 10,
+  smallStreamBytesMax: 4 << 10,
   valueBodyBytesMax: valueBytesMax,
   readingBytesMax: 64 << 20,
   streamWaitingBytesMax: 256 << 10,
+  answersWaitingBytesMax: 64 << 20,
   lingerBytesMax: 32 << 20,
   sweepMs: 1_000,
   wakeMs: 10,

@@ -2,7 +2,7 @@
  * A connection whose client speaks HTTP/2 from its first byte, without TLS ("prior knowledge"), or after ALPN. Deno's
  * client for Deno KV speaks nothing else.
  *
- *     socket --> SocketStream --> node:http2 --> one Http2Request for each stream --> the routes
+ *     socket --> SocketStream --> node:http2 --> one Http2Stream for each request --> request.ts
  *
  * `node:http2` does the framing and the compression of headers, and limits what a client can make it keep. It works on
  * every runtime. It is loaded with the first such connection, because that takes 3 MB of memory.
@@ -15,7 +15,8 @@ import type { SocketEvents, StreamSocket } from "../socket/socket.ts";
 import { SocketStream } from "../socket/socket-stream.ts";
 import type { ConnectionServices, HttpConnection } from "./connection.ts";
 import { parseHttp2Head } from "./http2-head.ts";
-import { Http2Request } from "./http2-request.ts";
+import { Http2Stream } from "./http2-stream.ts";
+import { malformedRequest, noPlace } from "./rejections.ts";
 
 const endStreamFlag = 1;
 
@@ -29,6 +30,9 @@ const windowBytes = 16 << 20;
 /** The module's own limit is 10 MB. While more waits for the client, Bun drops answers, and Node.js resets new streams. */
 const sessionMegabytesMax = 4_000;
 
+const tooMany = noPlace("this node has too many open requests; retry later");
+const unread = noPlace("too many answers wait on this connection; read them, and retry");
+
 export interface Http2Services extends ConnectionServices {
   /** Whether the server takes one more request. Each request of such a connection counts like a connection. */
   takesRequest(isStranger: boolean): boolean;
@@ -40,8 +44,14 @@ export class Http2Connection implements SocketEvents, HttpConnection {
   readonly #services: Http2Services;
   readonly #stream: SocketStream;
   readonly #session: ServerHttp2Session;
-  readonly #requests = new Set<Http2Request>();
+  readonly #requests = new Set<Http2Stream>();
+  /** Bytes of the complete answers whose streams are open. */
+  #answerBytes = 0;
+  /** Sweeps since the last request began. */
   #sweeps = 0;
+  /** Sweeps since the client last took something from the socket. */
+  #stuckSweeps = 0;
+  #lastWaitingBytes = 0;
   #isClosed = false;
 
   constructor(socket: StreamSocket, services: Http2Services) {
@@ -66,9 +76,15 @@ export class Http2Connection implements SocketEvents, HttpConnection {
       opened = session;
     });
     server.on("sessionError", () => {});
-    server.on("stream", (stream, _headers, flags, fields) =>
-      this.#begin(stream, { hasBody: (flags & endStreamFlag) === 0, fields }),
-    );
+    server.on("stream", (stream, _headers, flags, fields) => {
+      try {
+        this.#begin(stream, { hasBody: (flags & endStreamFlag) === 0, fields });
+      } catch (error) {
+        this.#services.failed(error);
+        stream.on("error", () => {});
+        stream.destroy(new Error("the request has failed"));
+      }
+    });
     this.#stream.on("error", () => {});
     this.#stream.on("close", () => this.destroy());
     server.emit("connection", this.#stream);
@@ -76,7 +92,7 @@ export class Http2Connection implements SocketEvents, HttpConnection {
     assert(session !== null, "the module makes the session at once");
     session.on("error", () => {});
     session.setLocalWindowSize(windowBytes);
-    deferDestroy(session, (run) => this.#services.soon(run));
+    deferDestroy(session, (run) => this.#services.soon(this, run));
     return session;
   }
 
@@ -84,24 +100,31 @@ export class Http2Connection implements SocketEvents, HttpConnection {
     stream: ServerHttp2Stream,
     { hasBody, fields }: { readonly hasBody: boolean; readonly fields: readonly string[] },
   ): void {
-    const parsed = parseHttp2Head(fields, hasBody);
-    const isStranger = !parsed.ok || this.#services.isStranger(parsed.head);
-    // Requests whose stream the client has reset count until the store has answered.
-    const isFull = this.#requests.size >= this.#services.limits.streamsMax;
-    if (isFull || !this.#services.takesRequest(isStranger)) {
-      stream.on("error", () => {});
-      stream.resume();
-      stream.respond({ ":status": 503, "retry-after": "1" }, { endStream: true });
-      return;
-    }
-    this.#sweeps = 0;
-    const ended = (request: Http2Request): void => {
-      if (this.#requests.delete(request)) this.#services.requestEnded(isStranger);
-    };
     const [socket, services] = [this.#socket, this.#services];
-    this.#requests.add(new Http2Request(parsed, { stream, services, socket, ended }));
-    if (this.#services.isDraining) this.drain();
+    const parsed = parseHttp2Head(fields, hasBody);
+    const head = parsed.ok ? parsed.head : null;
+    const isStranger = head === null || services.isStranger(head);
+    // The module limits the open streams. Requests whose stream the client has reset count until they are answered.
+    const isFull = this.#requests.size >= 2 * services.limits.streamsMax;
+    const isUnread = this.#answerBytes > services.limits.answersWaitingBytesMax;
+    const hasPlace = !isFull && !isUnread && services.takesRequest(isStranger);
+    const ended = (over: Http2Stream): void => {
+      this.#requests.delete(over);
+      if (hasPlace) services.requestEnded(isStranger);
+    };
+    const channel = new Http2Stream(head, { stream, services, socket, holds: this.#holds, ended });
+    const { request } = channel;
+    this.#requests.add(channel);
+    this.#sweeps = 0;
+    if (!hasPlace) request.reject(isUnread ? unread : tooMany);
+    else if (parsed.ok) request.begin(null);
+    else request.reject(malformedRequest(parsed.detail, parsed.status));
+    if (services.isDraining) this.drain();
   }
+
+  readonly #holds = (bytes: number): void => {
+    this.#answerBytes += bytes;
+  };
 
   get isIdle(): boolean {
     return this.#requests.size === 0 && this.#socket.waitingBytes === 0;
@@ -118,9 +141,14 @@ export class Http2Connection implements SocketEvents, HttpConnection {
 
   sweep(): void {
     this.#sweeps++;
-    for (const request of this.#requests) request.sweep();
+    for (const stream of this.#requests) stream.sweep();
+    const { idleSweeps, lingerSweeps, stuckSweeps } = this.#services.limits;
+    const { waitingBytes } = this.#socket;
+    const isRead = waitingBytes === 0 || waitingBytes < this.#lastWaitingBytes;
+    this.#stuckSweeps = isRead ? 0 : this.#stuckSweeps + 1;
+    this.#lastWaitingBytes = waitingBytes;
+    if (this.#stuckSweeps > stuckSweeps) this.destroy();
     if (!this.isIdle) return;
-    const { idleSweeps, lingerSweeps } = this.#services.limits;
     if (this.#sweeps > (this.#session.closed ? lingerSweeps : idleSweeps)) this.destroy();
   }
 
@@ -132,8 +160,9 @@ export class Http2Connection implements SocketEvents, HttpConnection {
   destroy(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#stream.destroy();
     this.#services.closed(this);
+    for (const { request } of this.#requests) request.closed();
+    this.#stream.destroy();
   }
 
   // ------------------------------------------------------------------ socket events
@@ -143,6 +172,7 @@ export class Http2Connection implements SocketEvents, HttpConnection {
   }
 
   drained(): void {
+    this.#stuckSweeps = 0;
     this.#stream.drained();
   }
 

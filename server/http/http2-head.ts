@@ -1,6 +1,14 @@
 /** Checks the headers of an HTTP/2 request, and makes the same `Head` of them as of an HTTP/1.1 request. No I/O. */
 
-import { fieldsMax, fieldName, HeaderFields, lengthForm, type HeadResult } from "./head.ts";
+import {
+  fieldsMax,
+  fieldName,
+  HeaderFields,
+  lengthForm,
+  unsupportedExpectation,
+  type Head,
+  type HeadResult,
+} from "./head.ts";
 import { parseHost } from "./host.ts";
 
 /** A tab, or any character of Latin-1 that is not a control character. */
@@ -57,6 +65,17 @@ export function parseHttp2Head(fields: readonly string[], hasBody: boolean): Hea
     return reject("its body is shorter than its Content-Length");
   }
   const length = declared === null ? "chunked" : Number(declared);
-  const ofHttp1 = { isKeepAlive: true, awaitsContinue: false, takesChunks: true };
-  return { ok: true, head: { method, target, headers, body: hasBody ? length : 0, ...ofHttp1 } };
+  const expects = headers.get("expect");
+  const body = hasBody ? length : 0;
+  const awaitsContinue = expects !== null && body !== 0;
+  const head: Head = {
+    method,
+    target,
+    headers,
+    body,
+    isKeepAlive: true,
+    awaitsContinue,
+    takesChunks: true,
+  };
+  return unsupportedExpectation(expects) ?? { ok: true, head };
 }

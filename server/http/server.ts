@@ -4,16 +4,19 @@
  *
  *     socket --> connection.ts    finds requests in the input, one after the other
  *                  head.ts          parses the request line and the headers
- *                  body.ts          reads the body
- *                  request.ts       holds the state of the current request
+ *                request.ts       takes the request through its life cycle
  *                  admission.ts     rejects the request if the node is overloaded
+ *                  body.ts          reads the body
  *                server.ts        passes the request to the routes
  *     socket <-- connection.ts    sends the answer
  *                  problem.ts       turns a failure into a problem document
  *                  encode-answer.ts, body-writer.ts
  *
- * If the first bytes of a connection are those of HTTP/2, `http2-connection.ts` takes over, and each request is an
- * `http2-request.ts`. The routes do not notice.
+ * If the first bytes of a connection are those of HTTP/2, `http2-connection.ts` and `http2-stream.ts` take the place of
+ * `connection.ts`. The other files do not notice.
+ *
+ * An exception is a bug, and is passed to `onBug`. It ends its request (`request.ts`), or else its connection: every
+ * call from a socket or a timer into a connection passes `#guarded`.
  *
  * There are two ways into the routes. `direct` answers requests on a single key with plain objects
  * (`answer.ts`), because they are the most frequent. `fetch` answers all others with the standard classes
@@ -35,6 +38,7 @@ import type { Clock, Timer } from "../ports.ts";
 import type { Head } from "./head.ts";
 import { type Http1Limits, http1Limits, SharedRoom } from "./http-limits.ts";
 import { problemResponse, problemAnswer } from "./problem.ts";
+import { guardedEvents } from "../socket/guarded-events.ts";
 import { sockets } from "../socket/runtime.ts";
 import type {
   RuntimeSocket,
@@ -44,12 +48,9 @@ import type {
   TlsServer,
 } from "../socket/socket.ts";
 import { encodeAnswer } from "./encode-answer.ts";
-import {
-  Http1Connection,
-  type HttpConnection,
-  type Rest,
-  type RestingClient,
-} from "./connection.ts";
+import { Http1Connection, type HttpConnection } from "./connection.ts";
+import { noPlace } from "./rejections.ts";
+import type { Rest, RestingClient } from "./request.ts";
 import { Http2Connection, type Http2Services } from "./http2-connection.ts";
 
 /** Facts about a request that are not in the standard `Request`. */
@@ -63,8 +64,8 @@ export interface HttpEnv {
 
 export interface ListenOptions {
   /**
-   * Answers without the standard classes, or returns null to leave the request to `fetch`. Must not throw or
-   * reject. `body` is the bytes, or why they were not read.
+   * Answers without the standard classes, or returns null to leave the request to `fetch`. `body`
+   * is the bytes, or why they were not read.
    */
   direct(
     head: Head,
@@ -80,6 +81,8 @@ export interface ListenOptions {
     status: number,
     ms: number,
   ): void;
+  /** Called with each exception. The server continues. */
+  onBug?(error: unknown): void;
   readonly hostname: string;
   /** 0 selects a free port. */
   readonly port: number;
@@ -100,6 +103,10 @@ export interface ListenOptions {
 
 export interface Listener {
   readonly port: number;
+  /** Requests that are not over. */
+  readonly openRequests: number;
+  /** Memory that is reserved for large bodies. */
+  readonly bodyBytes: number;
   /** Whether any connection has been open since `drain` was called. */
   readonly hasClients: boolean;
   /**
@@ -126,14 +133,7 @@ const unsupportedMethod: Failure = {
 
 const manyKeys = badRequest("there are two `Idempotency-Key` headers; send one", "idempotency-key");
 
-const full = problemAnswer(
-  {
-    ok: false,
-    code: "overloaded",
-    detail: "this node has too many open connections; close unused ones, or retry later",
-  },
-  { write: true, status: 503 },
-);
+const full = noPlace("this node has too many open connections; close unused ones, or retry later");
 
 /** Stands for a request that was malformed or incomplete. */
 const unread = { method: "", target: "" };
@@ -160,6 +160,7 @@ class HttpServer implements Http2Services, Listener {
   isClosing = false;
   isDraining = false;
   hasClients = false;
+  openRequests = 0;
 
   constructor(options: ListenOptions) {
     this.#options = options;
@@ -175,7 +176,7 @@ class HttpServer implements Http2Services, Listener {
     const { hostname, port } = this.#options;
     try {
       const address = { host: hostname, port };
-      this.#listener = await sockets.listen(address, (socket) => this.#accept(socket));
+      this.#listener = await sockets.listen(address, (socket) => this.#acceptGuarded(socket));
     } catch (error) {
       this.#sweeper.cancel();
       throw error;
@@ -186,17 +187,23 @@ class HttpServer implements Http2Services, Listener {
     return this.#listener?.port ?? 0;
   }
 
+  get bodyBytes(): number {
+    return this.bodyMemory.taken;
+  }
+
   drain(): void {
     this.isDraining = true;
     this.hasClients = this.#connections.size > 0;
-    for (const connection of this.#connections.keys()) connection.drain();
+    for (const connection of this.#connections.keys())
+      this.#guarded(connection, () => connection.drain());
   }
 
   async close(graceMs: number): Promise<void> {
     this.isClosing = true;
     this.isDraining = true;
     this.#listener?.close();
-    for (const connection of this.#connections.keys()) if (connection.isIdle) connection.destroy();
+    for (const connection of this.#connections.keys())
+      if (connection.isIdle) this.#destroy(connection);
     if (graceMs > 0 && this.#connections.size > 0) {
       await new Promise<void>((resolve) => {
         const timer = this.#options.clock.after(graceMs, resolve);
@@ -208,7 +215,7 @@ class HttpServer implements Http2Services, Listener {
     }
     this.#sweeper.cancel();
     this.#waker?.cancel();
-    for (const connection of this.#connections.keys()) connection.destroy();
+    for (const connection of this.#connections.keys()) this.#destroy(connection);
   }
 
   // ------------------------------------------------------------------ for the connections: `ConnectionServices`
@@ -225,8 +232,12 @@ class HttpServer implements Http2Services, Listener {
     return this.#options.clock.monotonicMs();
   }
 
-  soon(run: () => void): void {
-    this.#options.clock.soon(run);
+  soon(connection: HttpConnection, run: () => void): void {
+    this.#options.clock.soon(() => this.#guarded(connection, run));
+  }
+
+  failed(error: unknown): void {
+    this.#options.onBug?.(error);
   }
 
   readable(head: Head, rejection: HttpAnswer): HttpAnswer {
@@ -248,8 +259,9 @@ class HttpServer implements Http2Services, Listener {
     this.#connections.delete(connection);
     const next = new Http2Connection(socket, this);
     this.#connections.set(next, socket);
-    socket.redirect(next);
-    next.data(input);
+    const events = this.#eventsOf(next, socket);
+    socket.redirect(events);
+    events.data(input);
   }
 
   takesRequest(isStranger: boolean): boolean {
@@ -303,18 +315,49 @@ class HttpServer implements Http2Services, Listener {
     }
     // Bun makes GET of a method that it does not know.
     if (request.method !== method) return problemResponse(unsupportedMethod, { write: true });
-    try {
-      return await this.#options.fetch(request, { target, body, requester });
-    } catch {
-      return problemResponse({
-        ok: false,
-        code: "internal",
-        detail: "the server failed to answer because of a bug",
-      });
-    }
+    return this.#options.fetch(request, { target, body, requester });
   }
 
   // ------------------------------------------------------------------ inside
+
+  #guarded(connection: HttpConnection, run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.failed(error);
+      this.#destroy(connection);
+    }
+  }
+
+  #destroy(connection: HttpConnection): void {
+    const socket = this.#connections.get(connection);
+    try {
+      connection.destroy();
+    } catch (error) {
+      this.failed(error);
+      this.closed(connection);
+      socket?.destroy();
+    }
+  }
+
+  #eventsOf(connection: HttpConnection & SocketEvents, socket: StreamSocket): SocketEvents {
+    return guardedEvents(connection, (error) => {
+      this.failed(error);
+      this.#destroy(connection);
+      // The connection may have been about to pass its socket on.
+      socket.destroy();
+    });
+  }
+
+  #acceptGuarded(socket: RuntimeSocket): SocketEvents {
+    try {
+      return this.#accept(socket);
+    } catch (error) {
+      this.failed(error);
+      socket.destroy();
+      return ignored;
+    }
+  }
 
   #accept(socket: RuntimeSocket): SocketEvents {
     const { tls } = this.#options;
@@ -325,7 +368,7 @@ class HttpServer implements Http2Services, Listener {
     const connection = new Http1Connection(socket, this);
     this.#connections.set(connection, socket);
     this.hasClients = true;
-    return connection;
+    return this.#eventsOf(connection, socket);
   }
 
   /** Rejects a connection with an answer, or without one if too many are being rejected already. */
@@ -378,7 +421,8 @@ class HttpServer implements Http2Services, Listener {
 
   #sweep(): void {
     this.date = this.#dateText();
-    for (const connection of this.#connections.keys()) connection.sweep();
+    for (const connection of this.#connections.keys())
+      this.#guarded(connection, () => connection.sweep());
   }
 
   /** Continues connections whose rest is over, and more of them while their lane has spare capacity. */
@@ -390,7 +434,8 @@ class HttpServer implements Http2Services, Listener {
       if (untilMs > nowMs && spare[lane] <= 0) break;
       spare[lane]--;
       this.#resting.delete(client);
-      client.wake();
+      if (client instanceof Http1Connection) this.#guarded(client, () => client.wake());
+      else client.wake();
     }
     if (this.#resting.size === 0) return;
     this.#waker ??= this.#options.clock.after(this.limits.wakeMs, () => this.#wake());

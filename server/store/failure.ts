@@ -68,6 +68,22 @@ export function badRequest(detail: string, field?: string): Failure {
     : { ok: false, code: "bad_request", detail, field };
 }
 
+/** The failure of a request whose code has thrown an exception. */
+export const bugFailure: Failure = {
+  ok: false,
+  code: "internal",
+  detail: "the server failed to answer because of a bug; see the log of the node",
+};
+
+/** Ends a streamed answer on purpose, so that the client notices that it is incomplete. Any other error there is a bug. */
+export class CutOff extends Error {
+  override name = "CutOff";
+}
+
+/** Streams also end on purpose if a signal aborts them. */
+export const isCutOff = (error: unknown): boolean =>
+  error instanceof CutOff || (error instanceof DOMException && error.name === "AbortError");
+
 /** Maximum characters of an invalid value that a message repeats. */
 const shownValueMax = 60;
 

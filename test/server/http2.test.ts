@@ -123,7 +123,7 @@ test("a body over the limit is rejected, whether its length is declared or not",
 });
 
 test("all bodies together have one limit, and memory is given back", async () => {
-  const { listener } = await start({ readingBytesMax: 100 });
+  const { listener } = await start({ readingBytesMax: 100, smallStreamBytesMax: 10 });
   const client = new Client(listener);
   const length = { ...put, "content-length": "80" };
   const first = client.open("/v1/kv/a", length);
