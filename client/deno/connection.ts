@@ -143,7 +143,7 @@ export class DenoConnection {
     );
     const claims = isFirst ? keys.map((key) => claimOf(rangeOfKey(key))) : [];
     return this.#order.run(claims, { write: false, signal }, () =>
-      this.#client.open(request, { signal }),
+      this.#client.open({ ...request, isResumable: true }, { signal }),
     );
   }
 

@@ -1,8 +1,9 @@
 /** Sends the requests of the library `@deno/kv` through the client, for programs that open a database with the library. */
 
+import { isOutage } from "../jobs/taking.ts";
 import type { RawRequest } from "../requests/call.ts";
 import type { DenoClient } from "./connection.ts";
-import { chunksIn, mayWatchAgain } from "./watch.ts";
+import { chunksIn } from "./watch.ts";
 
 type Fetcher = (url: string, init: RequestInit) => Promise<Response>;
 
@@ -39,7 +40,7 @@ async function watchOf(kv: DenoClient, call: RawRequest): Promise<ReadableStream
   try {
     response = await kv.open(call, { signal: cancelled.signal });
   } catch (error) {
-    if (!mayWatchAgain(error)) {
+    if (!isOutage(error)) {
       console.error("kv: a watch of Deno KV reports no more changes", error);
       return new ReadableStream();
     }

@@ -3,6 +3,7 @@
  * connection needs no place from which to continue, and a slow reader needs only the newest message.
  */
 
+import { isOutage } from "../jobs/taking.ts";
 import { joined } from "../values/bytes.ts";
 import { KvError } from "../values/error.ts";
 import { afterQuietly, pause } from "../values/time.ts";
@@ -74,26 +75,28 @@ async function* statesOf(
   signal: AbortSignal,
 ): AsyncGenerator<State, void> {
   for (let isFirst = true; !signal.aborted; isFirst = false) {
-    const response = await connection.watch(keys, signal, isFirst).catch((error: unknown) => {
-      if (signal.aborted || mayWatchAgain(error)) return null;
-      throw error;
-    });
-    for await (const message of messagesIn(response)) {
-      yield bytesIn(message, 2).map((key) => bytesIn(key, 2).map(storedEntryIn)[0]);
+    // The client probes the node until the signal of the connection aborts.
+    const ended = new AbortController();
+    try {
+      const response = await connection.watch(
+        keys,
+        AbortSignal.any([signal, ended.signal]),
+        isFirst,
+      );
+      for await (const message of messagesIn(response)) {
+        yield bytesIn(message, 2).map((key) => bytesIn(key, 2).map(storedEntryIn)[0]);
+      }
+    } catch (error) {
+      if (!signal.aborted && !isOutage(error)) throw error;
+    } finally {
+      ended.abort();
     }
     await pause(pauseMs * (0.5 + Math.random()), signal);
   }
 }
 
-/** Whether another try may succeed. The nodes answer Deno KV's requests with a status, and not with a code. */
-export const mayWatchAgain = (error: unknown): boolean =>
-  KvError.is(error, "unreachable", "timeout") ||
-  (KvError.is(error) &&
-    error.status !== null &&
-    (error.status >= 500 || [408, 429].includes(error.status)));
-
 /** Each message follows its length in 4 bytes, the lowest first. A length of 0 is a sign of life. */
-async function* messagesIn(response: Response | null): AsyncGenerator<Uint8Array, void> {
+async function* messagesIn(response: Response): AsyncGenerator<Uint8Array, void> {
   let rest = new Uint8Array();
   for await (const chunk of chunksIn(response)) {
     rest = joined([rest, chunk]);
