@@ -1,7 +1,9 @@
 /** A secondary storage for Better Auth in this store: `betterAuth({ secondaryStorage: secondaryStorage(kv) })`. */
 
 import type { Client } from "../client.ts";
-import { ttlWithin } from "../values/time.ts";
+import { millisecondsOf, ttlWithin } from "../values/time.ts";
+import { addToCounter } from "./counter.ts";
+import { takeUnexpired, unexpired } from "./unexpired.ts";
 
 export interface SecondaryStorageOptions {
   /** The prefix of all keys. Default: `better-auth/`. */
@@ -25,11 +27,12 @@ export function secondaryStorage(
   { prefix = "better-auth/" }: SecondaryStorageOptions = {},
 ): SecondaryStorage {
   return {
-    get: async (key) => (await kv.get(prefix + key))?.text() ?? null,
-    getAndDelete: async (key) => (await kv.getAndDelete(prefix + key))?.text() ?? null,
+    get: async (key) => unexpired(await kv.get(prefix + key))?.text() ?? null,
+    getAndDelete: async (key) => (await takeUnexpired(kv, prefix + key))?.text() ?? null,
     async increment(key, ttl) {
       if (ttl <= 0) return incrementExpired(kv, prefix + key);
-      return Number((await kv.incr(prefix + key, 1, { ttl: ttlWithin(ttl * 1_000) })).value);
+      const durationMs = millisecondsOf(ttlWithin(ttl * 1_000), "ttl", "not_applied");
+      return (await addToCounter(kv, { key: prefix + key, by: 1, durationMs })).count;
     },
     async set(key, value, ttl) {
       // Better Auth rounds the rest of a session's life down, so that a session in its last second has 0.

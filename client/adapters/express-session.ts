@@ -3,6 +3,7 @@
 import type { Client } from "../client.ts";
 import { json } from "../values/codec.ts";
 import { millisecondsOf, ttlWithin, type Duration } from "../values/time.ts";
+import { unexpired } from "./unexpired.ts";
 
 /** The part of `express-session` that the store uses. The caller passes it, so this library has no dependency. */
 export interface SessionLibrary<Store> {
@@ -16,9 +17,13 @@ export interface SessionStoreOptions {
   readonly ttl?: Duration;
 }
 
+interface Cookie {
+  /** `false` if the program has set it to that, for a cookie that ends with the browser. */
+  readonly expires?: Date | string | false | null;
+}
+
 interface SessionData {
-  /** `expires` is `false` if the program has set it to that, for a cookie that ends with the browser. */
-  readonly cookie: { readonly expires?: Date | string | false | null };
+  readonly cookie?: Cookie | undefined;
 }
 
 type Done<Result> = (error?: unknown, result?: Result) => void;
@@ -34,32 +39,33 @@ export function sessionStore<Store>(
 ): Store {
   const sessions = kv.typed(json<SessionData>(), prefix);
   const otherwiseMs = millisecondsOf(ttl, "ttl");
-  const lifeMs = ({ cookie: { expires } }: SessionData): number =>
-    expires === undefined || expires === null || expires === false
-      ? otherwiseMs
-      : ttlWithin(new Date(expires).getTime() - Date.now());
+  const lifeMs = (cookie: Cookie | undefined): number => {
+    const endMs = cookie?.expires ? new Date(cookie.expires).getTime() : Number.NaN;
+    return Number.isNaN(endMs) ? otherwiseMs : ttlWithin(endMs - Date.now());
+  };
 
   class SessionStore extends (library.Store as abstract new () => object) {
     get(id: string, done: Done<SessionData>): void {
       answer(
-        sessions.get(id).then((entry) => entry?.value),
+        sessions.get(id).then((entry) => unexpired(entry)?.value),
         done,
       );
     }
 
     set(id: string, session: SessionData, done?: Done<void>): void {
-      const leftMs = lifeMs(session);
-      answer(leftMs > 0 ? sessions.put(id, session, { ttl: leftMs }) : sessions.delete(id), done);
+      answer(set(id, session), done);
     }
 
-    /** Called instead of `set` if only the time of the session has changed. */
+    /** Called instead of `set` if only the cookie of the session has changed. */
     touch(id: string, session: SessionData, done?: Done<void>): void {
-      const leftMs = lifeMs(session);
-      answer(leftMs > 0 ? sessions.touch(id, leftMs) : sessions.delete(id), done);
+      answer(touch(id, session), done);
     }
 
     destroy(id: string, done?: Done<void>): void {
-      answer(sessions.delete(id), done);
+      answer(
+        sessions.delete(id).then(() => undefined),
+        done,
+      );
     }
 
     length(done: Done<number>): void {
@@ -75,10 +81,32 @@ export function sessionStore<Store>(
     }
   }
 
+  async function set(id: string, session: SessionData): Promise<void> {
+    const leftMs = lifeMs(session.cookie);
+    await (leftMs > 0 ? sessions.put(id, session, { ttl: leftMs }) : sessions.delete(id));
+  }
+
+  /** Stores the cookie, because express-session takes the end of the session from it. The other data stays. */
+  async function touch(id: string, session: SessionData): Promise<void> {
+    const { cookie } = JSON.parse(JSON.stringify({ cookie: session.cookie })) as SessionData;
+    const leftMs = lifeMs(cookie);
+    if (leftMs <= 0) return set(id, { cookie });
+    const stored = unexpired(await sessions.get(id));
+    if (stored === undefined) return;
+    // If another request has written or deleted the session meanwhile, that write counts as the later one.
+    await sessions
+      .txn()
+      .when({ key: id, revision: stored.revision })
+      .do({ op: "put", key: id, value: { ...stored.value, cookie }, ttl: leftMs })
+      .commit();
+  }
+
   async function all(): Promise<Record<string, SessionData>> {
-    const found: Record<string, SessionData> = {};
-    for await (const { key, value } of sessions.list()) found[key] = value;
-    return found;
+    const found: [string, SessionData][] = [];
+    for await (const entry of sessions.list()) {
+      if (unexpired(entry) !== undefined) found.push([entry.key, entry.value]);
+    }
+    return Object.fromEntries(found);
   }
 
   async function clear(): Promise<void> {
@@ -93,6 +121,8 @@ export function sessionStore<Store>(
 
 function answer<Result>(promise: Promise<unknown>, done?: Done<Result>): void {
   const tell = (error: unknown, result?: unknown): void => {
+    if (done === undefined && error !== null)
+      console.error("kv: the session store has failed", error);
     // An error that the callback throws is the program's, and no rejection of this promise.
     queueMicrotask(() => done?.(error, result as Result));
   };

@@ -17,21 +17,24 @@
  *
  *   - An adapter imports no other library. If it needs a class of the library, the caller passes it.
  *   - All keys have a prefix, so that a library that clears its storage deletes no other keys.
- *   - Expiry is left to the cluster: each value is written with its time to live, and an adapter has no timer.
+ *   - Expiry is left to the cluster: each value is written with its time to live, and an adapter has no timer. A value
+ *     whose time is over counts as missing, even if the cluster has not deleted it yet (`unexpired.ts`).
+ *   - Keys and values count as they were at the call.
  *   - If a library needs an atomic operation, such as an increment, the adapter makes it one request or a
  *     transaction.
  *   - Errors are `KvError`s, as everywhere in the client.
+ *   - An adapter does what the library's store in memory does. The tests in `test/client/originals` compare them.
  */
 
 import type { Client } from "../client.ts";
 import { encodedBy, json } from "../values/codec.ts";
 import type { Entry } from "../values/entry.ts";
+import { badArgument } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
+import { unexpired } from "./unexpired.ts";
 
 /** The maximum number of keys that one request deletes. */
 const clearRowsMax = 10_000;
-/** The maximum number of requests at the same time. */
-const keysAtOnceMax = 64;
 
 const anyJson = json<unknown>();
 const jsonType = anyJson.contentType;
@@ -48,27 +51,50 @@ export const keyvStore = (kv: Client, { prefix = "keyv/" }: KeyvStoreOptions = {
 export class KeyvStore {
   /** Keyv iterates only over stores whose dialect it knows by name. */
   readonly opts = { dialect: "etcd", url: "" };
-  /** Set by Keyv, which also puts it before every key. */
-  namespace: string | undefined;
   readonly #kv: Client;
   readonly #prefix: string;
+  #namespace: string | undefined;
+  /** The number of Keyvs that have taken this store. */
+  #takers = 0;
+  #hasSeveralNamespaces = false;
+  /** Whether a key has come without the namespace before it. */
+  #hasBareKeys = false;
+  #isOfKeyv6 = false;
+  #hasWarned = false;
 
   constructor(kv: Client, prefix: string) {
     this.#kv = kv;
     this.#prefix = prefix;
   }
 
-  /** Does nothing, because this store emits no events. */
+  /** Set by Keyv 5, which also puts it before every key. Keyv 6 keeps its namespace to itself. */
+  get namespace(): string | undefined {
+    return this.#namespace;
+  }
+
+  set namespace(namespace: string | undefined) {
+    if (this.#takers > 1 && namespace !== this.#namespace) this.#hasSeveralNamespaces = true;
+    this.#namespace = namespace;
+  }
+
+  /** Only Keyv 6 asks for them, when it takes the store. Without any, it passes times to live as Keyv 5 does. */
+  get capabilities(): undefined {
+    this.#isOfKeyv6 = true;
+    return undefined;
+  }
+
+  /** Keyv calls it when it takes the store. This store emits no events. */
   on(): this {
+    this.#takers++;
     return this;
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
-    return valueOf(await this.#kv.get(this.#prefix + key)) as Value | undefined;
+    return valueOf(await this.#kv.get(this.#keyOf(key))) as Value | undefined;
   }
 
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    const entries = await this.#kv.getMany(keys.map((key) => this.#prefix + key));
+    const entries = await this.#kv.getMany(keys.map((key) => this.#keyOf(key)));
     return entries.map((entry) => valueOf(entry) as Value | undefined);
   }
 
@@ -83,8 +109,8 @@ export class KeyvStore {
     }
     const lives = ttl === undefined || ttl === 0 ? {} : { ttl: ttlWithin(ttl) };
     await (typeof value === "string"
-      ? this.#kv.put(this.#prefix + key, value, lives)
-      : this.#kv.put(this.#prefix + key, encodedBy(anyJson, value), {
+      ? this.#kv.put(this.#keyOf(key), value, lives)
+      : this.#kv.put(this.#keyOf(key), encodedBy(anyJson, value), {
           contentType: jsonType,
           ...lives,
         }));
@@ -92,21 +118,21 @@ export class KeyvStore {
   }
 
   async delete(key: string): Promise<boolean> {
-    return (await this.#kv.delete(this.#prefix + key)).deleted;
+    return (await this.#kv.delete(this.#keyOf(key))).deleted;
   }
 
-  /** Resolves to true if at least one of the keys existed. */
+  /**
+   * Resolves to true if all keys existed. For Keyv 6 it resolves to a list with one result for each key, although the
+   * type is the one that Keyv 5 demands.
+   */
   async deleteMany(keys: string[]): Promise<boolean> {
-    let isAny = false;
-    for (let at = 0; at < keys.length; at += keysAtOnceMax) {
-      const some = keys.slice(at, at + keysAtOnceMax).map((key) => this.delete(key));
-      if ((await Promise.all(some)).includes(true)) isAny = true;
-    }
-    return isAny;
+    const results = await Promise.all(keys.map((key) => this.delete(key)));
+    return this.#isOfKeyv6 ? (results as unknown as boolean) : results.every(Boolean);
   }
 
   /** Deletes all keys of the namespace. */
   async clear(): Promise<void> {
+    this.#checkNamespace("clear");
     const prefix = this.#prefixOf(this.namespace);
     for (;;) {
       const { deleted } = await this.#kv.deleteRange({ prefix }, { limit: clearRowsMax });
@@ -115,16 +141,39 @@ export class KeyvStore {
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<[string, Value | undefined], void> {
+    this.#checkNamespace("iterator");
     for await (const entry of this.#kv.list({ prefix: this.#prefixOf(namespace) })) {
+      if (unexpired(entry) === undefined) continue;
       yield [entry.key.slice(this.#prefix.length), valueOf(entry) as Value];
     }
   }
 
+  #keyOf(key: string): string {
+    const whole = this.#prefix + key;
+    if (!whole.startsWith(this.#prefixOf(this.namespace))) this.#hasBareKeys = true;
+    return whole;
+  }
+
+  /** Throws if the store cannot know which keys the caller means. */
+  #checkNamespace(method: "clear" | "iterator"): void {
+    if (!this.#hasSeveralNamespaces && !this.#hasBareKeys) return;
+    const why = this.#hasSeveralNamespaces
+      ? "Keyv 5 has given this store several namespaces; give each Keyv a `keyvStore` of its own"
+      : "they do not begin with the namespace; with `useKeyPrefix: false`, use `namespace: undefined` and give `keyvStore` a `prefix`";
+    const detail = `\`${method}\` cannot find the keys of its Keyv, because ${why}`;
+    // Keyv 5 drops the error of `clear` unless the program listens for errors.
+    if (!this.#hasWarned) console.warn(`kv: ${detail}`);
+    this.#hasWarned = true;
+    throw badArgument(detail, "namespace", method === "clear" ? { outcome: "not_applied" } : {});
+  }
+
   #prefixOf(namespace: string | undefined): string {
-    return namespace === undefined ? this.#prefix : `${this.#prefix}${namespace}:`;
+    return namespace ? `${this.#prefix}${namespace}:` : this.#prefix;
   }
 }
 
 /** Keyv serializes values itself, unless its user turns that off. Then `set` has stored JSON. */
-const valueOf = (entry: Entry | undefined): unknown =>
-  entry?.contentType === jsonType ? entry.json() : entry?.text();
+function valueOf(found: Entry | undefined): unknown {
+  const entry = unexpired(found);
+  return entry?.contentType === jsonType ? entry.json() : entry?.text();
+}

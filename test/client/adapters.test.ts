@@ -9,6 +9,7 @@ import { keyvStore } from "../../client/adapters/keyv.ts";
 import { rateLimiter } from "../../client/adapters/rate-limiter-flexible.ts";
 import { kvErrorOf } from "./errors.ts";
 import { Keyv6, limits, session } from "./libraries.ts";
+import { withSteppedTime } from "./originals/stepped-time.ts";
 import { withStore } from "./store.ts";
 
 test("Better Auth: a value without time left is gone at once, and so is the one before it", () =>
@@ -47,6 +48,60 @@ test("Better Auth: a counter that begins without time is 1, and one that is ther
     assert.equal([await storage.increment("a", 0), await storage.increment("a", -1)], [1, 1]);
     assert.is(await storage.get("a"), null);
     assert.equal([await storage.increment("a", 60), await storage.increment("a", 0)], [1, 2]);
+  }));
+
+test("Better Auth: a code or a counter whose time is over is gone before the cluster deletes it", () =>
+  withSteppedTime(async (kv, pass) => {
+    const storage = secondaryStorage(kv);
+    await storage.set("code", "1234", 10);
+    assert.equal([await storage.increment("a", 10), await storage.increment("a", 10)], [1, 2]);
+    await pass(10_001);
+    assert.equal([await storage.get("code"), await storage.getAndDelete("code")], [null, null]);
+    assert.equal([await storage.increment("a", 10), await storage.increment("a", 10)], [1, 2]);
+  }));
+
+test("Keyv 5: `clear` is refused if the store cannot know the keys of its caller", () =>
+  withStore(async (kv, { rows }) => {
+    const [store, options] = [keyvStore(kv), { throwOnErrors: true }];
+    const sharing = ["a", "b"].map((namespace) => new Keyv({ store, namespace, ...options }));
+    const bare = new Keyv({ store: keyvStore(kv), useKeyPrefix: false, ...options });
+    for (const keyv of [...sharing, bare]) {
+      await keyv.set("key", 1);
+      const { message } = await kvErrorOf(keyv.clear());
+      assert.match(message, keyv === bare ? "useKeyPrefix" : "several namespaces");
+      await kvErrorOf(keyv.iterator?.(undefined).next() ?? Promise.resolve());
+    }
+    assert.is(rows.size, 3);
+  }));
+
+test("Keyv 5: `clear` works for two users of one namespace, after a new name, and without a namespace", () =>
+  withStore(async (kv, { rows }) => {
+    await kv.put("keyv/other:key", "");
+    const store = keyvStore(kv);
+    const [one, renamed] = [new Keyv({ store }), new Keyv({ store: keyvStore(kv) })];
+    renamed.namespace = "new";
+    const bare = new Keyv(keyvStore(kv, { prefix: "bare/" }), {
+      useKeyPrefix: false,
+      namespace: undefined as never,
+    });
+    for (const keyv of [one, new Keyv({ store }), renamed, bare]) {
+      await keyv.set("key", 1);
+      await keyv.clear();
+      assert.equal([...rows.keys()], ["keyv/other:key"]);
+    }
+  }));
+
+test("Keyv: `deleteMany` deletes the keys of its call, and tells Keyv 6 which ones existed", () =>
+  withStore(async (kv, { rows }) => {
+    const keyv = new Keyv6({ store: keyvStore(kv) });
+    await keyv.set("there", 1);
+    assert.equal(await keyv.deleteMany(["there", "missing"]), [true, false]);
+    const store = keyvStore(kv);
+    const keys = Array.from({ length: 200 }, (_, at) => String(at));
+    await Promise.all(keys.map((key) => store.set(key, "")));
+    const deleting = store.deleteMany(keys);
+    keys.fill("other");
+    assert.equal([await deleting, rows.size], [true, 0]);
   }));
 
 test("Keyv: 0 is no time, a negative one is over", () =>

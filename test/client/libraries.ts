@@ -11,10 +11,11 @@ const load = createRequire(import.meta.url);
 
 export interface Session {
   visits?: number;
+  save(done: (error?: unknown) => void): void;
   destroy(done: (error?: unknown) => void): void;
 }
 
-interface SessionStore {
+export interface LibrarySessionStore {
   get(id: string, done: (error?: unknown, session?: object) => void): void;
   set(id: string, session: object, done: (error?: unknown) => void): void;
   touch(id: string, session: object, done: (error?: unknown) => void): void;
@@ -27,7 +28,8 @@ type Middleware = (...parts: [...Parameters<RequestListener>, (error?: unknown) 
 
 export const session = load("express-session") as {
   (options: object): Middleware;
-  readonly Store: abstract new () => SessionStore;
+  readonly Store: abstract new () => LibrarySessionStore;
+  readonly MemoryStore: new () => LibrarySessionStore;
 };
 
 export interface Consumption {
@@ -48,6 +50,7 @@ interface Limiter {
 
 export const limits = load("rate-limiter-flexible") as {
   readonly RateLimiterEtcdNonAtomic: new (options: object) => Limiter;
+  readonly RateLimiterMemory: new (options: object) => Limiter;
   readonly RateLimiterRes: new () => Consumption;
 };
 

@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { sessionStore } from "../../client/adapters/express-session.ts";
 import { rateLimiter } from "../../client/adapters/rate-limiter-flexible.ts";
 import { limits, session, type Consumption, type Session } from "./libraries.ts";
+import { withSteppedTime } from "./originals/stepped-time.ts";
 import { withStore } from "./store.ts";
 
 /** Counts the visits of a browser in its session. `/out` ends the session. */
@@ -20,6 +21,7 @@ async function withShop(
       const { session: own, url } = request as typeof request & { session: Session };
       if (error !== undefined) response.end("failed");
       else if (url === "/out") own.destroy((reason) => response.end(`out ${String(reason)}`));
+      else if (url === "/save") own.save(() => response.end(String(own.visits)));
       else if (url === "/look") response.end(String(own.visits));
       else response.end(String((own.visits = (own.visits ?? 0) + 1)));
     });
@@ -56,6 +58,35 @@ test("express-session keeps its sessions in the store, for as long as their cook
       assert.is(await visit("/out"), "out null");
       assert.is(store.rows.size, 0);
     });
+  }));
+
+test("a rolling session that is saved after several visits stays", () =>
+  withSteppedTime(async (kv, pass) => {
+    const options = { store: sessionStore(session, kv), rolling: true, cookie: { maxAge: 2_000 } };
+    await withShop(options, async (visit) => {
+      await visit("/");
+      for (const path of ["/look", "/look", "/look", "/save", "/look"]) {
+        await pass(700);
+        assert.is(await visit(path), "1", path);
+      }
+    });
+  }));
+
+test("a touch stores the cookie of its call, and undoes no other request's write or logout", () =>
+  withStore(async (kv) => {
+    const sessions = sessionStore(session, kv);
+    const stored = async (): Promise<unknown> => (await kv.get("session/a"))?.json();
+    const cookie = { path: "/first" };
+    const touch = () => new Promise((resolve) => sessions.touch("a", { cookie }, resolve));
+    await new Promise((resolve) => sessions.set("a", { cookie: {}, visits: 1 }, resolve));
+    const touching = touch();
+    cookie.path = "/later";
+    await touching;
+    assert.equal(await stored(), { cookie: { path: "/first" }, visits: 1 });
+    await Promise.all([touch(), kv.put("session/a", '{"visits":2}')]);
+    assert.equal(await stored(), { visits: 2 });
+    await Promise.all([touch(), kv.delete("session/a")]);
+    assert.is(await stored(), undefined);
   }));
 
 test("a session whose cookie ends with the browser, by `expires = false` too, stays", () =>

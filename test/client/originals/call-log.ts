@@ -67,3 +67,28 @@ export function assertSameLines(adapter: readonly string[], original: readonly s
   );
   assert.is(adapter.length, original.length);
 }
+
+/** The name of a method and its arguments. */
+export type DrawnCall = readonly [method: string, ...given: unknown[]];
+
+export const callMethod = (target: object, [method, ...given]: DrawnCall): unknown =>
+  Reflect.apply(Reflect.get(target, method) as () => unknown, target, given);
+
+interface Rivals<Store> {
+  readonly adapter: Store;
+  readonly original: Store;
+  readonly make: (store: Store, call: DrawnCall) => unknown;
+}
+
+/** Makes the calls on both stores, one after the other, and compares their outcomes. */
+export async function assertSameCalls<Store>(
+  calls: readonly DrawnCall[],
+  { adapter, original, make }: Rivals<Store>,
+): Promise<void> {
+  const linesOn = async (store: Store): Promise<string[]> => {
+    const log = new CallLog();
+    for (const call of calls) await log.note(described(call), () => make(store, call));
+    return log.lines;
+  };
+  assertSameLines(await linesOn(adapter), await linesOn(original));
+}
