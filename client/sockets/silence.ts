@@ -34,7 +34,7 @@ const handshakeFailures: readonly (readonly [RegExp, remedy: string])[] = [
     "the node admits only clients with a certificate; send yours with a `fetch` of your own",
   ],
   [
-    /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|InvalidContentType/,
+    /server speak TLS|WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|InvalidContentType/,
     "the port does not speak HTTPS; begin the endpoint with http://",
   ],
 ];
