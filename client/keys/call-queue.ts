@@ -2,7 +2,8 @@
  * Collects calls that can share a request.
  *
  *   1. A call waits until the runtime has handled the events that came in with it.
- *   2. All waiting calls go into one request. A call that is alone becomes a plain request.
+ *   2. All waiting calls go into one request. A call that is alone becomes a plain request. The request is sent in the
+ *      asynchronous context of its first call.
  *   3. While four requests have no answer, further calls wait for the next answer. So requests grow with the load.
  *   4. If a request fails, and no other one had an answer for the time of a call, the calls that have waited for that
  *      long fail with it. Otherwise the queue would grow while no node answers.
@@ -11,13 +12,10 @@
 import { LastAnswer, notSent } from "../requests/last-answer.ts";
 import { abortedBy } from "../requests/limit.ts";
 import { KvError } from "../values/error.ts";
+import { soon, thisContext } from "../values/event-loop.ts";
 
 /** The maximum number of requests without an answer. */
 const requestsMax = 4;
-
-/** Calls `run` after the events that are there. Kept from the start, because test libraries replace it with the timers. */
-const soon: (run: () => void) => unknown =
-  (globalThis as { setImmediate?: (run: () => void) => unknown }).setImmediate ?? queueMicrotask;
 
 /** A call that has to be sent again, because the answer had no room for its result. */
 export const again = Symbol("again");
@@ -44,6 +42,8 @@ interface Waiting<T, R> {
   readonly sinceMs: number;
   readonly resolve: (result: R) => void;
   readonly reject: (error: unknown) => void;
+  /** Runs code in the asynchronous context of the call. */
+  readonly inContext: (run: () => void) => void;
   /** Called when the signal aborts. Null without a signal. */
   abort: (() => void) | null;
 }
@@ -63,7 +63,16 @@ export class CallQueue<T, R> {
   call(item: T, signal: AbortSignal | undefined): Promise<R> {
     return new Promise((resolve, reject) => {
       const sinceMs = performance.now();
-      const call: Waiting<T, R> = { item, signal, sinceMs, resolve, reject, abort: null };
+      const inContext = thisContext();
+      const call: Waiting<T, R> = {
+        item,
+        signal,
+        sinceMs,
+        resolve,
+        reject,
+        inContext,
+        abort: null,
+      };
       this.#waiting.push(call);
       if (signal !== undefined) this.#listen(call, signal);
       this.#flushSoon();
@@ -90,12 +99,14 @@ export class CallQueue<T, R> {
       while (this.#requests < requestsMax && this.#waiting.length > 0) {
         const calls = this.#waiting.splice(0, this.#sender.fitting(this.#waiting));
         this.#requests++;
-        void this.#send(calls).finally(() => {
-          this.#requests--;
-          this.#flushSoon();
-        });
+        calls[0]?.inContext(() => void this.#send(calls).finally(() => this.#ended()));
       }
     });
+  }
+
+  #ended(): void {
+    this.#requests--;
+    this.#flushSoon();
   }
 
   /** Never rejects. */
@@ -115,7 +126,7 @@ export class CallQueue<T, R> {
     } catch (error) {
       if (this.#sender.isForSome(error)) {
         this.#lastAnswer.came();
-        for (const call of calls) void this.#sendAlone(call);
+        for (const call of calls) call.inContext(() => void this.#sendAlone(call));
         return;
       }
       for (const call of calls) {

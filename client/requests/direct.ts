@@ -5,6 +5,7 @@ import { eventOf, type Observer } from "./observer.ts";
 import { encodedRequest, type PlainRequest } from "../sockets/request.ts";
 import { FetchRoutes, isFetchReplaced, netOfRuntime, type Net } from "../sockets/runtime.ts";
 import { Sockets } from "../sockets/sockets.ts";
+import { thisContext } from "../values/event-loop.ts";
 
 export interface DirectOptions {
   /** Whether the node may execute the request twice. */
@@ -44,9 +45,11 @@ export class DirectRequests implements DirectPort {
     if (!this.#routes.isDirect(host) || !this.#sockets.canAsk(origin)) return null;
     const bytes = encodedRequest(host, request);
     if (bytes === null) return null;
-    const url = origin + request.path;
-    const onEnd =
-      this.#observer === null ? undefined : eventOf(this.#observer, request.method, url);
+    if (this.#observer === null) return this.#sockets.ask(origin, { ...options, bytes });
+    const end = eventOf(this.#observer, request.method, origin + request.path);
+    // The events of a socket have the context of the call that has opened it.
+    const inContext = thisContext();
+    const onEnd: typeof end = (status, error) => inContext(() => end(status, error));
     return this.#sockets.ask(origin, { ...options, bytes, onEnd });
   }
 }

@@ -5,6 +5,8 @@
  * Node.js lets a program replace what `fetch` connects with. Requests then go over `fetch`.
  */
 
+import { isOfRuntime } from "../values/event-loop.ts";
+
 /** The parts of `node:net` that the client uses. Its types are not imported, because browsers do not have them. */
 export interface Net {
   connect(options: {
@@ -42,7 +44,7 @@ interface Runtime {
 
 const runtime = globalThis as Runtime;
 /** Null if the program has replaced the global `fetch` before it imports the client. */
-const ownFetch = isOfRuntime(globalThis.fetch) ? globalThis.fetch : null;
+const ownFetch = isOfRuntime(globalThis.fetch, "fetch") ? globalThis.fetch : null;
 /**
  * The names under which Node.js keeps what `fetch` connects with, and under which the package `undici` replaces it.
  * Since version 26 it is under the second name, and a wrapper of it is under the first.
@@ -56,15 +58,6 @@ export function netOfRuntime(): Net | null {
   // A Cloudflare Worker must not use a connection for two requests that it serves.
   if (runtime.navigator?.userAgent === "Cloudflare-Workers") return null;
   return (runtime.process?.getBuiltinModule?.("node:net") as Net | undefined) ?? null;
-}
-
-/**
- * The runtimes' own `fetch` is a function of that name. A mock has another source text, except on Bun, where it has a
- * property `mock`.
- */
-function isOfRuntime(given: unknown): boolean {
-  if (typeof given !== "function" || "mock" in given) return false;
-  return /^(?:async )?function fetch\(/.test(Function.prototype.toString.call(given));
 }
 
 /** The program has given the global `fetch` another meaning, as tests do. */
@@ -102,15 +95,39 @@ export class FetchRoutes {
   }
 }
 
-/** The class with which `fetch` connects. `Agent` is the one that it has from the start. */
+/** The class with which `fetch` connects. `Agent` is the one that it has from the start, without options. */
 function connectorOfFetch(): string {
   let connector = "Agent";
   for (const symbol of dispatcherSymbols) {
     const dispatcher = (globalThis as unknown as Record<symbol, object | undefined>)[symbol];
     const name = dispatcher?.constructor.name ?? "Agent";
     if (name !== "Agent" && name !== "Dispatcher1Wrapper") connector = name;
+    else if (name === "Agent" && dispatcher !== undefined && isConfigured(dispatcher)) return "own";
   }
   return connector;
+}
+
+const configured = new WeakMap<object, boolean>();
+
+/** Whether a program has made this `Agent` with options, or has added interceptors. It keeps both under symbols. */
+function isConfigured(agent: object): boolean {
+  const known = configured.get(agent);
+  if (known !== undefined) return known;
+  const fields = agent as Readonly<Record<symbol | "dispatch", unknown>>;
+  const field = (name: string): unknown => {
+    const symbol = Object.getOwnPropertySymbols(agent).find(
+      ({ description }) => description === name,
+    );
+    return symbol === undefined ? undefined : fields[symbol];
+  };
+  const options = Object.values(field("options") ?? {});
+  const { name: factory = "defaultFactory" } = (field("factory") ?? {}) as { name?: string };
+  const is =
+    options.some((value) => value !== undefined && value !== Infinity) ||
+    factory !== "defaultFactory" ||
+    fields.dispatch !== (Object.getPrototypeOf(agent) as typeof fields).dispatch;
+  configured.set(agent, is);
+  return is;
 }
 
 const isNode = runtime.Bun === undefined && runtime.Deno === undefined;
