@@ -191,8 +191,7 @@ export class RequestLoop {
   async #askEach(call: Call, progress: Progress): Promise<Reply | null> {
     const { limit, misses, eachNodeOnce, timeoutMs } = progress;
     const { endpoints } = this.#options;
-    const mayOverlap = call.repeatable && call.isExclusive !== true && call.isUncut !== true;
-    const isParallel = eachNodeOnce && mayOverlap;
+    const isParallel = eachNodeOnce && mayOverlap(call);
     const staleMs = Math.max(shareMsMin, timeoutMs / connectionsTriedMax);
     const turnMs = Math.min(turnMsMax, Math.ceil(timeoutMs / endpoints.count));
     const asked = new Set<string>();
@@ -207,7 +206,8 @@ export class RequestLoop {
         }
         if (newest === null || running.size === 0) return null;
         const hasMore = endpoints.candidates().some((each) => !asked.has(each));
-        const isDoubted: boolean = !hasMore && mayOverlap && !isHeld(call) && newest.mayBeStale;
+        const isDoubted: boolean =
+          !hasMore && mayOverlap(call) && !isHeld(call) && newest.mayBeStale;
         const patienceMs = isDoubted ? staleMs : hasMore && isParallel ? turnMs : null;
         const exchange = await firstEnded(running, patienceMs);
         if (exchange === null) {
@@ -264,9 +264,12 @@ export class RequestLoop {
     const left = Math.max(1, endpoints.count - asked.size);
     const needsNewConnection = asked.has(url);
     asked.add(url);
+    // A write that must not be repeated waits for its answer as long as there is time. With `eachNodeOnce`, so does the last
+    // node, and a node whose request goes on beside the next one.
+    const mayLeave = call.repeatable && (!eachNodeOnce || (left > 1 && !mayOverlap(call)));
     const times = timesOf(call, {
       leftMs: limit.leftMs,
-      left: eachNodeOnce ? 1 : left,
+      left: mayLeave || !eachNodeOnce ? left : 1,
       timeoutMs,
     });
     const { method, body, repeatable } = call;
@@ -274,8 +277,6 @@ export class RequestLoop {
     const request = { method, path, headers: this.#headers(url, call), body };
     const isOnce = !repeatable || call.isExclusive === true;
     const connectMs = isOnce && left > 1 ? turnMs : undefined;
-    // A write that must not be repeated waits for its answer as long as there is time.
-    const mayLeave = repeatable && !eachNodeOnce;
     const shareMs = mayLeave ? times.shareMs + times.waitMs : Infinity;
     if (isPlain(call)) {
       const bounds = { repeatable, connectMs, needsNewConnection };
@@ -374,6 +375,10 @@ export class RequestLoop {
     return requestHeaders(headers, { token: token.current, cluster: pin?.id ?? proved });
   }
 }
+
+/** Whether two requests of the call may be under way at the same time. */
+const mayOverlap = ({ repeatable, isExclusive, isUncut }: Call): boolean =>
+  repeatable && isExclusive !== true && isUncut !== true;
 
 /** Whether the node is asked to wait before it answers. */
 const isHeld = ({ waitMs = 0 }: Call): boolean => waitMs > 0;

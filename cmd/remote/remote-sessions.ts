@@ -2,7 +2,7 @@
 
 import type { Client, RawRequest, Reply } from "../../client/client.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
-import { jsonHeaders } from "../../client/requests/request-parts.ts";
+import { jsonHeaders, newIdempotencyKey } from "../../client/requests/request-parts.ts";
 import { waitMsMax } from "../../server/commands/command.ts";
 import { valueJson } from "../../server/format/json-row.ts";
 import { pathOfQueue } from "../../server/format/key-path.ts";
@@ -84,12 +84,8 @@ export class RemoteSessions implements SessionPort {
   #enterOnce(
     queue: QueueName,
     { value, lease, ttlMs, waitMs, keepsPlace = false }: Entering,
-    {
-      idempotencyKey = false,
-      signal,
-    }: Omit<SessionWrite, "idempotencyKey"> & {
-      readonly idempotencyKey?: string | false;
-    },
+    // With a key, a wait goes on with another node if its node fails.
+    { idempotencyKey = waitMs > 0 ? newIdempotencyKey() : undefined, signal }: SessionWrite,
   ): Promise<EnterAnswer> {
     const body = jsonBody({
       ...(lease === null ? { ttl: `${ttlMs}ms` } : { lease }),
@@ -102,7 +98,10 @@ export class RemoteSessions implements SessionPort {
     const call = { method: "POST", path: pathOf(queue), ...body, ...how } as const;
     return answered(async () => {
       const until = signal === undefined ? {} : { signal };
-      const reply = await this.#kv.request(call, { ...until, idempotencyKey });
+      const reply = await this.#kv.request(call, {
+        ...until,
+        idempotencyKey: idempotencyKey ?? false,
+      });
       const { token, lease: given } = numbersIn(reply, ["token", "lease"], "unknown");
       const entered = { token, lease: given };
       return reply.status === 202 ? { ...entered, isWaiting: true as const } : entered;

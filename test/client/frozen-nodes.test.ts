@@ -24,6 +24,16 @@ test("with each node asked once, a frozen node costs one turn, and its request g
   assert.is(keys[0], keys[1]);
 });
 
+test("with each node asked once, a frozen node does not keep a job from its taker", async () => {
+  const noJob = () => new Response('{"job":null}');
+  const { kv, asked } = fakeClient((each) => (isFirst(each) ? silent() : noJob()), {
+    ...once,
+    timeout: "5s",
+  });
+  assert.is(await kv.jobs("q").take(), undefined);
+  assert.is(asked.length, 2);
+});
+
 test("with each node asked once, a call ends when all have been asked", async () => {
   const { kv, asked } = fakeClient(() => "refused", once);
   const error = await kvErrorOf(kv.put("k", "v"));

@@ -74,7 +74,7 @@ test("a wait that is longer than a node waits goes on with the same place", asyn
   const answers = [202, 202, 200];
   const request: Client["request"] = async ({ body }, options) => {
     bodies.push(JSON.parse(String(body)));
-    assert.is(options?.idempotencyKey, bodies.length === 1 ? "k" : false);
+    assert.match(String(options?.idempotencyKey), bodies.length === 1 ? /^k$/ : /^[0-9a-f]{32}$/);
     const json = bytes('{"name":"a","token":7,"lease":7}');
     return { status: answers[bodies.length - 1] ?? 500, headers: new Headers(), bytes: json };
   };

@@ -1,18 +1,19 @@
-/** Calls of the client library that wait, while a node is frozen and while another cluster takes over the addresses. */
+/** Calls and commands that wait, while a node is frozen and while another cluster takes over the addresses. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type ConnectOptions } from "../../client/client.ts";
 import { kvErrorOf } from "../client/errors.ts";
 import { Cluster, formationMs, type ClusterNode } from "./cluster.ts";
+import { commandLineOf } from "./executable.ts";
+import { KvProcess } from "./process.ts";
 import { scenario, type Scope } from "./scope.ts";
 import { until } from "./wait.ts";
 
+const addressOf = ({ httpPort }: ClusterNode): string => `127.0.0.1:${httpPort}`;
+
 function clientOf(scope: Scope, nodes: readonly ClusterNode[], options: ConnectOptions = {}) {
-  const kv = connect(
-    nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`),
-    options,
-  );
+  const kv = connect(nodes.map(addressOf), options);
   scope.onEnd(() => kv.close());
   return kv;
 }
@@ -33,9 +34,18 @@ scenario("waits leave a frozen leader", async (scope) => {
   const changed = kv.get("k", { wait: "1h" });
   const taken = kv.jobs("q").take({ wait: "1h" });
   const locked = kv.lock("l", { ttl: "1m" });
-  const lock = async () => (await leader.ask("GET", "/v1/locks/l")).json();
+  const lock = async (name = "l") => (await leader.ask("GET", `/v1/locks/${name}`)).json();
   await until("the lock has a waiter", formationMs, async () => (await lock())["waiting"] === 1);
   await until("the read has its revision", formationMs, () => statuses.has(304));
+
+  const heldForCommand = await other.lock("c", { ttl: "1m" });
+  const endpoints = [leader, ...followers].map(addressOf).join();
+  const words = ["lock", "acquire", "c", "--wait", "1h", "--endpoints", endpoints];
+  const command = new KvProcess(scope, {
+    name: "kv lock",
+    command: [...commandLineOf("executable"), ...words],
+  });
+  await until("the command waits", formationMs, async () => (await lock("c"))["waiting"] === 1);
 
   leader.process.signal("SIGSTOP");
   const { revision } = await other.put("k", "new");
@@ -44,6 +54,8 @@ scenario("waits leave a frozen leader", async (scope) => {
   await mirror.reached(revision);
   assert.equal([(await changed)?.text(), (await taken)?.text()], ["new", "job"]);
   const { token } = await locked;
+  await heldForCommand.release();
+  assert.is((await command.endsWithin(60_000)).code, 0);
 
   leader.process.signal("SIGCONT");
   await cluster.whole();
