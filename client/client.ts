@@ -55,6 +55,7 @@ import { newLease } from "./locks/new-lease.ts";
 import { Mirror, type MirrorOptions, type MirrorPort } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
 import { optionsAtCall } from "./requests/options.ts";
+import { checkOptions } from "./requests/option-names.ts";
 import { observed } from "./requests/observer.ts";
 import type {
   CallOptions,
@@ -69,13 +70,7 @@ import type {
   WaitOptions,
   WriteCallOptions,
 } from "./requests/options.ts";
-import {
-  checkChange,
-  checkCodec,
-  checkKeys,
-  checkOptions,
-  checkSelection,
-} from "./known-options.ts";
+import { checkChange, checkCodec, checkKeys, checkSelection } from "./known-options.ts";
 import { follow, type LineReader } from "./watch/line-stream.ts";
 import { listingOf, type Listing } from "./keys/listing.ts";
 import { jsonOf } from "./requests/reply.ts";
@@ -194,6 +189,7 @@ export class Client {
   readonly #closing = new AbortController();
   readonly #signal: AbortSignal;
   readonly #idempotencyKeys: boolean;
+  readonly #eachNodeOnce: boolean;
   readonly #warn: (message: string) => void;
   readonly #keys: KeyCalls;
   readonly #objects: ObjectsInUse;
@@ -207,6 +203,8 @@ export class Client {
     const { signal } = options;
     const warn = options.warn ?? ((message) => console.warn(message));
     this.#warn = warn;
+    checkOptions("connect", options, warn);
+    this.#eachNodeOnce = options.eachNodeOnce ?? false;
     const { onRequest, fetch: own = (url, init) => fetch(url, init) } = options;
     const observer = onRequest === undefined ? null : { onRequest, warn };
     const send: Fetch = observer === null ? own : observed(own, observer);
@@ -225,7 +223,7 @@ export class Client {
     const timeoutMs = millisecondsOf(options.timeout ?? timeoutMsDefault, "timeout");
     this.#requests = new RequestLoop({
       ...{ ...connection, isInProcess: local !== null },
-      eachNodeOnce: options.eachNodeOnce ?? false,
+      eachNodeOnce: this.#eachNodeOnce,
       discovery: options.discover === false ? null : new Discovery(connection),
       timeoutMs,
     });
@@ -235,6 +233,7 @@ export class Client {
       timeoutMs,
       closing: this.#signal,
       // A program that sends the requests itself sees one request for each call.
+      warn,
       sharesRequests: () => !hasOwnFetch && (local !== null || !isFetchReplaced()),
       ask: (call) => this.#requests.ask(call),
       request: (request, asked) => this.#request(request, asked),
@@ -242,12 +241,12 @@ export class Client {
     });
     this.series = new Series({
       read: (request, asked) => this.#read(request, asked),
-      request: (request, asked) => this.request(request, asked),
+      request: (request, asked) => this.#request(request, asked),
       warn,
       closing: this.#signal,
     });
     this.#objects = fetchedObjects(this, warn);
-    this.cluster = new ClusterAdmin(this);
+    this.cluster = new ClusterAdmin(this, warn);
   }
 
   /** Returns the status of one node, with its view of the cluster. */
@@ -269,7 +268,7 @@ export class Client {
     value: Value,
     options: PutOptions = {},
   ): Promise<{ readonly revision: number }> {
-    checkOptions(options, "not_applied");
+    checkOptions("put", options, this.#warn);
     const { revision } = await this.#keys.put(key, valueCopyOf(value), optionsAtCall(options));
     return { revision };
   }
@@ -282,6 +281,7 @@ export class Client {
     key: string,
     options: GetOptions & Partial<WaitOptions> = {},
   ): Promise<Entry | undefined | null> {
+    checkOptions("get", options, this.#warn);
     return this.#keys.get(key, optionsAtCall(options));
   }
 
@@ -290,6 +290,7 @@ export class Client {
    * transaction reads keys at one moment.
    */
   async getMany(keys: readonly string[], options: GetOptions = {}): Promise<(Entry | undefined)[]> {
+    checkOptions("getMany", options, this.#warn);
     checkKeys(keys);
     return this.#keys.getMany([...keys], optionsAtCall(options));
   }
@@ -304,6 +305,7 @@ export class Client {
     change: ChangeOf<Entry | undefined, Value>,
     options: UpdateOptions = {},
   ): Promise<Entry | undefined> {
+    checkOptions("update", options, this.#warn);
     checkChange(change);
     return this.#keys.update(key, change, optionsAtCall(options));
   }
@@ -312,6 +314,7 @@ export class Client {
     key: string,
     options: DeleteOptions = {},
   ): Promise<{ readonly deleted: boolean; readonly revision: number }> {
+    checkOptions("delete", options, this.#warn);
     return this.#keys.delete(key, optionsAtCall(options));
   }
 
@@ -320,18 +323,18 @@ export class Client {
    * the listing may be missing from it. `revision` of the listing is the place from which to watch.
    */
   list(options: ListOptions = {}): Listing<Entry> {
-    checkOptions(options);
+    checkOptions("list", options, this.#warn);
     return listingOf(this.#keys.list(optionsAtCall(options)), entryOfJson);
   }
 
   /** Does what `list` does, without the values. */
   keys(options: ListOptions = {}): Listing<string> {
-    checkOptions(options);
+    checkOptions("keys", options, this.#warn);
     return listingOf(this.#keys.list({ ...options, keysOnly: true }), ({ key }) => key);
   }
 
   async count(selection: Selection & GetOptions = {}): Promise<number> {
-    checkOptions(selection);
+    checkOptions("count", selection, this.#warn);
     return this.#keys.count(optionsAtCall(selection));
   }
 
@@ -344,6 +347,8 @@ export class Client {
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
     checkSelection(selection, "not_applied");
+    checkOptions("the selection of deleteRange", selection, this.#warn);
+    checkOptions("deleteRange", options, this.#warn);
     return this.#keys.deleteRange(optionsAtCall(selection), optionsAtCall(options));
   }
 
@@ -356,6 +361,7 @@ export class Client {
     by: Integer = 1,
     options: IncrementOptions = {},
   ): Promise<{ readonly value: Integer; readonly revision: number }> {
+    checkOptions("incr", options, this.#warn);
     return this.#keys.incr(key, by, optionsAtCall(options));
   }
 
@@ -365,11 +371,13 @@ export class Client {
     ttl: Duration,
     options: WriteCallOptions = {},
   ): Promise<Entry | undefined> {
+    checkOptions("touch", options, this.#warn);
     return this.#keys.touch(key, ttl, optionsAtCall(options));
   }
 
   /** Deletes a key and resolves to its last entry, atomically. Undefined if the key did not exist. */
   async getAndDelete(key: string, options: WriteCallOptions = {}): Promise<Entry | undefined> {
+    checkOptions("getAndDelete", options, this.#warn);
     return this.#keys.getAndDelete(key, optionsAtCall(options));
   }
 
@@ -386,6 +394,8 @@ export class Client {
    */
   watch(selection: WatchSelection, options: CallOptions = {}): AsyncGenerator<Change, void> {
     checkSelection(selection);
+    checkOptions("the selection of watch", selection, this.#warn);
+    checkOptions("watch", options, this.#warn);
     const { signal } = options;
     return watch(
       this.#requests,
@@ -401,7 +411,7 @@ export class Client {
   mirror(options?: MirrorOptions): Promise<Mirror>;
   mirror<E>(options: MirrorOptions, view: MirrorView<E>): Promise<Mirror<E>>;
   async mirror<E>(options: MirrorOptions = {}, view?: MirrorView<E>): Promise<unknown> {
-    checkOptions(options);
+    checkOptions("mirror", options, this.#warn);
     const port: MirrorPort = {
       pages: (asked) => this.#keys.list(asked),
       requests: this.#requests,
@@ -415,7 +425,8 @@ export class Client {
   }
 
   /** Creates a lease, which the client keeps alive until `end`. The keys that are put with it end with it. */
-  lease(ttl: Duration, options: CallOptions = {}): Promise<Lease> {
+  async lease(ttl: Duration, options: CallOptions = {}): Promise<Lease> {
+    checkOptions("lease", options, this.#warn);
     return newLease(this.#locks, ttl, options);
   }
 
@@ -424,12 +435,14 @@ export class Client {
    * block. Rejects with `conflict` if other clients hold the lock for all of `wait`.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    checkOptions("lock", options, this.#warn);
     const [lock] = await acquire(this.#locks, { kind: "lock", name }, options);
     return new Lock(...lock);
   }
 
   /** Waits in a queue until this client leads. All clients can read the `value` of the leader. */
   async campaign(name: string, value: Value, options: LockOptions = {}): Promise<Leadership> {
+    checkOptions("campaign", options, this.#warn);
     const own = ArrayBuffer.isView(value) ? valueCopyOf(value) : value;
     const won = await acquire(this.#locks, { kind: "election", name, value: own }, options);
     return new Leadership(...won, this.#locks);
@@ -437,6 +450,7 @@ export class Client {
 
   /** Resolves to undefined if the election has no leader. */
   async leader(name: string, options: CallOptions = {}): Promise<Leader | undefined> {
+    checkOptions("leader", options, this.#warn);
     const path = lockPath("election", name);
     return leaderIn(jsonOf(await this.#read({ path }, options)));
   }
@@ -459,7 +473,9 @@ export class Client {
       add: (call) => this.request(call, { idempotencyKey: newIdempotencyKey() }),
       write: (call) => this.#locks.enter(call),
       writeUncut: (call) => this.#locks.enter({ ...call, isUncut: true }),
-      claim: (call, signal) => this.#locks.repeat({ ...call, signal, isUncut: true }),
+      // With `eachNodeOnce`, a frozen node would keep the claim for all of its time.
+      claim: (call, signal) =>
+        this.#locks.repeat({ ...call, signal, isUncut: true, isExclusive: this.#eachNodeOnce }),
       read: (path) => this.request({ method: "GET", path }),
       wait: (call, signal) => this.#read({ ...call, isWaiting: true }, { signal }),
       warn: this.#warn,
@@ -488,6 +504,7 @@ export class Client {
    * method of their own. A `fetch` that parses URLs removes the path segments `.` and `..`.
    */
   async request(request: RawRequest, options: RequestOptions = {}): Promise<Reply> {
+    checkOptions("request", options, this.#warn);
     return this.#request(requestAtCall(request), options);
   }
 
@@ -523,6 +540,7 @@ export class Client {
    * not change anything.
    */
   async open(request: RawRequest, options: CallOptions = {}): Promise<Response> {
+    checkOptions("open", options, this.#warn);
     const call = { ...requestAtCall(request), ...options, write: false, repeatable: true };
     return (await this.#requests.open(call)).response;
   }
@@ -532,6 +550,7 @@ export class Client {
    * for streams without a method of their own.
    */
   follow<T>(reader: LineReader<T>, options: CallOptions = {}): AsyncGenerator<readonly T[], never> {
+    checkOptions("follow", options, this.#warn);
     const { signal } = options;
     return follow(this.#requests, reader, signal ? [this.#signal, signal] : [this.#signal]);
   }

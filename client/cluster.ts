@@ -3,6 +3,7 @@
 import type { RawRequest, Reply } from "./requests/call.ts";
 import { badArgument } from "./values/error.ts";
 import type { CallOptions, RequestOptions } from "./requests/options.ts";
+import { checkOptions } from "./requests/option-names.ts";
 import { jsonOf, notOfNode } from "./requests/reply.ts";
 import { jsonHeaders } from "./requests/request-parts.ts";
 
@@ -78,9 +79,11 @@ const backupMsMax = 600_000;
  */
 export class ClusterAdmin {
   readonly #port: RequestPort;
+  readonly #warn: (message: string) => void;
 
-  constructor(port: RequestPort) {
+  constructor(port: RequestPort, warn: (message: string) => void) {
     this.#port = port;
+    this.#warn = warn;
   }
 
   /** Returns the status of one node, with its view of the cluster. */
@@ -132,9 +135,10 @@ export class ClusterAdmin {
 
   /** Resolves when the node with this id leads. */
   async transferLeadership(to: number, options: CallOptions = {}): Promise<void> {
+    checkOptions("cluster.transferLeadership", options, this.#warn);
     const body = JSON.stringify({ to });
     const call = { method: "POST", path: "/v1/transfer", headers: jsonHeaders, body } as const;
-    await this.#port.request({ ...call, isExclusive: true }, { ...options, idempotencyKey: false });
+    await this.#port.request({ ...call, isExclusive: true }, withoutKey(options));
   }
 
   /**
@@ -142,9 +146,10 @@ export class ClusterAdmin {
    * history of its own. To reach a certain node, connect to its address alone with `discover: false`.
    */
   async compact(revision?: number, options: CallOptions = {}): Promise<CompactionResult> {
+    checkOptions("cluster.compact", options, this.#warn);
     const body = JSON.stringify({ revision });
     const call = { method: "POST", path: "/v1/compact", headers: jsonHeaders, body } as const;
-    const json = jsonOf(await this.#port.request(call, { ...options, idempotencyKey: false }));
+    const json = jsonOf(await this.#port.request(call, withoutKey(options)));
     if (typeof json["nodeId"] !== "number") throw notOfNode("unknown");
     return json as unknown as CompactionResult;
   }
@@ -159,8 +164,10 @@ export class ClusterAdmin {
 
   async #change(
     { json, ...call }: Pick<RawRequest, "method" | "path"> & { readonly json?: object },
-    { revision, signal }: MemberChangeOptions,
+    options: MemberChangeOptions,
   ): Promise<ClusterMembers> {
+    checkOptions("a change of the members", options, this.#warn);
+    const { revision } = options;
     const match = { "If-Match": revision === undefined ? "*" : `"${revision}"` };
     const request = {
       ...call,
@@ -168,13 +175,14 @@ export class ClusterAdmin {
       ...(json === undefined ? {} : { body: JSON.stringify(json) }),
       isExclusive: true,
     };
-    const options = signal === undefined ? {} : { signal };
-    return membersIn(
-      await this.#port.request(request, { ...options, idempotencyKey: false }),
-      "unknown",
-    );
+    return membersIn(await this.#port.request(request, withoutKey(options)), "unknown");
   }
 }
+
+const withoutKey = ({ signal }: CallOptions): RequestOptions => ({
+  ...(signal === undefined ? {} : { signal }),
+  idempotencyKey: false,
+});
 
 function pathOf(id: number): string {
   if (Number.isSafeInteger(id) && id >= 1) return `/v1/members/${id}`;

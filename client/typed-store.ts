@@ -5,7 +5,7 @@ import type { Entry } from "./values/entry.ts";
 import { decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { listingWith, type Listing } from "./keys/listing.ts";
-import { checkChange, checkKeys, checkOptions, checkSelection } from "./known-options.ts";
+import { checkChange, checkKeys, checkSelection } from "./known-options.ts";
 import type { Mirror, MirrorOptions } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
 import type {
@@ -19,6 +19,7 @@ import type {
   WaitOptions,
   WriteCallOptions,
 } from "./requests/options.ts";
+import { checkOptions } from "./requests/option-names.ts";
 import { optionsAtCall } from "./requests/options.ts";
 import type { Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
@@ -105,7 +106,7 @@ export class TypedStore<T> {
   }
 
   async put(key: string, value: T, options: PutOptions = {}): Written {
-    checkOptions(options, "not_applied");
+    checkOptions("put", options);
     const { contentType } = this.#codec;
     const encoded = encodedBy(this.#codec, value);
     return this.#client.put(this.#prefix + key, encoded, { contentType, ...options });
@@ -138,6 +139,7 @@ export class TypedStore<T> {
     options: UpdateOptions = {},
   ): Promise<TypedEntry<T> | undefined> {
     checkChange(change);
+    checkOptions("update", options);
     const { contentType } = this.#codec;
     const encoded = (changed: T | undefined): Uint8Array | undefined =>
       changed === undefined ? undefined : encodedBy(this.#codec, changed);
@@ -176,22 +178,23 @@ export class TypedStore<T> {
   }
 
   list(options: ListOptions = {}): Listing<TypedEntry<T>> {
-    const listing = this.#client.list({ ...options, ...this.#selected(options) });
+    const listing = this.#client.list({ ...options, ...this.#selected("list", options) });
     return listingWith(listing, (entry) => this.#typed(entry), this.#prefix.length);
   }
 
   keys(options: ListOptions = {}): Listing<string> {
     const cut = this.#prefix.length;
-    const listing = this.#client.keys({ ...options, ...this.#selected(options) });
+    const listing = this.#client.keys({ ...options, ...this.#selected("keys", options) });
     return listingWith(listing, (key) => key.slice(cut), cut);
   }
 
   async count(selection: Selection & GetOptions = {}): Promise<number> {
-    return this.#client.count({ ...selection, ...this.#selected(selection) });
+    return this.#client.count({ ...selection, ...this.#selected("count", selection) });
   }
 
   async deleteRange(selection: Selection = {}, options?: DeleteRangeOptions): Deleted {
-    return this.#client.deleteRange(this.#selected(selection, "not_applied"), options);
+    const within = this.#selected("the selection of deleteRange", selection);
+    return this.#client.deleteRange({ ...selection, ...within }, options);
   }
 
   watch(
@@ -208,12 +211,10 @@ export class TypedStore<T> {
     stop: AbortSignal,
   ): AsyncGenerator<TypedChange<T> & ValueOfType<T>, void> {
     checkSelection(selection);
-    const { since, prev, signal } = selection;
+    checkOptions("the selection of watch", selection);
     const where =
       "key" in selection ? { key: this.#prefix + selection.key } : this.#definedWithin(selection);
-    const from = since === undefined ? {} : { since };
-    const until = signal === undefined ? {} : { signal };
-    const asked = { ...where, ...from, ...until, prev: prev === true };
+    const asked = { ...selection, ...where, prev: selection.prev === true };
     const changes = this.#client.watch(asked, options);
     stop.addEventListener("abort", () => void changes.return());
     for await (const { type, key, value, revision, last, prev: before } of changes) {
@@ -228,7 +229,7 @@ export class TypedStore<T> {
   /** A live copy in memory, in which each value was decoded once. */
   async mirror(options: MirrorOptions = {}): Promise<Mirror<TypedEntry<T>>> {
     return this.#client.mirror(
-      { ...options, ...this.#selected(options) },
+      { ...options, ...this.#selected("mirror", options) },
       {
         keyOf: (key) => key.slice(this.#prefix.length),
         itemOf: (entry) => this.#typed(entry),
@@ -261,8 +262,8 @@ export class TypedStore<T> {
   readonly #keyOf = (key: string): string => this.#prefix + key;
 
   /** Checks the options of a caller for misspelled names, and puts the prefix before the keys. */
-  #selected(options: Selection, outcome?: "not_applied"): Selection {
-    checkOptions(options, outcome);
+  #selected(method: Parameters<typeof checkOptions>[0], options: Selection): Selection {
+    checkOptions(method, options);
     return this.#within(options);
   }
 

@@ -5,7 +5,7 @@ import type { Client } from "../client/client.ts";
 import { callError } from "../client/objects/call-error.ts";
 import type { ObjectData, RowRange, StoredRow } from "../client/objects/object-data.ts";
 import { deadlinesMax } from "../server/state-machine/deadlines.ts";
-import { prefixRange } from "../server/commands/key-range.ts";
+import { rangeOf } from "../server/store/options.ts";
 import type { Row } from "../server/commands/row.ts";
 import type { LocalReader } from "../node/server-options.ts";
 
@@ -58,9 +58,9 @@ class LocalData implements ObjectData {
     return found.type !== "get" || found.row === null ? null : stored(found.row);
   }
 
-  list({ prefix, limit, reverse }: RowRange): readonly StoredRow[] {
+  list({ limit, reverse, prefix, start, end }: RowRange): readonly StoredRow[] {
     const found: StoredRow[] = [];
-    const range = prefixRange(prefix);
+    const range = rangeOf({ prefix, start, ...(end === undefined ? {} : { end }) });
     for (let after: string | null = null; found.length < limit;) {
       const page = this.#reader.lookup({
         ...{ type: "list", range, after, reverse, limit: limit - found.length },

@@ -3,6 +3,8 @@
 import { Lease } from "../locks/lease.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import type { Call, Reply } from "../requests/call.ts";
+import type { WaitPart } from "../requests/long-wait.ts";
+import { checkOptions } from "../requests/option-names.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { decoded, KvError } from "../values/error.ts";
@@ -20,9 +22,9 @@ export interface JobPort {
   /** Sends a write that may be executed twice. `signal` prevents further tries, but does not cut one off. */
   readonly claim: (call: Write, signal: AbortSignal) => Promise<Reply>;
   readonly read: (path: string) => Promise<Reply>;
-  /** Sends a read that the node holds for at most `waitMs`. */
+  /** Sends a read that the node holds for at most `holdMs`. */
   readonly wait: (
-    call: { readonly path: string; readonly waitMs: number },
+    call: WaitPart & { readonly path: string },
     signal: AbortSignal,
   ) => Promise<Reply>;
   readonly warn: (message: string) => void;
@@ -95,7 +97,9 @@ export class Job {
   }
 
   /** Gives the job to another taker after `delay`. Default: the pause that the job names. After its last try, the job fails. */
-  async giveBack({ delay }: { readonly delay?: Duration } = {}): Promise<void> {
+  async giveBack(options: { readonly delay?: Duration } = {}): Promise<void> {
+    checkOptions("job.giveBack", options, this.#port.warn);
+    const { delay } = options;
     const body = JSON.stringify(delay === undefined ? {} : { delay: pauseJson(delay, "delay") });
     return this.#end({ method: "POST", path: "/back", headers: jsonHeaders, body });
   }

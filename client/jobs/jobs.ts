@@ -12,6 +12,7 @@
 
 import { jsonOfValue } from "../locks/lock.ts";
 import type { Reply } from "../requests/call.ts";
+import { checkOptions } from "../requests/option-names.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { outageMsMax } from "../requests/long-wait.ts";
 import { escaped, jsonHeaders } from "../requests/request-parts.ts";
@@ -80,6 +81,7 @@ export class Jobs {
     value: Value,
     options: AddOptions = {},
   ): Promise<{ readonly revision: number; readonly cancel: () => Promise<void> }> {
+    checkOptions("jobs.add", options, this.#port.warn);
     const { delay, retry, keysIfFailed, contentType } = options;
     if (retry !== undefined && !Array.isArray(retry)) {
       const detail = '`retry` is a list of pauses, such as ["1s", "1m"], or [] for a single try';
@@ -114,6 +116,7 @@ export class Jobs {
 
   /** Takes the job that is due first. Resolves to undefined if no job is due in time. */
   async take(options: TakeOptions = {}): Promise<Job | undefined> {
+    checkOptions("jobs.take", options, this.#port.warn);
     const { ttl = ttlMsDefault, wait = 0, signal } = options;
     const { closing } = this.#port;
     const held = await takeJob(this.#port, {
@@ -132,6 +135,7 @@ export class Jobs {
    * Rejects with an error of `onError`, or with one that another request would get too, such as `forbidden`.
    */
   async work(handler: (job: Job) => unknown, options: WorkOptions = {}): Promise<void> {
+    checkOptions("jobs.work", options, this.#port.warn);
     const { concurrency = 1, ttl = ttlMsDefault, signal } = options;
     if (!Number.isSafeInteger(concurrency) || concurrency < 1) {
       throw badArgument("`concurrency` is a whole number from 1 on", "concurrency");

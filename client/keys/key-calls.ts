@@ -27,6 +27,7 @@ import {
   type WaitOptions,
   type WriteCallOptions,
 } from "../requests/options.ts";
+import { checkOptions } from "../requests/option-names.ts";
 import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
 import { queryText, recencyParameters, selectionParameters } from "../requests/request-parts.ts";
 import type { Value } from "../values/bytes.ts";
@@ -47,6 +48,7 @@ export interface KeyCallsPort extends Pick<
   readonly closing: AbortSignal;
   /** Whether calls can share a request at this moment. */
   readonly sharesRequests: () => boolean;
+  readonly warn: (message: string) => void;
   readonly request: WritePort["request"];
   readonly read: (request: KeyRead, options: GetOptions) => Promise<Reply>;
 }
@@ -170,11 +172,21 @@ export class KeyCalls {
 
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E> {
     const send = transactionSender(this.#port.request, partsOfTxn);
-    return new Transaction((json, given) => {
-      const options = optionsAtCall(given);
-      const call = { signal: options.signal, write: true };
-      return this.#order.run(claimsOf(json), call, () => send(json, options));
-    }, view);
+    const { warn } = this.#port;
+    const operation: typeof view.operation = (given) => {
+      // A node refuses unknown fields of the other operations.
+      if (given.op === "incr") checkOptions("the operation incr", given, warn);
+      return view.operation(given);
+    };
+    return new Transaction(
+      (json, given) => {
+        checkOptions("commit", given, warn);
+        const options = optionsAtCall(given);
+        const call = { signal: options.signal, write: true };
+        return this.#order.run(claimsOf(json), call, () => send(json, options));
+      },
+      { ...view, operation },
+    );
   }
 
   /** The first page waits for the earlier writes in the range. */

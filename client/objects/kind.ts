@@ -53,12 +53,18 @@ export interface ObjectRows {
   /** The value is stored as JSON. */
   set(key: string, value: unknown): void;
   delete(key: string): void;
-  /** In the order of the keys. At most 10,000 rows, unless there is a smaller `limit`. */
+  /** In the order of the keys. Throws `too_large` if that would be more than 10,000 rows: use `limit` and `after` then. */
   list<T>(options?: RowsOptions): [key: string, value: T][];
 }
 
 export interface RowsOptions {
   readonly prefix?: string;
+  /** The smallest key. */
+  readonly start?: string;
+  /** Only keys before this one. */
+  readonly end?: string;
+  /** The last key of the page before. The list continues after it, or with `reverse` before it. */
+  readonly after?: string | undefined;
   readonly limit?: number;
   /** Begin with the last key. */
   readonly reverse?: boolean;

@@ -54,8 +54,7 @@ export interface ObjectHost extends Pick<TurnOptions, "clock"> {
   readonly data: () => ObjectData | Promise<ObjectData>;
   /** Called after each method, with the time that it took. */
   readonly ran?: (kind: string, method: string, ms: number) => void;
-  /** Default: `console.warn`. */
-  readonly warn?: (text: string) => void;
+  readonly warn: (text: string) => void;
 }
 
 export interface MethodCall {
@@ -246,7 +245,7 @@ export class ObjectCalls {
   }
 
   #runOn(data: ObjectData, count: number): Batch {
-    const run = new ObjectRun(this.kind, this.#id, data);
+    const run = new ObjectRun(this.kind, this.#id, { data, warn: this.#host.warn });
     const settlings: Settling[] = [];
     const results = new Map<string, string>();
     let rowCharacters = 0;

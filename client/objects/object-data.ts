@@ -25,6 +25,9 @@ export interface StoredRow {
 
 export interface RowRange {
   readonly prefix: string;
+  readonly start: string;
+  /** Not part of the range. It is greater than `start`. */
+  readonly end?: string | undefined;
   readonly limit: number;
   readonly reverse: boolean;
 }

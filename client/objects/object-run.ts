@@ -10,17 +10,17 @@
  * The state is the value of the key `KIND/ID`, and its rows are the keys below it.
  */
 
+import { checkOptions } from "../requests/option-names.ts";
 import { bytesOf } from "../values/bytes.ts";
-import { compareAsNodes } from "../values/key-order.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callError } from "./call-error.ts";
 import type { Kind, ObjectMethods, ObjectRows, RowsOptions, Self } from "./kind.ts";
 import type { ObjectData } from "./object-data.ts";
+import { listRows } from "./row-listing.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
 
 /** A transaction has room for this many rows, the state and the results of calls. */
 export const rowsPerCallMax = 100;
-const listRowsMax = 10_000;
 /** The nodes refuse larger keys and values. */
 const keyBytesMax = 2_048;
 const valueBytesMax = 1_048_576;
@@ -50,6 +50,7 @@ export class ObjectRun {
   readonly #kind: AnyKind;
   readonly #id: string;
   readonly #data: ObjectData;
+  readonly #warn: (text: string) => void;
   /** The rows and other keys that the calls have written. */
   readonly #written: Writes = new Map();
   /** The state before the first call, with the fields that `initial` has and the stored state lacks. */
@@ -57,11 +58,16 @@ export class ObjectRun {
   /** The state after the last call. */
   #state: string;
 
-  constructor(kind: AnyKind, id: string, data: ObjectData) {
+  constructor(
+    kind: AnyKind,
+    id: string,
+    { data, warn }: { data: ObjectData; warn: (text: string) => void },
+  ) {
     this.key = keyOfObject(kind.name, id);
     this.#kind = kind;
     this.#id = id;
     this.#data = data;
+    this.#warn = warn;
     const row = data.get(this.key);
     this.revision = row?.revision ?? 0;
     const stored = row === null ? {} : this.#parsed(this.key, row.json);
@@ -146,11 +152,14 @@ export class ObjectRun {
       },
       set: (key, value) => write(prefix + key, value),
       delete: (key) => remove(prefix + key),
-      list: <T>(options: RowsOptions = {}): [string, T][] =>
-        this.#list(prefix + (options.prefix ?? ""), own, options).map(([key, json]) => [
+      list: <T>(options: RowsOptions = {}): [string, T][] => {
+        checkOptions("rows.list", options, this.#warn);
+        const rows = { base: prefix, data: this.#data, changes: [...this.#written, ...own] };
+        return listRows(rows, options).map(([key, json]) => [
           key.slice(prefix.length),
           this.#parsed(key, json) as T,
-        ]),
+        ]);
+      },
     };
   }
 
@@ -158,27 +167,6 @@ export class ObjectRun {
     const written = own.get(key) ?? (own.has(key) ? null : this.#written.get(key));
     if (written !== undefined) return written;
     return this.#data.get(key)?.json ?? null;
-  }
-
-  #list(
-    prefix: string,
-    own: Writes,
-    { limit = listRowsMax, reverse = false }: RowsOptions,
-  ): [string, string][] {
-    const changes = [...this.#written, ...own].filter(([key]) => key.startsWith(prefix));
-    const changed = new Map(changes);
-    // Each change hides at most one of the rows that are read.
-    const wanted = Math.min(limit, listRowsMax) + changed.size;
-    const rowsBefore = this.#data.list({ prefix, limit: wanted, reverse });
-    const found = new Map(rowsBefore.map(({ key, json }) => [key, json]));
-    for (const [key, json] of changed) {
-      if (json === null) found.delete(key);
-      else found.set(key, json);
-    }
-    const rows = [...found];
-    const order = reverse ? -1 : 1;
-    if (changed.size > 0) rows.sort(([a], [b]) => order * compareAsNodes(a, b));
-    return rows.slice(0, Math.min(limit, listRowsMax));
   }
 
   #parsed(key: string, json: string): unknown {

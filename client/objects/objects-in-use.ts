@@ -3,6 +3,7 @@
  * have changed it too.
  */
 
+import { warnOnce } from "../requests/option-names.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callError } from "./call-error.ts";
 import { ObjectCalls, type CallAnswer, type MethodCall, type ObjectHost } from "./object-calls.ts";
@@ -17,8 +18,6 @@ type StubMethod = (...args: readonly unknown[]) => Promise<unknown>;
 export class ObjectsInUse {
   readonly #host: ObjectHost;
   readonly #objects = new Map<string, ObjectCalls>();
-  /** The methods that have got an argument that cannot be copied. */
-  readonly #warned = new Set<string>();
   #sweptMs = -Infinity;
 
   constructor(host: ObjectHost) {
@@ -70,11 +69,9 @@ export class ObjectsInUse {
   }
 
   #shared(method: string, className: string): void {
-    if (this.#warned.has(method)) return;
-    this.#warned.add(method);
-    const { warn = console.warn } = this.#host;
     const detail = `an argument of ${method} contains an object of the class ${className}, which is not copied`;
-    warn(
+    warnOnce(
+      this.#host.warn,
       `${detail}; pass plain data, or change that object neither in the method nor during the call`,
     );
   }

@@ -3,7 +3,8 @@
  * sums the values up and sends one request in a second (`summing.ts`). `get` returns them in buckets.
  */
 
-import type { GetOptions, RequestOptions } from "../requests/options.ts";
+import { checkOptions } from "../requests/option-names.ts";
+import { optionsAtCall, type GetOptions, type RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
 import type { RawRequest, Reply } from "../requests/call.ts";
 import { jsonHeaders, queryText, recencyParameters } from "../requests/request-parts.ts";
@@ -83,12 +84,16 @@ export class Series {
     this.#summing.add(name, value, false);
   }
 
-  /** Sends what was added, and resolves when the cluster has it. Call it before the program ends. */
+  /**
+   * Sends what was added, and resolves when the cluster has it. Rejects if no node takes it now, or if values were refused or
+   * dropped since the last `flush`. Await it before `process.exit`.
+   */
   flush(): Promise<void> {
     return this.#summing.flush();
   }
 
   async get(choice: SeriesChoice, options: SeriesOptions = {}): Promise<SeriesData> {
+    checkOptions("series.get", options, this.#port.warn);
     const { from, to, points } = options;
     const names = typeof choice === "string" ? [choice] : choice;
     const query = queryText({
@@ -105,7 +110,12 @@ export class Series {
   }
 
   /** The names of all series that begin with `prefix`, in order. */
-  async *list(prefix = "", options: GetOptions = {}): AsyncGenerator<string, void> {
+  list(prefix = "", options: GetOptions = {}): AsyncGenerator<string, void> {
+    return this.#names(prefix, optionsAtCall(options));
+  }
+
+  async *#names(prefix: string, options: GetOptions): AsyncGenerator<string, void> {
+    checkOptions("series.list", options, this.#port.warn);
     let cursor: string | undefined;
     do {
       const page = { names: "true", prefix, limit: namesPerPage, cursor };
@@ -122,6 +132,7 @@ export class Series {
     choice: string | { readonly prefix: string },
     options: RequestOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
+    checkOptions("series.delete", options, this.#port.warn);
     const parameters = typeof choice === "string" ? { name: choice } : { prefix: choice.prefix };
     const call = { method: "DELETE", path: path + queryText(parameters, "not_applied") } as const;
     const reply = await this.#port.request(call, options);
@@ -130,6 +141,7 @@ export class Series {
 
   /** How long all series keep the buckets of each level. */
   async levels(options: GetOptions = {}): Promise<SeriesLevels> {
+    checkOptions("series.levels", options, this.#port.warn);
     const query = queryText(recencyParameters(options));
     const { levels } = jsonOf(await this.#port.read({ path: levelsPath + query }, options));
     if (typeof levels !== "object" || levels === null) throw notOfNode();
@@ -141,6 +153,7 @@ export class Series {
     levels: Readonly<Record<string, Duration>>,
     options: RequestOptions = {},
   ): Promise<{ readonly revision: number }> {
+    checkOptions("series.lengthen", options, this.#port.warn);
     if (typeof levels !== "object" || levels === null) {
       const detail = '`levels` is not an object such as { "10s": "7d" }';
       throw badArgument(detail, "levels", { outcome: "not_applied" });

@@ -82,7 +82,12 @@ test("results are remembered for a shorter time if very many keys expire", () =>
       const lookup = (): QueryResult => ({ type: "get", row: null });
       const read = { lookup, appliedTimeMs: 0, wallMs: 0, deadlineCount };
       const data = localData(lab.kv, () => read);
-      const objects = new ObjectsInUse({ kv: lab.kv, clock: { monotonicMs: () => lab.now }, data });
+      const objects = new ObjectsInUse({
+        warn: assert.unreachable,
+        kv: lab.kv,
+        clock: { monotonicMs: () => lab.now },
+        data,
+      });
       const id = `with-${deadlineCount}`;
       const once = { key: "k", fingerprint: "" };
       await objects.call(shelf as unknown as AnyKind, id, { method: "add", args: [], once });

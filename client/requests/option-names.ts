@@ -1,0 +1,126 @@
+/**
+ * Finds options that a call would ignore, in programs that no compiler has checked. A misspelled `prefix` would select
+ * all keys, and a misspelled condition would not hold a write back.
+ *
+ * If the library knows none of the names, the call is refused. Otherwise there is only a warning, because released
+ * programs pass one object to several functions.
+ */
+
+import { badArgument } from "../values/error.ts";
+
+const call = ["signal"] as const;
+const write = [...call, "idempotencyKey"] as const;
+const read = [...call, "level", "minRevision", "maxStale"] as const;
+const range = ["prefix", "start", "end"] as const;
+const conditional = [...write, "ifMatch", "ifNoneMatch"] as const;
+const list = [...range, ...read, "reverse", "limit", "delimiter"] as const;
+const waiting = [...call, "ttl", "wait"] as const;
+
+const ofKeyWrites = {
+  put: [...conditional, "contentType", "ttl", "lease"],
+  delete: conditional,
+  update: [...call, "ttl", "contentType"],
+  incr: [...write, "min", "max", "ttl"],
+  touch: write,
+  getAndDelete: write,
+  deleteRange: [...write, "limit"],
+  "the selection of deleteRange": range,
+  commit: write,
+} as const;
+
+const ofKeyReads = {
+  get: [...read, "wait", "after"],
+  getMany: read,
+  list,
+  keys: list,
+  count: [...range, ...read],
+  mirror: [...range, ...call, "bytesMax", "onError"],
+  watch: call,
+} as const;
+
+const ofOtherWrites = {
+  "the operation incr": ["op", "key", "by", "min", "max", "ttl"],
+  lease: call,
+  lock: waiting,
+  campaign: waiting,
+  "a change of the members": [...call, "revision"],
+  "cluster.transferLeadership": call,
+  "cluster.compact": call,
+  "jobs.add": ["delay", "retry", "keysIfFailed", "contentType"],
+  "jobs.take": waiting,
+  "job.giveBack": ["delay"],
+  "series.delete": write,
+  "series.lengthen": write,
+  "rows.list": [...range, "after", "limit", "reverse"],
+} as const;
+
+/** The options of each call. `test/client/option-names.test.ts` compares them with the types. */
+export const optionNames = {
+  ...{ ...ofKeyWrites, ...ofKeyReads, ...ofOtherWrites },
+  connect: [
+    ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),
+    ...(["warn", "onRequest", "fetch"] as const),
+  ],
+  "the selection of watch": [...range, ...call, "key", "since", "prev"],
+  leader: call,
+  request: write,
+  open: call,
+  follow: call,
+  "jobs.work": [...call, "ttl", "concurrency", "onError"],
+  "series.get": [...read, "from", "to", "points"],
+  "series.list": read,
+  "series.levels": read,
+  changes: [...call, "id", "since"],
+} as const;
+
+type Method = keyof typeof optionNames;
+
+const namesIn = (table: Readonly<Record<string, readonly string[]>>): string[] =>
+  Object.values(table).flat();
+
+/** Calls about keys are stricter: `list({ from: "a" })` must not list all keys because series have that option. */
+const keyNames = [...namesIn(ofKeyWrites), ...namesIn(ofKeyReads), "since", "prev"];
+const allNames = namesIn(optionNames);
+
+type Warn = (message: string) => void;
+
+/** The warnings that each client has given. */
+const warned = new WeakMap<Warn, Set<string>>();
+const warningsMax = 100;
+
+/** Throws `bad_request`, or calls `warn` once for each option that `method` ignores. */
+export function checkOptions(method: Method, options: object, warn?: Warn): void {
+  const given: unknown = options;
+  if (typeof given !== "object" || given === null) {
+    const detail = 'options are an object, such as { prefix: "user/" } or { ttl: "30s" }';
+    throw badArgument(detail, "options", { outcome: outcomeOf(method) });
+  }
+  const names: readonly string[] = optionNames[method];
+  for (const name of Object.keys(options)) {
+    if (names.includes(name)) continue;
+    const advice = `its options are ${names.join(", ")}`;
+    if (!hasKnownName(method, options)) {
+      const detail = `there is no option \`${name}\` in ${method}; ${advice}`;
+      throw badArgument(detail, name, { outcome: outcomeOf(method) });
+    }
+    if (warn === undefined || options[name as keyof object] === undefined) continue;
+    warnOnce(warn, `kv: ${method} ignores the option \`${name}\`; ${advice}`);
+  }
+}
+
+function hasKnownName(method: Method, options: object): boolean {
+  // Programs pass their whole configuration.
+  if (method === "connect") return true;
+  const known = method in ofKeyWrites || method in ofKeyReads ? keyNames : allNames;
+  return known.some((name) => name in options);
+}
+
+const outcomeOf = (method: Method): "not_applied" | undefined =>
+  method in ofKeyWrites || method in ofOtherWrites ? "not_applied" : undefined;
+
+export function warnOnce(warn: Warn, message: string): void {
+  const messages = warned.get(warn) ?? new Set();
+  if (messages.has(message) || messages.size >= warningsMax) return;
+  warned.set(warn, messages.add(message));
+  warn(message);
+}
