@@ -5,14 +5,18 @@
  *
  * A batch has an idempotency key. So it can be sent again after a lost answer, and its values count once. While no
  * node answers, batches wait. If there are too many, the oldest is dropped, with a warning.
+ *
+ * When the client is closed or the program has nothing left to do, the rest is sent. No value is lost without a
+ * warning, and the next `flush` rejects.
  */
 
 import { bytesOf } from "../values/bytes.ts";
-import { badArgument, KvError } from "../values/error.ts";
+import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { afterQuietly } from "../values/time.ts";
 import type { RawRequest, Reply } from "../requests/call.ts";
 import { jsonHeaders, newIdempotencyKey } from "../requests/request-parts.ts";
 import type { RequestOptions } from "../requests/options.ts";
+import { forgetAtProgramEnd, tellAtProgramEnd, type AtProgramEnd } from "./program-end.ts";
 
 export interface SummingPort {
   readonly request: (request: RawRequest, options: RequestOptions) => Promise<Reply>;
@@ -24,7 +28,11 @@ const sendEveryMs = 1_000;
 /** Maximum number of series in a request. */
 const seriesMax = 1_000;
 /** Maximum number of batches that wait: ten minutes with up to 1,000 series. */
-const batchesMax = 600;
+const batchesMax = 660;
+/** The time of the finest buckets. A sum has the values of one bucket, even if the event loop is blocked for longer. */
+const bucketMs = 10_000;
+/** At the end of the client or the program, no further try begins after this time. */
+const partingMs = 2_000;
 
 interface Sum {
   readonly name: string;
@@ -50,9 +58,28 @@ export class Summing {
   #hasTimer = false;
   /** The last warning. */
   #warned = "";
+  /** The number of the bucket that the sums belong to. */
+  #bucket = 0;
+  /** The last loss of values, and the last one that `flush` has reported. */
+  #loss: KvError | null = null;
+  #reported: KvError | null = null;
+  /** Prevents further tries of the request under way. */
+  #tries = new AbortController();
+  /** The last sending. Null until the client is closed or the program is at its end. */
+  #parting: Promise<void> | null = null;
+
+  readonly #atEnd: AtProgramEnd = {
+    // Only once, because a program that counts its requests would never end.
+    idle: () => void (this.#parting ??= this.#part()),
+    exit: () =>
+      this.#warnOnce(
+        "kv: the program ends before values for series were sent; await `series.flush()` first",
+      ),
+  };
 
   constructor(port: SummingPort) {
     this.#port = port;
+    port.closing.addEventListener("abort", () => void (this.#parting = this.#part()));
   }
 
   add(name: string, value: number, isCount: boolean): void {
@@ -62,6 +89,14 @@ export class Summing {
         "value",
       );
     }
+    if (this.#port.closing.aborted) {
+      checkName(name);
+      return this.#lose("were dropped", new KvError("aborted", "the client is closed"));
+    }
+    const time = Date.now();
+    const bucket = Math.floor(time / bucketMs);
+    if (bucket !== this.#bucket) this.#close();
+    this.#bucket = bucket;
     const key = isCount ? `*${name}` : name;
     const sum = this.#sums.get(key);
     if (sum !== undefined) {
@@ -74,14 +109,50 @@ export class Summing {
     }
     checkName(name);
     const first = { count: 1, min: value, max: value, sum: value, squares: value * value };
-    this.#sums.set(key, { name, time: Date.now(), isCount, ...first });
+    this.#sums.set(key, { name, time, isCount, ...first });
     if (this.#sums.size === seriesMax) this.#close();
+    tellAtProgramEnd(this.#atEnd);
     this.#start();
   }
 
+  /** Rejects if values have been lost since the last `flush`, or are still waiting. */
   async flush(): Promise<void> {
+    const reported = this.#reported;
+    const { closing } = this.#port;
     this.#close();
-    await this.#send();
+    try {
+      if (!closing.aborted) await this.#send();
+    } catch (error) {
+      if (!closing.aborted) throw error;
+    }
+    if (closing.aborted) await this.#parting;
+    this.#reported = this.#loss;
+    if (this.#loss !== null && this.#loss !== reported) throw this.#loss;
+  }
+
+  /** Sends the rest, for a short time. */
+  async #part(): Promise<void> {
+    this.#close();
+    if (this.#batches.length === 0) return;
+    const cancel = afterQuietly(partingMs, () => this.#tries.abort());
+    try {
+      if (this.#sending !== null) await this.#sending.catch(() => {});
+      await this.#send();
+    } catch (cause) {
+      this.#batches = [];
+      forgetAtProgramEnd(this.#atEnd);
+      const late = new KvError("timeout", "no node has taken them", { outcome: "unknown", cause });
+      this.#lose("were dropped", KvError.is(cause) && cause.code !== "aborted" ? cause : late);
+    } finally {
+      cancel();
+      this.#tries = new AbortController();
+    }
+  }
+
+  #lose(how: "were dropped" | "were refused", reason: KvError): void {
+    const message = `values for series ${how}: ${reason.message}`;
+    this.#loss = errorWith(reason, { message, outcome: reason.outcome ?? "not_applied" });
+    this.#warnOnce(`kv: ${message}`);
   }
 
   #start(): void {
@@ -111,7 +182,8 @@ export class Summing {
     });
     if (this.#batches.length <= batchesMax) return;
     this.#batches.shift();
-    this.#warnOnce("kv: no node takes values for series; the oldest were dropped");
+    const detail = "no node takes them, and the client keeps only the newest";
+    this.#lose("were dropped", new KvError("overloaded", detail, { outcome: "unknown" }));
   }
 
   /** A problem usually comes back every second, and is reported once. */
@@ -136,13 +208,15 @@ export class Summing {
       const { body, idempotencyKey } = batch;
       const call = { method: "POST", path: "/v1/series", headers: jsonHeaders, body } as const;
       try {
-        await this.#port.request(call, { idempotencyKey });
+        const { signal } = this.#tries;
+        await this.#port.request({ ...call, isUncut: true }, { idempotencyKey, signal });
       } catch (error) {
         if (!isFinal(error)) throw error;
-        this.#warnOnce(`kv: values for series were refused: ${error.message}`);
+        this.#lose("were refused", error);
       }
       if (this.#batches[0] === batch) this.#batches.shift();
     }
+    if (this.#sums.size === 0) forgetAtProgramEnd(this.#atEnd);
   }
 }
 
