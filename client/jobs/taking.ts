@@ -19,6 +19,8 @@ import { isPassing, KvError } from "../values/error.ts";
 import { elapsedMs, pause, thisMoment } from "../values/time.ts";
 import { renewedToken, type HeldJob, type JobPort } from "./job.ts";
 
+export type TakingPort = Pick<JobPort, "claim" | "wait" | "writeUncut" | "warn">;
+
 interface Taking {
   /** The path of the queue. */
   readonly path: string;
@@ -28,11 +30,11 @@ interface Taking {
   readonly signal: AbortSignal;
 }
 
-/** The time between two claims, if the node cannot wait for a job without taking it. */
+/** The time between two claims, if the first has failed or the node cannot wait for a job without taking it. */
 const pollMs = 500;
 
 /** Resolves to undefined if no job is due in time. */
-export async function takeJob(port: JobPort, taking: Taking): Promise<HeldJob | undefined> {
+export async function takeJob(port: TakingPort, taking: Taking): Promise<HeldJob | undefined> {
   const endMs = performance.now() + taking.waitMs;
   for (;;) {
     try {
@@ -41,6 +43,7 @@ export async function takeJob(port: JobPort, taking: Taking): Promise<HeldJob | 
     } catch (error) {
       // The wait lasts until a node serves again.
       if (!isOutage(error) || performance.now() >= endMs) throw error;
+      await pause(pollMs, taking.signal);
     }
     const leftMs = endMs - performance.now();
     if (leftMs <= 0) return undefined;
@@ -56,7 +59,7 @@ export const isOutage = (error: unknown): boolean =>
 
 /** Resolves to undefined if no job is due within this part of the wait. */
 async function awaitDue(
-  port: JobPort,
+  port: TakingPort,
   { path, signal }: Taking,
   part: WaitPart,
 ): Promise<true | undefined> {
@@ -71,7 +74,10 @@ async function awaitDue(
   }
 }
 
-async function claim(port: JobPort, { path, ttlMs, signal }: Taking): Promise<HeldJob | undefined> {
+async function claim(
+  port: TakingPort,
+  { path, ttlMs, signal }: Taking,
+): Promise<HeldJob | undefined> {
   const throwIfAborted = (): void => {
     if (signal.aborted) throw abortedBy(signal).withOutcome("not_applied");
   };
@@ -94,7 +100,7 @@ async function claim(port: JobPort, { path, ttlMs, signal }: Taking): Promise<He
 }
 
 /** After a slow claim, the age of the lease is unknown. Resolves to undefined if another client has the job by now. */
-async function withFreshLease(port: JobPort, job: HeldJob): Promise<HeldJob | undefined> {
+async function withFreshLease(port: TakingPort, job: HeldJob): Promise<HeldJob | undefined> {
   if (elapsedMs(job.from) <= job.ttlMs / 3) return job;
   const from = thisMoment();
   try {
@@ -108,7 +114,7 @@ async function withFreshLease(port: JobPort, job: HeldJob): Promise<HeldJob | un
 }
 
 /** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
-async function gaveBack(port: JobPort, { path, token }: HeldJob): Promise<boolean> {
+async function gaveBack(port: TakingPort, { path, token }: HeldJob): Promise<boolean> {
   const call = { method: "POST", path: `${path}/${token}/back`, headers: jsonHeaders } as const;
   try {
     await port.writeUncut({ ...call, body: JSON.stringify({ tried: false }) });

@@ -2,14 +2,12 @@
 
 import type { Client, RawRequest, Reply } from "../../client/client.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
-import { waitInParts, type WaitPart } from "../../client/requests/long-wait.ts";
-import { jsonHeaders } from "../../client/requests/request-parts.ts";
-import { valueJson, valueOfJson } from "../../server/format/json-row.ts";
+import { takeJob, type TakingPort } from "../../client/jobs/taking.ts";
+import { jsonHeaders, timingOf } from "../../client/requests/request-parts.ts";
+import { valueJson } from "../../server/format/json-row.ts";
 import { pathOfJobs } from "../../server/format/key-path.ts";
-import type { JobAccess, NewJob, TakenJob, Taking } from "../../server/store/jobs.ts";
+import type { JobAccess, NewJob, Taking } from "../../server/store/jobs.ts";
 import { answered, mustRevisionIn, numbersIn } from "./answers.ts";
-
-type Json = Readonly<Record<string, unknown>>;
 
 export class RemoteJobs implements JobAccess {
   readonly #kv: Pick<Client, "request">;
@@ -27,17 +25,28 @@ export class RemoteJobs implements JobAccess {
   }
 
   take(queue: string, { leaseMs, waitMs, gone }: Taking) {
-    const takeOnce = async ({ holdMs: partMs }: WaitPart): Promise<TakenJob | undefined> => {
-      const wait = partMs === 0 ? {} : { wait: `${partMs}ms` };
-      const body = JSON.stringify({ ttl: `${leaseMs}ms`, ...wait });
-      const path = `${pathOfJobs(queue)}/take`;
-      const call = { method: "POST", path, headers: jsonHeaders, body, waitMs: partMs } as const;
-      // Two nodes that are asked at a time could both give a job.
-      const once = { idempotencyKey: false, signal: gone } as const;
-      const { job } = jsonOf(await this.#kv.request({ ...call, isExclusive: true }, once));
-      return job === null ? undefined : takenIn(job as Json | undefined);
+    const taking = { path: pathOfJobs(queue), ttlMs: leaseMs, waitMs, signal: gone };
+    return answered(async () => {
+      const held = await takeJob(this.#taking, taking);
+      if (held === undefined) return { job: null };
+      const { token, attempt, value, contentType = null } = held;
+      return { job: { token, attempt, value: { value, contentType } } };
+    });
+  }
+
+  get #taking(): TakingPort {
+    // Two nodes that are asked at a time could both give a job.
+    const alone = { isExclusive: true, isUncut: true };
+    return {
+      claim: (call, signal) =>
+        this.#kv.request({ ...call, ...alone }, { idempotencyKey: false, signal }),
+      wait: (call, signal) => {
+        const timing = timingOf(call.path, {}, true);
+        return this.#kv.request({ method: "GET", ...call, timing }, { signal });
+      },
+      writeUncut: (call) => this.#kv.request({ ...call, ...alone }),
+      warn: console.warn,
     };
-    return answered(async () => ({ job: (await waitInParts(waitMs, takeOnce)) ?? null }));
   }
 
   giveBack(queue: string, token: string, { delayMs }: { readonly delayMs: number | undefined }) {
@@ -75,14 +84,4 @@ function movedIn(reply: Reply) {
   const { token } = jsonOf(reply);
   if (token !== null && typeof token !== "string") throw notOfNode("unknown");
   return { token, revision: mustRevisionIn(reply, "unknown") };
-}
-
-function takenIn(json: Json = {}): TakenJob {
-  const { token, attempt, contentType = null } = json;
-  if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
-  return {
-    token,
-    attempt,
-    value: { value: valueOfJson(json), contentType: contentType as string },
-  };
 }

@@ -5,10 +5,16 @@ import type { JobQuestion } from "../../repl/parse/job-words.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { exitCodes } from "../process/exit.ts";
 import { printStderr } from "../process/output.ts";
-import { shutdownSignals } from "../process/signals.ts";
+import { shutdownSignals, type ShutdownSignal } from "../process/signals.ts";
 import { answered } from "../remote/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
-import { endOfCommand, passOn, startCommand, type CommandWords } from "./child-command.ts";
+import {
+  codeAfter,
+  endOfCommand,
+  passOn,
+  startCommand,
+  type CommandWords,
+} from "./child-command.ts";
 
 export type TakeQuestion = Extract<JobQuestion, { readonly action: "take" }>;
 
@@ -19,7 +25,12 @@ export async function runJob(
   endpoints: readonly string[],
 ): Promise<number | Failure> {
   const jobs = directClient(endpoints).jobs(queue);
-  const taken = await answered(async () => ({ job: await jobs.take({ ttl, wait }) }));
+  const heard = new AbortController();
+  for (const signal of shutdownSignals()) process.on(signal, () => heard.abort(signal));
+  // After a signal, a job that is on its way is given back.
+  const { signal } = heard;
+  const taken = await answered(async () => ({ job: await jobs.take({ ttl, wait, signal }) }));
+  if (signal.aborted && !(taken.ok && taken.job)) return codeAfter(signal.reason as ShutdownSignal);
   if (!taken.ok) return taken;
   const { job } = taken;
   if (job === undefined) {

@@ -44,7 +44,7 @@ test("a worker that stops at any moment has handled each job, or left it untouch
     }
   }));
 
-for (const how of ["aborted"]) {
+for (const how of ["aborted", "closed"]) {
   story(
     `a job that arrives after its taker was ${how} keeps its place and its try`,
     async (lab) => {
@@ -68,7 +68,7 @@ for (const how of ["aborted"]) {
 }
 
 story("a worker stops at once while it waits, and while no node runs", async (lab) => {
-  for (const isDown of [false]) {
+  for (const isDown of [false, true]) {
     if (isDown) lab.leader.kill();
     const endMs = lab.now + 500;
     await lab.kv.jobs("mail").work(() => {}, { signal: AbortSignal.timeout(500) });
