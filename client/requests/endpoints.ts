@@ -95,6 +95,14 @@ export class Endpoints {
     return this.#order.count;
   }
 
+  /** The part of `count` that is not in `asked`. A learned address that has failed is not in `count` any more. */
+  countBeside(asked: ReadonlySet<string>): number {
+    const { count, candidates } = this.#order;
+    let left = count;
+    for (const url of asked) if (candidates.includes(url)) left--;
+    return left;
+  }
+
   /** The order of the addresses. It is kept for a moment, because every call needs it. */
   get #order(): Order {
     const nowMs = this.#options.nowMs();
@@ -254,7 +262,8 @@ export class Endpoints {
 
   /** Changes to another cluster if a named address has, and no address is left in the old cluster. */
   #follow(): void {
-    const proofs = [...this.#proofs.values()];
+    // The client may have a proof of an address that it does not ask any more.
+    const proofs = this.#all().flatMap((url) => this.#proofs.get(url) ?? []);
     if (proofs.some((proof) => this.#isProven(proof))) return;
     for (const url of this.#named) {
       if (!this.#homes.has(url)) continue;

@@ -261,7 +261,7 @@ export class RequestLoop {
     }: Progress & { readonly asked: Set<string>; readonly turnMs: number },
   ): Exchange {
     const { endpoints, fetch, direct } = this.#options;
-    const left = Math.max(1, endpoints.count - asked.size);
+    const left = Math.max(1, endpoints.countBeside(asked));
     const needsNewConnection = asked.has(url);
     asked.add(url);
     // A write that must not be repeated waits for its answer as long as there is time. With `eachNodeOnce`, so does the last

@@ -8,7 +8,7 @@
  *
  * A node that stops closes its free connections, and a request may be on its way at that moment. It is sent again on a
  * new connection if it may be executed twice. A firewall or a proxy that forgets a connection forgets the others too. So
- * if a request times out on a connection that was used before, the free connections to that node are closed.
+ * if a request times out on a connection that was used before, the free connections to all nodes are closed.
  *
  *   runtime.ts      whether there are sockets, and whether `fetch` would do something else than a socket
  *   request.ts      writes the requests
@@ -96,7 +96,9 @@ export class Sockets {
         this.#connections.delete(connection);
         const at = free.indexOf(connection);
         if (at !== -1) free.splice(at, 1);
-        else if (error === timeIsOver && connection.wasUsed) this.#closeFree(origin);
+        else if (error === timeIsOver && connection.wasUsed) {
+          for (const each of this.#free.keys()) this.#closeFree(each);
+        }
       },
       onStrange: () => void this.#strange.add(origin),
     });
