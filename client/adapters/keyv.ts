@@ -154,7 +154,7 @@ export class KeyvStore {
     return whole;
   }
 
-  /** Throws if the store cannot know which keys the caller means. */
+  /** Warns or throws if the store cannot know which keys the caller means. */
   #checkNamespace(method: "clear" | "iterator"): void {
     if (!this.#hasSeveralNamespaces && !this.#hasBareKeys) return;
     const why = this.#hasSeveralNamespaces
@@ -164,6 +164,8 @@ export class KeyvStore {
     // Keyv 5 drops the error of `clear` unless the program listens for errors.
     if (!this.#hasWarned) console.warn(`kv: ${detail}`);
     this.#hasWarned = true;
+    // Keyv's own tests of stores iterate over the newest namespace of a shared store.
+    if (method === "iterator" && this.#hasSeveralNamespaces) return;
     throw badArgument(detail, "namespace", method === "clear" ? { outcome: "not_applied" } : {});
   }
 

@@ -69,8 +69,8 @@ test("Keyv 5: `clear` is refused if the store cannot know the keys of its caller
       await keyv.set("key", 1);
       const { message } = await kvErrorOf(keyv.clear());
       assert.match(message, keyv === bare ? "useKeyPrefix" : "several namespaces");
-      await kvErrorOf(keyv.iterator?.(undefined).next() ?? Promise.resolve());
     }
+    await kvErrorOf(bare.iterator?.(undefined).next() ?? Promise.resolve());
     assert.is(rows.size, 3);
   }));
 

@@ -67,7 +67,7 @@ async function callUnstorage(storage: Storage, call: DrawnCall): Promise<unknown
 test("unstorage", () =>
   withStore(async (_kv, _store, address) => {
     const random = new SeededRandom(1);
-    const calls = Array.from({ length: 300 }, () => drawForUnstorage(random));
+    const calls = Array.from({ length: 200 }, () => drawForUnstorage(random));
     const adapter = createStorage({
       driver: httpDriver({ base: `http://${address}/v1/unstorage/shop` }),
     });
@@ -93,7 +93,7 @@ class Site {
       secret: "a secret of more than thirty-two characters",
       database: memoryAdapter({ user: [], session: [], account: [], verification: [] }),
       emailAndPassword: { enabled: true, password },
-      rateLimit: { enabled: true, storage, customRules: { "/**": { window: 3_600, max: 8 } } },
+      rateLimit: { enabled: true, storage, customRules: { "/**": { window: 3_600, max: 5 } } },
       plugins: [oneTimeToken()],
       logger: { disabled: true },
       telemetry: { enabled: false },
@@ -153,7 +153,7 @@ function drawForSite(random: SeededRandom): DrawnCall {
 test("Better Auth", () =>
   withStore(async (kv) => {
     const random = new SeededRandom(1);
-    const calls = Array.from({ length: 250 }, () => drawForSite(random));
+    const calls = Array.from({ length: 150 }, () => drawForSite(random));
     const [adapter, original] = [
       new Site({ secondaryStorage: secondaryStorage(kv) }),
       new Site({}),

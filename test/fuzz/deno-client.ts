@@ -5,6 +5,7 @@ import { failedChecksIn } from "../../client/deno/atomic-write.ts";
 import { enqueuedIn } from "../../client/deno/enqueued.ts";
 import { partsOfDenoKey } from "../../client/deno/key-parts.ts";
 import { messageOf } from "../../client/deno/message.ts";
+import { storedEntryIn } from "../../client/deno/stored-value.ts";
 import { decodeV8 } from "../../client/v8/reader.ts";
 import { encodeV8 } from "../../client/v8/writer.ts";
 import { mutate } from "./mutation.ts";
@@ -14,6 +15,7 @@ const value = {
   list: [1, new Array(2), "text", "€"],
   map: new Map<unknown, unknown>([[{}, new Set([5n])]]),
   bytes: new Uint8Array([1, 2, 3]),
+  growing: new ArrayBuffer(2, { maxByteLength: 8 }),
   when: new Date(7),
   pattern: /a+/g,
   error: new RangeError("far", { cause: "near" }),
@@ -31,6 +33,7 @@ const readers: readonly (readonly [Uint8Array, (bytes: Uint8Array) => unknown])[
   [key, partsOfDenoKey],
   [message, enqueuedIn],
   [message, failedChecksIn],
+  [message, storedEntryIn],
 ];
 
 export function checkDenoClient(tape: Tape): void {
