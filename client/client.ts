@@ -394,7 +394,8 @@ export class Client {
    */
   watch(selection: WatchSelection, options: CallOptions = {}): AsyncGenerator<Change, void> {
     checkSelection(selection);
-    checkOptions("the selection of watch", selection, this.#warn);
+    // A node refuses every name that it does not know.
+    checkOptions("the selection of watch", selection);
     checkOptions("watch", options, this.#warn);
     const { signal } = options;
     return watch(
@@ -496,7 +497,7 @@ export class Client {
   /** The keys under `prefix`, with values of one type. */
   typed<T>(codec: Codec<T>, prefix = ""): TypedStore<T> {
     checkCodec(codec);
-    return new TypedStore(this, codec, prefix);
+    return new TypedStore(this, codec, prefix, this.#warn);
   }
 
   /**

@@ -98,9 +98,16 @@ export class TypedStore<T> {
   readonly #client: UntypedStore;
   readonly #codec: Codec<T>;
   readonly #prefix: string;
+  readonly #warn: ((message: string) => void) | undefined;
 
-  constructor(client: UntypedStore, codec: Codec<T>, prefix: string) {
+  constructor(
+    client: UntypedStore,
+    codec: Codec<T>,
+    prefix: string,
+    warn?: (message: string) => void,
+  ) {
     this.#client = client;
+    this.#warn = warn;
     this.#codec = codec;
     this.#prefix = prefix;
   }
@@ -211,10 +218,13 @@ export class TypedStore<T> {
     stop: AbortSignal,
   ): AsyncGenerator<TypedChange<T> & ValueOfType<T>, void> {
     checkSelection(selection);
-    checkOptions("the selection of watch", selection);
+    checkOptions("the selection of watch", selection, this.#warn);
+    const { since, prev, signal } = selection;
     const where =
       "key" in selection ? { key: this.#prefix + selection.key } : this.#definedWithin(selection);
-    const asked = { ...selection, ...where, prev: selection.prev === true };
+    const from = since === undefined ? {} : { since };
+    const until = signal === undefined ? {} : { signal };
+    const asked = { ...where, ...from, ...until, prev: prev === true };
     const changes = this.#client.watch(asked, options);
     stop.addEventListener("abort", () => void changes.return());
     for await (const { type, key, value, revision, last, prev: before } of changes) {

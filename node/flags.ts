@@ -8,6 +8,7 @@ import {
   type NodeFlag,
   type NodeFlagValues,
 } from "../cmd/command-line/node-config.ts";
+import { isSet } from "../cmd/command-line/switches.ts";
 import { UsageError } from "../cmd/process/exit.ts";
 import { printStderr } from "../cmd/process/output.ts";
 import { hookNames, type HookName } from "../server/trace/hooks.ts";
@@ -95,7 +96,11 @@ export function setupOfCommandLine(): NodeSetup {
     config: () => {
       const { bootstrap, open, ...flags } = flagsIn(process.argv.slice(2));
       return nodeConfig(flags, {
-        ...{ prompt: false, bootstrap: bootstrap === true, isOpen: open === true },
+        ...{
+          prompt: false,
+          bootstrap: isSet("KV_BOOTSTRAP") || bootstrap === true,
+          isOpen: isSet("KV_OPEN") || open === true,
+        },
         environment: process.env,
       });
     },
@@ -107,16 +112,24 @@ export function setupOfCommandLine(): NodeSetup {
   };
 }
 
+/** A service has no prompt, so `--no-repl` changes nothing. */
+const bareFlags = ["bootstrap", "open", "no-repl"];
+
 function flagsIn(
-  args: string[],
+  words: readonly string[],
 ): NodeFlagValues & { readonly bootstrap?: boolean; readonly open?: boolean } {
   const names = Object.keys(nodeFlags).map((name) => [name, { type: "string" }] as const);
-  const isSet = { type: "boolean" } as const;
-  const options = { ...Object.fromEntries(names), bootstrap: isSet, open: isSet } as const;
+  const bare = bareFlags.map((name) => [name, { type: "boolean" }] as const);
+  const options = Object.fromEntries<{ type: "string" | "boolean" }>([...names, ...bare]);
+  // A long flag may have one dash.
+  const args = words.map((word) =>
+    Object.hasOwn(options, /^-([^=]+)/.exec(word)?.[1] ?? "") ? `-${word}` : word,
+  );
   try {
     return parseArgs({ args, options }).values;
   } catch (error) {
-    throw new UsageError((error as Error).message);
+    const known = Object.keys(options).map((name) => `--${name}`);
+    throw new UsageError(`${(error as Error).message}; the flags are ${known.join(", ")}`);
   }
 }
 

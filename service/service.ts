@@ -21,6 +21,7 @@
  */
 
 import type { Client } from "../client/client.ts";
+import { checkOptions } from "../client/requests/option-names.ts";
 import { setupOf, setupOfCommandLine } from "../node/flags.ts";
 import { prepareNode } from "../node/prepare-node.ts";
 import type { EmbeddedNode, EmbeddedNodeOptions } from "../node/options.ts";
@@ -71,10 +72,11 @@ export async function serve(
   const { node, server, start } = prepareNode(
     options === undefined ? setupOfCommandLine() : setupOf(options),
   );
+  const warn = (text: string): void => server.log.warn(text);
   const registry = new ObjectRegistry({
     kinds: kinds as readonly AnyKind[],
     host: { kv: node.kv, data: localData(node.kv, () => server.reader()), clock: server.clock },
-    warn: (text) => server.log.warn(text),
+    warn,
   });
   const port = objectPort(registry, (text) => server.log.error(text));
   server.host({ port, durations: () => registry.durations });
@@ -85,7 +87,10 @@ export async function serve(
   return {
     ...{ id, kv, failed },
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
-    changes: (kind, asked) => changesOf(kv, kind, asked),
+    changes(kind, asked = {}) {
+      checkOptions("changes", asked, warn);
+      return changesOf(kv, kind, asked);
+    },
     fetch: (request) => node.fetch(request),
     stop: () => node.stop(),
     [Symbol.asyncDispose]: () => node.stop(),

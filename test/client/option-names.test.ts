@@ -40,7 +40,6 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   getAndDelete: (kv, options) => kv.getAndDelete("k", options),
   commit: (kv, options) => kv.txn().do({ op: "get", key: "k" }).commit(options),
   watch: (kv, options) => kv.watch({ key: "k" }, options).next(),
-  "the selection of watch": (kv, options) => kv.watch(options).next(),
   lease: (kv, options) => kv.lease("1s", options),
   lock: (kv, options) => kv.lock("l", options),
   campaign: (kv, options) => kv.campaign("l", "v", options),
@@ -75,6 +74,7 @@ for (const [name, call] of Object.entries(calls)) {
       const shared = { dealy: "1h", signal: undefined, prefix: undefined };
       assert.is((await errorWith(shared)).code, "forbidden");
     }
+    assert.not.match(JSON.stringify(asked), "dealy");
     assert.is(warnings.length, 1, warnings.join("\n"));
     assert.match(String(warnings[0]), "ignores the option `dealy`; its options are ");
   });

@@ -28,7 +28,7 @@ async function start(scope: Scope, name: string): Promise<readonly [Member, Memb
       name: `${name} on ${runtime}`,
       command: [
         ...[join(root, "node_modules/.bin", runtime), ...words, `examples/${name}.ts`],
-        ...["--nodeid", String(id), ...flags],
+        ...[id === 1 ? "-nodeid" : "--nodeid", String(id), "--no-repl", ...flags],
       ],
       directory: root,
     });
@@ -124,6 +124,17 @@ scenario("mail", async (scope) => {
     members,
     /^node \d sends \{"to":"ada@example\.org","text":"Order 7 is on its way\."\}$/m,
   );
+});
+
+scenario("a service reads the variables of flags without a value", async (scope) => {
+  const shop = new KvProcess(scope, {
+    name: "shop",
+    command: [join(root, "node_modules/.bin/bun"), "examples/shop.ts"],
+    directory: root,
+    environment: { KV_BOOTSTRAP: "perhaps" },
+  });
+  await shop.ended;
+  assert.match(shop.stderr, "KV_BOOTSTRAP=perhaps is not 1 or 0");
 });
 
 test("the manual begins with the counter", () => {

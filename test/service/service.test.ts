@@ -304,6 +304,7 @@ scenario("every node sees the changes of all objects of a kind, without their ro
     ["cy", 5],
     ["cy", 0],
   ]);
+  assert.throws(() => service().changes(cart, { snice: 1 } as never), /no option `snice`/);
 });
 
 interface Answer {

@@ -125,7 +125,7 @@ const table: readonly Rule[] = [
     from: "service/",
     may: [
       ...["service/", "node/", "server/", "client/client.ts", "client/objects/", "node:"],
-      ...["cmd/process/", "cmd/remote/answers.ts"],
+      ...["client/requests/option-names.ts", "cmd/process/", "cmd/remote/answers.ts"],
     ],
   },
   { from: "examples/", may: ["kv/"] },
