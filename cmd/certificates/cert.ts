@@ -7,9 +7,15 @@ import { randomBytes, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { dirname, join } from "node:path";
-import { createCertificate, isPair } from "../../server/certificates/certificate.ts";
+import {
+  createCertificate,
+  isMislabeled,
+  isPair,
+  signerProblem,
+} from "../../server/certificates/certificate.ts";
 import type { KeyPair } from "../../server/socket/socket.ts";
 import { exitCodes, StartError, UsageError, type Report } from "../process/exit.ts";
+import { printStderr } from "../process/output.ts";
 import { readGivenFile } from "../process/private-file.ts";
 
 const dayMs = 86_400_000;
@@ -32,7 +38,10 @@ export const certActions = {
 
 export const certFlags = {
   out: { usage: "--out <DIR>", help: "Directory for the new files" },
-  ca: { usage: "--ca <DIR>", help: "node: the directory that `kv cert ca` has created" },
+  ca: {
+    usage: "--ca <DIR>",
+    help: "node: the directory with ca.pem and ca-key.pem, as `kv cert ca` creates it",
+  },
   host: {
     usage: "--host <LIST>",
     help: "node: host names and IP addresses that clients use, separated by commas",
@@ -90,13 +99,31 @@ function createForNode({ out, ca, host, isForced }: CertSettings): Report {
     certificate: readGivenFile(join(authority, caNames.certificate), "--ca"),
     key: readGivenFile(join(authority, caNames.key), "--ca"),
   };
+  const problem = signerProblem(signer, Date.now());
+  if (problem !== null) throw new StartError(`the CA in ${authority} cannot sign: ${problem}`);
   const [name = ""] = hosts;
-  store(directory, nodeNames, { pair: create({ name, hosts, days: nodeDays, signer }), isForced });
+  const pair = create({ name, hosts, days: nodeDays, signer });
+  const { subject, issuer, validTo } = new X509Certificate(signer.certificate);
+  // Clients that trust only the root need the certificates between it and the node.
+  const chain = subject === issuer ? [] : certificatesIn(signer.certificate);
+  const withChain = { ...pair, certificate: pair.certificate + chain.join("") };
+  store(directory, nodeNames, { pair: withChain, isForced });
+  if (Date.parse(validTo) < Date.now() + nodeDays * dayMs) {
+    printStderr(
+      `kv: the CA expires at ${dateOf(validTo)}, and clients refuse the certificate from then on`,
+    );
+  }
   const [certificate, key] = [nodeNames.certificate, nodeNames.key].map((each) =>
     join(directory, each),
   );
   return done([`start the node with --tls-cert ${certificate} --tls-key ${key}`]);
 }
+
+/** The certificates in a file in PEM format, without keys and other text. */
+const certificatesIn = (text: string): string[] =>
+  (text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
+    (pem) => `${pem}\n`,
+  );
 
 interface Wanted {
   readonly name: string;
@@ -164,10 +191,12 @@ function show(file: string): Report {
     throw new StartError(`${file} is not a certificate in PEM format`);
   }
   const problems = problemsOf(read, file);
+  const others = certificatesIn(certificate).length - 1;
   const lines = [
     `names    ${hostsIn(read).join(", ") || "none"}`,
     `issuer   ${read.issuer.replaceAll("\n", ", ")}`,
     `valid    ${dateOf(read.validFrom)} to ${dateOf(read.validTo)}`,
+    ...(others > 0 ? [`chain    ${others} more in the file, not checked`] : []),
     ...problems.map((problem) => `problem  ${problem}`),
   ];
   return { lines, code: problems.length === 0 ? exitCodes.done : exitCodes.refused };
@@ -191,6 +220,10 @@ function problemsOf(certificate: X509Certificate, file: string): string[] {
   if (Date.parse(certificate.validFrom) > nowMs) problems.push("it is not valid yet");
   if (!certificate.ca && hostsIn(certificate).length === 0)
     problems.push("it names no host: clients refuse it");
+  if (isMislabeled(certificate))
+    problems.push(
+      "its signature is not of the algorithm that it names: clients refuse it; create it again",
+    );
   const key = join(dirname(file), nodeNames.key);
   if (file.endsWith(nodeNames.certificate) && existsSync(key) && !fits(file, key))
     problems.push(`${key} is not its key`);

@@ -24,6 +24,7 @@ import {
   explicit,
   implicit,
   integer,
+  nullValue,
   objectId,
   octets,
   partsOf,
@@ -43,11 +44,24 @@ export interface CertificateOptions {
   readonly untilMs: number;
   /** 16 unpredictable bytes. */
   readonly serial: Uint8Array;
-  /** The CA that signs the certificate. If missing, the certificate signs itself. */
+  /** The CA that signs the certificate. It must have no `signerProblem`. If missing, the certificate signs itself. */
   readonly ca?: KeyPair;
 }
 
+interface SignatureAlgorithm {
+  /** The `AlgorithmIdentifier` of RFC 5280 §4.1.1.2. */
+  readonly id: Buffer;
+  readonly hash: string | null;
+}
+
 const ecdsaWithSha256 = sequence(objectId("1.2.840.10045.4.3.2"));
+
+/** How each type of key signs: RFC 5758 §3.2, RFC 4055 §5 and RFC 8410 §3. */
+const algorithms: ReadonlyMap<string | undefined, SignatureAlgorithm> = new Map([
+  ["ec", { id: ecdsaWithSha256, hash: "sha256" }],
+  ["rsa", { id: sequence(objectId("1.2.840.113549.1.1.11"), nullValue), hash: "sha256" }],
+  ["ed25519", { id: sequence(objectId("1.3.101.112")), hash: null }],
+]);
 
 const oids = {
   commonName: "2.5.4.3",
@@ -69,18 +83,20 @@ export function createCertificate(options: CertificateOptions): KeyPair {
   const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const subject = sequence(setOf(sequence(objectId(oids.commonName), utf8(name))));
   const issuer = ca === undefined ? null : new X509Certificate(ca.certificate);
+  const signer = ca === undefined ? privateKey : createPrivateKey(ca.key);
+  const algorithm = algorithms.get(signer.asymmetricKeyType);
+  if (algorithm === undefined) throw new TypeError("the key of the CA is not EC, RSA or Ed25519");
   const signed = sequence(
     explicit(0, integer(Uint8Array.of(2))),
     integer(Uint8Array.of(0x40 | ((serial[0] ?? 0) & 0x7f), ...serial.subarray(1))),
-    ecdsaWithSha256,
+    algorithm.id,
     issuer === null ? subject : subjectOf(issuer),
     sequence(time(fromMs), time(untilMs)),
     subject,
     publicKey.export({ type: "spki", format: "der" }),
     explicit(3, sequence(...extensions(options, publicKey, issuer))),
   );
-  const signer = ca === undefined ? privateKey : createPrivateKey(ca.key);
-  const certificate = sequence(signed, ecdsaWithSha256, bits(sign("sha256", signed, signer)));
+  const certificate = sequence(signed, algorithm.id, bits(sign(algorithm.hash, signed, signer)));
   return {
     certificate: pemOf(certificate),
     key: privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
@@ -113,7 +129,10 @@ function extensions(
     extension(oids.extendedKeyUsage, serverAndClient),
     ...(hosts.length === 0 ? [] : [extension(oids.hosts, sequence(...hosts.map(hostName)))]),
     keyId,
-    extension(oids.authorityKeyId, sequence(implicit(0, keyIdOf(issuer.publicKey)))),
+    extension(
+      oids.authorityKeyId,
+      sequence(implicit(0, statedKeyIdOf(issuer) ?? keyIdOf(issuer.publicKey))),
+    ),
   ];
 }
 
@@ -122,6 +141,21 @@ function keyIdOf(publicKey: KeyObject): Buffer {
   const [, key = Buffer.alloc(0)] = partsOf(publicKey.export({ type: "spki", format: "der" }));
   // The first byte is the number of unused bits.
   return createHash("sha1").update(contentOf(key).subarray(1)).digest();
+}
+
+/** The id that a certificate gives its key. Programs compute it in different ways, and clients compare it. */
+function statedKeyIdOf(certificate: X509Certificate): Uint8Array | null {
+  const id = objectId(oids.subjectKeyId);
+  const found = extensionsOf(certificate).find(([name]) => name !== undefined && id.equals(name));
+  const value = found?.at(-1);
+  return value === undefined ? null : contentOf(contentOf(value));
+}
+
+/** The parts of each extension. A certificate of version 1 has none. */
+function extensionsOf(certificate: X509Certificate): Uint8Array[][] {
+  const [signed = new Uint8Array(0)] = partsOf(certificate.raw);
+  const field = partsOf(signed).find(([tag]) => tag === 0xa3);
+  return field === undefined ? [] : partsOf(contentOf(field)).map(partsOf);
 }
 
 const hostName = (host: string): Buffer =>
@@ -165,4 +199,27 @@ export function isPair({ certificate, key }: KeyPair): boolean {
   return own.equals(
     new X509Certificate(certificate).publicKey.export({ type: "spki", format: "der" }),
   );
+}
+
+/** Why clients would reject the certificates that `ca` signs at this time. Null if they accept them. */
+export function signerProblem(ca: KeyPair, nowMs: number): string | null {
+  try {
+    const certificate = new X509Certificate(ca.certificate);
+    const type = createPrivateKey(ca.key).asymmetricKeyType;
+    if (!algorithms.has(type)) return `its key is of type ${type}; use EC, RSA or Ed25519`;
+    if (!isPair(ca)) return "the key does not belong to the certificate";
+    const isOfCa = certificate.ca || extensionsOf(certificate).length === 0;
+    if (!isOfCa) return "its certificate is not that of a CA";
+    return Date.parse(certificate.validTo) < nowMs ? "its certificate has expired" : null;
+  } catch {
+    return "it needs a certificate and an EC, RSA or Ed25519 key without a password, in PEM format";
+  }
+}
+
+/** Whether the certificate names ECDSA and has the signature of another algorithm, as earlier versions of kv made it. */
+export function isMislabeled(certificate: X509Certificate): boolean {
+  const [, id = new Uint8Array(0), signature = new Uint8Array(0)] = partsOf(certificate.raw);
+  // The signature of ECDSA is a sequence. The first byte is the number of unused bits.
+  const value = contentOf(signature).subarray(1);
+  return ecdsaWithSha256.equals(id) && !sequence(contentOf(value)).equals(value);
 }

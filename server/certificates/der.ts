@@ -7,6 +7,7 @@ const tags = {
   integer: 0x02,
   bitString: 0x03,
   octetString: 0x04,
+  null: 0x05,
   objectId: 0x06,
   utf8: 0x0c,
   utcTime: 0x17,
@@ -38,6 +39,7 @@ export const sequence = (...parts: readonly Uint8Array[]): Buffer =>
 export const setOf = (part: Uint8Array): Buffer => tagged(tags.set, part);
 export const octets = (content: Uint8Array): Buffer => tagged(tags.octetString, content);
 export const utf8 = (text: string): Buffer => tagged(tags.utf8, Buffer.from(text));
+export const nullValue: Buffer = tagged(tags.null);
 export const yes: Buffer = tagged(tags.boolean, Uint8Array.of(0xff));
 
 /** `bytes` are a positive number, with the highest byte first. */
