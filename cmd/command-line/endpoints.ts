@@ -31,7 +31,7 @@ export const endpointsOf = (flag: string | undefined): string[] =>
     ? parseEndpoints(process.env["KV_ENDPOINTS"], "KV_ENDPOINTS")
     : parseEndpoints(flag, "--endpoints");
 
-/** Parses a list of `HOST:PORT`, `http://HOST:PORT` or `https://HOST:PORT`. Returns URLs without a path. */
+/** Parses a list of `HOST:PORT`, `http://HOST[:PORT]` or `https://HOST[:PORT]`. Returns URLs with a port and no path. */
 export function parseEndpoints(text: string | undefined, from: string): string[] {
   if (text === undefined) {
     const plan = parseCluster({ text: builtInCluster, from: "--cluster" });
@@ -43,9 +43,10 @@ export function parseEndpoints(text: string | undefined, from: string): string[]
     throw new UsageError(`${from}: ${detail}`);
   }
   return text.split(",").map((part) => {
-    const [, scheme = "http", address = part.trim()] =
-      /^(https?):\/\/([^/]*)\/?$/.exec(part.trim()) ?? [];
-    const { host, port } = addressOf(address, from);
+    const [, scheme = "http", inUrl] = /^(https?):\/\/([^/]*)\/?$/.exec(part.trim()) ?? [];
+    const isPortless = inUrl !== undefined && /^(?:[\w.-]+|\[.*\])$/.test(inUrl);
+    const defaultPort = isPortless ? `:${scheme === "https" ? 443 : 80}` : "";
+    const { host, port } = addressOf((inUrl ?? part.trim()) + defaultPort, from);
     const url = `${scheme}://${formatAddress({ host, port })}`;
     // Only the URL parser knows all rules for host names.
     if (URL.canParse(url) && new URL(url).pathname === "/" && !/[#%\\]/.test(host)) return url;

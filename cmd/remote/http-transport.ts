@@ -16,7 +16,7 @@ export class HttpTransport {
 
   readonly fetch = (url: string, init: FetchInit): Promise<Response> =>
     new Promise((resolve, reject) => {
-      const { origin, hostname, port, protocol } = new URL(url);
+      const { hostname, port, protocol } = new URL(url);
       const isSecure = protocol === "https:";
       const { method = "GET", headers, body, signal, connectMs } = init;
       const hasLength = method === "PUT" || method === "POST";
@@ -25,8 +25,8 @@ export class HttpTransport {
         host: hostname.replace(/^\[(.*)\]$/, "$1"),
         port: port === "" ? (isSecure ? 443 : 80) : port,
         method,
-        // The URL parser would remove dot segments.
-        path: url.slice(origin.length),
+        // The URL parser would remove dot segments. Its `origin` may differ from the text, as with a default port.
+        path: url.replace(/^https?:\/\/[^/]*/, ""),
         headers: {
           ...(hasLength ? { "Content-Length": lengthOf(body) } : {}),
           ...(headers as Record<string, string>),
@@ -116,6 +116,9 @@ const certificateProblems: ReadonlyMap<string, string> = new Map<string, string>
   ],
   ["CERT_HAS_EXPIRED", "its certificate has expired; renew it on the node"],
   ["ERR_TLS_CERT_ALTNAME_INVALID", "its certificate is for other names; use one of them"],
+  ...["EPROTO", "ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_PACKET_LENGTH_TOO_LONG"].map(
+    (code) => [code, `${code}: if it does not use HTTPS, begin its address with http://`] as const,
+  ),
   ...certificateRequired.map(
     (code) => [code, "it admits only clients with a certificate; name yours with --cert"] as const,
   ),
