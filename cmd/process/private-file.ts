@@ -7,12 +7,15 @@ import { UsageError } from "./exit.ts";
  * Returns the content of a file. Throws a `UsageError` that begins with `from`, the flag or variable, if the file cannot
  * be read or if other users can read it. A file of root may be readable for its group, as keys in /etc/ssl/private are.
  * Kubernetes mounts secrets for all users, so a file of root on a read-only mount only causes a warning.
+ * Windows has access lists in place of these permissions, and reports every file as readable for all.
  */
 export function readPrivateFile(
   path: string,
   { from, warn }: { readonly from: string; readonly warn: (text: string) => void },
+  platform: string = process.platform,
 ): string {
   const text = readGivenFile(path, from);
+  if (platform === "win32") return text;
   const { mode, uid } = statSync(path);
   if ((mode & (uid === 0 ? 0o004 : 0o044)) === 0) return text;
   const problem = `${from}: other users can read ${path}`;

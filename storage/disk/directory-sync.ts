@@ -10,9 +10,11 @@ const unsupported = /^(?:EINVAL|ENOSYS|ENOTSUP|EOPNOTSUPP)$/;
 
 /**
  * Returns false if the file system cannot sync directories, for example in shared folders of VirtualBox.
- * After a power loss such a directory may be some seconds old.
+ * After a power loss such a directory may be some seconds old. Windows never syncs a directory that is open for
+ * reading: it answers EPERM.
  */
-export function syncDirectory(path: string): boolean {
+export function syncDirectory(path: string, platform: string = process.platform): boolean {
+  if (platform === "win32") return false;
   const directory = openSync(path, "r");
   try {
     fsyncSync(directory);
