@@ -38,6 +38,7 @@ import {
   nodeConfig,
   nodeFlags,
   readSetting,
+  variableOf,
   type NodeFlag,
   type NodeConfig,
   type NodeFlagValues,
@@ -50,6 +51,7 @@ import {
   type OperatorSettings,
 } from "./directory/operator-commands.ts";
 import { ignoreProxies, unknownVariables } from "./command-line/environment.ts";
+import { idleSettings } from "./command-line/idle-settings.ts";
 import { reportFatal } from "./process/fatal-error.ts";
 import { report, write } from "./process/output.ts";
 import { runNode } from "./node/run-node.ts";
@@ -174,11 +176,15 @@ function startConfig(flags: NodeFlagValues, options: Options): NodeConfig {
 }
 
 /** Warns only of variables similar to those of kv. Others may belong to programs around kv. */
-function warnOfMisspelled(): void {
-  const misspelled = unknownVariables(process.env).filter(({ isMisspelled }) => isMisspelled);
-  for (const { warning } of misspelled)
-    printMessage({ line: `kv: ${warning}`, level: "warn", format: endFormat });
+function warnOfMisspelled(except: readonly string[] = []): void {
+  const misspelled = unknownVariables(process.env).filter(
+    ({ name, isMisspelled }) => isMisspelled && !except.includes(name),
+  );
+  for (const { warning } of misspelled) warn(warning);
 }
+
+const warn = (text: string): void =>
+  printMessage({ line: `kv: ${text}`, level: "warn", format: endFormat });
 
 type Action = (words: readonly string[], options: Options) => Promise<unknown>;
 
@@ -187,14 +193,12 @@ function actionOf(name: string, literal: LiteralArguments): Action {
     case "":
       return (_words, options) => {
         const flags = nodeFlagValues(options, literal);
-        readEndFormat(flags);
         requireRuntime();
         return runNode(startConfig(flags, options));
       };
     case "cluster":
       return (_words, options) => {
         const flags = nodeFlagValues(options, literal);
-        readEndFormat(flags);
         requireRuntime();
         return runCluster({ flags, prompt: wantsPrompt(options) });
       };
@@ -261,8 +265,12 @@ function build(literal: LiteralArguments): ReturnType<typeof cac> {
       // `cac` passes the words of `[...words]` as one list.
       const known = given.flat().filter((word) => word !== undefined);
       const words = known.map((word) => literal.text(word));
-      if (name !== "" && name !== "cluster") warnOfMisspelled();
       const text = textIn(options, literal);
+      const names = flags.map((flag) => /--([a-z-]+)/.exec(flag.usage)?.[1] ?? "");
+      if (name === "" || name === "cluster") readEndFormat(nodeFlagValues(options, literal));
+      else warnOfMisspelled(names.map(variableOf));
+      const environment = process.env;
+      idleSettings({ name, action: words[0], flags: names, text, environment }).forEach(warn);
       useCertificates(readClientCertificates(text));
       useAccessToken(readClientToken(text("token-file")));
       return action(words, options);

@@ -42,6 +42,8 @@ const variables: readonly string[] = [
   ...["KV_LOCK_TOKEN", "KV_LOCK_LEASE", "KV_ELECTION_TOKEN", "KV_ELECTION_LEASE"],
 ];
 
+export const isKnownVariable = (name: string): boolean => variables.includes(name);
+
 /** Kubernetes and Docker set such variables for a service whose name begins with "kv". */
 const serviceVariable =
   /_(?:SERVICE_(?:HOST|PORT)(?:_\w+)?|PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_\w+)?)?)$/;
@@ -59,7 +61,7 @@ export function unknownVariables(
   environment: Readonly<Record<string, string | undefined>>,
 ): UnknownVariable[] {
   const names = Object.keys(environment).filter(
-    (name) => name.startsWith("KV_") && !variables.includes(name) && !serviceVariable.test(name),
+    (name) => name.startsWith("KV_") && !isKnownVariable(name) && !serviceVariable.test(name),
   );
   return names.map((name) => {
     const meant = nearestTo(name);

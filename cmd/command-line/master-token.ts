@@ -37,8 +37,15 @@ export function safeForSecrets(flag: string | undefined): string[] {
     const host = parseAddress(url.replace(/^https?:\/\//, ""))?.host ?? "";
     return url.startsWith("https:") || isLoopback(host) || own.includes(host);
   });
-  if (safe.length > 0) return safe;
+  const others = endpoints.filter((url) => !safe.includes(url)).join(", ");
+  if (safe.length > 0) {
+    if (others !== "")
+      printStderr(
+        `kv: not asked, because the secret would leave this machine without HTTPS: ${others}`,
+      );
+    return safe;
+  }
   throw new UsageError(
-    `--secret-file: ${endpoints.join(", ")} is on another machine; run the command there, or use HTTPS`,
+    `--secret-file: ${others} is on another machine; run the command there, or use HTTPS`,
   );
 }

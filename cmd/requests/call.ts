@@ -1,10 +1,12 @@
 /** `kv call KIND/ID METHOD [ARGUMENT …]`: calls a method of a replicated object. */
 
+import { renderLine, shorten } from "../../repl/render/text.ts";
 import { pathOfObject } from "../../server/format/key-path.ts";
 import type { Result } from "../../server/store/failure.ts";
 import { answered } from "../remote/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
 import { UsageError } from "../process/exit.ts";
+import { printStderr } from "../process/output.ts";
 
 /** The JSON of the result. */
 export async function runCall(
@@ -26,9 +28,18 @@ export async function runCall(
 
 /** A word that is JSON stands for its value, and any other word for itself. */
 function argumentOf(word: string): unknown {
+  const warn = (text: string): void => printStderr(`kv: ${renderLine(shorten(word))} ${text}`);
   try {
-    return JSON.parse(word) as unknown;
+    return JSON.parse(word, (_name, value: unknown) => {
+      if (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER) {
+        warn(
+          `has a number that is sent as ${JSON.stringify(value)}; a string in double quotes keeps its digits`,
+        );
+      }
+      return value;
+    }) as unknown;
   } catch {
+    if (/^\s*[[{]/.test(word)) warn("is not valid JSON, and is sent as text");
     return word;
   }
 }

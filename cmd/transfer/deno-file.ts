@@ -4,7 +4,7 @@
  * use it meanwhile.
  */
 
-import { closeSync, openSync, readSync } from "node:fs";
+import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDatabase, type SqliteRow } from "../../storage/sqlite/port.ts";
 import { UsageError } from "../process/exit.ts";
@@ -35,6 +35,8 @@ const columns = ["k", "v", "v_encoding", "expiration_ms"];
 export function isSqlite(path: string): boolean {
   const start = Buffer.alloc(sqliteStart.length);
   try {
+    // A look into a named pipe would take bytes from it, or end its writer.
+    if (!statSync(path).isFile()) return false;
     const file = openSync(path, "r");
     try {
       readSync(file, start, 0, start.length, 0);

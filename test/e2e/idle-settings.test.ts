@@ -1,0 +1,37 @@
+/** Commands say which flags, variables and words do not have the effect that they seem to have. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { scenario } from "./scope.ts";
+import { shell } from "./shell-scripts.ts";
+
+scenario(
+  "a flag or a variable without an effect gets a warning, and the command runs",
+  async (scope) => {
+    const { run } = await shell(scope);
+    for (const [script, says] of [
+      ["$kv cert ca --out ca --host a", "--host has no effect; it is for kv cert node"],
+      [
+        "$kv count --ca-file ca/ca.pem",
+        "--ca-file has no effect, because no endpoint begins with https://",
+      ],
+      ["KV_TTL=5s $kv put a 1", "KV_TTL has no effect; use --ttl"],
+    ] as const) {
+      const { code, err } = await run(script);
+      assert.equal([code, err], [0, `kv: ${says}\n`]);
+    }
+    const both = await run("umask 077; echo a >t; KV_TOKEN=b KV_TOKEN_FILE=t $kv count");
+    assert.match(both.err, /^kv: KV_TOKEN has no effect beside KV_TOKEN_FILE\n/);
+  },
+);
+
+scenario("kv call says which arguments are not sent as they are written", async (scope) => {
+  const { run } = await shell(scope);
+  const { err } = await run("$kv call cart/a add '{a:1}' 12345678901234567890 text 5");
+  assert.match(
+    err,
+    /^kv: \{a:1\} is not valid JSON.*\nkv: \d+ has a number that is sent as 12345678901234567000;.*\nkv: [^\n]*\n$/,
+  );
+});
+
+test.run();
