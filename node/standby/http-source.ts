@@ -182,7 +182,11 @@ export class HttpSource implements Source {
       return { ok: false, code, detail: `${address}: ${detail}` };
     } catch (error) {
       this.#proven.delete(address);
-      const detail = `${address} does not answer (${reasonOf(error)})`;
+      const reason = reasonOf(error);
+      // A port that speaks TLS closes a connection that begins with plain HTTP.
+      const mayUseTls = reason === "ECONNRESET" && address.startsWith("http:");
+      const hint = mayUseTls ? "; if it uses HTTPS, begin its address with https://" : "";
+      const detail = `${address} does not answer (${reason}${hint})`;
       return { ok: false, code: null, detail };
     }
   }
