@@ -29,11 +29,15 @@ export function dumpRecord(fields: RecordFields, nowMs: number): DumpRecord | nu
   if (typeof fields["key"] !== "string") return null;
   if ("mod_revision" in fields) return { store: "etcd", fields: ofEtcd(fields) };
   const { base64, expiration, expiration_ttl: ttl } = fields;
-  const isWrangler = typeof base64 === "boolean" || isSeconds(expiration) || isSeconds(ttl);
+  const isWrangler = typeof base64 === "boolean" || isNumeric(expiration) || isNumeric(ttl);
   return isWrangler && "value" in fields
     ? { store: "Wrangler", fields: ofWrangler(fields, nowMs) }
     : null;
 }
+
+/** Tools that pass JSON on may turn numbers into strings. */
+const isNumeric = (value: unknown): boolean =>
+  isNumber(value) || (typeof value === "string" && /^\d+$/.test(value));
 
 const consulNames =
   /^(?:key|flags|value|namespace|partition|session|(?:lock|create|modify)index)$/i;
@@ -42,7 +46,7 @@ function ofConsul(fields: RecordFields): RecordFields | null {
   const { key = fields["Key"], flags = fields["Flags"], value = fields["Value"] } = fields;
   // Over HTTP, an empty value is null.
   const isShaped = typeof key === "string" && (typeof value === "string" || value === null);
-  if (!isShaped || !isNumber(flags)) return null;
+  if (!isShaped || !isNumeric(flags)) return null;
   if (!Object.keys(fields).every((name) => consulNames.test(name))) return null;
   const { namespace = fields["Namespace"], partition = fields["Partition"], Session } = fields;
   const valueBase64 = checked(value ?? "", "Consul", "value");
@@ -57,9 +61,6 @@ function ofEtcd({ key, value, lease = 0 }: RecordFields): RecordFields {
   const valueBase64 = checked(value ?? "", "etcd", "value");
   return { key: bytes.toString(), valueBase64, lease: plainText(lease) === "0" ? null : lease };
 }
-
-const isSeconds = (value: unknown): boolean =>
-  isNumber(value) || (typeof value === "string" && /^\d{1,15}$/.test(value));
 
 /** `expiration` is a time since 1970. `expiration_ttl` counts from the import, and has precedence. */
 function ofWrangler(fields: RecordFields, nowMs: number): RecordFields | null {

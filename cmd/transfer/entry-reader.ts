@@ -43,6 +43,8 @@ export class EntryReader {
   readonly #repeats = new RepeatedKeys();
   /** The field that has given the first time to live. */
   #ttlName = "";
+  /** The first time such as `3.600`, which is 3600 in some languages. */
+  #doubtfulTime: string | null = null;
   #hasValue: boolean | null = null;
 
   constructor(options: ReaderOptions) {
@@ -71,6 +73,8 @@ export class EntryReader {
       joined && `each value is a JSON object of: ${joined}`,
       ...this.#repeats.notes(),
       expiring && `${counted(expiring, "key", "keys")} will expire${source}`,
+      this.#doubtfulTime &&
+        `the point in the time ${this.#doubtfulTime} is read as a decimal point`,
       expired &&
         `${counted(expired, "key has expired and was", "keys have expired and were")} skipped`,
       leased &&
@@ -140,9 +144,10 @@ export class EntryReader {
     if (!isGiven(ttl) && !isGiven(ttlMs)) return {};
     this.#counts.expiring++;
     this.#ttlName ||= isGiven(ttlMs) ? "ttlMs" : "ttl";
-    return {
-      ttl: isGiven(ttlMs) ? `${Math.ceil(millisecondsIn("ttlMs", ttlMs))}ms` : plainText(ttl),
-    };
+    const text = plainText(isGiven(ttlMs) ? ttlMs : ttl);
+    if (/^[1-9]\d{0,2}\.\d{3}$/.test(text)) this.#doubtfulTime ??= text;
+    if (isGiven(ttlMs)) return { ttl: `${Math.ceil(millisecondsIn("ttlMs", ttlMs))}ms` };
+    return { ttl: decimal.test(text) ? String(Number(text)) : text };
   }
 
   /** The value is an object of all fields but the key. */
@@ -186,9 +191,11 @@ function missing(fields: RecordFields, name: string, flag: "key" | "value"): Inp
 const isGiven = (value: unknown): boolean => value !== undefined && value !== null && value !== "";
 
 /** Programs that have only floating-point numbers write `60000.0` or `6e4`. */
+const decimal = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i;
+
 function millisecondsIn(name: string, value: unknown): number {
   const text = plainText(value);
-  const ms = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
+  const ms = decimal.test(text) ? Number(text) : Number.NaN;
   if (Math.abs(ms) <= Number.MAX_SAFE_INTEGER) return ms;
   throw new InputProblem(null, `is wrong: "${name}" is ${shortened(text)}; use milliseconds`);
 }

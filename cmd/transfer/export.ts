@@ -5,7 +5,7 @@
 
 import { counted } from "../../repl/render/answers.ts";
 import type { JobStore } from "../../server/store/jobs.ts";
-import { exitCodeOf, exitCodes, StartError } from "../process/exit.ts";
+import { exitCodeOf, exitCodes, StartError, UsageError } from "../process/exit.ts";
 import { printStderr, write } from "../process/output.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
@@ -26,6 +26,9 @@ export interface ExportOptions {
 }
 
 export async function runExport({ prefix, after, endpoints }: ExportOptions): Promise<never> {
+  if (after !== undefined && !after.startsWith(prefix)) {
+    throw new UsageError("--after does not begin with the prefix; use the last key of the export");
+  }
   const store = await patientStore(endpoints);
   const progress = new TransferProgress(!process.stdout.isTTY);
   let last = after ?? null;

@@ -175,11 +175,17 @@ test("a CRLF inside a cell counts as one line", async () => {
   assert.is(await importedPairs(text, { fromLine: 4 }), "b=3");
 });
 
-test("milliseconds may be written as a floating-point number", async () => {
+test("times may be written as a floating-point number", async () => {
   for (const ttlMs of ["60000.0", "6e4", '"6.0E+4"', "59999.5"]) {
     const { puts } = await readImport(`{"key":"a","value":"1","ttlMs":${ttlMs}}`);
     assert.is(puts[0]?.ttlMs, 60_000);
   }
+  const { puts, notes } = await readImport("key;value;ttl\na;1;6.0E+01\nb;1;3.600");
+  assert.equal(
+    puts.map(({ ttlMs }) => ttlMs),
+    [60_000, 3_600],
+  );
+  assert.match(notes.join(), "3.600 is read as a decimal point");
 });
 
 test("a blank line before a long first line hides no key", async () => {

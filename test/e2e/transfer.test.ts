@@ -61,6 +61,10 @@ scenario("an export names the data that it leaves out", async (scope) => {
     /^kv: left out: series, .*Deno KV.*kv backup.*\n\(1 key\)\n$/,
   );
   assert.match((await run("$kv export cpu/")).err, /^kv: left out: series;/);
+  assert.match(
+    (await run("$kv export app/ --after b")).err,
+    "--after does not begin with the prefix",
+  );
   assert.is((await run("$kv export app/")).err, "(1 key)\n");
 });
 
