@@ -68,12 +68,14 @@ class DenoCalls {
   }
 
   async makeAll(): Promise<CallLog> {
+    const { listening } = await this.#deliver();
     const kinds = [this.#set, this.#set, this.#read, this.#list, this.#atomic, this.#count];
     for (let call = 0; call < callsEach; call++) {
       await this.#pick(call % 10 === 0 ? [this.#watch, this.#enqueue] : kinds)();
     }
     await this.#exceedLimits();
     await this.#close();
+    await this.#log.note("the listener ends", () => listening);
     return this.#log;
   }
 
@@ -247,11 +249,22 @@ class DenoCalls {
       { backoffSchedule: [1, 1, 1, 1, 1, 1] },
       { keysIfUndelivered: [[null]] },
     ];
-    // Deno finds a delay that is a text only at the commit, so both are called through `enqueue`, which rejects.
     return this.#random.below(2) === 0
       ? this.#call("enqueue", this.#pick(values))
       : this.#call("enqueue", 1, this.#pick(options));
   };
+
+  /** Each value is queued after the one before has come, because a queue promises no order. */
+  async #deliver(): Promise<{ readonly listening: Promise<void> }> {
+    let deliver = (_value: unknown): void => {};
+    const listening = this.#db.listenQueue((value) => deliver(value));
+    for (const value of [undefined, Uint8Array.of(1), new this.#U64(1n), new Map([[1, 2n]])]) {
+      const delivered = new Promise((resolve) => void (deliver = resolve));
+      await this.#call("enqueue", value);
+      await this.#log.note("delivery", () => delivered);
+    }
+    return { listening };
+  }
 
   async #exceedLimits(): Promise<void> {
     const note = this.#log.note.bind(this.#log);
