@@ -40,6 +40,8 @@ const soonMs = 7 * 86_400_000;
 const samplesMs = 500;
 /** A node that lacks more entries has fallen behind. Under load, a few thousand are normal. */
 const behindMax = 20_000;
+/** A node whose figures are older has not answered the last question. */
+const silentMs = 1_500;
 
 let others: readonly ClusterNode[] = [];
 
@@ -162,16 +164,22 @@ function warningsOf(nodes: readonly ClusterNode[], access?: Access): string[] {
   const { isOpen = false, tokenMs = soonMs, certificateMs = soonMs } = access ?? {};
   const isLocal = nodes.every(({ http }) => /^(localhost|127\.|\[::1\])/.test(http));
   return [
-    ...nodes.flatMap(({ id, reachable, disk, behind = 0, repairing }) => [
-      !reachable && `node ${id} cannot be reached. Start or replace it`,
-      disk?.state === "low" && `the disk of node ${id} is almost full, so writes are refused`,
-      behind > behindMax && `node ${id} is ${countText(behind)} changes behind`,
-      repairing === true && `node ${id} is repairing damaged data from the other nodes`,
-    ]),
+    ...nodes.flatMap(warningsAbout),
     certificateMs < soonMs && `the certificate of this node expires in ${leftText(certificateMs)}`,
     tokenMs < soonMs && `your token expires in ${leftText(tokenMs)}`,
     isOpen && !isLocal && "every program on the network can change the data without a token",
   ].filter((text) => text !== false);
+}
+
+function warningsAbout(node: ClusterNode): (string | false)[] {
+  const { id, reachable, disk, behind = 0, repairing } = node;
+  const lack = isEmpty(node) ? "has no data yet" : `is ${countText(behind)} changes behind`;
+  return [
+    !reachable && `node ${id} cannot be reached. Start or replace it`,
+    disk?.state === "low" && `the disk of node ${id} is almost full, so writes are refused`,
+    behind > behindMax && `node ${id} ${lack}`,
+    repairing === true && `node ${id} is repairing damaged data from the other nodes`,
+  ];
 }
 
 async function accessNow(): Promise<Access> {
@@ -215,6 +223,14 @@ const ifKnown = (
   textOf: (figure: number) => string,
 ): string | false => typeof figure === "number" && textOf(figure);
 
+/** A node that does not answer may have any role, or none. */
+const roleText = ({ role, reachable, ageMs = 0 }: ClusterNode): string =>
+  reachable && ageMs <= silentMs ? role : "";
+
+/** Revisions jump when a standby is promoted, so `behind` is no count for a node without data. */
+const isEmpty = ({ appliedIndex, behind = 0 }: ClusterNode): boolean =>
+  appliedIndex === 0 && behind > behindMax;
+
 function cellsOf(
   node: ClusterNode,
   { nodeId, leaderId }: Nodes,
@@ -226,9 +242,9 @@ function cellsOf(
     id === nodeId
       ? h("span", `Node ${id}`, h("span.quiet", " (this one)"))
       : h("a", { href: `//${http}/` }, `Node ${id}`),
-    role,
+    roleText(node),
     h("span", icon(reachable ? "good" : "bad"), reachable ? "up" : "not reachable"),
-    ifKnown(node.behind, countText),
+    isEmpty(node) ? "all" : ifKnown(node.behind, countText),
     ifKnown(rate && Math.round(rate.perSecond), countText),
     ifKnown(rate && quantileMs([rate], 0.99), durationText),
     ifKnown(node.disk?.freeBytes, bytesText),

@@ -4,6 +4,7 @@
  *   - It is written only if the key still has the revision that was shown. Otherwise both values are shown.
  *   - Content type, time to live and lease are written again, because a write without them would remove them.
  *   - The text is the stored one. Only the button "Format" changes its form.
+ *   - If programs expect JSON, other text is written only after a question.
  *   - Typed text outlives the view: it is there again when the key is opened again.
  */
 
@@ -12,8 +13,16 @@ import { base64Of } from "../client/values/bytes.ts";
 import { change } from "./api.ts";
 import { h, labelled, replace, scrolling, setText, textField } from "./dom.ts";
 import { countText } from "./format.ts";
-import { formatted, formsOf, lineEndOf, textIn, valueIn } from "./value.ts";
-import { errorNote, note } from "./view.ts";
+import {
+  expectsJson,
+  formatted,
+  formsOf,
+  isValidJson,
+  lineEndOf,
+  textIn,
+  valueIn,
+} from "./value.ts";
+import { confirmed, errorNote, note } from "./view.ts";
 
 /** A key as it was read. `row` is null if it does not exist. */
 export interface Seen {
@@ -34,6 +43,12 @@ export const hasDraft = (key: string): boolean => drafts.has(key);
 /** Longer values are replaced by a file. */
 const editedBytesMax = 256 << 10;
 const valueBytesMax = 1 << 20;
+
+const notJson = {
+  title: "Save what is not JSON?",
+  text: "The value is not valid JSON. Programs that read this key as JSON will fail.",
+  action: "Save anyway",
+};
 
 export interface SavedValue {
   readonly key: string;
@@ -94,10 +109,12 @@ export function editor(options: EditorOptions): HTMLElement {
   const put = async (value: Pick<JsonEntry, "value" | "valueBase64">): Promise<void> => {
     const target = key ?? name.value;
     const { row } = seen;
+    const contentType = type.value || row?.contentType;
+    const isBroken = expectsJson(contentType, stored) && !isValidJson(textIn(valueIn(value)) ?? "");
+    if (isBroken && !(await confirmed(notJson))) return;
     const ttlMs = leftMs(seen);
     const write = {
-      ...{ op: "put", key: target, lease: row?.lease },
-      contentType: type.value || row?.contentType,
+      ...{ op: "put", key: target, lease: row?.lease, contentType },
       ttl: ttl.value || (ttlMs === null ? undefined : `${Math.ceil(ttlMs)}ms`),
       ...value,
     };

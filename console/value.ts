@@ -22,7 +22,7 @@ export function textIn(value: Uint8Array): string | null {
   }
 }
 
-const isJson = (text: string): boolean => {
+export const isValidJson = (text: string): boolean => {
   try {
     JSON.parse(text);
     return true;
@@ -31,10 +31,16 @@ const isJson = (text: string): boolean => {
   }
 };
 
+/** Whether programs expect JSON in a key: its content type says so, or its value is an object or a list. */
+export const expectsJson = (
+  contentType: string | null | undefined,
+  stored: string | null,
+): boolean => /^[^;]*[/+]json\s*(?:;|$)/i.test(contentType ?? "") || formsOf(stored)[0] === "JSON";
+
 /** The forms that fit, the best first. A lone number or word is text, although it is valid JSON. */
 export function formsOf(text: string | null): readonly Form[] {
   if (text === null) return ["Bytes"];
-  return /^\s*[[{]/.test(text) && isJson(text) ? ["JSON", "Text", "Bytes"] : ["Text", "Bytes"];
+  return /^\s*[[{]/.test(text) && isValidJson(text) ? ["JSON", "Text", "Bytes"] : ["Text", "Bytes"];
 }
 
 /**

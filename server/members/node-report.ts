@@ -81,9 +81,9 @@ export function nodesAnswer(
     return {
       id,
       http,
-      role: roleOf(member, leaderId),
       reachable: member.reachable ?? true,
       ...known?.report,
+      role: roleOf(member, leaderId, known?.report.role),
       // Both numbers are of one moment, because under load a report is soon old.
       ...(applied === undefined
         ? {}
@@ -94,8 +94,13 @@ export function nodesAnswer(
   return { nodeId, leaderId, commitIndex, nodes };
 }
 
-/** The role of a member that has not told its role. */
-function roleOf({ id, role }: MemberStatus, leaderId: NodeId | null): Status["role"] {
+/** `told` may be from before an election, so it does not decide which node leads. */
+function roleOf(
+  { id, role }: MemberStatus,
+  leaderId: NodeId | null,
+  told: Status["role"] | undefined,
+): Status["role"] {
   if (id === leaderId) return "leader";
+  if (told !== undefined && told !== "leader") return told;
   return role === "learner" ? "learner" : "follower";
 }

@@ -58,4 +58,11 @@ test("the time of the certificate is read from the metrics", () => {
   assert.ok(certificateMsIn("kv_uptime_seconds 5\n") > 90 * dayMs);
 });
 
+test("a new node of a promoted standby has no data, and is not trillions of changes behind", () => {
+  const figures = { appliedIndex: 0, behind: 2_031_898_460_249 };
+  const nodes = network.nodes.map((node) => (node.id === 3 ? { ...node, ...figures } : node));
+  const { text } = summaryOf({ ...network, nodes }, closed);
+  assert.is(text, "All 3 nodes are up, but node 3 has no data yet");
+});
+
 test.run();

@@ -178,6 +178,33 @@ function scenarios(path: string): void {
     await page.getByText("There is no such key.").waitFor();
   });
 
+  scenario("what is not JSON is saved in a key of JSON only after a question", async (scope) => {
+    const node = scene().cluster.node(1);
+    await node.put("sold", '{"sold": 0}', { headers: { "Content-Type": "application/json" } });
+    const page = await opened(scope, "#key?name=sold");
+    await button(page, "Edit").click();
+    await value(page).fill('{"sold": 1,}');
+    const cancel = page.getByRole("dialog").getByRole("button", { name: "Cancel" });
+    await value(page).press("Control+Enter");
+    await cancel.click();
+    const file = { name: "a.json", mimeType: "application/json", buffer: Buffer.from([0xff]) };
+    await page.getByLabel("Replace the value by a file").setInputFiles(file);
+    await cancel.click();
+    assert.is((await node.get("sold")).text, '{"sold": 0}');
+    await button(page, "Save").click();
+    await button(page, "Save anyway").click();
+    await page.getByText("Saved.").waitFor();
+    assert.is((await node.get("sold")).text, '{"sold": 1,}');
+    await button(page, "Edit").click();
+    await value(page).fill("1");
+    await button(page, "Save").click();
+    await until(
+      "valid JSON is saved",
+      electionMs,
+      async () => (await node.get("sold")).text === "1",
+    );
+  });
+
   scenario("folders in a script from right to left keep their order", async (scope) => {
     const page = await opened(scope, `#key?name=${encodeURIComponent("שלום/עולם/ערך")}`);
     const steps = page.getByRole("heading").locator("a, span > span");
@@ -296,6 +323,8 @@ function scenarios(path: string): void {
     });
     await page.getByText(/^3 of 4 nodes are up, node \d leads$/).waitFor();
     await page.getByText(`Node ${leader.id} cannot be reached.`).waitFor();
+    const dead = await page.getByRole("row", { name: "not reachable" }).innerText();
+    assert.not.match(dead, /leader|follower/);
     await own.getByText(/No answer from this node since /).waitFor();
     await own
       .getByRole("alert")

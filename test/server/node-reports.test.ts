@@ -84,6 +84,17 @@ test("a member is not behind because the cluster has gone on since its report", 
   assert.is((nodes[0] as { behind: number }).behind, 3);
 });
 
+test("the last report of a former leader does not make a second leader", () => {
+  const status = { nodeId: 1, leaderId: 1, commitIndex: 9, members: [{ id: 1 }, { id: 2 }] };
+  const report = { role: "leader" } as NodeReport;
+  const known = new Map([[nodeId(2), { report, ageMs: 7_000, commitIndex: index(9) }]]);
+  const { nodes } = nodesAnswer(status as unknown as Status, known) as { nodes: NodeReport[] };
+  assert.equal(
+    nodes.map(({ role }) => role),
+    ["leader", "follower"],
+  );
+});
+
 test("a member that does not answer delays the client for a moment only", async () => {
   const { time, collected } = scene();
   const asked = collected();
