@@ -18,7 +18,7 @@ export const standbyActions = {
   suspend: "Disconnect from the source; with a name from the list, ask the nodes of the source",
   resume: "Continue after suspend",
   rate: "Limit the bytes per second, such as 10MB; 0: no limit",
-  off: "End the following for good; the data stays readable",
+  off: "End the following for good; the data stays readable, with tokens for ten minutes",
   promote: "Make the standby a cluster of its own",
 } as const;
 
@@ -135,25 +135,25 @@ async function print<T>(mode: Mode, answer: T, text: (answer: T) => string): Pro
   await write(process.stdout, `${mode === "json" ? jsonLine(answer) : text(answer)}\n`);
 }
 
-/** Operators wait for "0 entries behind" before a promotion, so a node without all data must not say that. */
-function behind({
-  state,
-  revision,
-  lagEntries,
-  lagMs,
-}: Pick<StandbyInfo, "state" | "lagEntries" | "lagMs"> & { readonly revision?: number }): string {
-  if (state === "copying" || (revision === 0 && state !== "following")) {
-    return "no complete copy yet";
-  }
-  const age = lagMs === null ? "" : `, ${(lagMs / 1000).toFixed(1)} s`;
-  return `${counted(lagEntries, "entry", "entries")} behind${age}`;
+/** Operators wait for "0 entries behind" before a promotion, so a node that may lack entries must not say that. */
+function behind(
+  { state, lagEntries, lagMs }: StandbyInfo | FollowerInfo,
+  { hasData = true, isKnown = true } = {},
+): string {
+  if (state === "copying" || !hasData) return "no complete copy yet";
+  const age = lagMs === null ? null : `${(lagMs / 1000).toFixed(1)} s`;
+  if (!isKnown) return age === null ? "lag unknown" : `lag unknown, data ${age} old`;
+  return `${counted(lagEntries, "entry", "entries")} behind${age === null ? "" : `, ${age}`}`;
 }
 
 export function standbyText(standby: StandbyInfo): string {
-  const { state, source, copies, receivedBytes, problem } = standby;
+  const { state, source, copies, receivedBytes, problem, revision } = standby;
+  const isFollowing = state === "following";
+  // Nodes of earlier versions do not send `lagKnown`.
+  const lagKnown = (standby.lagKnown as boolean | undefined) ?? isFollowing;
   const parts = [
     `${state} ${source.replace(/^http:\/\//, "")}`,
-    behind(standby),
+    behind(standby, { hasData: revision > 0 || isFollowing, isKnown: lagKnown }),
     `copied ${counted(copies, "time", "times")}`,
     `received ${(receivedBytes / 1e6).toFixed(1)} MB`,
   ];

@@ -56,6 +56,8 @@ export interface FollowingOptions {
 const retryMs = 1_000;
 /** A source that does not answer within this time does not prevent a promotion. */
 const silentMs = 1_000;
+/** If the source has not confirmed the data for this long, it may have more entries. */
+const currentMs = 3_000;
 
 const isOff: Failure = {
   ok: false,
@@ -269,6 +271,8 @@ export class Following implements StandbyPort {
     if (standby === null || settings === null) return notStandby;
     const { directory, running } = this.#options;
     const { sourceIndex, appliedIndex, ...status } = standby.status;
+    const info = running()?.node.info;
+    const lagEntries = Math.max(0, sourceIndex - appliedIndex);
     return {
       ok: true,
       standby: {
@@ -276,8 +280,12 @@ export class Following implements StandbyPort {
         clusterId: directory()?.identity.clusterId ?? "",
         sourceRevision: sourceIndex,
         revision: appliedIndex,
-        lagEntries: Math.max(0, sourceIndex - appliedIndex),
-        lagMs: running()?.node.info.ageMs ?? null,
+        lagEntries,
+        // A connection may be dead without a sign. Then only the age of the data grows.
+        lagKnown:
+          status.state === "following" &&
+          (lagEntries > 0 || info?.isOlderThan(currentMs) === false),
+        lagMs: info?.ageMs ?? null,
         rateBytes: settings.rateBytes,
       },
     };

@@ -27,6 +27,7 @@ const standby = object({
   sourceRevision: indexSchema,
   revision: indexSchema,
   lagEntries: count,
+  lagKnown: { type: "boolean" },
   lagMs: { type: ["number", "null"] },
   receivedBytes: count,
   copies: count,

@@ -110,7 +110,10 @@ export interface StandbyInfo {
   /** The newest entry of the source that this node has heard of. */
   readonly sourceRevision: Index;
   readonly revision: Index;
+  /** Entries up to `sourceRevision` that are not applied here. */
   readonly lagEntries: number;
+  /** False if the source may have entries that this node has not heard of, so that `lagEntries` is too low. */
+  readonly lagKnown: boolean;
   /** Milliseconds since this node had the newest state of the source. Null: never since the start. */
   readonly lagMs: number | null;
   readonly receivedBytes: number;

@@ -8,7 +8,7 @@ import type { StandbyInfo } from "../../server/store/standby.ts";
 
 const standby: StandbyInfo = {
   ...{ state: "following", clusterId: "1", source: "http://10.0.0.1:8001", problem: null },
-  ...{ sourceRevision: index(7), revision: index(7), lagEntries: 0, lagMs: 200 },
+  ...{ sourceRevision: index(7), revision: index(7), lagEntries: 0, lagKnown: true, lagMs: 200 },
   ...{ receivedBytes: 0, copies: 0, rateBytes: null },
 };
 
@@ -18,10 +18,17 @@ test("a standby says that it is up to date only if it has all data", () => {
   for (const state of ["copying", "connecting", "suspended"] as const) {
     assert.match(standbyText({ ...standby, ...nothing, state }), "no complete copy yet");
   }
-  assert.match(standbyText({ ...standby, state: "connecting" }), "0 entries behind");
   const follower = { name: "standby-1", address: null, lagEntries: 0, lagMs: null };
   assert.match(followersText([{ ...follower, state: "copying" }]), "no complete copy yet");
   assert.match(followersText([{ ...follower, state: "following" }]), "0 entries behind");
+});
+
+test("a standby without a connection does not count the entries that it lacks", () => {
+  assert.match(standbyText({ ...standby, lagKnown: false }), "lag unknown, data 0.2 s old");
+  const { lagKnown: _, ...ofReleased } = standby;
+  assert.match(standbyText(ofReleased as StandbyInfo), "0 entries behind");
+  for (const state of ["connecting", "suspended", "off"] as const)
+    assert.match(standbyText({ ...ofReleased, state } as StandbyInfo), "lag unknown");
 });
 
 test.run();

@@ -8,7 +8,7 @@ import { connect } from "../../client/client.ts";
 import { must } from "../../server/raft/assert.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { openSchema, prepareSaveMeta, saveMeta } from "../../storage/tables/schema.ts";
-import { Cluster, type ClusterNode } from "./cluster.ts";
+import { Cluster, type ClusterNode, memberSpecOf } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
 import { CheckedLoad } from "./load.ts";
 import { databaseFile, filesOf } from "./node-files.ts";
@@ -56,7 +56,9 @@ async function following(standby: ClusterNode): Promise<Record<string, unknown>>
   return until("the standby follows", catchUpMs, async () => {
     const answer = await standby.ask("GET", "/v1/standby");
     const state = answer.json();
-    return state["state"] === "following" && state["lagEntries"] === 0 ? state : null;
+    return state["state"] === "following" && state["lagEntries"] === 0 && state["lagKnown"]
+      ? state
+      : null;
   });
 }
 
@@ -104,7 +106,9 @@ scenario("a standby follows under load, answers local reads, and is promoted", a
   await changes.cancel();
   const write = await standby.put("doc", "new");
   assert.equal([write.status, write.json()["outcome"]], [421, "not_applied"]);
-  assert.match((await kv(scope, standby, "standby")).text, /^following .* behind/);
+  await until("the standby counts what it lacks", catchUpMs, async () => {
+    return /^following .* behind/.test((await kv(scope, standby, "standby")).text);
+  });
   const all = source.nodes.filter(({ isRunning }) => isRunning).map(addressOf);
   const listed = await kv(scope, all, "standby", "list");
   assert.match(
@@ -144,6 +148,11 @@ scenario("a standby follows under load, answers local reads, and is promoted", a
   const holder = await standby.ask("GET", "/v1/locks/job");
   const { token } = holder.json()["holder"] as { readonly token: number };
   assert.is(token, lock.json()["token"]);
+
+  // Revisions have jumped, so they do not count the entries that a new member lacks.
+  await kv(scope, standby, "member", "add", memberSpecOf(await source.newMachine(2)));
+  const refused = await kv(scope, standby, "member", "promote", "2");
+  assert.match(refused.text, "node 2 has not caught up: it does not answer;");
 
   // The flags of the first start are still there, and the node stays a cluster of its own.
   await standby.stop();
@@ -191,6 +200,8 @@ scenario("a standby that was away for too long gets a copy, and goes on", async 
     return (await standby.get("first", "local")).text === "1";
   });
   assert.is((await standby.get("k1", "local")).status, 404);
+  assert.match((await kv(scope, standby, "standby")).text, /^suspended \S+ {3}lag unknown/);
+  assert.is((await standby.ask("GET", "/v1/standby")).json()["lagKnown"], false);
   assert.match((await kv(scope, standby, "standby", "resume")).text, /^(?:connecting|following)/);
   assert.is((await following(standby))["copies"], 1);
   await assertCaughtUp(standby, source);
@@ -332,10 +343,22 @@ scenario(
       return answer.status === 404;
     });
 
+    // After a restart without its source, the standby cannot tell whether a token was revoked.
+    const asAdmin = { headers: { authorization: `Bearer ${admin}` } };
+    await standby.ask("POST", "/v1/standby/suspend", asAdmin);
+    await standby.stop();
+    standby.start();
+    await until("the standby says why it is not ready", catchUpMs, async () => {
+      return (await standby.ask("GET", "/readyz")).text.includes("since its start");
+    });
+    const refused = await standby.ask("GET", "/v1/kv/k?level=local", { headers });
+    assert.equal([refused.status, refused.text.includes("since its start")], [503, true]);
+    assert.is((await standby.ask("POST", "/v1/standby/resume", asAdmin)).status, 200);
+    await until("the standby is ready", catchUpMs, () => standby.isReady());
+
     // A source that rejects the token of the standby still accepts writes.
     const revoked = await member.ask("DELETE", `/v1/tokens/${String(made.json()["id"])}`);
     assert.ok(revoked.status < 300, revoked.text);
-    const asAdmin = { headers: { authorization: `Bearer ${admin}` } };
     const early = await standby.ask("POST", "/v1/standby/promote", asAdmin);
     assert.equal(
       [early.status, /the source still answers/.test(early.text)],
