@@ -259,13 +259,14 @@ async function withValue(
   const isPiped = value === undefined && standardInput() === "pipe";
   const source = file ?? (isNamed || isPiped ? standardInputName : null);
   if (source === null) return words;
-  const own = words.slice(0, before);
-  return [
-    ...own,
-    await readInput(source, { purpose: "a value", bytesMax: valueBytesMax }),
-    ...more,
-  ];
+  const bytes = await readInput(source, { purpose: "a value", bytesMax: valueBytesMax });
+  // The first released version stored the dash, and its scripts have no other sign of the change.
+  if (isNamed && bytes.length === 0) printStderr(emptyInput);
+  return [...words.slice(0, before), bytes, ...more];
 }
+
+const emptyInput =
+  "kv: - stands for standard input, which is empty, so the value is empty; for a dash, write -- -";
 
 async function transactionCommand(
   [word]: readonly string[],
