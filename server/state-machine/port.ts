@@ -130,7 +130,7 @@ export interface StateMachine {
   flushSome(rowsMax: number): "more" | "done" | "full";
   /** The last `flushSome` returned "more". */
   readonly isFlushing: boolean;
-  /** Bytes of the entries that are applied but not flushed. */
+  /** Bytes of the entries that are applied but not flushed, or of their changes if these are larger. */
   readonly unflushedBytes: number;
   /** Log time at which the next row expires. Null if no row expires. */
   readonly nextDeadlineMs: number | null;

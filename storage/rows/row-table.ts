@@ -47,6 +47,9 @@ import { RowVersions, usableRowid, type StoredVersion } from "./row-versions.ts"
 const valuesPerScan = 16;
 const keysPerScan = 256;
 
+/** Approximate memory for a deleted row until its flush, without the key. */
+const deletedRowBytes = 200;
+
 /** Invariant: when a row of a buffer is written, the table contains the version `stored` of that row. */
 export class RowTable implements Rows {
   readonly #path: string;
@@ -64,7 +67,7 @@ export class RowTable implements Rows {
   readonly #leased = new LeasedKeys();
   /** Log time of the last applied entry in milliseconds. It determines the remaining time to live of rows. */
   timeMs = 0;
-  /** Bytes of all values that were ever written. */
+  /** Bytes of all values that were ever written, and of the memory for rows that were deleted. */
   writtenBytes = 0;
 
   constructor(database: SqliteDatabase, statements: Statements, hash: StateHash) {
@@ -121,6 +124,7 @@ export class RowTable implements Rows {
     }
     if (waiting === undefined) {
       const rowid = before === null ? 0 : before.rowid;
+      if (after === null) this.writtenBytes += deletedRowBytes + key.length;
       this.#buffer.add(key, { stored: before, rowid, row: after, checksum });
     } else {
       waiting.row = after;

@@ -105,7 +105,7 @@ export class CurrentState {
       configuration,
     };
     this.#sink?.applied(entry.index);
-    // A short entry can write a long value, for example if it appends to one.
+    // A short entry can change much: it may append to a long value, or delete or expire many rows.
     const writtenBytes = this.rows.writtenBytes + this.requests.writtenBytes - writtenBefore;
     this.appliedBytes += Math.max(entry.data.byteLength, writtenBytes);
     return result;
