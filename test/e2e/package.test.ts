@@ -106,7 +106,7 @@ scenario("the archive has no dependency, and is small", async () => {
     [],
   );
   const sizes = files.map((name) => statSync(join(project, "node_modules/kv", name)).size);
-  const megabytes = Math.ceil(sizes.reduce((sum, size) => sum + size) / 1e6);
+  const megabytes = Math.round(sizes.reduce((sum, size) => sum + size) / 1e6);
   const manual = readFileSync(join(root, "docs/deployment.md"), "utf8");
   assert.match(manual, `The package has ${megabytes} MB`);
 });
@@ -354,7 +354,8 @@ scenario("a renamed package is released twice, and its archive is named rightly"
   const source = await sourceRepository(scope);
   symlinkSync(join(root, "node_modules"), join(source, "node_modules"));
   // Without `prepack` the archive has no program, but the same name.
-  await mustRun(scope, source, ["npm", "pkg", "set", "name=@example/kv", "scripts.prepack="]);
+  await mustRun(scope, source, ["npm", "pkg", "delete", "scripts.prepack"]);
+  await mustRun(scope, source, ["npm", "pkg", "set", "name=@example/kv"]);
   for (const _ of ["first", "second"]) {
     const printed = await mustRun(scope, source, ["node", ".ci/release.ts", "package"]);
     assert.is(printed, `release/example-kv-${version}.tgz\nrelease/SHA256SUMS\n`);
