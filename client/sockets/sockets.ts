@@ -42,6 +42,7 @@ const connectionsMax = 256;
 
 export class Sockets {
   readonly #net: Net;
+  readonly #closing: AbortSignal;
   readonly #connections = new Set<Connection>();
   readonly #free = new Map<string, Connection[]>();
   /** Servers with answers that this client cannot read, but perhaps `fetch`. */
@@ -53,6 +54,7 @@ export class Sockets {
   /** All requests fail when `closing` aborts. */
   constructor(net: Net, closing: AbortSignal) {
     this.#net = net;
+    this.#closing = closing;
     closing.addEventListener("abort", () => {
       for (const connection of this.#connections) connection.close(closing.reason);
     });
@@ -60,7 +62,8 @@ export class Sockets {
 
   /** Whether a request to this server can be sent now, and its answer read. */
   canAsk(origin: string): boolean {
-    if (this.#strange.has(origin)) return false;
+    // Nothing would close a connection that is opened after the end of the client.
+    if (this.#closing.aborted || this.#strange.has(origin)) return false;
     return this.#connections.size < connectionsMax || (this.#free.get(origin)?.length ?? 0) > 0;
   }
 
