@@ -34,7 +34,9 @@ const processOptions: ProcessOptions = {
 };
 
 export class LabCluster {
-  readonly time = new SimTime();
+  readonly time: SimTime;
+  readonly clusterId: string;
+  readonly changes = new CommittedChanges();
   readonly trace = new Trace();
   readonly processes: readonly SimProcess[];
   readonly #random: SeededRandom;
@@ -56,12 +58,17 @@ export class LabCluster {
     readonly seed: number;
     readonly count: number;
     readonly died: (life: Life) => void;
+    /** For a cluster that follows another one: the time of that cluster, and an id that differs from its id. */
+    readonly time?: SimTime;
+    readonly clusterId?: string;
   }) {
     const { seed, count, died } = options;
+    this.time = options.time ?? new SimTime();
     this.#random = new SeededRandom(seed);
     this.#died = died;
     const ids = Array.from({ length: count }, (_, at) => nodeId(at + 1));
     this.#formed = configuration(ids.map((id) => memberNamed(id, incarnationOf(id, 1))));
+    this.clusterId = options.clusterId ?? clusterIdOf(this.#formed.members);
     this.#checks = new Checks(() => this.processes, this.#formed);
     this.#network = new SimNetwork({
       ...{ time: this.time, random: this.#random, nodeCount: count, latencyMs },
@@ -177,9 +184,9 @@ export class LabCluster {
       trace: this.trace,
       coverage: new Coverage(),
       checks: this.#checks,
-      changes: new CommittedChanges(),
+      changes: this.changes,
       formed: this.#formed,
-      clusterId: clusterIdOf(this.#formed.members),
+      clusterId: this.clusterId,
       metOthers: () => this.#meetings.changed(),
       isConnected: (from, to) => this.#isConnected(from, to),
       identityOf: (from, to) => (this.#isConnected(from, to) ? this.process(to).identity : null),

@@ -5,7 +5,7 @@ import type { AnyKind } from "../client/objects/object-run.ts";
 import { localFetch, localOrigin } from "../node/local-fetch.ts";
 import type { ClientPort, OperationsPort } from "../server/access/client-port.ts";
 import { nodeId } from "../server/raft/entry.ts";
-import { createApp } from "../server/routes/app.ts";
+import { createApp, type HttpOptions } from "../server/routes/app.ts";
 import { StoreSessionLists } from "../server/node-store/session-lists.ts";
 import { DenoDatabases } from "../server/deno/databases.ts";
 import type { Failure } from "../server/store/failure.ts";
@@ -166,22 +166,28 @@ export class SimulatedFetch {
   #appOf(life: Life, process: SimProcess): Fetch {
     const known = this.#apps.get(life);
     if (known !== undefined) return known;
+    const app = createApp(this.routesOf(process, life));
+    const ask = localFetch(() => app);
+    this.#apps.set(life, ask);
+    return ask;
+  }
+
+  /** The parts of a process that its HTTP routes use. */
+  routesOf(process: SimProcess, life: Life): HttpOptions {
     const { store, clock } = watchingIn(life);
     const lists = new StoreSessionLists(store, (lease) => life.node.machine.leasedKeys(lease));
     const objects = objectPort(this.objectsOf(process, life), (text) => console.warn(text));
     const deno = new DenoDatabases(store, clock);
     const port: ClientPort = { store, objects, deno, operations, lists };
-    const app = createApp({
+    return {
       gate: { admit: () => ({ ok: true, port, hasToken: true }), isOpen: true },
       ...{ nodeId: process.id, version: "", hosts: new Set(["localhost"]), origins: new Set() },
       wallMs: () => clock.wallMs(),
+      clusterId: () => this.#cluster.clusterId,
       live: () => true,
       notReady: () => store.notReady,
       jobs: { time: () => store.logTime, random: { bytes: (count) => this.#bytes(count) } },
-    });
-    const ask = localFetch(() => app);
-    this.#apps.set(life, ask);
-    return ask;
+    };
   }
 }
 

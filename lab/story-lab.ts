@@ -1,7 +1,7 @@
 /** The cluster of a story, as `lab.ts` describes it. */
 
 import { connect, type Client, type Duration } from "../client/client.ts";
-import { millisecondsOf } from "../client/values/time.ts";
+import { pauseMsOf } from "../client/values/time.ts";
 import { must } from "../server/raft/assert.ts";
 import { copyOfArguments } from "../client/objects/argument-copy.ts";
 import type { AnyKind } from "../client/objects/object-run.ts";
@@ -61,7 +61,7 @@ export class StoryLab implements Lab {
 
   async sleep(time: Duration): Promise<void> {
     // With no time at all, a loop that polls would never see the next event.
-    const ms = Math.max(1, timeOrZero(time, "time"));
+    const ms = Math.max(1, pauseMsOf(time, "time"));
     this.sleeping++;
     await new Promise<void>((resolve) => void this.#options.cluster.after(ms, resolve));
     this.sleeping--;
@@ -144,20 +144,17 @@ class StoryNode implements LabNode {
   }
 
   pause(time: Duration): void {
-    this.#process.pause(timeOrZero(time, "time"));
+    this.#process.pause(pauseMsOf(time, "time"));
   }
 
   slowDisk(sync: Duration): void {
-    this.#options.cluster.slowDisk(this.#process, timeOrZero(sync, "sync"));
+    this.#options.cluster.slowDisk(this.#process, pauseMsOf(sync, "sync"));
   }
 
   fullDisk(): void {
     this.#options.cluster.fullDisk(this.#process);
   }
 }
-
-const timeOrZero = (time: Duration, field: string): number =>
-  /^0+(?:\.0+)?(?:ms|s|m|h|d)?$/.test(String(time)) ? 0 : millisecondsOf(time, field);
 
 function clientOf({ fetch }: SimulatedFetch, ids: readonly number[]): Client {
   return connect(ids.map(originOf), { discover: false, fetch, warn: () => {} });

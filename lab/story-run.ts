@@ -7,6 +7,7 @@ import { StoryLab } from "./story-lab.ts";
 import type { Life } from "./process/process.ts";
 import { SimulatedFetch } from "./simulated-fetch.ts";
 import { SimulatedGlobals } from "./simulated-globals.ts";
+import { catchStrayErrors } from "./stray-errors.ts";
 import { SeededRandom } from "./world/random.ts";
 
 export interface StoryOptions {
@@ -33,8 +34,6 @@ const [stuckMs, stuckTries] = [5, 100];
 /** Kept from the start, because the timers of the program are simulated while a story runs. */
 const { setImmediate: soon, setTimeout: later } = globalThis;
 
-const unhandled = "unhandledRejection";
-
 let isRunning = false;
 
 export async function runStory(options: StoryOptions, story: Story): Promise<StoryResult> {
@@ -55,6 +54,7 @@ class StoryRun {
   readonly #fetch: SimulatedFetch;
   readonly #globals: SimulatedGlobals;
   readonly #random: SeededRandom;
+  readonly #releaseErrors: () => void;
   #lab: StoryLab | null = null;
   #ended: StoryResult["failure"] | "running" = "running";
 
@@ -66,18 +66,12 @@ class StoryRun {
     this.#cluster = new LabCluster({ seed, count, died });
     this.#fetch = new SimulatedFetch(this.#cluster, this.#random, options.kinds);
     this.#globals = new SimulatedGlobals(this.#cluster, this.#random);
+    this.#releaseErrors = catchStrayErrors((error) => {
+      if (this.#ended === "running") this.#ended = { error };
+    });
   }
 
-  /** Listeners of the test framework, which would report the error a second time. */
-  readonly #listeners = process.listeners(unhandled);
-
-  /** A promise of the story was rejected, and nothing waits for it. The runtime would end the program. */
-  readonly #rejected = (error: unknown): void => {
-    if (this.#ended === "running") this.#ended = { error };
-  };
-
   async play(story: Story): Promise<StoryResult> {
-    process.removeAllListeners(unhandled).on(unhandled, this.#rejected);
     this.#globals.install();
     const { time, trace } = this.#cluster;
     this.#cluster.start();
@@ -97,8 +91,7 @@ class StoryRun {
     this.#lab?.close();
     this.#fetch.close();
     this.#globals.restore();
-    process.off(unhandled, this.#rejected);
-    for (const listener of this.#listeners) process.on(unhandled, listener);
+    this.#releaseErrors();
   }
 
   async #tell(story: Story): Promise<void> {

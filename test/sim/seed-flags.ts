@@ -1,0 +1,67 @@
+/**
+ * The flags with which a simulator is told its seeds.
+ *
+ * - `--seed N` replays one, with its last events; `--shrink` leaves out the faults it does not need.
+ * - `--seeds A-B` runs a range; `--minutes M` runs random ones (from `--from N` on, if given).
+ *   `--first` ends with the first that fails.
+ */
+
+import { parseArgs } from "node:util";
+
+export type SeedChoice =
+  | { readonly seed: number; readonly isShrinking: boolean }
+  | { readonly seeds: Iterable<number>; readonly endsWithFirst: boolean };
+
+/** Ends the process if the flags are wrong. `script` is the name in `package.json`. */
+export function seedChoice(script: string, { canShrink }: { canShrink: boolean }): SeedChoice {
+  const one = canShrink ? "--seed N [--shrink]" : "--seed N";
+  const usage = `use: npm run ${script} -- ${one} | --seeds A-B | --minutes M [--from N] [--first]`;
+  try {
+    return choiceOf(canShrink);
+  } catch (error) {
+    console.error(`${error instanceof Error ? error.message : String(error)}; ${usage}`);
+    process.exit(2);
+  }
+}
+
+function choiceOf(canShrink: boolean): SeedChoice {
+  const [text, flag] = [{ type: "string" }, { type: "boolean", default: false }] as const;
+  const options = { seed: text, seeds: text, minutes: text, from: text, shrink: flag, first: flag };
+  const {
+    seed,
+    seeds,
+    minutes,
+    from,
+    shrink,
+    first: endsWithFirst,
+  } = parseArgs({ options }).values;
+  if (shrink && !canShrink) throw new Error("this simulator has no --shrink");
+  if (seed !== undefined) return { seed: number(seed, "seed"), isShrinking: shrink };
+  if (seeds !== undefined) {
+    const [start = "", last = start] = seeds.split("-");
+    const through = number(last, "seeds");
+    return { seeds: counting(number(start, "seeds"), (each) => each <= through), endsWithFirst };
+  }
+  if (minutes === undefined) throw new Error("what to run is missing");
+  const start = from === undefined ? Math.floor(Math.random() * 2 ** 31) : number(from, "from");
+  const endMs = performance.now() + number(minutes, "minutes") * 60_000;
+  console.log(`random seeds from ${start} on`);
+  return { seeds: counting(start, () => performance.now() < endMs), endsWithFirst };
+}
+
+function number(text: string, name: string): number {
+  const value = Number(text);
+  if (Number.isFinite(value) && value >= 0 && text.trim() !== "") return value;
+  throw new Error(`--${name} "${text}" is no number`);
+}
+
+function* counting(from: number, goesOn: (seed: number) => boolean): Generator<number> {
+  for (let seed = from; goesOn(seed); seed++) yield seed;
+}
+
+/** One line for each name, in their order. */
+export const countLines = (counts: ReadonlyMap<string, number>): string =>
+  [...counts]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, count]) => `  ${String(count).padStart(9)}  ${name}`)
+    .join("\n");
