@@ -1,0 +1,214 @@
+/**
+ * Runs the real client library against simulated nodes, and compares what it returns with a model.
+ *
+ *   programs ─► client library ─► `node:net`, `fetch` ─► connections ─► HTTP server ─► nodes
+ *      │                          transports.ts          connections.ts      site.ts      │
+ *      └───────────── compare with the entries that the cluster has committed ◄───────────┘
+ *
+ *   1. A seed draws the number of nodes, a few programs and a few kinds of faults.
+ *   2. The programs run while the faults strike (`faults.ts`). They abort calls at any step, and change their arguments
+ *      after each call. Each program checks its own promises.
+ *   3. The faults end. Every program has to return, and closed clients must leave no connection open.
+ *
+ * At all times, a call fails only for a reason, and a wait goes on in time (`scene.ts`). No rejection is unhandled.
+ */
+
+// Has to be the first import.
+import { realImmediate, useRuntime } from "./runtime.ts";
+import type { AnyKind } from "../../../client/objects/object-run.ts";
+import { SimulatedGlobals } from "../../../lab/simulated-globals.ts";
+import { catchStrayErrors } from "../../../lab/stray-errors.ts";
+import { SeededRandom } from "../../../lab/world/random.ts";
+import { SimTime } from "../../../lab/world/time.ts";
+import { claim, Coverage, Trace } from "../../../lab/world/trace.ts";
+import { SimConnections } from "./connections.ts";
+import { ClientFaults, clientFaults, nodeFaults, type ClientFault } from "./faults.ts";
+import { keyCalls } from "./programs/keys.ts";
+import { lockHolders } from "./programs/locks.ts";
+import { mirrorReader } from "./programs/mirrors.ts";
+import { objectCallers, tagList } from "./programs/objects.ts";
+import { seriesCounters } from "./programs/series.ts";
+import { waitingGets } from "./programs/waits.ts";
+import { watchFollower } from "./programs/watches.ts";
+import { jobWorkers } from "./programs/workers.ts";
+import { ClientScene, type Program } from "./scene.ts";
+import { Site } from "./site.ts";
+import { fetchOver, netOver } from "./transports.ts";
+
+const programs: Readonly<Record<string, Program>> = {
+  ...{ keys: keyCalls, waits: waitingGets, locks: lockHolders, mirrors: mirrorReader },
+  ...{
+    watches: watchFollower,
+    workers: jobWorkers,
+    series: seriesCounters,
+    objects: objectCallers,
+  },
+};
+
+/** New faults begin for this time. */
+const faultsMs = 20_000;
+/** The programs have this time to return. */
+const endingMs = 120_000;
+const checkEveryMs = 50;
+
+interface Plan {
+  readonly nodeCount: number;
+  readonly programs: readonly string[];
+  readonly faults: readonly ClientFault[];
+}
+
+export interface ClientRun {
+  readonly seed: number;
+  readonly plan: Plan;
+  /** Null if every check has held. */
+  readonly failure: { readonly error: unknown } | null;
+  readonly simulatedMs: number;
+  readonly coverage: Coverage;
+  /** Calls, requests and faults. Equal seeds have equal traces. */
+  readonly trace: Trace;
+}
+
+/** A run has few kinds of faults, because one fault would excuse what another one reveals. */
+function drawPlan(random: SeededRandom): Plan {
+  const some = <T>(from: readonly T[], counts: readonly number[]): T[] => [
+    ...new Set(Array.from({ length: random.pick(counts) }, () => random.pick(from))),
+  ];
+  return {
+    nodeCount: random.pick([1, 3, 3, 3, 3, 3, 3, 5]),
+    programs: some(Object.keys(programs), [2, 3, 4]),
+    faults: some([...clientFaults, "freeze"], [0, 1, 1, 1, 2, 2, 4]),
+  };
+}
+
+export async function simulateClients(seed: number): Promise<ClientRun> {
+  const random = new SeededRandom(seed);
+  const simulation = new ClientSimulation(random, drawPlan(random));
+  return { seed, ...(await simulation.run()) };
+}
+
+class ClientSimulation {
+  readonly #plan: Plan;
+  readonly #time = new SimTime();
+  readonly #coverage = new Coverage();
+  readonly #trace = new Trace();
+  readonly #connections: SimConnections;
+  readonly #site: Site;
+  #ended: ClientRun["failure"] | "running" = "running";
+
+  constructor(random: SeededRandom, plan: Plan) {
+    this.#plan = plan;
+    this.#connections = new SimConnections(this.#time, random);
+    this.#site = new Site({
+      ...{ connections: this.#connections, nodeCount: plan.nodeCount, onBug: this.#fail },
+      kinds: [tagList as unknown as AnyKind],
+    });
+  }
+
+  readonly #fail = (error: unknown): void => {
+    if (this.#ended === "running") this.#ended = { error };
+  };
+
+  async run(): Promise<Omit<ClientRun, "seed">> {
+    const [time, connections, site] = [this.#time, this.#connections, this.#site];
+    const globals = new SimulatedGlobals(site.cluster, connections.random);
+    const release = catchStrayErrors(this.#fail);
+    globals.install();
+    useRuntime({
+      fetch: fetchOver(connections),
+      net: netOver(connections, this.#coverage),
+      soon: (run) => void time.after(0, run),
+    });
+    await this.#play().catch(this.#fail);
+    site.close();
+    // No promise of this run may continue in the next one.
+    await settled();
+    useRuntime(null);
+    globals.restore();
+    release();
+    const failure = this.#ended === "running" ? null : this.#ended;
+    const [plan, coverage, trace] = [this.#plan, this.#coverage, this.#trace];
+    return { plan, failure, simulatedMs: time.nowMs, coverage, trace };
+  }
+
+  async #play(): Promise<void> {
+    const [time, site] = [this.#time, this.#site];
+    site.start();
+    while (!site.cluster.isReady) claim(time.step(endingMs), () => "no node was elected");
+    const faults = new ClientFaults(site, this.#connections);
+    const scene = new ClientScene({
+      ...{ site, faults, coverage: this.#coverage, trace: this.#trace },
+      random: this.#connections.random,
+      needsOneEndpoint: nodeFaults.every((fault) => !this.#plan.faults.includes(fault)),
+    });
+    setInterval(() => scene.checkDemands(), checkEveryMs);
+    this.#direct(scene).catch(this.#fail);
+    while (this.#ended === "running") {
+      time.step(Infinity);
+      faults.look();
+      scene.look();
+      await settled();
+    }
+  }
+
+  async #direct(scene: ClientScene): Promise<void> {
+    const running = new Set(this.#plan.programs);
+    for (const [name, program] of Object.entries(programs)) {
+      if (running.has(name)) program(scene).then(() => running.delete(name), this.#fail);
+    }
+    await this.#strike(scene);
+    scene.isOver = true;
+    const endMs = this.#time.nowMs + endingMs;
+    await scene.until(() => running.size === 0 || this.#time.nowMs > endMs);
+    const calls = [...scene.openCalls].map(({ name }) => name).join(", ");
+    claim(running.size === 0, () => `no end of ${[...running].join(", ")}; open calls: ${calls}`);
+    scene.closeClients();
+    await scene.sleep(10);
+    const { size } = this.#connections.open;
+    claim(size === 0, () => `closed clients have left ${size} connections open`);
+    if (this.#ended === "running") this.#ended = null;
+  }
+
+  async #strike(scene: ClientScene): Promise<void> {
+    const { random, faults } = scene;
+    const endMs = this.#time.nowMs + faultsMs;
+    for (;;) {
+      await scene.sleep(6_000 * random.float());
+      if (this.#time.nowMs > endMs) return;
+      if (this.#plan.faults.length === 0) continue;
+      const fault = random.pick(this.#plan.faults);
+      const ms = Math.ceil(random.pick([2_000, 12_000]) * (0.5 + random.float()));
+      // Half of the faults meet a request or an answer on its way.
+      if (scene.chance(0.5)) await this.#nextCommit(scene);
+      scene.note(`fault: ${fault}, ${ms} ms; node ${this.#site.cluster.leader.id} leads`);
+      this.#coverage.add(`fault: ${fault}`);
+      const end = faults.begin(fault, ms);
+      await scene.sleep(ms);
+      end();
+      scene.note(`the fault ends`);
+    }
+  }
+
+  /** Resolves when the cluster commits a change, or after two seconds. */
+  #nextCommit(scene: ClientScene): Promise<void> {
+    const committed = new Promise<void>((resolve) => scene.onCommit("", () => resolve()));
+    return Promise.race([committed, scene.sleep(2_000)]);
+  }
+}
+
+/** Resolves when all promises have reacted to the last event. */
+const settled = (): Promise<void> => new Promise((resolve) => void realImmediate(resolve));
+
+/** All that is needed to see a failure again. */
+export function describeClientRun(
+  { seed, plan, failure, trace }: ClientRun,
+  events: number,
+): string {
+  const error = failure?.error;
+  const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  return [
+    failure === null ? `seed ${seed} holds` : `seed ${seed} fails: ${reason}`,
+    `${plan.nodeCount} nodes; programs: ${plan.programs.join(", ")}; faults: ${plan.faults.join(", ") || "none"}`,
+    ...trace.lastEvents.slice(-events),
+    `trace hash ${trace.hash}; replay: npm run sim:client -- --seed ${seed}`,
+  ].join("\n");
+}
