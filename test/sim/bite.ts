@@ -22,6 +22,12 @@ const wallMsMax = 20 * cpuSecondsMax * 1_000;
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const table = join(root, "test/sim/planted-bugs.md");
 
+/** The runtime and the program of each simulator. A seed of the client is another run on another runtime. */
+const simulators = {
+  nodes: [process.execPath, "test/sim/run.ts"],
+  client: [join(root, "node_modules/.bin/bun"), "test/lab/client/run.ts"],
+} as const;
+
 interface Found {
   readonly bug: PlantedBug;
   /** The first seed that fails; null: none did. */
@@ -53,6 +59,7 @@ function look(bug: PlantedBug): Found {
       "lab",
       "repl",
       "server",
+      "service",
       "storage",
       "test",
       "package.json",
@@ -62,10 +69,14 @@ function look(bug: PlantedBug): Found {
     symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
     plant(directory, bug);
     const started = performance.now();
-    const search = `ulimit -t ${cpuSecondsMax}; exec "$0" test/sim/run.ts --seeds 1-${seedsMax} --first`;
-    const { stdout, stderr, signal } = spawnSync("bash", ["-c", search, process.execPath], {
-      ...{ cwd: directory, encoding: "utf8", timeout: wallMsMax, maxBuffer: 64 << 20 },
-    });
+    const search = `ulimit -t ${cpuSecondsMax}; exec "$0" "$1" --seeds 1-${seedsMax} --first`;
+    const { stdout, stderr, signal } = spawnSync(
+      "bash",
+      ["-c", search, ...simulators[bug.simulator ?? "nodes"]],
+      {
+        ...{ cwd: directory, encoding: "utf8", timeout: wallMsMax, maxBuffer: 64 << 20 },
+      },
+    );
     const seconds = (performance.now() - started) / 1_000;
     if (!/^\d+ seeds, /m.test(stdout) && signal === null) {
       throw new Error(`"${bug.name}": the simulator did not run: ${stderr}`);
@@ -130,6 +141,7 @@ if (write) {
     "",
     `Each is put into a copy of the source; the simulator looks for it from seed 1 on, for ${seedsMax} seeds`,
     `or ${cpuSecondsMax} seconds of processor time at the most. \`npm run sim:bugs -- --write\` makes this table.`,
+    "Bugs whose names begin with `client:` are found by `npm run sim:client`, all others by `npm run sim`.",
     "",
     "| bug | file | found by seed | seconds | what the simulator says |",
     "| --- | --- | --: | --: | --- |",

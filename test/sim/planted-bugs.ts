@@ -4,6 +4,7 @@
  */
 
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
+import { plantedClientBugs } from "./planted-client-bugs.ts";
 import { plantedMemberBugs } from "./planted-member-bugs.ts";
 import { plantedReadBugs } from "./planted-read-bugs.ts";
 import { plantedSessionBugs } from "./planted-session-bugs.ts";
@@ -20,6 +21,8 @@ export interface PlantedBug extends SourceChange {
   readonly name: string;
   /** Where a second line of defence would hide it. */
   readonly also?: SourceChange;
+  /** The simulator that has to find it. Default: that of the nodes. */
+  readonly simulator?: "client";
 }
 
 export const plantedBugs: readonly PlantedBug[] = [
@@ -353,4 +356,5 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedReadBugs,
   ...plantedSessionBugs,
   ...plantedWatchBugs,
+  ...plantedClientBugs,
 ];
