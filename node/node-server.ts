@@ -44,6 +44,8 @@ import { PromptStore } from "./running/prompt-store.ts";
 import { systemClock, systemRandom } from "../cmd/process/system.ts";
 import { version } from "../cmd/process/version.ts";
 
+const leaveQueuesMs = 500;
+
 const unsyncedNames =
   "the file system of the data directory cannot sync directories: a power loss may remove new files, and " +
   "acknowledged writes with them; use a local disk to prevent this";
@@ -294,8 +296,13 @@ export class NodeServer {
     this.#log.info("stopping");
     this.#http.listener?.drain();
     const node = this.#keeper.node;
+    // Requests that wait for a lock leave their queues while this node can still write.
+    const { waits } = this.#store;
+    waits.stop();
+    await untilTrue(() => waits.count === 0, leaveQueuesMs);
     if (node) await finishRequests(node, { listener: this.#http.listener, log: this.#log });
     this.#store.endWatches();
+    this.#offer.end();
     this.#keeper.running?.stop();
     await this.#http.listener?.close(200);
     this.#http.certificates?.stop();
@@ -384,6 +391,7 @@ export class NodeServer {
    */
   halt(): void {
     this.#isOver = true;
+    this.#store.waits.stop();
     this.#store.endWatches();
     this.#keeper.running?.stop();
     void this.#http.listener?.close(0);

@@ -22,6 +22,13 @@ export const tooManyReads: Failure = {
   retryAfterSeconds: 1,
 };
 
+export const stopping: Failure = {
+  ok: false,
+  code: "no_leader",
+  detail: "this node is stopping; ask another node",
+  retryAfterSeconds: 1,
+};
+
 /** `node` is null if the cluster has not formed. */
 export function noLeader(node: Node | null): Failure {
   if (node?.info.repairs?.log) {
@@ -58,11 +65,8 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): F
     }
     case "doubted":
       return { ...doubted, outcome };
-    case "stopping": {
-      const detail = "this node is stopping; ask another node";
-      const code = outcome === "unknown" ? "timeout" : "no_leader";
-      return { ok: false, code, detail, outcome, retryAfterSeconds: 1 };
-    }
+    case "stopping":
+      return { ...stopping, code: outcome === "unknown" ? "timeout" : "no_leader", outcome };
     default:
       return unreachable(error);
   }
@@ -80,10 +84,8 @@ export function readFailure(answer: ReadAnswer & { ok: false }, node: Node | nul
       return tooManyReads;
     case "doubted":
       return doubted;
-    case "stopping": {
-      const detail = "this node is stopping; ask another node";
-      return { ok: false, code: "no_leader", detail, retryAfterSeconds: 1 };
-    }
+    case "stopping":
+      return stopping;
     default:
       return unreachable(answer.error);
   }

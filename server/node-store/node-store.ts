@@ -85,9 +85,10 @@ import {
   transactionAnswer,
   type Executed,
 } from "./command-answers.ts";
-import { noLeader, notYet, readFailure, writeFailure } from "./failures.ts";
+import { noLeader, notYet, readFailure, stopping, writeFailure } from "./failures.ts";
 import { KeyCounting } from "./key-counting.ts";
 import { readRows } from "./many-rows.ts";
+import { QueueWaits } from "./queue-waits.ts";
 import { RangeReads } from "./range-reads.ts";
 import { whenWithin } from "./read-bounds.ts";
 import { StoreSessions } from "./sessions.ts";
@@ -100,6 +101,8 @@ import { openWatch, whenKnown } from "./watching.ts";
 export interface NodeStoreOptions extends StatusOptions {
   /** Called when reading the state has failed: the state is damaged, and must not be read any more. */
   readonly failed: (error: unknown) => void;
+  /** Gets exceptions that no request is left for. Default: `failed`. */
+  readonly onBug?: (error: unknown) => void;
   readonly random: Pick<Random, "bytes">;
   /** On a standby: the failure of every write, and of every read that is not local. Otherwise null. Default: null. */
   readonly standbyFailure?: () => Failure | null;
@@ -123,6 +126,7 @@ const answerOfPut = (written: Written): PutAnswer =>
 
 export class NodeStore implements Store, DenoBase {
   readonly sessions: SessionPort;
+  readonly waits: QueueWaits;
   readonly tokens: StoreTokens;
   readonly series: NodeSeries;
   /** The tokens in the state of this node. Pass it to `watchesOf`, which keeps it up to date. */
@@ -141,7 +145,8 @@ export class NodeStore implements Store, DenoBase {
     const { clock, limits } = options;
     this.#options = options;
     this.#startMs = clock.monotonicMs();
-    this.sessions = new StoreSessions(this, () => clock.monotonicMs());
+    this.waits = new QueueWaits({ clock, onBug: options.onBug ?? options.failed });
+    this.sessions = new StoreSessions(this, this.waits);
     this.tokens = new StoreTokens(this, {
       ...{ table: this.tokenTable, clock, random: options.random },
       refresh: () => this.refresh(),
@@ -161,7 +166,8 @@ export class NodeStore implements Store, DenoBase {
     this.#ranges = new RangeReads({
       clock,
       limits,
-      read: (query, read) => this.#read(query, read),
+      // A listing may have waited while the node has closed its files.
+      read: async (query, read) => (this.#watches?.isClosed ? stopping : this.#read(query, read)),
     });
   }
 
@@ -313,8 +319,7 @@ export class NodeStore implements Store, DenoBase {
   /** The store as the programs with this token see it. */
   ownedBy(token: KnownToken, endFailure: Failure): Store {
     const owner = new TokenOwner(token, endFailure);
-    const nowMs = (): number => this.#options.clock.monotonicMs();
-    const sessions = new StoreSessions(this, nowMs, token.stored.name);
+    const sessions = new StoreSessions(this, this.waits, token.stored.name);
     return new OwnedStore(this, owner, { sessions, self: () => token.info });
   }
 

@@ -6,10 +6,16 @@
  *   2. If there is none before it, it is this client's turn.
  *   3. Otherwise watch both rows until one disappears, and renew the lease meanwhile. Then look again.
  *
- * Each client watches only the place before its own, so a released lock wakes one client and not all.
+ * Each client watches only the place before its own, so a released lock wakes one client and not all. If the node has
+ * no watcher left, the client looks at the rows from time to time.
+ *
+ * A place that no client knows of would hold the lock for its whole TTL. So a request that ends without its turn
+ * withdraws its place. Only a shared place stays after a failure, because the client may continue with it.
  */
 
 import type { Failure, Result } from "../store/failure.ts";
+import { stopping } from "./failures.ts";
+import type { QueueWaits } from "./queue-waits.ts";
 import type { Store } from "../store/store.ts";
 import { afterKey } from "../commands/key-range.ts";
 import { placeKey, queuePrefix, type Queue } from "../state-machine/hidden-rows.ts";
@@ -30,54 +36,71 @@ export interface QueuePlace {
 
 export interface Waiting {
   readonly store: SessionStore;
-  readonly nowMs: () => number;
+  readonly waits: QueueWaits;
   /** Maximum time to wait. 0 means: only if the place is first at once. */
   readonly waitMs: number;
   /** The place stays in the queue after `waitMs`. */
   readonly keepsPlace: boolean;
   /** Aborted when the client disconnects. */
   readonly gone: AbortSignal;
+  /** Aborted when the client disconnects, or the node stops. */
+  readonly ended: AbortSignal;
 }
 
 /**
  * - `first`: the place is first.
- * - `late`: the time is over, and the place is removed.
+ * - `late`: the time is over or the client has disconnected, and the place is removed.
  * - `kept`: the time is over, and the place stays until its lease ends.
  * - `lost`: the place is gone, because its lease has ended.
+ * - a failure: with the outcome `not_applied` the place is removed.
  */
 export type Turn = "first" | "late" | "kept" | "lost" | Failure;
 
 /** Number of renewals of a lease within its TTL. */
 const renewalsPerTtl = 3;
+/** Pause of a client without a watcher, and between two attempts to withdraw a place. */
+const retryMs = 1_000;
+/** After this number of attempts, a place stays until its lease ends. */
+const withdrawalsMax = 600;
 
-/**
- * Waits for the turn of `place`. Removes the place if the time is over or the client disconnects, but not after a failure:
- * the client may ask again.
- */
 export async function turnOf(place: QueuePlace, waiting: Waiting): Promise<Turn> {
-  const turn = await awaitTurn(place, waiting);
-  return turn === "late" ? withdraw(place, waiting.store) : turn;
+  let turn: Turn;
+  try {
+    turn = await awaitTurn(place, waiting);
+  } catch (error) {
+    if (!place.isShared) await withdraw(place, waiting);
+    throw error;
+  }
+  if (turn === "lost") return turn;
+  if (waiting.gone.aborted || turn === "late") {
+    const withdrawn = await withdraw(place, waiting);
+    return typeof withdrawn === "object" ? { ...withdrawn, outcome: "unknown" } : withdrawn;
+  }
+  if (typeof turn !== "object") return turn;
+  const isRemoved = !place.isShared && (await withdraw(place, waiting)) === "late";
+  return { ...turn, outcome: isRemoved ? "not_applied" : "unknown" };
 }
 
 async function awaitTurn(place: QueuePlace, waiting: Waiting): Promise<Turn> {
-  const { nowMs, waitMs, gone } = waiting;
-  const endMs = nowMs() + waitMs;
+  const { waits, waitMs, gone, ended } = waiting;
+  const endMs = waits.nowMs() + waitMs;
   for (;;) {
     const seen = await look(place, waiting.store);
     if (!seen.ok) return seen;
     if (seen.isLost) return "lost";
-    if (gone.aborted) return "late";
     if (seen.before === null) return "first";
-    const leftMs = endMs - nowMs();
+    const leftMs = endMs - waits.nowMs();
     if (leftMs <= 0) return waiting.keepsPlace ? "kept" : "late";
     const { ownTtlMs } = place;
     const renewMs = ownTtlMs === null ? leftMs : Math.ceil(ownTtlMs / renewalsPerTtl);
     const keys = [seen.before, placeKey(place.queue, place.token)];
     const failure = await untilGone(keys, waiting, {
       since: seen.revision,
-      forMs: Math.min(leftMs, renewMs),
+      waitMs: Math.min(leftMs, renewMs),
     });
+    if (gone.aborted) return "late";
     if (failure !== null) return failure;
+    if (ended.aborted) return stopping;
     // Renew also before the last look, so that the holder starts with the whole TTL.
     const kept = await renewed(place, waiting.store);
     if (kept !== "first") return kept;
@@ -117,18 +140,29 @@ async function renewed({ lease, ownTtlMs }: QueuePlace, store: SessionStore): Pr
   return answer.code === "not_found" ? "lost" : answer;
 }
 
-/** Resolves when one of `keys` is deleted, when the time is over, or when the client disconnects. */
+/** Resolves when one of `keys` is deleted, when the time is over, or when the request ends. */
 async function untilGone(
   keys: readonly string[],
-  { store, gone }: Waiting,
-  { since, forMs }: { readonly since: number; readonly forMs: number },
+  { store, waits, ended }: Waiting,
+  { since, waitMs }: { readonly since: number; readonly waitMs: number },
 ): Promise<Failure | null> {
   const given = new AbortController();
-  const signal = AbortSignal.any([gone, given.signal]);
-  const removal = async (key: string): Promise<Failure | null> => {
+  const signal = AbortSignal.any([ended, given.signal]);
+  const endMs = waits.nowMs() + waitMs;
+  const isGone = async (key: string): Promise<boolean> => {
+    const answer = await store.get(key, { level: "local" });
+    return !answer.ok || answer.row === null;
+  };
+  const removal = async (key: string, forMs: number): Promise<Failure | null> => {
     const watch = await store.watch({ key, since, forMs, signal });
     // The change history does not reach back that far, so the caller looks at the rows again.
-    if (!watch.ok) return watch.code === "compacted" ? null : watch;
+    if (!watch.ok && watch.code === "compacted") return null;
+    if (!watch.ok && watch.code !== "overloaded") return watch;
+    if (!watch.ok) {
+      await waits.pause(Math.min(forMs, retryMs), signal);
+      const leftMs = endMs - waits.nowMs();
+      return leftMs <= 0 || signal.aborted || (await isGone(key)) ? null : removal(key, leftMs);
+    }
     for await (const batch of watch.batches) {
       for (const event of batch) {
         if (event.type === "over") return event.failure.code === "no_leader" ? event.failure : null;
@@ -138,23 +172,32 @@ async function untilGone(
     return null;
   };
   try {
-    return await Promise.race(keys.map(removal));
+    return await Promise.race(keys.map((key) => removal(key, waitMs)));
   } finally {
     given.abort();
   }
 }
 
 /**
- * Removes a place from the queue. If this fails, the place disappears when its lease ends.
+ * Removes a place from the queue. If this fails, further attempts follow in the background.
  *
  * A shared place that is first stays. This node may have been frozen, and another node may have told the client meanwhile
  * that it holds the lock. Without its place, the client would hold the lock together with the next one.
  */
 async function withdraw(
   { queue: key, token, isShared }: QueuePlace,
-  store: SessionStore,
-): Promise<"late" | "first"> {
+  { store, waits }: Waiting,
+): Promise<"late" | "first" | Failure> {
   const conditions = isShared ? [{ kind: "holder", key, not: true, token } as const] : [];
-  const answer = await store.transact(transactionOf(conditions, { op: "leave", key, token }));
-  return answer.ok && !answer.succeeded ? "first" : "late";
+  const leave = () => store.transact(transactionOf(conditions, { op: "leave", key, token }));
+  const answer = await leave();
+  if (answer.ok) return answer.succeeded ? "late" : "first";
+  const retry = async (): Promise<void> => {
+    for (let attempts = 1; attempts < withdrawalsMax; attempts++) {
+      await waits.pause(retryMs);
+      if (waits.isStopping || (await leave()).ok) return;
+    }
+  };
+  waits.inBackground(retry());
+  return answer;
 }

@@ -1,6 +1,7 @@
 /**
  * Listings and counts. They may touch millions of rows, so they run in steps, and the node does its other work between
- * the steps. At most `runningMax` run at the same time, because each may hold some megabytes.
+ * the steps. At most `runningMax` run at the same time, because each may hold some megabytes. The others
+ * wait for a slot. A read waits for the leader, or for a revision, before it takes its slot, so that it delays no other.
  */
 
 import { Buffer } from "node:buffer";
@@ -19,6 +20,7 @@ import {
   type ReadOptions,
   type RowSelection,
 } from "../store/options.ts";
+import type { Failure } from "../store/failure.ts";
 import type { CountAnswer, ListAnswer } from "../store/store.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
@@ -26,21 +28,28 @@ import { tooManyReads } from "./failures.ts";
 export interface RangeReadsOptions {
   readonly limits: Pick<
     Limits,
-    "listRowsDefault" | "listRowsMax" | "listBytesMax" | "listGoneMax" | "countRowsMax"
+    | "listRowsDefault"
+    | "listRowsMax"
+    | "listBytesMax"
+    | "listGoneMax"
+    | "countRowsMax"
+    | "pendingReadsMax"
   >;
-  readonly clock: Pick<Clock, "after">;
+  readonly clock: Pick<Clock, "after" | "soon">;
   readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
 }
 
 const runningMax = 2;
-const waitingMax = 256;
+/** A query that reads nothing: no key has a NUL. */
+const nothing: Query = { type: "get", key: "\0" };
 
 export class RangeReads {
   readonly #options: RangeReadsOptions;
-  readonly #slots = new Semaphore({ runningMax, waitingMax });
+  readonly #slots: Semaphore;
 
   constructor(options: RangeReadsOptions) {
     this.#options = options;
+    this.#slots = new Semaphore({ runningMax, waitingMax: options.limits.pendingReadsMax });
   }
 
   async list(options: ListRowsOptions): Promise<ListAnswer> {
@@ -51,12 +60,31 @@ export class RangeReads {
       const detail = `limit must be a whole number from 1 to ${limits.listRowsMax}`;
       return { ok: false, code: "bad_request", detail, field: "limit" };
     }
-    if (!(await this.#slots.enter())) return tooManyReads;
     const bytesMax = limits.listBytesMax;
     const groups = delimiter === undefined ? null : { prefix, delimiter };
     const shape = { after, reverse, limit, keysOnly, bytesMax, groups };
     const query = { type: "list", range: rangeOf(options), ...shape } as const;
-    return this.#list(query, options).finally(() => this.#slots.leave());
+    return this.#inSlot(options, (local) => this.#list(query, local));
+  }
+
+  /** Calls `run` when the state is as new as `options` require, and a slot is free. */
+  async #inSlot<T extends ListAnswer | CountAnswer>(
+    options: ReadOptions,
+    run: (local: ReadOptions) => Promise<T>,
+  ): Promise<T | Failure> {
+    const ready = await this.#options.read(nothing, options);
+    if (!ready.ok) return ready;
+    if (!(await this.#slots.enter())) return tooManyReads;
+    try {
+      // A node that has replaced damaged files meanwhile may have an older state.
+      const answer = await run({ level: "local", minRevision: ready.revision });
+      if (!answer.ok || ready.meta.level === "local") return answer;
+      const { ageMs: _, ...found } = answer;
+      return { ...found, ...ready.meta } as T;
+    } finally {
+      // The node does its other work before the next listing.
+      this.#options.clock.soon(() => this.#slots.leave());
+    }
   }
 
   /**
@@ -93,18 +121,17 @@ export class RangeReads {
   }
 
   async count(options: RowSelection & ReadOptions): Promise<CountAnswer> {
-    if (!(await this.#slots.enter())) return tooManyReads;
-    return this.#count(options).finally(() => this.#slots.leave());
+    return this.#inSlot(options, (local) => this.#count(options, local));
   }
 
-  /** The first step reads as `options` say, the others read locally. Rows that change meanwhile may be missed. */
-  async #count(options: RowSelection & ReadOptions): Promise<CountAnswer> {
+  /** The first step reads as `local` says. Rows that change between two steps may be missed. */
+  async #count(options: RowSelection & ReadOptions, local: ReadOptions): Promise<CountAnswer> {
     const { countRowsMax: limit, listGoneMax: goneMax } = this.#options.limits;
     let range: KeyRange | null = rangeOf(options);
     let first: (ReadMeta & { readonly revision: Index }) | null = null;
     let count = 0;
     while (range !== null && (first === null || !options.signal?.aborted)) {
-      const level: ReadOptions = first === null ? options : { level: "local" };
+      const level: ReadOptions = first === null ? local : { level: "local" };
       const answer = await this.#options.read({ type: "count", range, limit, goneMax }, level);
       if (!answer.ok) return answer;
       assert(answer.answer.type === "count", "the result is that of a count");

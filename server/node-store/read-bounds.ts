@@ -43,6 +43,7 @@ export async function whenWithin(node: ReadBounds, options: ReadOptions): Promis
 
 /** Whether this node applies `revision` within `ms`. */
 function reaches({ clock, watches }: ReadBounds, revision: number, ms: number): Promise<boolean> {
+  if (watches.appliedIndex >= revision) return Promise.resolve(true);
   return new Promise((resolve) => {
     const timer = clock.after(ms, () => {
       forget();

@@ -9,6 +9,8 @@
 
 import type { Failure, Result } from "../store/failure.ts";
 import { turnOf, type QueuePlace, type SessionStore } from "./queue-turn.ts";
+import type { QueueWaits } from "./queue-waits.ts";
+import { stopping } from "./failures.ts";
 import type {
   EnterAnswer,
   Entering,
@@ -72,13 +74,13 @@ const ownerQueue = (owner: string): Queue => `owner/${owner}`;
 
 export class StoreSessions implements SessionPort {
   readonly #store: SessionStore;
-  readonly #nowMs: () => number;
+  readonly #waits: QueueWaits;
   readonly #owner: string | null;
 
   /** New leases belong to `owner`. Null: to no owner. */
-  constructor(store: SessionStore, nowMs: () => number, owner: string | null = null) {
+  constructor(store: SessionStore, waits: QueueWaits, owner: string | null = null) {
     this.#store = store;
-    this.#nowMs = nowMs;
+    this.#waits = waits;
     this.#owner = owner;
   }
 
@@ -134,10 +136,17 @@ export class StoreSessions implements SessionPort {
 
   // ------------------------------------------------------------------ entering and leaving
 
-  async enter(
+  async enter(name: QueueName, asked: Entering, options: SessionWrite = {}): Promise<EnterAnswer> {
+    if (this.#waits.isStopping && asked.waitMs > 0) return { ...stopping, outcome: "not_applied" };
+    return this.#waits.run(options.signal, (ended) =>
+      this.#enter(name, asked, { ...options, ended }),
+    );
+  }
+
+  async #enter(
     name: QueueName,
     { value, lease, ttlMs, waitMs, keepsPlace = false }: Entering,
-    { signal: gone = never, ...once }: SessionWrite = {},
+    { signal: gone = never, ended, ...once }: SessionWrite & { readonly ended: AbortSignal },
   ): Promise<EnterAnswer> {
     const store = this.#store;
     const queue = queueOf(name);
@@ -155,9 +164,15 @@ export class StoreSessions implements SessionPort {
     if (ownTtlMs !== null && typeof ownTtlMs !== "number") return ownTtlMs;
     const isShared = lease !== null || once.idempotencyKey !== undefined;
     const place: QueuePlace = { queue, token, lease: joined.lease, ownTtlMs, isShared };
-    const turn = await turnOf(place, { store, nowMs: this.#nowMs, waitMs, keepsPlace, gone });
-    // The place is still in the queue. A request with the same idempotency key or lease continues with it.
-    if (typeof turn === "object") return { ...turn, outcome: "unknown" };
+    const turn = await turnOf(place, {
+      store,
+      waits: this.#waits,
+      waitMs,
+      keepsPlace,
+      gone,
+      ended,
+    });
+    if (typeof turn === "object") return turn;
     if (turn === "late" || turn === "lost") return turn === "late" ? taken : lost;
     const entered = { ok: true, token, lease: place.lease } as const;
     return turn === "kept" ? { ...entered, isWaiting: true } : entered;

@@ -2,6 +2,7 @@
 
 import type { TokenTable } from "../access/token-table.ts";
 import { type Failure, type Result, badRequest } from "../store/failure.ts";
+import { stopping } from "./failures.ts";
 import { barrierMs } from "../members/barriers.ts";
 import type { RoleStatus } from "../node/leadership.ts";
 import type { NodeInfo } from "../node/node-info.ts";
@@ -191,10 +192,8 @@ export function endFailure(end: WatchEnd): Failure {
         "this node got a snapshot, so it lacks some changes: continue the watch on another node";
       return { ok: false, code: "stale", detail };
     }
-    case "stopped": {
-      const detail = "this node is stopping; ask another node";
-      return { ok: false, code: "no_leader", detail, retryAfterSeconds: 1 };
-    }
+    case "stopped":
+      return stopping;
     default:
       return unreachable(end);
   }

@@ -221,6 +221,82 @@ test("who asks again under his idempotency key, or with his lease, has the place
   assert.ok(tokenOf(again) > tokenOf(holder));
 });
 
+/** A lock `a` with a holder, whose token is 1. */
+async function withHolder(): Promise<Scene> {
+  const scene = new Scene();
+  scene.enter("a", { ttl: "1h" });
+  await scene.run(50);
+  return scene;
+}
+
+const long = { ttl: "1h", wait: "60s" };
+const noLeader = { ok: false, code: "no_leader", detail: "none", outcome: "not_applied" } as const;
+const queueOf = async (scene: Scene) => {
+  const { json } = await scene.ask("GET", "/v1/locks/a");
+  const { holder, waiting } = json as { holder: { token: number } | null; waiting: number };
+  return [holder?.token ?? null, waiting];
+};
+
+test("a waiter for which no watcher is left still gets its turn", async () => {
+  const scene = await withHolder();
+  scene.store.watched = async () => ({ ok: false, code: "overloaded", detail: "full" });
+  const waiter = scene.enter("a", long);
+  const { writes } = scene.store;
+  await scene.run(5_000);
+  assert.is(waiter.answer, null);
+  assert.ok(scene.store.writes <= writes + 1, "it does not write while it waits");
+  await scene.ask("DELETE", "/v1/locks/a?token=1");
+  await scene.run(1_100);
+  assert.is(waiter.answer?.status, 200);
+});
+
+test("a waiter that fails has no place, unless a request can continue with it", async () => {
+  const scene = await withHolder();
+  scene.store.watched = async () => ({ ok: false, code: "stale", detail: "behind" });
+  const plain = scene.enter("a", long);
+  await scene.run(50);
+  assert.equal([plain.answer?.json["outcome"], await queueOf(scene)], ["not_applied", [1, 0]]);
+  const keyed = scene.enter("a", long, "lock", "mine");
+  await scene.run(50);
+  assert.equal([keyed.answer?.json["outcome"], await queueOf(scene)], ["unknown", [1, 1]]);
+});
+
+test("a waiter whose code throws has no place", async () => {
+  const scene = await withHolder();
+  scene.store.watched = () => Promise.reject(new Error("planted"));
+  const asked = { value: new Uint8Array(), lease: null, ttlMs: 60_000, waitMs: 60_000 };
+  const thrown = await scene.store.sessions.enter({ kind: "lock", name: "a" }, asked).catch(String);
+  assert.equal([thrown, await queueOf(scene)], ["Error: planted", [1, 0]]);
+});
+
+test("a waiter that ends while there is no leader loses its place when there is one", async () => {
+  const scene = await withHolder();
+  const closed = scene.enter("a", long);
+  const late = scene.enter("a", { ttl: "1h", wait: "1s" });
+  await scene.run(50);
+  scene.store.failure = noLeader;
+  closed.close();
+  await scene.run(3_000);
+  assert.is(late.answer?.json["outcome"], "unknown");
+  scene.store.failure = null;
+  await scene.run(1_100);
+  assert.equal(await queueOf(scene), [1, 0]);
+});
+
+test("a node that stops removes the places that no request can continue", async () => {
+  const scene = await withHolder();
+  const waiters = [scene.enter("a", long), scene.enter("a", long, "lock", "mine")];
+  await scene.run(50);
+  scene.store.waits.stop();
+  waiters.push(scene.enter("a", long));
+  await scene.run(50);
+  const outcomes = waiters.map(
+    ({ answer }) => `${answer?.status} ${String(answer?.json["outcome"])}`,
+  );
+  assert.equal(outcomes, ["503 not_applied", "503 unknown", "503 not_applied"]);
+  assert.equal([await queueOf(scene), scene.store.waits.count], [[1, 1], 0]);
+});
+
 test("a waiter whose lease ends hears of it", async () => {
   const scene = new Scene();
   scene.enter("a", { ttl: "60s" });

@@ -11,6 +11,7 @@ import { rangeOf } from "../../server/store/options.ts";
 function endless(): { reads: RangeReads; steps: () => number } {
   let steps = 0;
   const clock = {
+    soon: (run: () => void) => run(),
     after: (_ms: number, run: () => void) => {
       run();
       return { cancel: () => {} };
@@ -19,8 +20,8 @@ function endless(): { reads: RangeReads; steps: () => number } {
   const reads = new RangeReads({
     clock,
     limits: defaultLimits,
-    read: (_query, { level = "linearizable" }) => {
-      steps++;
+    read: (query, { level = "linearizable" }) => {
+      if (query.type === "count") steps++;
       const answer = { type: "count", count: 1, rest: rangeOf({}) } as const;
       const meta = level === "local" ? { level, ageMs: 0 } : { level };
       return Promise.resolve({ ok: true, answer, meta, revision: index(1) });

@@ -57,6 +57,7 @@ import type { DenoWriteCommand } from "../../server/commands/deno-write.ts";
 import type { DenoBase } from "../../server/deno/databases.ts";
 import type { Row } from "../../server/commands/row.ts";
 import type { Rows } from "../../server/state-machine/rows.ts";
+import { QueueWaits } from "../../server/node-store/queue-waits.ts";
 import { openWatch } from "../../server/node-store/watching.ts";
 import { Watches } from "../../server/watch/watches.ts";
 import { count, list } from "../../server/state-machine/listing.ts";
@@ -84,7 +85,16 @@ export class RowsClient implements DenoBase {
   failure: Failure | null = null;
   /** Rows of a listing at the most, as if they were long. */
   pageRowsMax = Infinity;
-  readonly sessions: SessionPort = new StoreSessions(this, () => this.#clock?.monotonicMs() ?? 0);
+  readonly waits = new QueueWaits({
+    clock: {
+      monotonicMs: () => this.#clock?.monotonicMs() ?? 0,
+      after: (ms, run) => this.#clock?.after(ms, run) ?? { cancel() {} },
+    },
+    onBug: (error) => {
+      throw error;
+    },
+  });
+  readonly sessions: SessionPort = new StoreSessions(this, this.waits);
   readonly tokenTable = new TokenTable();
   readonly tokens: TokenPort = new StoreTokens(this, {
     table: this.tokenTable,
@@ -194,8 +204,7 @@ export class RowsClient implements DenoBase {
   /** The store as the holder of `token` sees it. */
   ownedBy(this: RowsClient & Store, token: KnownToken): Store {
     const owner = new TokenOwner(token, notValid);
-    const nowMs = (): number => this.#clock?.monotonicMs() ?? 0;
-    const sessions = new StoreSessions(this, nowMs, token.stored.name);
+    const sessions = new StoreSessions(this, this.waits, token.stored.name);
     return new OwnedStore(this, owner, { sessions, self: () => token.info });
   }
 
