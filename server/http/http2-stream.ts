@@ -27,6 +27,8 @@ export class Http2Stream implements Channel {
   readonly #options: Http2StreamOptions;
   readonly #stream: ServerHttp2Stream;
   #answerBytes = 0;
+  /** The stream itself cannot tell: that of a HEAD counts as finished from its start. */
+  #isWritten = false;
   /** Input on which the answer does not depend. */
   #lingeredBytes = 0;
   /** Sweeps since the client has the whole answer. */
@@ -99,6 +101,7 @@ export class Http2Stream implements Channel {
   }
 
   written(): void {
+    this.#isWritten = true;
     if (this.#isOpen && !this.#stream.writableEnded) this.#stream.end();
   }
 
@@ -115,7 +118,7 @@ export class Http2Stream implements Channel {
   /** Closes the stream if the client has its answer, and does not end its request (RFC 9113 §8.1). */
   sweep(): void {
     this.request.sweep();
-    if (!this.#stream.writableFinished) return;
+    if (!this.#isWritten || !this.#stream.writableFinished) return;
     if (++this.#lingeredSweeps > this.#options.services.limits.lingerSweeps) this.#stream.close();
   }
 }
