@@ -43,6 +43,8 @@ import { CertificateFiles } from "./certificate-files.ts";
 import { plainOptions, together } from "./plain-port.ts";
 import { nodeMetrics, type NodeFigures } from "./node-metrics.ts";
 import { encodeReport, nodesAnswer, ownReport, reportIn } from "../server/members/node-report.ts";
+import type { RequestBugs } from "./request-bugs.ts";
+import { servedFetch } from "./served-fetch.ts";
 import { portError } from "./start-errors.ts";
 
 export interface HttpServiceOptions {
@@ -72,8 +74,7 @@ export interface HttpServiceOptions {
   >;
   /** The reports of the other members. Undefined before the cluster has formed. */
   readonly reports: () => Promise<ReadonlyMap<NodeId, ReceivedReport>> | undefined;
-  /** Called if a request handler has thrown an error. */
-  readonly onBug: (error: unknown) => void;
+  readonly bugs: RequestBugs;
 }
 
 /** Returns the token of the prompt of `kv cluster`, if that command has started this node. */
@@ -87,15 +88,6 @@ function takeLocalToken(): readonly string[] {
 export interface OwnRequests {
   readonly app: HttpApp;
   readonly direct: DirectHandler;
-}
-
-const isOfRuntime = (error: unknown): error is Error =>
-  error instanceof TypeError || error instanceof RangeError;
-
-/** Without the error's text, which may repeat a part of the request, such as a token. */
-function requestBug({ name, stack = "" }: Error): string {
-  const places = stack.split("\n").filter((line) => /^\s+at /.test(line));
-  return `a request failed because of a bug in kv, and the node continues: ${name}\n${places.join("\n")}`;
 }
 
 export class HttpService {
@@ -171,13 +163,14 @@ export class HttpService {
     const { config, limits } = this.#options;
     const { httpListen, plainListen } = config;
     const options = this.#routeOptions();
-    const { app } = this;
+    const app = this.#clientApp;
     const { certificates } = this;
     const main: ListenOptions = {
       direct: createDirect(options),
       fetch: (request, env) => app.fetch(request, env),
       readable: (head, refusal) => withCorsHeaders(head, refusal, options),
       answered: (asked, status, ms) => this.#requests.answered(asked, status, ms),
+      onBug: this.#options.bugs.report,
       bodyBytesMax,
       hasAccess: (head) => this.gate.hasAccess(head),
       clock: this.#options.clock,
@@ -193,8 +186,12 @@ export class HttpService {
     this.#listener = together([this.#listener, plain]);
   }
 
-  /** Answers requests of clients. */
-  get app(): HttpApp {
+  /** Answers a request that another server has received. */
+  fetch(request: Request): Promise<Response> {
+    return servedFetch(request, this.#clientApp, this.#options.bugs.report);
+  }
+
+  get #clientApp(): HttpApp {
     this.#app ??= createApp(this.#routeOptions());
     return this.#app;
   }
@@ -222,7 +219,7 @@ export class HttpService {
   }
 
   #routeOptions(): HttpOptions {
-    const { config, store, clusterId, usesHttps, onBug, log } = this.#options;
+    const { config, store, clusterId, usesHttps, bugs } = this.#options;
     const { httpListen, plan, nodeId, allowedHosts, allowedOrigins } = config;
     const advertised = plan.find(({ id }) => id === nodeId)?.http ?? "";
     const own = [httpListen.host, addressOf(advertised, "--cluster").host];
@@ -242,8 +239,7 @@ export class HttpService {
       hosts: new Set(["localhost", ...bracketed, ...allowedHosts]),
       origins: new Set(allowedOrigins),
       clusterId,
-      // Routes change nothing by themselves. So an odd request that a route cannot cope with must not end the node.
-      onBug: (error) => (isOfRuntime(error) ? log.error(requestBug(error)) : onBug(error)),
+      onBug: bugs.report,
     };
   }
 
@@ -280,6 +276,9 @@ export class HttpService {
       standby: standby.ok ? standby.standby : null,
       followers: offer,
       requests: this.#requests,
+      listener: this.#listener,
+      bugs: this.#options.bugs.total,
+      queueWaits: store.waits.count,
       wrongTokens: this.gate.wrongTokens.total,
       certificates: this.certificates,
       admission: this.#admission,

@@ -184,6 +184,13 @@ export class NodeKeeper {
     });
   }
 
+  /** Calls `failed` and returns true if the error says that files are damaged. */
+  repairs(error: unknown): boolean {
+    const isDamage = suspectOf(error) !== null;
+    if (isDamage) this.failed(error);
+    return isDamage;
+  }
+
   /** Stops the node and closes its files. The ports stay open. */
   #leave(): void {
     const { backups, offer } = this.#options.parts();

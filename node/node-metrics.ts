@@ -17,6 +17,7 @@ import type { NodeId } from "../server/raft/entry.ts";
 import type { RequestCounts } from "../server/metrics/request-counts.ts";
 import type { PeerCounters } from "../server/peers/transport.ts";
 import type { CertificateFiles } from "./certificate-files.ts";
+import type { Listener } from "../server/http/server.ts";
 import { followerMetrics, standbyMetrics } from "./standby/standby-metrics.ts";
 import { processMetrics } from "../cmd/process/process-metrics.ts";
 
@@ -27,6 +28,12 @@ export interface NodeFigures {
   /** Times of the methods of replicated objects. Null if this node has none. */
   readonly methods: readonly Sample[] | null;
   readonly requests: RequestCounts;
+  /** Null without an HTTP port. */
+  readonly listener: Pick<Listener, "openRequests" | "bodyBytes"> | null;
+  /** Exceptions that have ended a request or a connection. */
+  readonly bugs: number;
+  /** Requests that wait for a lock or an election. */
+  readonly queueWaits: number;
   readonly admission: Admission;
   /** Requests with a token that was not valid. */
   readonly wrongTokens: number;
@@ -50,7 +57,7 @@ export interface NodeFigures {
 const roles = ["leader", "follower", "candidate", "learner"] as const;
 
 export function nodeMetrics(figures: NodeFigures): string {
-  const { admission, requests } = figures;
+  const { admission, listener, requests } = figures;
   const answered: readonly Metric[] = [
     counter("kv_http_requests_total", "Answered requests.", requests.totals),
     {
@@ -59,6 +66,20 @@ export function nodeMetrics(figures: NodeFigures): string {
       help: "Time from the complete request to the beginning of its answer.",
       samples: requests.durations,
     },
+    gauge(
+      "kv_http_open_requests",
+      "Requests that have begun and not ended.",
+      listener?.openRequests ?? 0,
+    ),
+    gauge(
+      "kv_http_body_bytes",
+      "Memory that is reserved for large bodies.",
+      listener?.bodyBytes ?? 0,
+    ),
+    gauge("kv_lock_waiters", "Requests that wait for a lock or an election.", figures.queueWaits),
+    counter("kv_request_bugs_total", "Requests and connections that a bug has ended.", [
+      { labels: {}, value: figures.bugs },
+    ]),
   ];
   return metricsText([
     ...processMetrics(),

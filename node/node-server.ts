@@ -8,8 +8,9 @@
  *   4. serve                                  HTTP, the other nodes, and the program around the node
  *   5. shut down                              transfer the leadership, finish requests, close the files
  *
- * If a running node finds damaged files, it repeats step 3 in the same process. Any other unexpected error ends the
- * node at once, and `failed` is called.
+ * If a running node finds damaged files, it repeats step 3 in the same process. An exception in code that serves one
+ * request or connection ends only that (`request-bugs.ts`). Any other unexpected error ends the node at once, and `failed`
+ * is called.
  */
 
 import { resolve as absolute } from "node:path";
@@ -36,6 +37,7 @@ import { NodeDirectory } from "../cmd/directory/node-directory.ts";
 import { Hooks } from "../server/trace/hooks.ts";
 import { Following } from "./standby/following.ts";
 import { Peers } from "./peers.ts";
+import { RequestBugs } from "./request-bugs.ts";
 import { portError } from "./start-errors.ts";
 import { finishRequests, untilTrue } from "./running/last-requests.ts";
 import { NodeKeeper } from "./node-keeper.ts";
@@ -88,6 +90,10 @@ export class NodeServer {
       wallMs: () => clock.wallMs(),
       write: print,
     });
+    const bugs = new RequestBugs({
+      log: this.#log,
+      repairs: (error) => this.#keeper.repairs(error),
+    });
     const { observe } = options;
     this.#hooks = observe ? new Hooks(observe, (text) => this.#log.warn(text)) : null;
     this.#backups = new Backups({
@@ -119,6 +125,7 @@ export class NodeServer {
       formed: (formed) => this.#form(formed),
       retired: (detail) => this.#retired(detail),
       failed: (error) => this.#die(error),
+      onBug: bugs.report,
       isStandby: () => this.#following.isActive,
       secretsChanged: () => this.#http.gate.secretsChanged(),
       asksForTokens: () => !this.#http.gate.isOpen,
@@ -136,12 +143,14 @@ export class NodeServer {
       plan: config.plan,
       identityOf: (peer) => this.#peers.transport.identityOf(peer),
       failed: (error) => this.#keeper.failed(error),
+      onBug: bugs.report,
       random: systemRandom,
       standbyFailure: () => this.#following.failure,
     });
     this.#offer = new Offer({
       clock,
       running: () => this.#keeper.offered,
+      failed: (error) => this.#keeper.failed(error),
       clusterId: () => this.#directory?.identity.clusterId ?? null,
       origin: () => this.#following.origin,
       directories: () => [this.#directory?.identity.incarnation ?? "", ...this.#following.through],
@@ -158,9 +167,15 @@ export class NodeServer {
       formed: (formed) => this.#isOver || this.#keeper.start(formed),
       failed: (error) => this.#die(error),
       promote: (own, promotedAt) => {
-        const clusterId = this.#keeper.promote(own, promotedAt);
-        this.#keepClosed();
-        return clusterId;
+        try {
+          const clusterId = this.#keeper.promote(own, promotedAt);
+          this.#keepClosed();
+          return clusterId;
+        } catch (error) {
+          // A request has asked for it, but the files of the node may be changed in part.
+          this.#die(error);
+          throw error;
+        }
       },
     });
     this.#http = new HttpService({
@@ -186,7 +201,7 @@ export class NodeServer {
         counters: (peer) => this.#peers.transport.counters(peer),
       }),
       reports: () => this.#keeper.node?.reports.collect(),
-      onBug: (error) => this.#die(error),
+      bugs,
     });
   }
 

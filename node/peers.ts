@@ -57,6 +57,8 @@ export interface PeersOptions {
   readonly retired: (detail: string) => void;
   /** Called if the node cannot continue with its directory or flags. */
   readonly failed: (error: Error) => void;
+  /** Gets an exception that has closed one connection. */
+  readonly onBug: (error: unknown) => void;
   /** Whether this node follows a cluster at a distance. It has no connections to other nodes then. */
   readonly isStandby: () => boolean;
   /** Called when this node accepts other shared secrets than before. */
@@ -194,6 +196,7 @@ export class Peers {
         rejected: (peer, rejected, at) => this.#rejected(peer, rejected, at),
         message: (from, message, incarnation) =>
           this.#options.node()?.receive(from, message, incarnation),
+        onBug: this.#options.onBug,
         warn: (text) => this.#options.log.warn(text),
       },
     });

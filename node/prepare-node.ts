@@ -65,7 +65,7 @@ export function prepareNode(setup: NodeSetup): PreparedNode {
     kv,
     failed: failure.promise,
     ready: () => Promise.race([server.ready(), failure.promise]),
-    fetch: async (request) => server.http.app.fetch(request),
+    fetch: (request) => server.http.fetch(request),
     stop,
     [Symbol.asyncDispose]: stop,
   };

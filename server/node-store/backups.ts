@@ -4,7 +4,7 @@
  * then sends it.
  */
 
-import type { Failure, Result } from "../store/failure.ts";
+import { CutOff, type Failure, type Result } from "../store/failure.ts";
 import type { Node } from "../node/node.ts";
 import type { BackupMaking, BackupStore, Clock } from "../ports.ts";
 
@@ -76,7 +76,10 @@ export class Backups {
       return noSpace;
     }
     this.#running.add(begun);
-    const result = await this.#work(begun);
+    const result = await this.#work(begun).catch((error: unknown) => {
+      this.#close(begun);
+      throw error;
+    });
     if (result === "done") return { ok: true, bytes: begun.bytes, body: this.#stream(begun) };
     this.#close(begun);
     return result === "full" ? noSpace : replaced;
@@ -87,7 +90,7 @@ export class Backups {
     return new ReadableStream<Uint8Array>(
       {
         pull: (controller) => {
-          const piece = making.read(offset, pieceBytes);
+          const piece = this.#read(making, offset);
           offset += piece.byteLength;
           if (piece.byteLength > 0) {
             controller.enqueue(piece);
@@ -100,6 +103,16 @@ export class Backups {
       },
       { highWaterMark: 1 },
     );
+  }
+
+  #read(making: BackupMaking, offset: number): Uint8Array {
+    if (!this.#running.has(making)) throw new CutOff("the node has closed its files");
+    try {
+      return making.read(offset, pieceBytes);
+    } catch (error) {
+      this.#close(making);
+      throw error;
+    }
   }
 
   /** Deletes the file. */

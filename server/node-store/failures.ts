@@ -22,7 +22,7 @@ export const tooManyReads: Failure = {
   retryAfterSeconds: 1,
 };
 
-export const stopping: Failure = {
+export const stoppingFailure: Failure = {
   ok: false,
   code: "no_leader",
   detail: "this node is stopping; ask another node",
@@ -66,7 +66,7 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): F
     case "doubted":
       return { ...doubted, outcome };
     case "stopping":
-      return { ...stopping, code: outcome === "unknown" ? "timeout" : "no_leader", outcome };
+      return { ...stoppingFailure, code: outcome === "unknown" ? "timeout" : "no_leader", outcome };
     default:
       return unreachable(error);
   }
@@ -85,7 +85,7 @@ export function readFailure(answer: ReadAnswer & { ok: false }, node: Node | nul
     case "doubted":
       return doubted;
     case "stopping":
-      return stopping;
+      return stoppingFailure;
     default:
       return unreachable(answer.error);
   }

@@ -36,7 +36,6 @@ import { barrierMs } from "../members/barriers.ts";
 import type { ClusterAnswer, ClusterRequest } from "../members/membership.ts";
 import type { Node } from "../node/node.ts";
 import type { ReadAnswer } from "../node/pending-reads.ts";
-import type { WriteAnswer } from "../node/pending-writes.ts";
 import type { Random } from "../ports.ts";
 import { assert } from "../raft/assert.ts";
 import { index, type NodeId } from "../raft/entry.ts";
@@ -78,16 +77,15 @@ import {
   conditionally,
   deleteAnswer,
   deleteRangeAnswer,
-  executedIn,
   putAnswer,
   seriesCommandForLog,
   tooLarge,
   transactionAnswer,
-  type Executed,
 } from "./command-answers.ts";
-import { noLeader, notYet, readFailure, stopping, writeFailure } from "./failures.ts";
+import { noLeader, notYet, readFailure, stoppingFailure } from "./failures.ts";
 import { KeyCounting } from "./key-counting.ts";
 import { readRows } from "./many-rows.ts";
+import { whenCurrent, whenWritten, type ExecutedWrite } from "./node-calls.ts";
 import { QueueWaits } from "./queue-waits.ts";
 import { RangeReads } from "./range-reads.ts";
 import { whenWithin } from "./read-bounds.ts";
@@ -113,7 +111,8 @@ const unformedRequestsMax = 64;
 
 const newest: ReadMeta = { level: "linearizable" };
 
-type Written = Result<{ readonly result: Executed }>;
+const notApplied = (failure: Failure): Promise<Failure> =>
+  Promise.resolve({ ...failure, outcome: "not_applied" });
 
 interface EncodedWrite {
   readonly encode: () => Uint8Array;
@@ -121,7 +120,7 @@ interface EncodedWrite {
   readonly machine: MachineNumber | undefined;
 }
 
-const answerOfPut = (written: Written): PutAnswer =>
+const answerOfPut = (written: ExecutedWrite): PutAnswer =>
   written.ok ? putAnswer(written.result) : written;
 
 export class NodeStore implements Store, DenoBase {
@@ -167,7 +166,8 @@ export class NodeStore implements Store, DenoBase {
       clock,
       limits,
       // A listing may have waited while the node has closed its files.
-      read: async (query, read) => (this.#watches?.isClosed ? stopping : this.#read(query, read)),
+      read: async (query, read) =>
+        this.#watches?.isClosed ? stoppingFailure : this.#read(query, read),
     });
   }
 
@@ -290,9 +290,8 @@ export class NodeStore implements Store, DenoBase {
     if (!node) return this.#noLeader();
     // A standby serves what it has, even if its source is gone.
     if (this.#standbyFailure !== null) return null;
-    return new Promise((resolve) => {
-      node.read((answer) => resolve(answer.ok ? null : readFailure(answer, node)));
-    });
+    const answer = await whenCurrent(node);
+    return answer.ok ? null : readFailure(answer, node);
   }
 
   /** Whether the tokens of this node count only after `refresh`. Without a leader, a node with its data cannot do that. */
@@ -355,7 +354,7 @@ export class NodeStore implements Store, DenoBase {
     if (!node) return this.#noLeader();
     if (revision > node.appliedIndex) {
       // Another node may have answered the write already. Then a linearizable read waits for it here.
-      const answer = await new Promise<ReadAnswer>((resolve) => node.read(resolve));
+      const answer = await whenCurrent(node);
       if (!answer.ok) return readFailure(answer, node);
       if (revision > node.appliedIndex) return notYet(revision, node.appliedIndex);
     }
@@ -365,13 +364,8 @@ export class NodeStore implements Store, DenoBase {
   async members(): Promise<MembersAnswer> {
     const node = await this.#node();
     if (!node) return this.#noLeader();
-    return new Promise((resolve) => {
-      node.read((answer) => {
-        resolve(
-          answer.ok ? membersAnswer(node.configurations.committed) : readFailure(answer, node),
-        );
-      });
-    });
+    const answer = await whenCurrent(node);
+    return answer.ok ? membersAnswer(node.configurations.committed) : readFailure(answer, node);
   }
 
   async changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
@@ -397,14 +391,10 @@ export class NodeStore implements Store, DenoBase {
     const late = await this.#whenWithin(node, { minRevision: through });
     if (late !== null) return { ...late, outcome: "not_applied" };
     watches.compact(through);
-    return new Promise((resolve) => {
-      node.compactLog(through, () => {
-        const { firstLogIndex, checkpointIndex: snapshotIndex } = node.info;
-        const reached = { oldestRevision: watches.oldestRevision, firstLogIndex, snapshotIndex };
-        const compacted = { nodeId: this.#options.self, revision: through, ...reached };
-        resolve({ ok: true, compacted });
-      });
-    });
+    await new Promise<void>((resolve) => node.compactLog(through, resolve));
+    const { firstLogIndex, checkpointIndex: snapshotIndex } = node.info;
+    const reached = { oldestRevision: watches.oldestRevision, firstLogIndex, snapshotIndex };
+    return { ok: true, compacted: { nodeId: this.#options.self, revision: through, ...reached } };
   }
 
   /** Why this node should get no requests, and no other node should be stopped. Null if it is ready. */
@@ -424,7 +414,7 @@ export class NodeStore implements Store, DenoBase {
     return this.#obstacleOf("deno-kv", "know Deno KV");
   }
 
-  async writeDeno(command: DenoWriteCommand, options: WriteOptions): Promise<Written> {
+  async writeDeno(command: DenoWriteCommand, options: WriteOptions): Promise<ExecutedWrite> {
     // The access of the caller may have ended without this node's knowledge. Then `signal` aborts now.
     const failure = this.isBehind ? await this.refresh() : null;
     return failure ? { ...failure, outcome: "not_applied" } : this.#write(command, options);
@@ -494,7 +484,7 @@ export class NodeStore implements Store, DenoBase {
     });
   }
 
-  #write(command: PlainCommand, options: WriteOptions): Promise<Written> {
+  #write(command: PlainCommand, options: WriteOptions): Promise<ExecutedWrite> {
     return this.#writeBytes(() => encodeCommand(commandForLog(command, options)), options);
   }
 
@@ -514,35 +504,22 @@ export class NodeStore implements Store, DenoBase {
     encode: () => Uint8Array,
     { signal }: Pick<WriteOptions, "signal">,
     machine?: MachineNumber,
-  ): Promise<Written> {
+  ): Promise<ExecutedWrite> {
     const waiting = this.#node();
-    const write = (node: Node | null): Promise<Written> =>
+    const write = (node: Node | null): Promise<ExecutedWrite> =>
       this.#writeAt(node, { encode, signal, machine });
     return waiting instanceof Promise ? waiting.then(write) : write(waiting);
   }
 
-  #writeAt(node: Node | null, { encode, signal, machine }: EncodedWrite): Promise<Written> {
-    return new Promise((resolve) => {
-      // The client has disconnected before its write was sent, so the write is dropped.
-      if (!node || signal?.aborted) {
-        resolve({ ...this.#noLeader(), outcome: "not_applied" });
-        return;
-      }
-      if (this.#standbyFailure !== null) {
-        resolve({ ...this.#standbyFailure, outcome: "not_applied" });
-        return;
-      }
-      const bytes = encode();
-      const { commandBytesMax } = this.#options.limits;
-      if (bytes.byteLength > commandBytesMax) {
-        const detail = `the transaction has ${bytes.byteLength} bytes; the maximum is ${commandBytesMax}`;
-        resolve(tooLarge(detail));
-        return;
-      }
-      const done = (answer: WriteAnswer): void =>
-        resolve(answer.ok ? executedIn(answer.result) : writeFailure(answer, node));
-      node.write(bytes, done, machine);
-    });
+  #writeAt(node: Node | null, { encode, signal, machine }: EncodedWrite): Promise<ExecutedWrite> {
+    // If the client has disconnected before its write was sent, the write is dropped.
+    if (!node || signal?.aborted) return notApplied(this.#noLeader());
+    if (this.#standbyFailure !== null) return notApplied(this.#standbyFailure);
+    const bytes = encode();
+    const { commandBytesMax } = this.#options.limits;
+    if (bytes.byteLength <= commandBytesMax) return whenWritten(node, bytes, machine);
+    const detail = `the transaction has ${bytes.byteLength} bytes; the maximum is ${commandBytesMax}`;
+    return Promise.resolve(tooLarge(detail));
   }
 
   #read(query: Query, options: ReadOptions): Promise<QueryAnswer> {

@@ -14,7 +14,7 @@
  */
 
 import type { Failure, Result } from "../store/failure.ts";
-import { stopping } from "./failures.ts";
+import { stoppingFailure } from "./failures.ts";
 import type { QueueWaits } from "./queue-waits.ts";
 import type { Store } from "../store/store.ts";
 import { afterKey } from "../commands/key-range.ts";
@@ -100,7 +100,7 @@ async function awaitTurn(place: QueuePlace, waiting: Waiting): Promise<Turn> {
     });
     if (gone.aborted) return "late";
     if (failure !== null) return failure;
-    if (ended.aborted) return stopping;
+    if (ended.aborted) return stoppingFailure;
     // Renew also before the last look, so that the holder starts with the whole TTL.
     const kept = await renewed(place, waiting.store);
     if (kept !== "first") return kept;

@@ -10,7 +10,7 @@
 import type { Failure, Result } from "../store/failure.ts";
 import { turnOf, type QueuePlace, type SessionStore } from "./queue-turn.ts";
 import type { QueueWaits } from "./queue-waits.ts";
-import { stopping } from "./failures.ts";
+import { stoppingFailure } from "./failures.ts";
 import type {
   EnterAnswer,
   Entering,
@@ -137,7 +137,8 @@ export class StoreSessions implements SessionPort {
   // ------------------------------------------------------------------ entering and leaving
 
   async enter(name: QueueName, asked: Entering, options: SessionWrite = {}): Promise<EnterAnswer> {
-    if (this.#waits.isStopping && asked.waitMs > 0) return { ...stopping, outcome: "not_applied" };
+    if (this.#waits.isStopping && asked.waitMs > 0)
+      return { ...stoppingFailure, outcome: "not_applied" };
     return this.#waits.run(options.signal, (ended) =>
       this.#enter(name, asked, { ...options, ended }),
     );

@@ -1,8 +1,8 @@
 /** Watches on the node in this process. It translates between the contract (`store/watching.ts`) and `watch/`. */
 
 import type { TokenTable } from "../access/token-table.ts";
-import { type Failure, type Result, badRequest } from "../store/failure.ts";
-import { stopping } from "./failures.ts";
+import { type Failure, type Result, badRequest, bugFailure } from "../store/failure.ts";
+import { stoppingFailure } from "./failures.ts";
 import { barrierMs } from "../members/barriers.ts";
 import type { RoleStatus } from "../node/leadership.ts";
 import type { NodeInfo } from "../node/node-info.ts";
@@ -143,6 +143,7 @@ async function* batchesOf(
     while (!given.isOver) {
       const batch = await watcher.next();
       if (given.isOver) return;
+      if (batch === "failed") throw watcher.bug;
       if (typeof batch === "string") {
         yield [{ type: "over", failure: endFailure(batch) }];
         return;
@@ -193,7 +194,9 @@ export function endFailure(end: WatchEnd): Failure {
       return { ok: false, code: "stale", detail };
     }
     case "stopped":
-      return stopping;
+      return stoppingFailure;
+    case "failed":
+      return bugFailure;
     default:
       return unreachable(end);
   }

@@ -25,6 +25,8 @@ export interface InboundEvents {
   message(from: PeerIdentity, message: PeerMessage): void;
   /** Called exactly once. */
   closed(inbound: Inbound): void;
+  /** Gets an exception that has closed the connection. */
+  onBug(error: unknown): void;
   /** Logs a sentence. If the reason recurs, the sentence is the same. */
   warn(text: string): void;
 }
@@ -43,6 +45,8 @@ export class Inbound implements SocketEvents {
   /** The handshake has failed, and the answer is being sent. Nothing more is read. */
   #isRejected = false;
   #isClosed = false;
+  /** The node takes a peer or a message. An exception there concerns the whole node, and not only this connection. */
+  #isInNode = false;
   #idlePings = 0;
   #chunks = 0;
 
@@ -125,8 +129,14 @@ export class Inbound implements SocketEvents {
     if (this.#isClosed || this.#isRejected) return;
     this.#idlePings = 0;
     this.#chunks++;
-    if (this.#peer === null) this.#greet(chunk);
-    else this.#readFrames(this.#peer, chunk);
+    try {
+      if (this.#peer === null) this.#greet(chunk);
+      else this.#readFrames(this.#peer, chunk);
+    } catch (error) {
+      if (this.#isInNode) throw error;
+      this.#options.events.onBug(error);
+      this.close();
+    }
   }
 
   #greet(chunk: Uint8Array): void {
@@ -153,7 +163,9 @@ export class Inbound implements SocketEvents {
     }
     this.#deadline.cancel();
     this.#peer = step.peer;
+    this.#isInNode = true;
     this.#options.events.authenticated(this, step.peer);
+    this.#isInNode = false;
   }
 
   #readFrames(from: PeerIdentity, chunk: Uint8Array): void {
@@ -168,8 +180,13 @@ export class Inbound implements SocketEvents {
       return true;
     }
     const decoded = decodePeerMessage(payload);
-    if (decoded.ok) this.#options.events.message(from, decoded.message);
-    else this.#abort(from, `it sent an invalid message: ${decoded.detail}`);
+    if (!decoded.ok) {
+      this.#abort(from, `it sent an invalid message: ${decoded.detail}`);
+      return false;
+    }
+    this.#isInNode = true;
+    this.#options.events.message(from, decoded.message);
+    this.#isInNode = false;
     return !this.#isClosed;
   }
 

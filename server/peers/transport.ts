@@ -73,6 +73,8 @@ export interface TransportEvents {
   rejected(peer: NodeId, rejected: RejectedHandshake, at: SocketAddress): void;
   /** `incarnation` names the data directory of the peer. The handshake has proved it. */
   message(from: NodeId, message: PeerMessage, incarnation: string): void;
+  /** Gets an exception that has closed a connection to this node. Default: the exception is thrown. */
+  onBug?(error: unknown): void;
   /** Logs a sentence. The number of warnings is limited. */
   warn(text: string): void;
 }
@@ -283,6 +285,11 @@ export class PeerTransport implements Network {
     message: ({ nodeId, incarnation }, message) =>
       this.#options.events.message(nodeId, message, incarnation),
     closed: (inbound) => this.#inbounds.closed(inbound),
+    onBug: (error) => {
+      const { events } = this.#options;
+      if (events.onBug === undefined) throw error;
+      events.onBug(error);
+    },
     warn: (text) => this.#warn(text),
   };
 

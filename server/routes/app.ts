@@ -44,7 +44,7 @@ import type { ClientPort, OperationsPort } from "../access/client-port.ts";
 import type { GateAnswer, Gate } from "../access/gate.ts";
 import type { NodeId } from "../raft/entry.ts";
 import type { Store } from "../store/store.ts";
-import { type Failure, badRequest } from "../store/failure.ts";
+import { type Failure, badRequest, bugFailure } from "../store/failure.ts";
 import {
   type ClusterGuardOptions,
   namesCluster,
@@ -167,11 +167,6 @@ const noPage: Failure = {
   ok: false,
   code: "not_found",
   detail: "this checkout has no console, because it was not built; run `npm run ready`",
-};
-const bug: Failure = {
-  ok: false,
-  code: "internal",
-  detail: "the server failed to answer because of a bug; see the log of the node",
 };
 const allMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
 const notOriginForm = badRequest("the request target is not a path; it must begin with `/`");
@@ -348,7 +343,6 @@ function answerBatch(call: JsonCall, store: Store): HttpAnswer | Promise<HttpAns
 
 /**
  * Answers the clients of Deno KV. They understand only a status and a text, so failures have another form than elsewhere.
- * Never throws and never rejects.
  */
 async function answerDeno(
   call: DenoCall,
@@ -377,7 +371,8 @@ async function answerDeno(
     return await answerData(call, path, { port: deno, idempotency, random: options.jobs.random });
   } catch (error) {
     options.onBug?.(error);
-    return denoFailure(bug);
+    // The clients would repeat a write after status 500.
+    return denoFailure({ ...bugFailure, outcome: "unknown" }, path.action === "atomic_write");
   }
 }
 
@@ -402,12 +397,12 @@ export type DirectHandler = (
 /**
  * Answers the most frequent requests, those on a single key, batches and transactions, without routing and without the
  * standard classes `Request` and `Response`. The answers are equal to those of `createApp`. Returns null for
- * all other requests, and for requests of web pages. Never throws and never rejects.
+ * all other requests, and for requests of web pages.
  */
 export function createDirect(options: HttpOptions): DirectHandler {
   const failed = (error: unknown, method: string, target: string): HttpAnswer => {
     options.onBug?.(error);
-    return problemAnswer(bug, { write: isWrite(method, target) });
+    return problemAnswer(bugFailure, { write: isWrite(method, target) });
   };
   const answered = (
     request: KeyRequest,
@@ -453,7 +448,7 @@ export function createDirect(options: HttpOptions): DirectHandler {
   };
 }
 
-/** Answers all requests. Needs only a standard `Request`, and never throws. */
+/** Answers all requests. Needs only a standard `Request`. */
 export function createApp(options: HttpOptions): HttpApp {
   // The path for routing is taken from the target, because a URL parser may change it.
   const app: HttpApp = new Hono<{ Bindings: HttpEnv }>({
@@ -618,7 +613,7 @@ export function createApp(options: HttpOptions): HttpApp {
   app.notFound((c) => otherwise(c.req.raw, envOf(c)));
   app.onError((error, c) => {
     options.onBug?.(error);
-    return problemResponse(bug, { write: isWrite(c.req.method, envOf(c).target) });
+    return problemResponse(bugFailure, { write: isWrite(c.req.method, envOf(c).target) });
   });
   return app;
 }

@@ -6,7 +6,7 @@
 import { responseOf, type RequestHead } from "../http/answer.ts";
 import { deleteInSteps } from "../store/delete-steps.ts";
 import type { Store, DeleteRangeAnswer, ListAnswer } from "../store/store.ts";
-import type { Failure } from "../store/failure.ts";
+import { CutOff, type Failure } from "../store/failure.ts";
 import { readHeaders, idempotencyOf, unsupportedHeader, refusedConditions } from "./headers.ts";
 import { folderOfPath, pathOf, queryOf } from "../format/key-path.ts";
 import { methodNotAllowed, problemResponse } from "../http/problem.ts";
@@ -89,7 +89,7 @@ function arrayOf(
         return;
       }
       const next = await pageAfter(last);
-      if (!next.ok) throw new Error(next.detail);
+      if (!next.ok) throw new CutOff(next.detail);
       page = next;
     },
   });

@@ -9,7 +9,7 @@
 
 import { responseOf, type RequestHead } from "../http/answer.ts";
 import type { Store, ListAnswer } from "../store/store.ts";
-import { type Failure, type Result, badRequest } from "../store/failure.ts";
+import { CutOff, type Failure, type Result, badRequest } from "../store/failure.ts";
 import type { ListRowsOptions, ReadMeta } from "../store/options.ts";
 import {
   readHeaders,
@@ -229,7 +229,7 @@ async function rowLines(
         return;
       }
       const next = await pageAfter(last);
-      if (!next.ok) throw new Error(next.detail);
+      if (!next.ok) throw new CutOff(next.detail);
       page = next;
     },
   });

@@ -14,6 +14,7 @@ import { Buffer } from "node:buffer";
 import { responseOf, type RequestHead } from "../http/answer.ts";
 import type { Store } from "../store/store.ts";
 import {
+  CutOff,
   type Failure,
   type FailureCode,
   type Result,
@@ -142,7 +143,7 @@ function bodyOf(
           before = "";
         } else if (value.failure.code === "no_leader") controller.close();
         // An error closes the connection, so that the client notices that changes are missing.
-        else controller.error(new Error(value.failure.detail));
+        else controller.error(new CutOff(value.failure.detail));
       },
       cancel() {
         given.abort();

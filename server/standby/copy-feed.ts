@@ -146,9 +146,18 @@ export class CopyFeed {
   next(done: (fed: Fed) => void): void {
     const waitMs = this.#pace.waitMs;
     if (this.#end !== null) done(this.#end);
-    else if (waitMs > 0) this.#copies.clock.after(waitMs, () => this.next(done));
+    else if (waitMs > 0) this.#copies.clock.after(waitMs, () => this.#nextLater(done));
     else if (this.#copy !== null) done(this.#chunk(this.#copy));
     else this.#awaitCopy(done);
+  }
+
+  /** The exception of a timer would end the process. */
+  #nextLater(done: (fed: Fed) => void): void {
+    try {
+      this.next(done);
+    } catch (bug) {
+      done({ ...end("the source has failed"), bug });
+    }
   }
 
   /** Making a copy may take minutes. The standby gets a message in each second, so that it knows of the work. */
@@ -192,10 +201,10 @@ export class CopyFeed {
     const offset = this.#offset;
     const data = offset < bytes ? this.#copies.read(id, offset, this.#chunkBytes) : null;
     if (data === null) {
-      const detail =
-        offset < bytes ? "the copy was replaced by a newer one" : "the copy is complete";
+      const isComplete = offset >= bytes;
+      const detail = isComplete ? "the copy is complete" : "the copy was replaced by a newer one";
       this.end(detail);
-      return end(detail);
+      return { ...end(detail), isComplete };
     }
     this.#offset += data.byteLength;
     this.#pace.sent(data.byteLength);

@@ -22,6 +22,8 @@ import { SendRate } from "./send-rate.ts";
 export interface FeedSource {
   readonly log: LogReader;
   readonly machine: Pick<StateMachine, "applied" | "entryChainMark" | "stateMark">;
+  /** Gets the errors of the log. They concern the whole node. */
+  readonly failed?: ((error: unknown) => void) | undefined;
   /** Calls `run` when the entry is applied. Call the result to stop waiting. */
   readonly whenApplied: (entry: Index, run: () => void) => () => void;
 }
@@ -41,6 +43,10 @@ export type Fed = PeerMessage | FeedEnd;
 export interface FeedEnd {
   readonly type: "end";
   readonly detail: string;
+  /** Nothing is missing: a copy is whole, or the entries end because the node stops. */
+  readonly isComplete?: boolean;
+  /** The exception that has ended the feed. */
+  readonly bug?: unknown;
 }
 
 /** Maximum bytes of entries in a message. A larger entry is sent alone. */
@@ -97,18 +103,21 @@ export class Feed {
 
   /** No more messages follow. A connection that waits learns of it at once. */
   end(detail: string): void {
-    this.#end ??= { type: "end", detail };
+    this.#end ??= { type: "end", detail, isComplete: true };
     this.#deliver();
   }
 
   #deliver(): void {
     const done = this.#done;
     if (done === null) return;
-    this.#stopWaiting();
-    const fed = this.#end ?? (this.#pace.waitMs > 0 ? null : this.#take());
-    if (fed === null) {
-      this.#wait();
-      return;
+    let fed: Fed | null;
+    // Timers call this method, and their exceptions would end the process.
+    try {
+      this.#stopWaiting();
+      fed = this.#end ?? (this.#pace.waitMs > 0 ? null : this.#take());
+      if (fed === null) return this.#wait();
+    } catch (bug) {
+      fed = { type: "end", detail: "the source has failed", bug };
     }
     this.#done = null;
     done(fed);
@@ -145,12 +154,26 @@ export class Feed {
       if (log.firstIndex > this.#sent + 1) {
         return { type: "end", detail: `the log no longer has entry ${this.#sent + 1}` };
       }
-      return this.#append(log.entries(index(this.#sent + 1), through, pieceBytes), appliedIndex);
+      const entries = this.#entries(through);
+      if (entries === null) return { type: "end", detail: "the source cannot read its log" };
+      return this.#append(entries, appliedIndex);
     }
     const marks = this.#marks;
     this.#marks = null;
     if (marks !== null) return marksMessage(marks);
     return nowMs - this.#positionMs >= positionMs ? this.#append([], appliedIndex) : null;
+  }
+
+  /** Null if the log has failed. */
+  #entries(through: Index): Append["entries"] | null {
+    const { log, failed } = this.#options.source;
+    try {
+      return log.entries(index(this.#sent + 1), through, pieceBytes);
+    } catch (error) {
+      if (failed === undefined) throw error;
+      failed(error);
+      return null;
+    }
   }
 
   #append(entries: Append["entries"], commitIndex: Index): Append {

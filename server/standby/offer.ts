@@ -30,6 +30,8 @@ export interface OfferOptions {
   readonly clock: Clock;
   /** Null before the cluster has formed. */
   readonly running: () => OfferedNode | null;
+  /** Called when reading the log has failed. */
+  readonly failed?: (error: unknown) => void;
   readonly clusterId: () => string | null;
   readonly asksForTokens: () => boolean;
   readonly usesHttps: () => boolean;
@@ -58,7 +60,7 @@ export class Offer implements SourcePort {
         if (offered === null) return null;
         const { node, watches, log, copies } = offered;
         const whenApplied = watches.whenApplied.bind(watches);
-        return { machine: node.machine, log, copies, whenApplied };
+        return { machine: node.machine, log, copies, whenApplied, failed: options.failed };
       },
     });
   }

@@ -3,26 +3,31 @@
 import { frameHeader } from "../peers/frame.ts";
 import { PeerEncoder } from "../peers/peer-codec.ts";
 import type { PeerMessage } from "../peer-message.ts";
+import { CutOff } from "../store/failure.ts";
+import type { Fed } from "./feed.ts";
 import type { FollowerStream } from "./followers.ts";
 
-/** The stream is read only as fast as the standby reads the answer. If it fails, the body breaks off. */
+/** The stream is read only as fast as the standby reads the answer. If it is incomplete, the body breaks off. */
 export function streamBodyOf(stream: FollowerStream): ReadableStream<Uint8Array> {
   const encoder = new PeerEncoder();
   let isCancelled = false;
   return new ReadableStream<Uint8Array>(
     {
-      pull: (controller) =>
-        new Promise((resolve) => {
-          stream.next((fed) => {
-            // The stream may have waited for this message when the standby disconnected.
-            if (isCancelled) return resolve();
-            if (fed.type === "end") {
-              stream.close();
-              controller.error(new Error(fed.detail));
-            } else controller.enqueue(frameOf(encoder, fed));
-            resolve();
-          });
-        }),
+      async pull(controller) {
+        try {
+          const fed = await new Promise<Fed>((resolve) => stream.next(resolve));
+          // The stream may have waited for this message when the standby disconnected.
+          if (isCancelled) return;
+          if (fed.type !== "end") return controller.enqueue(frameOf(encoder, fed));
+          if ("bug" in fed) throw fed.bug;
+          if (fed.isComplete !== true) throw new CutOff(fed.detail);
+          stream.close();
+          controller.close();
+        } catch (error) {
+          stream.close();
+          throw error;
+        }
+      },
       cancel() {
         isCancelled = true;
         stream.close();

@@ -69,9 +69,10 @@ async function changed(poll: Poll): Promise<WaitedAnswer> {
   // The history does not reach back to `after`. If the row still exists, its revision tells whether it changed.
   if (isForgotten) watch = await store.watch(watching);
   if (!watch.ok) return now(named(watch));
-  // Started before the row is read, so that no change is missed in between. Never rejects, and ends with
-  // `signal`.
+  // Started before the row is read, so that no change is missed in between. It ends with `signal`.
   const hearing = firstChange(watch.batches);
+  // If the answer does not need it, its exception must not end the process.
+  hearing.catch(() => {});
   const before = await store.get(key, options);
   if (!before.ok) return now(before);
   if (after !== undefined) {

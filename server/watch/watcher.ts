@@ -19,8 +19,9 @@ import type { ChangeEvent, WatchEvent } from "../store/watching.ts";
  * - `behind`: the client was too slow, and its next change is no longer in the history.
  * - `replaced`: a snapshot has replaced the state, so the changes in between are unknown.
  * - `stopped`: the node is stopping, or the client has closed the watch.
+ * - `failed`: making a batch has thrown `bug`.
  */
-export type WatchEnd = "behind" | "replaced" | "stopped";
+export type WatchEnd = "behind" | "replaced" | "stopped" | "failed";
 
 export type WatchBatch = readonly WatchEvent[] | WatchEnd;
 
@@ -62,6 +63,7 @@ export class Watcher {
   /** The client waits for the next batch. */
   #waiting: ((batch: WatchBatch) => void) | null = null;
   #end: WatchEnd | null = null;
+  bug: unknown = null;
 
   constructor(options: WatcherOptions) {
     this.#options = options;
@@ -129,8 +131,15 @@ export class Watcher {
   deliver(): void {
     const resolve = this.#waiting;
     if (resolve === null) return;
-    if (this.#end === null) this.check();
-    const batch = this.#end ?? this.#take();
+    let batch: WatchBatch;
+    // The caller may be a timer for all watchers, and its exception would end the process.
+    try {
+      if (this.#end === null) this.check();
+      batch = this.#end ?? this.#take();
+    } catch (error) {
+      this.bug = error;
+      return this.finish("failed");
+    }
     if (typeof batch !== "string" && batch.length === 0) return;
     this.#waiting = null;
     resolve(batch);

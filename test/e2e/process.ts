@@ -113,6 +113,9 @@ export class KvProcess {
     scope.onEnd(async () => {
       await this.kill();
       this.#assertSilent([...new Set([...first, ...secretsOf(options)])]);
+      // A node continues after such a bug, so a test may not notice it.
+      const bug = /.*because of a bug in kv[^]{0,2000}/.exec(this.stderr + this.stdout);
+      if (bug !== null) throw new Error(`${this.name}: ${bug[0]}`);
     });
   }
 

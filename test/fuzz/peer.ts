@@ -206,6 +206,9 @@ class Acceptor {
         },
         message: (_, message) => void this.messages.push(message),
         closed: () => void this.closedCount++,
+        onBug: (error) => {
+          throw error;
+        },
         warn: () => void this.warnings++,
       },
     });

@@ -125,6 +125,11 @@ export function listenOptions(store: MapStore, options: ServeOptions = {}): List
     direct: createDirect(given),
     fetch: (request, env) => app.fetch(request, env),
     readable: (head, refusal) => withCorsHeaders(head, refusal, given),
+    // The server would continue, and the test might pass.
+    onBug: (error) =>
+      queueMicrotask(() => {
+        throw error;
+      }),
     bodyBytesMax,
     hostname: "127.0.0.1",
     port,
