@@ -320,7 +320,7 @@ export class Outbound {
     if (step.state === "waiting") return;
     if (step.state === "encrypting") {
       // The peer signs its certificate itself. The handshake compares it.
-      state.socket.startTls({ host: null });
+      state.socket.startTls({ host: null, needsTls13: true });
       return;
     }
     if (step.state === "rejected") {

@@ -320,5 +320,5 @@ export class PeerTransport implements Network {
 function ownCertificate(random: Random): { tls: TlsServer; der: Uint8Array } {
   const dates = { fromMs: 0, untilMs: Date.UTC(2049, 0, 1) };
   const tls = createCertificate({ name: "kv", hosts: [], serial: random.bytes(16), ...dates });
-  return { tls, der: derOf(tls) };
+  return { tls: { ...tls, needsTls13: true }, der: derOf(tls) };
 }

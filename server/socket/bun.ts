@@ -92,17 +92,23 @@ class BunSocket implements RuntimeSocket {
 
   // ------------------------------------------------------------------ TLS
 
-  serveTls({ certificate, key, clientCa }: TlsServer): void {
+  serveTls({ certificate, key, clientCa, needsTls13 }: TlsServer): void {
     const clients =
       clientCa === undefined ? {} : { ca: clientCa, requestCert: true, rejectUnauthorized: true };
     this.#isTrusted = (native, isSuccess) =>
       isSuccess && (clientCa === undefined || native.authorized);
     // The types do not know `isServer`. Without it Bun begins a handshake as a client.
-    const server = { cert: certificate, key, isServer: true, ...clients };
+    const server = {
+      cert: certificate,
+      key,
+      isServer: true,
+      ...clients,
+      ...versionsOf(needsTls13),
+    };
     this.#upgrade(server);
   }
 
-  startTls({ host, ca, pair }: TlsClient): void {
+  startTls({ host, ca, pair, needsTls13 }: TlsClient): void {
     this.#isTrusted = (native, isSuccess) =>
       host === null
         ? // The handshake counts as failed if the certificate is from no known CA, though it may have succeeded.
@@ -110,6 +116,7 @@ class BunSocket implements RuntimeSocket {
         : isSuccess && native.authorized && isFor(host, native);
     this.#upgrade({
       rejectUnauthorized: host !== null,
+      ...versionsOf(needsTls13),
       ...(host === null || isIP(host) > 0 ? {} : { serverName: host }),
       ...(ca === undefined ? {} : { ca }),
       ...(pair === undefined ? {} : { cert: pair.certificate, key: pair.key }),
@@ -192,6 +199,9 @@ class BunSocket implements RuntimeSocket {
     return native;
   }
 }
+
+/** The types do not know `minVersion`. It is the number of the version in the protocol (RFC 8446 §4.2.1). */
+const versionsOf = (needsTls13 = false): object => (needsTls13 ? { minVersion: 0x0304 } : {});
 
 /** Has no events. Takes those of a plain socket after the change to TLS. */
 const ignoring = new BunSocket();

@@ -33,11 +33,12 @@ export function acceptTls(tls: TlsServer, raw: Socket, secured: (socket: TLSSock
   server.emit("connection", raw);
 }
 
-function createAcceptor({ certificate, key, clientCa }: TlsServer): Acceptor {
+function createAcceptor({ certificate, key, clientCa, needsTls13 }: TlsServer): Acceptor {
   const waiting: Acceptor["waiting"] = new Map();
   const clients =
     clientCa === undefined ? {} : { ca: clientCa, requestCert: true, rejectUnauthorized: true };
-  const server = createServer({ cert: certificate, key, ...clients }, (socket) => {
+  const options = { cert: certificate, key, ...clients, ...tlsVersionsOf(needsTls13) };
+  const server = createServer(options, (socket) => {
     const client = remoteOf(socket);
     const secured = waiting.get(client);
     waiting.delete(client);
@@ -48,6 +49,9 @@ function createAcceptor({ certificate, key, clientCa }: TlsServer): Acceptor {
   server.on("tlsClientError", (_error, socket) => socket.destroy());
   return { server, waiting };
 }
+
+export const tlsVersionsOf = (needsTls13 = false): { minVersion?: "TLSv1.3" } =>
+  needsTls13 ? { minVersion: "TLSv1.3" } : {};
 
 const remoteOf = ({ remoteAddress, remotePort }: Socket): string =>
   `${remoteAddress} ${remotePort}`;

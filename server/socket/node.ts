@@ -3,7 +3,7 @@
 import type { Buffer } from "node:buffer";
 import { connect, createServer, isIP, type AddressInfo, type Socket } from "node:net";
 import { connect as connectTls, TLSSocket } from "node:tls";
-import { acceptTls } from "./node-tls.ts";
+import { acceptTls, tlsVersionsOf } from "./node-tls.ts";
 import type {
   RuntimeSocket,
   SocketAddress,
@@ -70,11 +70,12 @@ class NodeSocket implements RuntimeSocket {
     acceptTls(server, this.#release(), (socket) => this.#secured(socket));
   }
 
-  startTls({ host, ca, pair }: TlsClient): void {
+  startTls({ host, ca, pair, needsTls13 }: TlsClient): void {
     // Deno resumes the last session with the same server name, and reports the certificate of that session.
     const placeName = this.remote.replaceAll(/\W/g, "-");
     const socket = connectTls({
       socket: this.#release(),
+      ...tlsVersionsOf(needsTls13),
       ...(host === null ? { rejectUnauthorized: false, servername: placeName } : { host }),
       ...(host === null || isIP(host) > 0 ? {} : { servername: host }),
       ...(ca === undefined ? {} : { ca }),

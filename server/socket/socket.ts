@@ -57,6 +57,8 @@ export interface KeyPair {
 export interface TlsServer extends KeyPair {
   /** PEM of the CAs that clients need a certificate of. If missing, clients need none. */
   readonly clientCa?: string;
+  /** Rejects clients without TLS 1.3. Default: TLS 1.2 is enough. */
+  readonly needsTls13?: boolean;
 }
 
 export interface TlsClient {
@@ -69,6 +71,8 @@ export interface TlsClient {
   readonly ca?: string;
   /** Shown to a server that asks for a certificate. */
   readonly pair?: KeyPair;
+  /** Rejects servers without TLS 1.3. Default: TLS 1.2 is enough. */
+  readonly needsTls13?: boolean;
 }
 
 /** A socket as `listen` and `dial` make it. */

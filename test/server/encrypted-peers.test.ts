@@ -1,6 +1,7 @@
 /** With a shared secret, nodes encrypt what they send, and no program in between can prevent it. */
 
 import { connect, createServer, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { systemRandom } from "../../cmd/process/system.ts";
@@ -140,6 +141,31 @@ test("a program in between cannot make two nodes send in the clear", async () =>
   relays.push(server);
   one.knows({ id: 2, port: await listening(server) });
   await assertRefused(one, "wrongVersion", /two different versions/);
+});
+
+test("a peer needs TLS 1.3", async () => {
+  const two = await station(2, { secrets });
+  const results: string[] = [];
+  for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+    // The relay greets in the clear, because not every runtime can start TLS on a socket that was used.
+    const server = createServer((client) => {
+      const onward = connect({ host, port: two.port });
+      for (const socket of [client, onward]) socket.on("error", () => {});
+      onward.write(encodeHello(3, systemRandom.bytes(16)));
+      onward.once("data", () => client.pipe(onward).pipe(client));
+    });
+    relays.push(server);
+    const port = await listening(server);
+    const client = connectTls({ host, port, maxVersion, rejectUnauthorized: false });
+    results.push(
+      await new Promise((resolve) => {
+        client.on("secureConnect", () => resolve("secured"));
+        for (const event of ["error", "close"]) client.on(event, () => resolve("refused"));
+      }),
+    );
+    client.destroy();
+  }
+  assert.equal(results, ["refused", "secured"]);
 });
 
 test("a client that does not finish TLS counts as a stranger, and is disconnected in time", async () => {

@@ -1,6 +1,7 @@
 /** Connections that change to TLS: what the sockets of this runtime promise then. */
 
-import { connect, createServer, type Socket } from "node:net";
+import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { systemRandom } from "../../cmd/process/system.ts";
@@ -205,5 +206,51 @@ test("a client that does not speak TLS is disconnected", async () => {
   await far.saw("closed");
   assert.equal(far.happened, ["closed"]);
 });
+
+for (const needsTls13 of [false, true]) {
+  const expected = needsTls13 ? "closed" : "secured";
+
+  test(`with needsTls13 ${needsTls13}, the connection of a client of TLS 1.2 is ${expected}`, async () => {
+    const far = new SocketEnd();
+    ends.push(far);
+    const listener = await sockets.listen({ host, port: 0 }, (socket) => {
+      far.socket = socket;
+      socket.serveTls({ ...pair, needsTls13 });
+      return far;
+    });
+    listeners.push(listener);
+    const client = connectTls({
+      host,
+      port: listener.port,
+      ca: ca.certificate,
+      maxVersion: "TLSv1.2",
+    });
+    client.on("error", () => {});
+    relays.push({ close: () => void client.destroy() });
+    await untilHolds("the handshake has ended", () => far.happened.length > 0);
+    assert.is(far.happened[0], expected);
+  });
+
+  test(`with needsTls13 ${needsTls13}, the connection to a server of TLS 1.2 is ${expected}`, async () => {
+    const server = createTlsServer({
+      cert: pair.certificate,
+      key: pair.key,
+      maxVersion: "TLSv1.2",
+    });
+    server.on("secureConnection", (socket) => socket.on("error", () => {}));
+    relays.push(server);
+    await new Promise<void>((resolve) => server.listen(0, host, resolve));
+    const near = new SocketEnd();
+    ends.push(near);
+    near.socket = sockets.dial(
+      { host, port: (server.address() as AddressInfo).port },
+      Object.assign(Object.create(near) as SocketEnd, {
+        connected: () => near.open.startTls({ host: null, needsTls13 }),
+      }),
+    );
+    await untilHolds("the handshake has ended", () => near.happened.length > 0);
+    assert.is(near.happened[0], expected);
+  });
+}
 
 test.run();
