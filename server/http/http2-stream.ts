@@ -117,6 +117,8 @@ export class Http2Stream implements Channel {
 
   /** Closes the stream if the client has its answer, and does not end its request (RFC 9113 §8.1). */
   sweep(): void {
+    // If the client resets a stream without an error while a write waits, Deno never reports its end.
+    if (this.#stream.closed) this.#stream.destroy();
     this.request.sweep();
     if (!this.#isWritten || !this.#stream.writableFinished) return;
     if (++this.#lingeredSweeps > this.#options.services.limits.lingerSweeps) this.#stream.close();
