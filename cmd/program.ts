@@ -52,6 +52,7 @@ import {
 } from "./directory/operator-commands.ts";
 import { ignoreProxies, unknownVariables } from "./command-line/environment.ts";
 import { idleSettings } from "./command-line/idle-settings.ts";
+import { isSet } from "./command-line/switches.ts";
 import { reportFatal } from "./process/fatal-error.ts";
 import { report, write } from "./process/output.ts";
 import { runNode } from "./node/run-node.ts";
@@ -82,17 +83,6 @@ const textIn =
     const value = options[camelCase(flag)];
     return value === undefined ? undefined : literal.text(value);
   };
-
-const yes: readonly string[] = ["1", "true", "yes"];
-const no: readonly string[] = ["", "0", "false", "no"];
-
-/** Reads the environment variable of a flag that has no value. */
-function isSet(variable: string): boolean {
-  const text = process.env[variable] ?? "";
-  const isYes = yes.includes(text.toLowerCase());
-  if (isYes || no.includes(text.toLowerCase())) return isYes;
-  throw new UsageError(`${variable}=${text} is not 1 or 0`);
-}
 
 function wantsPrompt(options: Options): boolean {
   const isRefused = isSet("KV_NO_REPL");
@@ -269,10 +259,10 @@ function build(literal: LiteralArguments): ReturnType<typeof cac> {
       const names = flags.map((flag) => /--([a-z-]+)/.exec(flag.usage)?.[1] ?? "");
       if (name === "" || name === "cluster") readEndFormat(nodeFlagValues(options, literal));
       else warnOfMisspelled(names.map(variableOf));
-      const environment = process.env;
-      idleSettings({ name, action: words[0], flags: names, text, environment }).forEach(warn);
       useCertificates(readClientCertificates(text));
       useAccessToken(readClientToken(text("token-file")));
+      const environment = process.env;
+      idleSettings({ name, action: words[0], flags: names, text, environment }).forEach(warn);
       return action(words, options);
     });
   }

@@ -161,7 +161,7 @@ test("endpoints with a path, a query or credentials are refused", () => {
     "https://a:1/v1",
     "ftp://a:1",
   ];
-  for (const text of [...wrong, "a", "a:0", "a:1,", "", "a:1#x", "a%2e:1", "http://a"]) {
+  for (const text of [...wrong, "a", "a:0", "a:1,", "", "a:1#x", "a%2e:1", "http://a:"]) {
     assertRefused(() => parseEndpoints(text, "KV_ENDPOINTS"), "KV_ENDPOINTS: ");
   }
 });
