@@ -376,9 +376,12 @@ export class RequestLoop {
   }
 }
 
-/** Whether two requests of the call may be under way at the same time. */
-const mayOverlap = ({ repeatable, isExclusive, isUncut }: Call): boolean =>
-  repeatable && isExclusive !== true && isUncut !== true;
+/**
+ * Whether two requests of the call may be under way at the same time. Only one answer counts, so if no answer may be lost,
+ * an idempotency key has to make them equal.
+ */
+const mayOverlap = ({ repeatable, isExclusive, isUncut, headers = {} }: Call): boolean =>
+  repeatable && isExclusive !== true && (isUncut !== true || "Idempotency-Key" in headers);
 
 /** Whether the node is asked to wait before it answers. */
 const isHeld = ({ waitMs = 0 }: Call): boolean => waitMs > 0;

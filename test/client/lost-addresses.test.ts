@@ -77,4 +77,17 @@ test("if a kept connection is silent, the kept connections to the other nodes ar
   });
 });
 
+test("values of series are sent again if the connection to the only node is dead", () =>
+  simulate({ seeds: 1 }, async () => {
+    const network = new FakeNetwork();
+    network.at.set("a:1", "silent");
+    using kv = network.connect(["a:1"], { timeout: "10s", discover: false });
+    kv.series.count("visits");
+    const flushed = kv.series.flush();
+    setTimeout(() => network.at.set("a:1", { clusterId: "ours", nodeId: 1, members }), 100);
+    await flushed;
+    const keys = network.requests.map(({ headers }) => headers.get("idempotency-key"));
+    assert.equal(keys, [keys[0], keys[0]]);
+  }));
+
 test.run();
