@@ -61,7 +61,8 @@ export class SimConnection {
   readonly #all: SimConnections;
   readonly #client: DialEvents;
   #node: SocketEvents | null = null;
-  readonly #lastArrivalMs = { node: 0, client: 0 };
+  /** The events that are on their way to each side, oldest first. */
+  readonly #onTheWay = { node: [] as (() => void)[], client: [] as (() => void)[] };
 
   constructor(all: SimConnections, host: string, client: DialEvents) {
     this.#all = all;
@@ -135,9 +136,13 @@ export class SimConnection {
 
   #carry(to: "node" | "client", arrive: () => void): void {
     const { time, random } = this.#all;
-    const delayMs = latencyMs * (0.5 + random.float());
-    const atMs = Math.max(time.nowMs + delayMs, this.stalledUntilMs, this.#lastArrivalMs[to]);
-    this.#lastArrivalMs[to] = atMs;
-    time.at(atMs, () => this.isSilent || arrive());
+    const events = this.#onTheWay[to];
+    const deliverOldest = (): void => {
+      if (this.isSilent) return;
+      if (time.nowMs < this.stalledUntilMs) time.at(this.stalledUntilMs, deliverOldest);
+      else events.shift()?.();
+    };
+    events.push(arrive);
+    time.after(latencyMs * (0.5 + random.float()), deliverOldest);
   }
 }

@@ -63,7 +63,7 @@ export class ClientFaults {
         this.#silence(this.#someConnections());
         break;
       case "stall":
-        this.#strikeMs = this.#troubleMs = this.#nowMs + ms / 3;
+        this.#strikeMs = this.#troubleMs = this.#nowMs + Math.min(ms, 4_000);
         for (const each of this.#someConnections()) each.stalledUntilMs = this.#strikeMs;
         break;
       case "replace":

@@ -177,8 +177,8 @@ class ClientSimulation {
       if (this.#plan.faults.length === 0) continue;
       const fault = random.pick(this.#plan.faults);
       const ms = Math.ceil(random.pick([2_000, 12_000]) * (0.5 + random.float()));
-      // Half of the faults meet a request or an answer on its way.
-      if (scene.chance(0.5)) await this.#nextCommit(scene);
+      // Most faults meet the answer to a write on its way.
+      for (let left = random.below(4); left > 0; left--) await this.#nextCommit(scene);
       scene.note(`fault: ${fault}, ${ms} ms; node ${this.#site.cluster.leader.id} leads`);
       this.#coverage.add(`fault: ${fault}`);
       const end = faults.begin(fault, ms);

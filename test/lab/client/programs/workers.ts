@@ -50,7 +50,7 @@ class Workers {
       const count = scene.random.pick([1, 1, 3, 12]);
       return Promise.all(Array.from({ length: count }, () => this.#add(jobs)));
     });
-    const workers = Array.from({ length: 1 + scene.random.below(2) }, () => this.#keepWorking());
+    const workers = Array.from({ length: scene.random.pick([1, 2, 2]) }, () => this.#keepWorking());
     await Promise.all([adding.then(() => (this.#isAdding = false)), ...workers]);
     const failed = this.#rows(`${queue}/failed/job/`).map(({ value }) => textOf(value));
     for (const [text, job] of this.#jobs) {
