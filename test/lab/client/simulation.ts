@@ -171,11 +171,11 @@ class ClientSimulation {
   async #strike(scene: ClientScene): Promise<void> {
     const { random, faults } = scene;
     const endMs = this.#time.nowMs + faultsMs;
-    for (;;) {
+    for (let count = 0; ; count++) {
       await scene.sleep(6_000 * random.float());
       if (this.#time.nowMs > endMs) return;
-      if (this.#plan.faults.length === 0) continue;
-      const fault = random.pick(this.#plan.faults);
+      const fault = this.#plan.faults[count % this.#plan.faults.length];
+      if (fault === undefined) continue;
       const ms = Math.ceil(random.pick([2_000, 12_000]) * (0.5 + random.float()));
       // Most faults meet the answer to a write on its way.
       for (let left = random.below(4); left > 0; left--) await this.#nextCommit(scene);
