@@ -137,7 +137,13 @@ export class Following implements StandbyPort {
   isWanted({ standby, clusterId, promotedFrom }: Identity): boolean {
     const { config, log } = this.#options;
     if (standby !== undefined) return true;
-    if (config.follow === null) return false;
+    if (config.follow === null) {
+      if (config.followRate !== null)
+        log.warn(
+          `${config.followRate.from} has no effect: this node is not a standby; add --follow`,
+        );
+      return false;
+    }
     if (promotedFrom === undefined || config.discard === clusterId) return true;
     log.warn(
       `--follow is ignored: this node was promoted and is cluster ${clusterId}; remove the flag, ` +

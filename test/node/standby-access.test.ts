@@ -110,4 +110,15 @@ scenario("a standby without a token is closed by the first token of its source",
   await until("the standby asks for tokens", 10_000, answers(401));
 });
 
+scenario("a node that is no standby says that its rate has no effect", async (scope) => {
+  const lines: string[] = [];
+  const [raft = 0, http = 0] = await freePorts(2);
+  const node = await startNode({
+    ...{ id: 1, cluster: `1=127.0.0.1:${raft}/127.0.0.1:${http}`, followRate: 1_000_000 },
+    ...{ dataDir: scope.temporaryDirectory(), log: (line: string) => void lines.push(line) },
+  });
+  await node.stop();
+  assert.match(lines.join("\n"), "has no effect: this node is not a standby");
+});
+
 test.run();
