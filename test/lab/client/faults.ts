@@ -30,6 +30,8 @@ export class ClientFaults {
   /** The last time at which a node was away, no node led, or connections stalled. */
   #troubleMs = -Infinity;
   #longOutageMs = -Infinity;
+  /** The last time at which a node has started again, without its history of changes. */
+  restartMs = -Infinity;
   readonly #silencesMs: number[] = [];
 
   constructor(site: Site, connections: SimConnections) {
@@ -55,7 +57,10 @@ export class ClientFaults {
         // After a power failure, no kernel is left to reset the connections.
         if (random.float() < 0.2) this.#silence([...this.#connections.open]);
         this.#site.kill(node);
-        return this.#takeAway(node, () => this.#site.restart(node));
+        return this.#takeAway(node, () => {
+          this.restartMs = this.#nowMs;
+          this.#site.restart(node);
+        });
       case "isolate":
         cluster.partition([cluster.processes.filter((each) => each !== node).map(({ id }) => id)]);
         return this.#takeAway(node, () => cluster.heal());

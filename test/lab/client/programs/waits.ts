@@ -17,6 +17,7 @@ export const waitingGets: Program = async (scene) => {
 };
 
 async function waitOnce(scene: ClientScene, kv: Client, key: string): Promise<void> {
+  const listedMs = performance.now();
   const listing = kv.keys({ prefix: key });
   const { history, ...read } = await scene.ending(`a list of ${key}`, Array.fromAsync(listing));
   if ("error" in read || history === null) return;
@@ -50,6 +51,8 @@ async function waitOnce(scene: ClientScene, kv: Client, key: string): Promise<vo
     claim(ms >= waitMs, () => `a wait of ${waitMs} ms for ${key} ends after ${ms} ms`);
     return;
   }
+  // A node whose history does not reach back to `after` cannot rule out that a missing key was deleted since.
+  if (entry === undefined && scene.faults.restartMs >= listedMs) return;
   claim(owed() !== null, () => `a wait for ${key} ends without a change after revision ${after}`);
   if (entry === undefined) return;
   const row = history.rowAt(key, entry.revision);
