@@ -105,6 +105,21 @@ test("many large answers at a time all arrive", async () => {
   for (const { status, text } of gets) assert.equal([status, text.length], [200, 1 << 20]);
 });
 
+test("while too many answers wait on a connection, its new requests are rejected", async () => {
+  const { listener, store } = await start({ answersWaitingBytesMax: 100_000 });
+  await store.put("a", new Uint8Array(1 << 20));
+  const client = new Client(listener);
+  const unread = client.open("/v1/kv/a");
+  unread.stream.pause();
+  await untilHolds("the answer has begun", () => unread.status === 200);
+  const rejected = await client.ask("/livez");
+  assert.is(rejected.status, 503);
+  assert.match(rejected.text, '"outcome":"not_applied"');
+  unread.stream.resume();
+  await untilHolds("the answer was read", () => unread.isClosed && listener.openRequests === 0);
+  assert.is((await client.ask("/livez")).status, 200);
+});
+
 test("`:authority` is checked like the Host header", async () => {
   const { listener } = await start();
   const foreign = { ":authority": "evil.example" };
