@@ -232,8 +232,8 @@ export class Client {
       hasIdempotencyKeys: this.#idempotencyKeys,
       timeoutMs,
       closing: this.#signal,
-      // A program that sends the requests itself sees one request for each call.
       warn,
+      // A program that sends the requests itself sees one request for each call.
       sharesRequests: () => !hasOwnFetch && (local !== null || !isFetchReplaced()),
       ask: (call) => this.#requests.ask(call),
       request: (request, asked) => this.#request(request, asked),
@@ -474,7 +474,7 @@ export class Client {
       add: (call) => this.request(call, { idempotencyKey: newIdempotencyKey() }),
       write: (call) => this.#locks.enter(call),
       writeUncut: (call) => this.#locks.enter({ ...call, isUncut: true }),
-      // With `eachNodeOnce`, a frozen node would keep the claim for all of its time.
+      // With `eachNodeOnce` there is no second round, so the claim goes to a node that has just answered.
       claim: (call, signal) =>
         this.#locks.repeat({ ...call, signal, isUncut: true, isExclusive: this.#eachNodeOnce }),
       read: (path) => this.request({ method: "GET", path }),

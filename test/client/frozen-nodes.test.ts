@@ -31,7 +31,11 @@ test("with each node asked once, a frozen node does not keep a job from its take
     timeout: "5s",
   });
   assert.is(await kv.jobs("q").take(), undefined);
-  assert.is(asked.length, 2);
+  const claims = asked.filter(({ method }) => method === "POST");
+  assert.equal(
+    claims.map(({ origin }) => origin),
+    ["http://two:2"],
+  );
 });
 
 test("with each node asked once, a call ends when all have been asked", async () => {
