@@ -34,6 +34,8 @@ export interface OutboundOptions {
   readonly random: Random;
   readonly lookUp: LookUp;
   readonly events: OutboundEvents;
+  /** Gets an exception that has ended a handshake. */
+  readonly onBug: (error: unknown) => void;
 }
 
 /** Each event may call back into the connection. */
@@ -302,7 +304,7 @@ export class Outbound {
   #receive(socket: RuntimeSocket, chunk: Uint8Array): void {
     if (!this.#isCurrent(socket)) return;
     if (this.#state.kind === "dialing") {
-      this.#greet(this.#state, this.#state.handshake.receive(chunk));
+      this.#greet(this.#state, (handshake) => handshake.receive(chunk));
     } else if (this.#state.kind === "connected") this.#readPongs(this.#state, chunk);
   }
 
@@ -311,11 +313,19 @@ export class Outbound {
     if (this.#state.kind !== "dialing" || this.#state.socket !== socket) return;
     const { peerCertificate } = socket;
     if (peerCertificate === null) this.#lose(socket);
-    else this.#greet(this.#state, this.#state.handshake.secured(peerCertificate));
+    else this.#greet(this.#state, (handshake) => handshake.secured(peerCertificate));
   }
 
-  #greet(state: Dialing, step: HandshakeStep): void {
-    const { clock, events } = this.#options;
+  /** Any program may listen at the address. So an exception while its bytes are read ends only this connection. */
+  #greet(state: Dialing, advance: (handshake: DialerHandshake) => HandshakeStep): void {
+    const { clock, events, onBug } = this.#options;
+    let step: HandshakeStep;
+    try {
+      step = advance(state.handshake);
+    } catch (error) {
+      onBug(error);
+      return this.#lose(state.socket);
+    }
     if (step.send) state.socket.write(step.send);
     if (step.state === "waiting") return;
     if (step.state === "encrypting") {

@@ -73,7 +73,7 @@ export interface TransportEvents {
   rejected(peer: NodeId, rejected: RejectedHandshake, at: SocketAddress): void;
   /** `incarnation` names the data directory of the peer. The handshake has proved it. */
   message(from: NodeId, message: PeerMessage, incarnation: string): void;
-  /** Gets an exception that has closed a connection to this node. Default: the exception is thrown. */
+  /** Gets an exception that has closed a connection. Default: the exception is thrown. */
   onBug?(error: unknown): void;
   /** Logs a sentence. The number of warnings is limited. */
   warn(text: string): void;
@@ -250,6 +250,7 @@ export class PeerTransport implements Network {
       clock,
       random,
       lookUp: this.#options.lookUp ?? lookUp,
+      onBug: (error) => this.#bug(error),
       events,
     });
   }
@@ -285,13 +286,15 @@ export class PeerTransport implements Network {
     message: ({ nodeId, incarnation }, message) =>
       this.#options.events.message(nodeId, message, incarnation),
     closed: (inbound) => this.#inbounds.closed(inbound),
-    onBug: (error) => {
-      const { events } = this.#options;
-      if (events.onBug === undefined) throw error;
-      events.onBug(error);
-    },
+    onBug: (error) => this.#bug(error),
     warn: (text) => this.#warn(text),
   };
+
+  #bug(error: unknown): void {
+    const { events } = this.#options;
+    if (events.onBug === undefined) throw error;
+    events.onBug(error);
+  }
 
   /** The peer has connected, so it is up: dials it at once instead of after the pause. */
   #joined(peer: PeerIdentity, hadDied: boolean): void {

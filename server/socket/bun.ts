@@ -87,7 +87,7 @@ class BunSocket implements RuntimeSocket {
   }
 
   get remote(): string {
-    return `${this.#native?.remoteAddress}:${this.#native?.remotePort}`;
+    return `${this.#native?.remoteAddress ?? "unknown"}:${this.#native?.remotePort ?? 0}`;
   }
 
   // ------------------------------------------------------------------ TLS

@@ -155,7 +155,7 @@ class NodeSocket implements RuntimeSocket {
   }
 
   get remote(): string {
-    return `${this.#socket.remoteAddress}:${this.#socket.remotePort}`;
+    return `${this.#socket.remoteAddress ?? "unknown"}:${this.#socket.remotePort ?? 0}`;
   }
 }
 

@@ -21,6 +21,7 @@ export class Station {
   readonly disconnected: NodeId[] = [];
   readonly rejected: (RejectedHandshake & { peer: NodeId })[] = [];
   readonly warnings: string[] = [];
+  readonly bugs: unknown[] = [];
   verdict: PeerRejection | null = null;
 
   constructor(id: number, changes: Partial<TransportOptions> = {}) {
@@ -43,6 +44,7 @@ export class Station {
           this.senders.add(from);
           this.messages.push(message);
         },
+        onBug: (error) => this.bugs.push(error),
         warn: (text) => this.warnings.push(text),
       },
       ...changes,
@@ -79,7 +81,9 @@ export const secretOf = (text: string) => () => [new TextEncoder().encode(text)]
 const opened: Station[] = [];
 /** Call it after each test. */
 export function closeStations(): void {
-  for (const { transport } of opened.splice(0)) transport.close();
+  const stations = opened.splice(0);
+  for (const { transport } of stations) transport.close();
+  for (const { bugs } of stations) if (bugs.length > 0) throw bugs[0];
 }
 
 export async function station(

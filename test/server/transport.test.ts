@@ -54,6 +54,24 @@ test("every type of message arrives, in order, with its sender's id", async () =
   assert.equal(one.messages, []);
 });
 
+test("an exception in a handshake ends only its connection, in both directions", async () => {
+  const [one, two] = [await station(1), await station(2)];
+  const bug = new Error("a bug");
+  const failing = {
+    get: () => {
+      throw bug;
+    },
+    configurable: true,
+  };
+  Object.defineProperty(one, "verdict", failing);
+  one.knows(two);
+  two.knows(one);
+  await untilHolds("several handshakes have failed", () => one.bugs.length >= 4);
+  Object.defineProperty(one, "verdict", { value: null });
+  await Promise.all([one.reaches(2), two.reaches(1)]);
+  assert.ok(one.bugs.splice(0).every((error) => error === bug));
+});
+
 test("each side learns the identity of the other", async () => {
   const [one, two] = await pair({ secrets: secretOf("shared") });
   assert.equal(one.connected, [identityOf(2)]);
