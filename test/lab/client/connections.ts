@@ -25,6 +25,7 @@ export interface DialEvents {
 
 /** Mean time of a message. */
 const latencyMs = 0.5;
+export const stallMsMax = 3_000;
 
 export class SimConnections {
   readonly time: SimTime;
@@ -33,6 +34,8 @@ export class SimConnections {
   readonly ports = new Map<string, NodePort>();
   /** Connections that the client has not closed. */
   readonly open = new Set<SimConnection>();
+  /** Until this time, some messages stall their connection for at most `stallMsMax`. */
+  stallsUntilMs = 0;
 
   constructor(time: SimTime, random: SeededRandom) {
     this.time = time;
@@ -57,7 +60,7 @@ export class SimConnection {
   /** Nothing arrives any more, and neither side is told. */
   isSilent = false;
   /** Nothing arrives before this time. */
-  stalledUntilMs = 0;
+  #stalledUntilMs = 0;
   readonly #all: SimConnections;
   readonly #client: DialEvents;
   #node: SocketEvents | null = null;
@@ -139,9 +142,12 @@ export class SimConnection {
     const events = this.#onTheWay[to];
     const deliverOldest = (): void => {
       if (this.isSilent) return;
-      if (time.nowMs < this.stalledUntilMs) time.at(this.stalledUntilMs, deliverOldest);
+      if (time.nowMs < this.#stalledUntilMs) time.at(this.#stalledUntilMs, deliverOldest);
       else events.shift()?.();
     };
+    if (time.nowMs < this.#all.stallsUntilMs && random.float() < 0.1) {
+      this.#stalledUntilMs = time.nowMs + stallMsMax * random.float();
+    }
     events.push(arrive);
     time.after(latencyMs * (0.5 + random.float()), deliverOldest);
   }

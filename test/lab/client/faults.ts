@@ -1,7 +1,7 @@
 /** The faults of a run, one after the other, and what they excuse. */
 
 import type { SimProcess } from "../../../lab/process/process.ts";
-import type { SimConnection, SimConnections } from "./connections.ts";
+import { stallMsMax, type SimConnection, type SimConnections } from "./connections.ts";
 import type { Site } from "./site.ts";
 
 /** Faults of one node. A client needs the other nodes to go on. */
@@ -68,8 +68,8 @@ export class ClientFaults {
         this.#silence(this.#someConnections());
         break;
       case "stall":
-        this.#strikeMs = this.#troubleMs = this.#nowMs + Math.min(ms, 4_000);
-        for (const each of this.#someConnections()) each.stalledUntilMs = this.#strikeMs;
+        this.#connections.stallsUntilMs = this.#nowMs + ms;
+        this.#strikeMs = this.#troubleMs = this.#nowMs + ms + stallMsMax;
         break;
       case "replace":
         this.#site.replace();
@@ -79,7 +79,7 @@ export class ClientFaults {
 
   #takeAway(node: SimProcess, giveBack: () => void): () => void {
     this.#away = node;
-    this.#strikeMs = this.#nowMs;
+    this.#strikeMs = Math.max(this.#strikeMs, this.#nowMs);
     return () => {
       giveBack();
       this.#away = null;
