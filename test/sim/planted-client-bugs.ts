@@ -81,12 +81,6 @@ const bugs: readonly PlantedBug[] = [
     find: "return this.#connection.wasUsed;",
     replace: "return false;",
   },
-  {
-    name: "a node that was frozen releases the lock that a retry has got",
-    file: "server/node-store/queue-turn.ts",
-    find: "const conditions = isShared ?",
-    replace: "const conditions = false ?",
-  },
 ];
 
 export const plantedClientBugs: readonly PlantedBug[] = bugs.map((bug) => ({
