@@ -6,8 +6,8 @@ import * as assert from "uvu/assert";
 import { Coverage } from "../../../lab/world/trace.ts";
 import { clientFaults } from "./faults.ts";
 
-/** Seed 57 is the first in which the connections of workers stall. */
-const seeds = [...Array.from({ length: 20 }, (_, at) => at + 1), 57];
+/** The first seeds, and the later ones that find a planted bug. */
+const seeds = [...Array.from({ length: 20 }, (_, at) => at + 1), 25, 41, 57];
 
 /** A simulation that does not reach these proves nothing about them. */
 const places = [
