@@ -192,7 +192,7 @@ export class RequestLoop {
     const { limit, misses, eachNodeOnce, timeoutMs } = progress;
     const { endpoints } = this.#options;
     const isParallel = eachNodeOnce && mayOverlap(call);
-    const staleMs = Math.max(shareMsMin, timeoutMs / connectionsTriedMax);
+    const staleMs = Math.max(shareMsLeastOf(call), timeoutMs / connectionsTriedMax);
     const turnMs = Math.min(turnMsMax, Math.ceil(timeoutMs / endpoints.count));
     const asked = new Set<string>();
     const running = new Set<Exchange>();
@@ -212,7 +212,9 @@ export class RequestLoop {
         const exchange = await firstEnded(running, patienceMs);
         if (exchange === null) {
           asksNext = [...running].every(({ isAnswering }) => !isAnswering);
-          if (isDoubted && asksNext && running.has(newest) && !limit.isOver) {
+          // A write whose last try has no time for its answer would end with the outcome `unknown`.
+          const hasTime = !limit.isOver && (!call.write || limit.leftMs >= writeShareMsMin);
+          if (isDoubted && asksNext && running.has(newest) && hasTime) {
             newest = this.#send(newest.url, call, { ...progress, asked, turnMs });
             running.add(newest);
           }
@@ -383,6 +385,8 @@ export class RequestLoop {
 const mayOverlap = ({ repeatable, isExclusive, isUncut, headers = {} }: Call): boolean =>
   repeatable && isExclusive !== true && (isUncut !== true || "Idempotency-Key" in headers);
 
+const shareMsLeastOf = ({ write }: Call): number => (write ? writeShareMsMin : shareMsMin);
+
 /** Whether the node is asked to wait before it answers. */
 const isHeld = ({ waitMs = 0 }: Call): boolean => waitMs > 0;
 
@@ -422,17 +426,17 @@ function withMoreHistory(error: KvError, other: KvError | null): KvError {
 
 /** `left`: the number of nodes that have not been asked in this round. */
 function timesOf(
-  { write, waitMs = 0, holdMs, timing }: Call,
+  call: Call,
   { leftMs, left, timeoutMs }: { leftMs: number; left: number; timeoutMs: number },
 ): Timing {
-  const shareMsLeast = write ? writeShareMsMin : shareMsMin;
+  const { waitMs = 0, holdMs, timing } = call;
   // A try of a long wait is short also if there is only one node, because its connection may be dead.
   const shares = holdMs === undefined ? left : Math.max(left, 3);
   // A node that is not told how long to wait waits as long as the call said at first.
   const waitMsLeft =
     timing === undefined ? waitMs : Math.min(waitMs, Math.max(0, leftMs - timeoutMs));
   const answerMs = Math.min(timeoutMs, leftMs);
-  const shareMs = Math.max(shareMsLeast, answerMs / shares);
+  const shareMs = Math.max(shareMsLeastOf(call), answerMs / shares);
   return {
     shareMs: timing === undefined ? shareMs : Math.min(answerMs, shareMs),
     waitMs: Math.min(waitMsLeft, holdMs ?? Infinity),

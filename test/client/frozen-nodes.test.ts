@@ -78,6 +78,18 @@ test("a write that is not repeated says which node has left its outcome open", a
   assert.equal([aborted.code, aborted.outcome], ["aborted", "unknown"]);
 });
 
+test("a second connection does not leave a write in doubt that the node refuses after its wait", async () => {
+  const refusal = () => problem(503, "no_leader", { outcome: "not_applied" });
+  // A node without a leader holds a request for two seconds.
+  const held = () =>
+    new Promise<Response>((resolve) => setTimeout(() => resolve(refusal()), 2_000));
+  const { kv, asked } = fakeClient((each) => (isFirst(each) ? "refused" : held()), {
+    timeout: "4s",
+  });
+  const { code, outcome } = await kvErrorOf(kv.put("k", "v"));
+  assert.equal([code, outcome, asked.length], ["no_leader", "not_applied", 2]);
+});
+
 test("an error names every silent node, and why it was silent", async () => {
   const { kv } = fakeClient((asked) => (isFirst(asked) ? silent() : "refused"), { timeout: 1_500 });
   const { message } = await kvErrorOf(kv.get("k"));
