@@ -46,5 +46,5 @@ export class Limit {
 }
 
 /** The error of a call that `signal` has ended. */
-export const abortedBy = ({ reason }: AbortSignal): KvError =>
-  new KvError("aborted", "the call was aborted", { cause: reason });
+export const abortedBy = (signal: AbortSignal): KvError =>
+  new KvError("aborted", "the call was aborted", { cause: signal.reason });

@@ -167,7 +167,7 @@ test("a word that would lose the quotes of JSON or the backslashes of a path is 
     '["1"]',
     String.raw`C:\temp\new`,
     String.raw`^\d+$`,
-    String.raw`.\Übung`,
+    ".\\Übung",
   ]) {
     for (const line of [`put k ${word}`, `job add q ${word}`, `get ${word}`]) {
       assert.match(problemOf(line).advice, `single quotes around it: '${word}'`);

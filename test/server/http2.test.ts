@@ -164,7 +164,7 @@ test("requests without a valid token cannot take the place of all others", async
   const token = { ...put, authorization: `Bearer ${made.text}` };
   assert.is((await new Client(listener).ask("/v1/kv/a", token, "v")).status, 201);
   for (const { stream } of begun) stream.close();
-  await untilHolds("there is room again", () => begun.every(({ isClosed }) => isClosed));
+  await untilHolds("there is room again", () => listener.openRequests === 0);
   assert.is((await stranger.ask("/v1/kv/a", put, "v")).status, 401);
 });
 
@@ -192,7 +192,7 @@ test("requests of all connections together have a limit", async () => {
   for (const { stream } of held) stream.write("x");
   assert.is((await client.ask("/livez")).status, 503);
   for (const { stream } of held) stream.close();
-  await untilHolds("there is room again", () => held.every(({ isClosed }) => isClosed));
+  await untilHolds("there is room again", () => listener.openRequests === 0);
   assert.is((await client.ask("/livez")).status, 200);
 });
 
