@@ -48,7 +48,7 @@ export function claimsOf({ if: conditions, then, else: otherwise }: TransactionJ
     const { op = "get", key, by = 1 } = part;
     if (op === "range" || op === "deleteRange") {
       ranges.push({ keys: part, use: op === "range" ? "look" : "write" });
-    } else if (key !== undefined) {
+    } else if (typeof key === "string") {
       const isAddition = op === "incr" && conditions.length === 0;
       const use = op === "get" ? "read" : isAddition ? additionUse(by, part) : "write";
       const other = uses.get(key) ?? "read";

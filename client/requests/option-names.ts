@@ -80,7 +80,7 @@ const namesIn = (table: Readonly<Record<string, readonly string[]>>): string[] =
 
 /** Calls about keys are stricter: `list({ from: "a" })` must not list all keys because series have that option. */
 const keyNames = [...namesIn(ofKeyWrites), ...namesIn(ofKeyReads), "since", "prev"];
-const allNames = namesIn(optionNames);
+export const allOptionNames = namesIn(optionNames);
 
 type Warn = (message: string) => void;
 
@@ -111,7 +111,7 @@ export function checkOptions(method: Method, options: object, warn?: Warn): void
 function hasKnownName(method: Method, options: object): boolean {
   // Programs pass their whole configuration.
   if (method === "connect") return true;
-  const known = method in ofKeyWrites || method in ofKeyReads ? keyNames : allNames;
+  const known = method in ofKeyWrites || method in ofKeyReads ? keyNames : allOptionNames;
   return known.some((name) => name in options);
 }
 

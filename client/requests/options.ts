@@ -2,6 +2,7 @@
 
 import type { Integer } from "../values/integer.ts";
 import type { RequestEvent } from "./observer.ts";
+import { allOptionNames } from "./option-names.ts";
 import type { Token } from "./token.ts";
 import type { Fetch } from "./request-parts.ts";
 import type { Selection } from "../values/selection.ts";
@@ -124,13 +125,13 @@ export interface IncrementOptions extends WriteCallOptions {
   readonly ttl?: Duration;
 }
 
-/**
- * The options as they are now, because the program may change its object as soon as a call returns. An instance of a class
- * stays as it is, because a copy would lose its getters.
- */
+/** The options as they are now, because the program may change its object as soon as a call returns. */
 export function optionsAtCall<T extends object>(options: T): T {
-  // The name also fits an object of another realm, as test runners have. Programs without types may pass null.
-  const isPlain =
-    (options as { constructor?: { name: string } } | null)?.constructor?.name === "Object";
-  return isPlain ? { ...options } : options;
+  // Programs without types may pass anything. A later check rejects it.
+  if (typeof options !== "object" || options === null) return options;
+  const copy = { ...options };
+  if (Object.getPrototypeOf(options) === Object.prototype) return copy;
+  // An option may be inherited, or a getter of a class.
+  for (const name of allOptionNames as (keyof T)[]) if (name in options) copy[name] = options[name];
+  return copy;
 }

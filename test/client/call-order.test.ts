@@ -180,6 +180,47 @@ test("every kind of write stores the bytes and the options of its call", () =>
     kv.close();
   }));
 
+test("options count as at the call, also inherited ones and those of a class", () =>
+  withStore(async (kv) => {
+    class Described {
+      #type = "";
+      get contentType(): string {
+        return this.#type;
+      }
+      set contentType(type: string) {
+        this.#type = type;
+      }
+    }
+    const defaults = { contentType: "" };
+    const bare = Object.create(null) as typeof defaults;
+    const described = new Described();
+    const heir = Object.assign(Object.create(defaults) as object, { ttl: "1h" });
+    for (const [options, holder] of [
+      [heir, defaults],
+      [bare, bare],
+      [described, described],
+    ] as const) {
+      holder.contentType = "a/before";
+      const calls = [kv.put("k", "1"), kv.put("k", "2", options)];
+      holder.contentType = "a/after";
+      await Promise.all(calls);
+      assert.is((await kv.get("k"))?.contentType, "a/before");
+    }
+  }));
+
+test("a transaction with a key that is no text fails alone", () =>
+  withStore(async (kv) => {
+    const before = kv.put("a", "1");
+    const refused = kvErrorOf(
+      kv
+        .txn()
+        .do({ op: "delete", key: null as never })
+        .commit(),
+    );
+    await Promise.all([before, kv.put("b", "1"), kv.get("c")]);
+    assert.is((await refused).code, "bad_request");
+  }));
+
 test("reads use the keys and the selection of their call", () =>
   withStore(async (kv) => {
     const keys = Array.from({ length: 130 }, (_, n) => `a/${n}`);
