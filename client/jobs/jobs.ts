@@ -83,7 +83,7 @@ export class Jobs {
   ): Promise<{ readonly revision: number; readonly cancel: () => Promise<void> }> {
     checkOptions("jobs.add", options, this.#port.warn);
     const { delay, retry, keysIfFailed, contentType } = options;
-    if (retry !== undefined && !Array.isArray(retry)) {
+    if (!Array.isArray(retry ?? [])) {
       const detail = '`retry` is a list of pauses, such as ["1s", "1m"], or [] for a single try';
       throw badArgument(detail, "retry", { outcome: "not_applied" });
     }

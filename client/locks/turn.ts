@@ -15,8 +15,8 @@ import type { LockKind } from "./lock.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { outageMsMax, waitPartOf } from "../requests/long-wait.ts";
 import { jsonHeaders, newIdempotencyKey } from "../requests/request-parts.ts";
-import { elapsedMs, millisecondsOf, pause, thisMoment, type Duration } from "../values/time.ts";
-import type { Moment } from "../values/time.ts";
+import { elapsedMs, millisecondsOf, pause, pauseMsOf, thisMoment } from "../values/time.ts";
+import type { Duration, Moment } from "../values/time.ts";
 
 const ttlMsDefault = 10_000;
 /** The pause before the client enters the queue again after it has lost its place. */
@@ -73,10 +73,8 @@ const isPlaceLost = (error: unknown): boolean =>
   (KvError.is(error, "conflict") && error.field === undefined) ||
   (KvError.is(error, "not_found") && error.field === "lease");
 
-function waitMsOf(wait: Duration | undefined): number {
-  if (wait === undefined) return Infinity;
-  return wait === 0 ? 0 : millisecondsOf(wait, "wait", "not_applied");
-}
+const waitMsOf = (wait: Duration | undefined): number =>
+  wait === undefined ? Infinity : pauseMsOf(wait, "wait", "not_applied");
 
 /** The place of this client in the queue, over several requests. */
 class Places {

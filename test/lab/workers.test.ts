@@ -92,6 +92,12 @@ story("nodes of an older version get the same jobs done", async (lab) => {
   assert.equal([seen, await kv.jobs("mail").count()], [["one"], { due: 0, later: 0 }]);
 });
 
+story("`retry: null` of a program without types means the default pauses", async (lab) => {
+  await lab.kv.jobs("mail").add("one", { retry: null as never });
+  await (await lab.kv.jobs("mail").take())?.giveBack();
+  assert.is((await lab.kv.jobs("mail").take({ wait: "1s" }))?.attempt, 2);
+});
+
 story("a worker that loses a job before it begins goes on with the next one", async (lab) => {
   let others: string[] | undefined;
   const { kv, warnings } = relayedClient(
