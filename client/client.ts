@@ -91,7 +91,7 @@ import { millisecondsOf, type Duration } from "./values/time.ts";
 import { valueCopyOf } from "./values/value-bytes.ts";
 import { KeyCalls } from "./keys/key-calls.ts";
 import type { KeyRead } from "./keys/read-key.ts";
-import { isFetchReplaced } from "./sockets/runtime.ts";
+import { fetchOfRuntime, isFetchReplaced } from "./sockets/runtime.ts";
 import { plainView, type Transaction } from "./keys/transaction.ts";
 import type { TransactionView } from "./keys/transaction.ts";
 import { acquire } from "./locks/turn.ts";
@@ -205,7 +205,7 @@ export class Client {
     this.#warn = warn;
     checkOptions("connect", options, warn);
     this.#eachNodeOnce = options.eachNodeOnce ?? false;
-    const { onRequest, fetch: own = (url, init) => fetch(url, init) } = options;
+    const { onRequest, fetch: own = fetchOfRuntime } = options;
     const observer = onRequest === undefined ? null : { onRequest, warn };
     const send: Fetch = observer === null ? own : observed(own, observer);
     const closing = this.#closing.signal;

@@ -53,14 +53,15 @@ export class FetchExchange implements Exchange {
   constructor(
     url: string,
     request: PlainRequest,
-    options: Pick<Ways, "fetch" | "signal"> & Pick<DirectOptions, "timeoutMs" | "connectMs">,
+    options: Pick<Ways, "fetch" | "signal"> & Omit<DirectOptions, "repeatable">,
   ) {
-    const { fetch, timeoutMs, connectMs } = options;
+    const { fetch, timeoutMs, connectMs, needsNewConnection } = options;
     this.url = url;
     const signal = AbortSignal.any([options.signal, this.#given.signal]);
     const init = {
       ...requestInit({ ...request, signal }),
       ...(connectMs === undefined ? {} : { connectMs }),
+      ...(needsNewConnection === true ? { needsNewConnection } : {}),
     };
     this.ended = this.#exchange(fetch, url + request.path, init).catch((error: unknown) =>
       silenceOf(error, signal.aborted),

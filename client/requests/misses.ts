@@ -61,6 +61,11 @@ export class Misses {
     return leftMs < (this.#last.silence === null ? heldMs : connectMs);
   }
 
+  /** Whether this node was sent the request and has not answered. */
+  wasSilent(url: string): boolean {
+    return this.#silences.get(url)?.sent === true;
+  }
+
   /** Whether every node has failed in a way that only a person can change, such as with a wrong certificate. */
   get isHopeless(): boolean {
     const silences = [...this.#silences.values()];

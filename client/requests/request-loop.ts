@@ -162,7 +162,7 @@ export class RequestLoop {
           const url = this.#next(asked, lostAt);
           if (url === undefined || limit.isOver) break;
           asked.add(url);
-          const got = await this.#begin(url, call, limit);
+          const got = await this.#begin(url, call, { limit, misses });
           if (!("error" in got)) return { url, response: got };
           if (got.error.code === "compacted") {
             compacted = withMoreHistory(got.error, compacted);
@@ -256,6 +256,7 @@ export class RequestLoop {
     call: Call,
     {
       limit,
+      misses,
       eachNodeOnce,
       timeoutMs,
       asked,
@@ -264,7 +265,7 @@ export class RequestLoop {
   ): Exchange {
     const { endpoints, fetch, direct } = this.#options;
     const left = Math.max(1, endpoints.countBeside(asked));
-    const needsNewConnection = asked.has(url);
+    const needsNewConnection = asked.has(url) || misses.wasSilent(url);
     asked.add(url);
     // A write that must not be repeated waits for its answer as long as there is time. With `eachNodeOnce`, so does the last
     // node, and a node whose request goes on beside the next one.
@@ -291,7 +292,12 @@ export class RequestLoop {
       call.isUncut === true
         ? { signal: new AbortController().signal, timeoutMs: Math.min(shareMs, limit.leftMs) }
         : { signal: limit.signal, timeoutMs: shareMs };
-    const exchange = new FetchExchange(url, request, { fetch, connectMs, ...bounds });
+    const exchange = new FetchExchange(url, request, {
+      fetch,
+      connectMs,
+      needsNewConnection,
+      ...bounds,
+    });
     if (mayLeave && isHeld(call) && this.#probes !== null) {
       void exchange.ended.then(this.#probes.attend(url, () => exchange.giveUp()));
     }
@@ -327,7 +333,11 @@ export class RequestLoop {
 
   // ------------------------------------------------------------------ one try
 
-  async #begin(url: string, call: Call, limit: Limit): Promise<Response | Miss> {
+  async #begin(
+    url: string,
+    call: Call,
+    { limit, misses }: Pick<Progress, "limit" | "misses">,
+  ): Promise<Response | Miss> {
     const headers = this.#headers(url, call);
     // The time limit is for the start of the stream, not for the stream itself.
     const given = new AbortController();
@@ -341,7 +351,8 @@ export class RequestLoop {
     let refusal: { readonly status: number; readonly headers: Headers; readonly body: string };
     try {
       const init = requestInit({ method: call.method, headers, body: call.body, signal });
-      const response = await this.#options.fetch(url + call.path, init);
+      const anew = misses.wasSilent(url) ? { needsNewConnection: true } : {};
+      const response = await this.#options.fetch(url + call.path, { ...init, ...anew });
       if (response.ok) {
         this.#verdicts.answered(url, call, response);
         return response;

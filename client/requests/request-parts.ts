@@ -20,6 +20,8 @@ export type Fetch = (url: string, init: FetchInit) => Promise<Response>;
 export interface FetchInit extends RequestInit {
   /** Reject if there is no connection after this time. The runtimes' own `fetch` ignores it. */
   readonly connectMs?: number;
+  /** An earlier request got no answer, so the connections that are kept may be dead. */
+  readonly needsNewConnection?: boolean;
 }
 
 /** The headers of every request, over `fetch` and over sockets. `cluster`: the one that the request is for. */

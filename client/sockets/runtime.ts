@@ -33,6 +33,7 @@ interface Runtime {
   };
   readonly navigator?: { readonly userAgent?: string };
   readonly Deno?: {
+    readonly createHttpClient?: (options: object) => { close(): void };
     readonly permissions: {
       querySync(of: { readonly name: "env"; readonly variable: string }): {
         readonly state: string;
@@ -62,6 +63,21 @@ export function netOfRuntime(): Net | null {
 
 /** The program has given the global `fetch` another meaning, as tests do. */
 export const isFetchReplaced = (): boolean => globalThis.fetch !== ownFetch;
+
+/**
+ * The global `fetch`. Bun and Deno keep free connections for minutes, and each has its own way around them. Node.js closes
+ * them after a few seconds.
+ */
+export function fetchOfRuntime(
+  url: string,
+  init: RequestInit & { readonly needsNewConnection?: boolean },
+): Promise<Response> {
+  if (init.needsNewConnection !== true || isFetchReplaced()) return fetch(url, init);
+  const client = runtime.Deno?.createHttpClient?.({});
+  if (client === undefined) return fetch(url, { ...init, keepalive: false });
+  // The body of the answer still arrives after `close`.
+  return fetch(url, { ...init, client } as RequestInit).finally(() => client.close());
+}
 
 /** Tells for which hosts `fetch` connects as a socket does: to the host itself, without a proxy. */
 export class FetchRoutes {

@@ -43,8 +43,8 @@ const withForwarder = (options: ConnectOptions, run: (scene: Scene) => Promise<v
     }
   });
 
-const sixAtOnce = (kv: Client) =>
-  Promise.all(Array.from({ length: 6 }, (_, n) => kv.put(`k${n}`, "v", { ttl: "1h" })));
+const sixAtOnce = (kv: Client, options: { readonly signal?: AbortSignal } = {}) =>
+  Promise.all(Array.from({ length: 6 }, (_, n) => kv.put(`k${n}`, "v", { ttl: "1h", ...options })));
 
 async function triesNewConnection(): Promise<void> {
   await withForwarder({}, async ({ kv, forget, openCount }) => {
@@ -59,9 +59,10 @@ async function triesNewConnection(): Promise<void> {
 async function triesAgainOverFetch(): Promise<void> {
   await withForwarder({}, async ({ kv, forget }) => {
     const { signal } = new AbortController();
-    await kv.incr("n", 1, { signal });
+    // The runtime keeps more connections than one call has tries.
+    await sixAtOnce(kv, { signal });
     forget();
-    assert.is((await kv.incr("n", 1, { signal })).value, 2);
+    assert.is((await kv.incr("n", 1, { signal })).value, 1);
   });
 }
 
