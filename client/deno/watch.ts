@@ -35,15 +35,14 @@ export function watchDenoKeys(
   const cancelled = new AbortController();
   const signal = AbortSignal.any([connection.closed, cancelled.signal]);
   let newest: State | null = null;
-  let reportedVersions: string | null = null;
+  let reported: State | null = null;
 
   const report = (stream: ReadableStreamDefaultController<DenoEntry[]>): void => {
     const state = newest;
     if (state === null || signal.aborted || (stream.desiredSize ?? 0) <= 0) return;
     newest = null;
-    const versions = state.map((entry) => entry?.versionstamp).join();
-    if (versions === reportedVersions && !isRaw) return;
-    reportedVersions = versions;
+    if (!isRaw && reported?.every((entry, at) => isSame(entry, state[at])) === true) return;
+    reported = state;
     stream.enqueue(keys.map((key, at) => connection.values.entryOf(key, state[at])));
   };
   const follow = async (stream: ReadableStreamDefaultController<DenoEntry[]>): Promise<void> => {
@@ -66,6 +65,14 @@ export function watchDenoKeys(
     },
     cancel: () => cancelled.abort(),
   });
+}
+
+/** A cluster that has taken over the addresses may have another value with the same versionstamp. */
+function isSame(one: StoredEntry | undefined, other: StoredEntry | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  if (one.versionstamp !== other.versionstamp || one.value.length !== other.value.length)
+    return false;
+  return one.value.every((byte, at) => byte === other.value[at]);
 }
 
 /** Ends when `signal` aborts. */

@@ -1,7 +1,7 @@
 /** Builds paths, queries and headers. Rejects what they cannot hold before anything is sent. */
 
 import type { RawRequest, Timing } from "./call.ts";
-import { badArgument, type Outcome } from "../values/error.ts";
+import { badArgument, clusterHeader, type Outcome } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
 import type { Selection } from "../values/selection.ts";
@@ -57,9 +57,6 @@ export function requestInit({
     ...(body === undefined ? {} : { body: body as BodyInit }),
   };
 }
-
-/** Names the cluster that a request is for. A node of another cluster rejects the request. */
-export const clusterHeader = "x-kv-cluster";
 
 export const jsonHeaders = { "Content-Type": "application/json" };
 

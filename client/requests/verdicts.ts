@@ -7,9 +7,15 @@ import type { Limit } from "./limit.ts";
 import type { Miss } from "./misses.ts";
 import type { NodeProbes } from "./node-probes.ts";
 import { headerOf } from "./reply.ts";
-import { clusterHeader } from "./request-parts.ts";
 import type { Silence } from "../sockets/silence.ts";
-import { errorOf, isPassing, KvError, objectIn } from "../values/error.ts";
+import {
+  clusterHeader,
+  errorOf,
+  isOfOtherCluster,
+  isPassing,
+  KvError,
+  objectIn,
+} from "../values/error.ts";
 
 export interface VerdictsOptions {
   /** Whether the only node is in this process. No other one can accept what it rejects. */
@@ -67,8 +73,7 @@ export class Verdicts {
     const isFinal = isInProcess && error.code === "wrong_host";
     const passing = !isFinal && isOfOneNode(error) && (!perhapsDone || call.repeatable);
     if (passing) {
-      const isLost = error.code === "wrong_host" && error.field === clusterHeader;
-      if (error.code !== "overloaded") endpoints.failed(url, isLost);
+      if (error.code !== "overloaded") endpoints.failed(url, isOfOtherCluster(error));
       discovery?.hurry();
     } else endpoints.answered(url);
     return { url, error, silence: null, perhapsDone, passing };

@@ -161,6 +161,13 @@ export function decoded<T>(key: string, read: () => T): T {
 export const reasonIn = (cause: unknown): string =>
   cause instanceof Error && /^.+$/.test(cause.message) ? `: ${cause.message}` : "";
 
+/** Names the cluster that a request is for. A node of another cluster rejects the request. */
+export const clusterHeader = "x-kv-cluster";
+
+/** Whether a node has rejected the request because it belongs to another cluster, or to none yet. */
+export const isOfOtherCluster = (error: unknown): boolean =>
+  KvError.is(error, "wrong_host") && error.field === clusterHeader;
+
 const known: ReadonlySet<unknown> = new Set(serverCodes);
 
 /** The error that the answer describes. If a proxy has answered, the error has the code `protocol`. */
@@ -180,7 +187,8 @@ export function errorOf(
   const said = outcome === "not_applied" || outcome === "unknown" ? outcome : undefined;
   // For the clients of Deno KV, the nodes answer with text.
   const asksForToken = status === 401 && /^bearer/i.test(headers.get("www-authenticate") ?? "");
-  const codeOfText = asksForToken ? "unauthorized" : "protocol";
+  const isOtherCluster = status === 421 && /^this node belongs to (?:no )?cluster /.test(body);
+  const codeOfText = asksForToken ? "unauthorized" : isOtherCluster ? "wrong_host" : "protocol";
   return new KvError(
     known.has(code) ? (code as KvErrorCode) : codeOfText,
     typeof detail === "string"
@@ -189,7 +197,7 @@ export function errorOf(
     {
       status,
       outcome: write ? (said ?? (refused ? "not_applied" : "unknown")) : undefined,
-      field: typeof field === "string" ? field : undefined,
+      field: typeof field === "string" ? field : isOtherCluster ? clusterHeader : undefined,
       revision: typeof revision === "number" ? revision : undefined,
       oldestRevision: typeof oldestRevision === "number" ? oldestRevision : undefined,
       leader: typeof leader === "number" ? leader : undefined,

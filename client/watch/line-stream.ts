@@ -1,9 +1,8 @@
 /** A stream of JSON lines from the nodes, such as a watch, over as many connections as it takes. */
 
 import type { ClusterPin } from "../requests/cluster-pin.ts";
-import { isPassing, KvError, objectIn } from "../values/error.ts";
+import { isOfOtherCluster, isPassing, KvError, objectIn } from "../values/error.ts";
 import type { RequestLoop } from "../requests/request-loop.ts";
-import { clusterHeader } from "../requests/request-parts.ts";
 import { pause } from "../values/time.ts";
 import { stoppable } from "./stoppable.ts";
 
@@ -80,8 +79,7 @@ function mayResume(error: unknown, isFirst: boolean): boolean {
   // A node that has applied less than the last one rejects our revision, because it is in its future.
   if (code === "bad_request") return !isFirst && field === "since";
   // A node whose cluster has not formed yet rejects a request that names a cluster.
-  const isUnformed = code === "wrong_host" && field === clusterHeader;
-  return !isFirst && (code === "internal" || isUnformed || isPassing(error));
+  return !isFirst && (code === "internal" || isOfOtherCluster(error) || isPassing(error));
 }
 
 async function* linesOf(

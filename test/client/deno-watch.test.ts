@@ -7,6 +7,7 @@ import { fetcherOf, openKv } from "../../client/adapters/deno-kv.ts";
 import { connect, KvError, type Client } from "../../client/client.ts";
 import { decodeV8 } from "../../client/v8/reader.ts";
 import { encodeV8 } from "../../client/v8/writer.ts";
+import { otherCluster } from "../../server/access/cluster-guard.ts";
 import { untilHolds } from "../server/until-holds.ts";
 import { kvErrorOf } from "./errors.ts";
 import { withStore } from "./store.ts";
@@ -52,12 +53,21 @@ const unreachable = (): Response => {
 };
 const status = (code: number) => (): Response => new Response("not now", { status: code });
 
+/** The text with which a node of the cluster `own` rejects a request for another one. */
+const misdirected = (own: string | null) => (): Response => {
+  const head = { headers: new Map([["x-kv-cluster", "old"]]) };
+  return new Response(otherCluster(head as never, { clusterId: () => own })?.detail, {
+    status: 421,
+  });
+};
+
 test("a watch begins with null for a missing key, and continues after each kind of outage", () =>
   withLine(async (kv, line) => {
     const db = await openKv(library, kv);
     const events = db.watch([["k"]]).getReader();
     assert.equal((await events.read()).value, [{ key: ["k"], value: null, versionstamp: null }]);
-    for (const [value, answer] of [unreachable, status(503), status(429)].entries()) {
+    const outages = [unreachable, status(503), status(429), misdirected(null), misdirected("new")];
+    for (const [value, answer] of outages.entries()) {
       const before = line.failures;
       line.cut(answer);
       await db.set(["k"], value);

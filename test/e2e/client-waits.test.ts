@@ -1,7 +1,9 @@
 /** Calls and commands that wait, while a node is frozen and while another cluster takes over the addresses. */
 
+import * as library from "@deno/kv";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { openKv } from "../../client/adapters/deno-kv.ts";
 import { connect, type ConnectOptions } from "../../client/client.ts";
 import { kvErrorOf } from "../client/errors.ts";
 import { Cluster, formationMs, type ClusterNode } from "./cluster.ts";
@@ -66,11 +68,18 @@ scenario("waits leave a frozen leader", async (scope) => {
   );
 });
 
-scenario("a mirror, a watch and a lock notice another cluster", async (scope) => {
+scenario("a mirror, a watch, a lock and Deno KV notice another cluster", async (scope) => {
   const cluster = await Cluster.start(scope, { size: 1 });
   const node = cluster.node(1);
   await node.mustPut("f/old", "1");
   const after = await node.mustPut("f/mode", "old");
+  const db = await openKv(
+    library,
+    clientOf(scope, [node], { signal: AbortSignal.timeout(60_000) }),
+  );
+  const stored = await db.set(["mode"], "old");
+  const events = db.watch([["mode"]]).getReader();
+  await events.read();
   const users = await Promise.all(
     [true, false].map(async (discover) => {
       const kv = clientOf(scope, [node], { discover, signal: AbortSignal.timeout(60_000) });
@@ -89,6 +98,7 @@ scenario("a mirror, a watch and a lock notice another cluster", async (scope) =>
   await twin.node(1).mustPut("other", "1");
   assert.is(await twin.node(1).mustPut("f/mode", "new"), after);
   const twinKv = clientOf(scope, twin.nodes);
+  assert.equal(await (await openKv(library, twinKv)).set(["mode"], "new"), stored);
   const locks = await Promise.all(
     [true, false].map((discover) => twinKv.lock(`lock of ${discover}`, { ttl: "1h" })),
   );
@@ -97,6 +107,8 @@ scenario("a mirror, a watch and a lock notice another cluster", async (scope) =>
   cluster.dataDirectory = twin.dataDirectory;
   node.start();
 
+  assert.is((await events.read()).value?.[0].value, "new");
+  assert.is((await db.get(["mode"])).value, "new");
   for (const { mirror, told, lock, ended } of users) {
     assert.is((await ended).code, "compacted");
     await until("the mirror is new", formationMs, () => mirror.get("f/mode")?.text() === "new");
