@@ -15,6 +15,7 @@ import type { SocketEvents, StreamSocket } from "../socket/socket.ts";
 import { SocketStream } from "../socket/socket-stream.ts";
 import type { ConnectionServices, HttpConnection } from "./connection.ts";
 import { parseHttp2Head } from "./http2-head.ts";
+import { Http2Progress } from "./http2-progress.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { malformedRequest, noPlace } from "./rejections.ts";
 
@@ -45,6 +46,7 @@ export class Http2Connection implements SocketEvents, HttpConnection {
   readonly #stream: SocketStream;
   readonly #session: ServerHttp2Session;
   readonly #requests = new Set<Http2Stream>();
+  readonly #progress = new Http2Progress();
   /** Bytes of the complete answers whose streams are open. */
   #answerBytes = 0;
   /** Sweeps since the last request began. */
@@ -57,7 +59,7 @@ export class Http2Connection implements SocketEvents, HttpConnection {
   constructor(socket: StreamSocket, services: Http2Services) {
     this.#socket = socket;
     this.#services = services;
-    this.#stream = new SocketStream(socket);
+    this.#stream = new SocketStream(socket, (chunk) => this.#progress.sent(chunk));
     this.#session = this.#open();
   }
 
@@ -141,9 +143,11 @@ export class Http2Connection implements SocketEvents, HttpConnection {
 
   sweep(): void {
     this.#sweeps++;
-    for (const stream of this.#requests) stream.sweep();
     const { idleSweeps, lingerSweeps, stuckSweeps } = this.#services.limits;
     const { waitingBytes } = this.#socket;
+    const advanced = this.#progress.take();
+    // While the socket is full, no stream can advance, and the time limit of the connection applies.
+    for (const stream of this.#requests) stream.sweep(waitingBytes > 0 || advanced.has(stream.id));
     const isRead = waitingBytes === 0 || waitingBytes < this.#lastWaitingBytes;
     this.#stuckSweeps = isRead ? 0 : this.#stuckSweeps + 1;
     this.#lastWaitingBytes = waitingBytes;

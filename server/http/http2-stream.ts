@@ -52,6 +52,10 @@ export class Http2Stream implements Channel {
     return !this.#stream.aborted && !this.#stream.destroyed;
   }
 
+  get id(): number {
+    return this.#stream.id ?? 0;
+  }
+
   get remote(): string {
     return this.#options.socket.remote;
   }
@@ -116,10 +120,10 @@ export class Http2Stream implements Channel {
   }
 
   /** Closes the stream if the client has its answer, and does not end its request (RFC 9113 §8.1). */
-  sweep(): void {
+  sweep(isRead: boolean): void {
     // If the client resets a stream without an error while a write waits, Deno never reports its end.
     if (this.#stream.closed) this.#stream.destroy();
-    this.request.sweep();
+    this.request.sweep(isRead);
     if (!this.#isWritten || !this.#stream.writableFinished) return;
     if (++this.#lingeredSweeps > this.#options.services.limits.lingerSweeps) this.#stream.close();
   }

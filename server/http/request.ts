@@ -360,15 +360,15 @@ export class HttpRequest implements Requester, RestingClient {
 
   // ------------------------------------------------------------------ time limits and the end
 
-  /** Called every `sweepMs`. */
-  sweep(): void {
+  /** Called every `sweepMs`. `isRead`: the client takes its answer, even if `waitingBytes` does not show it. */
+  sweep(isRead = false): void {
     const { limits } = this.#services;
     this.#sweeps++;
     if (this.#phase === "body" && this.#sweeps > limits.bodySweeps) {
       this.reject(lateRequest(limits.bodySweeps * limits.sweepMs));
     } else if (this.#phase === "sending") {
       const { waitingBytes } = this.#channel;
-      if (waitingBytes === 0 || waitingBytes < this.#lastWaitingBytes) this.#sweeps = 0;
+      if (isRead || waitingBytes === 0 || waitingBytes < this.#lastWaitingBytes) this.#sweeps = 0;
       this.#lastWaitingBytes = waitingBytes;
       if (this.#sweeps > limits.stuckSweeps) this.#cutOff();
     }

@@ -7,12 +7,15 @@ import type { StreamSocket } from "./socket.ts";
 /** The owner of the socket passes its events on: `received`, `drained` and `ended`. */
 export class SocketStream extends Duplex {
   readonly #socket: StreamSocket;
+  readonly #sent: (chunk: Buffer) => void;
   /** Continues the writer when the kernel has accepted everything that was written. */
   #written: (() => void) | null = null;
   #isPaused = false;
 
-  constructor(socket: StreamSocket) {
+  /** `sent` sees everything that is written. */
+  constructor(socket: StreamSocket, sent: (chunk: Buffer) => void) {
     super();
+    this.#sent = sent;
     this.#socket = socket;
   }
 
@@ -39,6 +42,7 @@ export class SocketStream extends Duplex {
   }
 
   override _write(chunk: Buffer, _encoding: string, written: () => void): void {
+    this.#sent(chunk);
     this.#socket.write(chunk);
     if (this.#socket.waitingBytes === 0) written();
     else this.#written = written;

@@ -6,6 +6,7 @@ import * as assert from "uvu/assert";
 import { admissionLimits } from "../../server/http/admission-limit.ts";
 import { Admission } from "../../server/http/admission.ts";
 import { parseHttp2Head } from "../../server/http/http2-head.ts";
+import { Http2Progress } from "../../server/http/http2-progress.ts";
 import type { Http1Limits } from "../../server/http/http-limits.ts";
 import { listen, type Listener } from "../../server/http/server.ts";
 import { MapStore } from "./map-store.ts";
@@ -216,6 +217,20 @@ test("a node that stops sends a GOAWAY, and answers the requests that it has", a
 // ------------------------------------------------------------------ the head
 
 const line = [":method", "GET", ":scheme", "http", ":authority", "localhost:1", ":path", "/a"];
+
+test("only streams that send data advance, however the output is divided", () => {
+  const [data, ping, headers] = [
+    "000002000000000003ffff",
+    "0000080601000000000000000000000000",
+    "00000101040000000588",
+  ];
+  const output = Buffer.from(ping + data + headers + "000000000100000007", "hex");
+  for (let size = 1; size <= output.length; size++) {
+    const progress = new Http2Progress();
+    for (let at = 0; at < output.length; at += size) progress.sent(output.subarray(at, at + size));
+    assert.equal([[...progress.take()], [...progress.take()]], [[3, 7], []]);
+  }
+});
 
 test("the head has the form of HTTP/1.1", () => {
   const parsed = parseHttp2Head([...line, "x", "1", "x", "2", "content-length", "7"], true);

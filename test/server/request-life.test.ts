@@ -12,7 +12,7 @@ import { MapStore } from "./map-store.ts";
 import { listenOptions } from "./raw-http.ts";
 import { untilHolds } from "./until-holds.ts";
 import { leavings, protocols, wireRequest } from "./wire-request.ts";
-import type { Protocol, WireHead, WireRequest } from "./wire-request.ts";
+import type { Http2Request, Protocol, WireHead, WireRequest } from "./wire-request.ts";
 
 const cleanUps: (() => Promise<void>)[] = [];
 
@@ -219,6 +219,25 @@ test("HTTP/2: a body that differs from its declared length is not stored", async
   }
   await settled();
   assert.equal([store.writes, bugs], [0, []]);
+});
+
+test("HTTP/2: a slow reader is cut off only when it stops to read", async () => {
+  const body = new Uint8Array(1 << 20);
+  const whole = { direct: () => ({ status: 200, headers: {}, body }) };
+  for (const routes of [whole, streaming({ pull: (controller) => controller.enqueue(body) })]) {
+    const { open, sweep, settled } = await start("HTTP/2", routes);
+    const request = open({ ...get, stalls: true }) as Http2Request;
+    await untilHolds("the answer has begun", () => request.status === 200);
+    for (let bytes = 1_000; bytes <= 5_000; bytes += 1_000) {
+      request.allow(1_000);
+      await untilHolds("a part has arrived", () => request.text.length === bytes || !!request.end);
+      assert.is(request.end, null);
+      sweep(http1Limits.stuckSweeps / 2);
+    }
+    sweep(http1Limits.stuckSweeps);
+    assert.is((await request.ended()).end, "cut");
+    await settled();
+  }
 });
 
 test.run();

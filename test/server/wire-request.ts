@@ -173,7 +173,7 @@ function statusIn(block: Buffer): number {
   return Number(digits.join(""));
 }
 
-class Http2Request extends WireRequest {
+export class Http2Request extends WireRequest {
   readonly #hasBody: boolean;
   /** The body waits until the server has opened its windows. */
   #waiting: Buffer[] | null = [];
@@ -217,6 +217,11 @@ class Http2Request extends WireRequest {
   finish(): this {
     if (this.#hasBody) this.#write(frame(frames.data, { flags: endStream }, Buffer.alloc(0)));
     return this;
+  }
+
+  /** A client that stalls takes this many more bytes of the answer. */
+  allow(bytes: number): void {
+    this.#write(frame(frames.windowUpdate, {}, uint32(bytes)));
   }
 
   leave(way: Leaving): void {
