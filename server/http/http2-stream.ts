@@ -90,11 +90,14 @@ export class Http2Stream implements Channel {
     const fields = answer instanceof Response ? answer.headers : Object.entries(answer.headers);
     const headers: Record<string, string | number> = { ":status": status, date };
     for (const [name, value] of fields) if (!lineEnd.test(value)) headers[name] = value;
+    const bytes = body === null || body instanceof ReadableStream ? 0 : Buffer.byteLength(body);
+    // Without the length, curl 7.88 waits for ever if it is answered during an upload from a pipe.
+    if (bytes > 0) headers["Content-Length"] ??= bytes;
     const isEmpty = body === null || request.head?.method === "HEAD";
     stream.respond(headers, { endStream: isEmpty });
     if (isEmpty) return null;
     if (body instanceof ReadableStream) return new BodyWriter(this, body, "length");
-    this.#answerBytes = Buffer.byteLength(body);
+    this.#answerBytes = bytes;
     this.#options.holds(this.#answerBytes);
     stream.end(body);
     return null;

@@ -84,6 +84,14 @@ test("every route answers over HTTP/2, to many requests at a time", async () => 
   assert.is((await client.ask("/v1/kv/none")).status, 404);
 });
 
+test("a complete answer declares its length, as over HTTP/1.1", async () => {
+  const got = new Client((await start()).listener).open("/v1/kv/n%C3%B6ne");
+  let length: unknown;
+  got.stream.on("response", (headers) => (length = headers["content-length"]));
+  await untilHolds("the answer has ended", () => got.isClosed);
+  assert.is(length, String(got.text.length));
+});
+
 test("a client may send megabytes without waiting for the node", async () => {
   const client = new Client((await start()).listener);
   await client.ask("/livez");
