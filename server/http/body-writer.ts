@@ -11,6 +11,8 @@ export class BodyWriter {
   readonly #source: ReadableStreamDefaultReader<Uint8Array>;
   readonly #framing: StreamFraming;
   #isCancelled = false;
+  /** The source has ended, has failed or is cancelled. */
+  #isSourceOver = false;
   #whenDrained: (() => void) | null = null;
 
   constructor(target: Target, body: ReadableStream<Uint8Array>, framing: StreamFraming) {
@@ -26,6 +28,11 @@ export class BodyWriter {
   async write(waitingBytesMax: number): Promise<void> {
     const source = this.#source;
     const isChunked = this.#framing === "chunks";
+    const over = (): void => {
+      this.#isSourceOver = true;
+      this.drained();
+    };
+    source.closed.then(over, over);
     try {
       for (let part = await source.read(); !part.done; part = await source.read()) {
         if (this.#isCancelled) return;
@@ -44,10 +51,10 @@ export class BodyWriter {
 
   /** Also ends if the source fails, so that the client learns of it while it still reads slowly. */
   async #drain(): Promise<void> {
-    const drained = new Promise<void>((resolve) => {
+    if (this.#isSourceOver) return;
+    await new Promise<void>((resolve) => {
       this.#whenDrained = resolve;
     });
-    await Promise.race([drained, this.#source.closed]);
   }
 
   /** Everything that was written is sent. */
