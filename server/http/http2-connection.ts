@@ -79,6 +79,8 @@ export class Http2Connection implements SocketEvents, HttpConnection {
     });
     server.on("sessionError", () => {});
     server.on("stream", (stream, _headers, flags, fields) => {
+      // Deno reports streams after the end of their connection, and may never report their own end.
+      if (this.#isClosed) return void stream.on("error", () => {});
       try {
         this.#begin(stream, { hasBody: (flags & endStreamFlag) === 0, fields });
       } catch (error) {

@@ -219,6 +219,12 @@ export class Http2Request extends WireRequest {
     return this;
   }
 
+  /** Resets the stream and closes the connection, without waiting for the server. */
+  abandon(): void {
+    this.socket.write(frame(frames.reset, {}, uint32(0)));
+    this.close();
+  }
+
   /** A client that stalls takes this many more bytes of the answer. */
   allow(bytes: number): void {
     this.#write(frame(frames.windowUpdate, {}, uint32(bytes)));
