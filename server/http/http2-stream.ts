@@ -74,7 +74,10 @@ export class Http2Stream implements Channel {
   }
 
   expectBody(head: Head, bytesMax: number): BodyReader {
-    if (head.awaitsContinue && this.#isOpen) this.#stream.additionalHeaders({ ":status": 100 });
+    const stream = this.#stream;
+    // The stream of a HEAD is not `aborted` after a reset.
+    if (head.awaitsContinue && this.#isOpen && !stream.closed)
+      stream.additionalHeaders({ ":status": 100 });
     return new FramedReader(bytesMax, head.body !== "chunked");
   }
 
