@@ -84,6 +84,11 @@ export class DenoListing implements AsyncIterableIterator<DenoEntry, undefined> 
     return call;
   }
 
+  /** For programs that were written for `@deno/kv`. As in Deno, a listing can go on after a `break`. */
+  return(): Promise<IteratorReturnResult<undefined>> {
+    return Promise.resolve({ done: true, value: undefined });
+  }
+
   [Symbol.asyncIterator](): this {
     return this;
   }

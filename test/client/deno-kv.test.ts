@@ -88,6 +88,11 @@ test("a listing without entries ends with an empty cursor", () =>
     assert.equal([await keysIn(listing), listing.cursor], [[], ""]);
   }));
 
+test("a listing can be left with `return`, as a listing of the library can", () =>
+  withDatabase(async (db) => {
+    assert.equal(await db.list({ prefix: ["a"] }).return?.(), { done: true, value: undefined });
+  }));
+
 test("a listing continues at a cursor of the library, which reads the same keys and values", () =>
   withStore(async (kv, _store, address) => {
     const db = await openKv(library, kv);
