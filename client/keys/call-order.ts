@@ -16,6 +16,7 @@ import type { IncrementOptions } from "../requests/options.ts";
 import { WaitingCalls } from "../requests/waiting-calls.ts";
 import { isPassing, KvError } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
+import { compareAsNodes } from "../values/key-order.ts";
 import { isSelected, type Selection } from "../values/selection.ts";
 
 /**
@@ -69,8 +70,8 @@ class Group {
 export class CallOrder {
   /** The newest group of each key that has calls. */
   readonly #last = new Map<string, Group>();
-  /** The deletions of ranges that have not ended. */
-  readonly #ranges = new Set<Group>();
+  /** The newest deletion of each range that has calls. It ends after the earlier ones of its range. */
+  readonly #ranges = new Map<string, Group>();
   readonly #waiting: WaitingCalls<null>;
 
   /** `timeoutMs` is the time limit of a call. All waiting calls are rejected when `closing` aborts. */
@@ -125,7 +126,7 @@ export class CallOrder {
   }
 
   #collectEarlier({ keys, use }: Claim, earlier: Promise<void>[]): void {
-    for (const range of this.#ranges) {
+    for (const range of this.#ranges.values()) {
       if (overlaps(keys, range.keys as Selection)) earlier.push(range.close());
     }
     const waitFor = (last: Group | undefined): void => {
@@ -144,7 +145,7 @@ export class CallOrder {
     const group = last?.isOpen === true && last.use === use ? last : new Group(claim, last ?? null);
     group.calls++;
     if (typeof keys === "string") this.#last.set(keys, group);
-    else this.#ranges.add(group);
+    else this.#ranges.set(nameOf(keys), group);
     return group;
   }
 
@@ -152,15 +153,23 @@ export class CallOrder {
     if (--group.calls > 0) return;
     const { keys } = group;
     group.before = null;
-    if (typeof keys !== "string") this.#ranges.delete(group);
-    else if (this.#last.get(keys) === group) this.#last.delete(keys);
+    const newest = typeof keys === "string" ? this.#last : this.#ranges;
+    const name = typeof keys === "string" ? keys : nameOf(keys);
+    if (newest.get(name) === group) newest.delete(name);
     for (const resolve of group.onEnd ?? []) resolve();
   }
 }
 
-/** Two ranges are compared by their prefixes alone, so the answer may be true for ranges without a common key. */
+const nameOf = ({ prefix, start, end }: Selection): string =>
+  JSON.stringify([prefix, start, end].map((part) => (part === undefined ? null : textOfKey(part))));
+
+/** The answer may be true for two ranges without a common key. */
 function overlaps(keys: Claim["keys"], range: Selection): boolean {
   if (typeof keys === "string") return isSelected(keys, range);
+  if (endsBefore(keys, range) || endsBefore(range, keys)) return false;
   const [one, other] = [textOfKey(keys.prefix), textOfKey(range.prefix)];
   return one.startsWith(other) || other.startsWith(one);
 }
+
+const endsBefore = ({ end }: Selection, { prefix, start = prefix }: Selection): boolean =>
+  typeof end === "string" && compareAsNodes(end, textOfKey(start)) <= 0;

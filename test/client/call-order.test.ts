@@ -101,6 +101,18 @@ test("reads of a key, and additions to it, run at the same time", async () => {
   await Promise.all([...calls, ...later]);
 });
 
+test("a deletion of a range waits only for ranges that overlap it", async () => {
+  const open = Promise.withResolvers<void>();
+  const { kv, asked } = fakeClient(() => open.promise.then(() => written(1)));
+  const apart = [{ start: "b", end: "c" }, { start: "c", end: "d" }, { end: "b" }, { prefix: "d" }];
+  const later = [{ start: "b", end: "c" }, { start: "bb", end: "cc" }, { prefix: "a" }];
+  const calls = [...apart, ...later].map((range) => kv.deleteRange(range));
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.is(asked.length, apart.length);
+  open.resolve();
+  await Promise.all(calls);
+});
+
 test("a read that waits, and an update whose function waits, hold up no write", () =>
   withStore(async (kv) => {
     const { revision } = await kv.put("k", "1");
