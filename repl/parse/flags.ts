@@ -87,7 +87,7 @@ export class FlagReader {
   /** Options for entering the queue of a lock or an election. */
   entering(): Partial<Pick<Entering, "lease" | "ttlMs" | "waitMs">> {
     const form = "0 or a time of at most 3650d, such as 30s or 2h";
-    return { ...this.#lease(), ...this.ttl(), ...this.#value("wait", "waitMs", parsePause, form) };
+    return { ...this.#lease(), ...this.ttl(), ...this.#value("wait", "waitMs", waitOf, form) };
   }
 
   /** Options of jobs, except for the lease, which is `ttl`. */
@@ -100,7 +100,7 @@ export class FlagReader {
     return {
       ...this.#value("delay", "delayMs", parsePause, form),
       ...this.#value("retry", "retryMs", pausesOf, "times with commas, such as 1s,10s,1m"),
-      ...this.#value("wait", "waitMs", parsePause, form),
+      ...this.#value("wait", "waitMs", waitOf, form),
     };
   }
 
@@ -231,6 +231,9 @@ export class FlagReader {
 }
 
 const limitMax = 10_000;
+
+/** In other programs, a wait of -1 has no end. So it must not count as 0. */
+const waitOf = (text: string): number | null => (text.startsWith("-") ? null : parsePause(text));
 
 function pausesOf(text: string): readonly number[] | null {
   const pauses = text.split(",").map(parsePause);

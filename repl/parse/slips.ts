@@ -5,6 +5,8 @@ import { problemAt, type Problem, type Word } from "./words.ts";
 
 const decoder = new TextDecoder();
 
+const isTabOrLineBreak = (byte: number): boolean => byte === 0x09 || byte === 0x0a || byte === 0x0d;
+
 /** The problem if a word certainly is not what the user means. Otherwise null. */
 export function slipProblem(line: string, words: readonly Word[]): Problem | null {
   const word = words.find(({ slip }) => slip?.isCertain === true);
@@ -25,5 +27,7 @@ export function slipWarning(line: string, words: readonly Word[]): string | null
   const [typed, read] = [line.slice(word.start, word.end), decoder.decode(word.bytes)].map((text) =>
     renderLine(shorten(text)),
   );
-  return `${typed} is read as ${read} (single quotes around the whole word keep its ${word.slip?.what})`;
+  // A tab is shown as \t, which would look like the word that was typed.
+  const how = word.bytes.some(isTabOrLineBreak) ? "with a tab or a line break" : `as ${read}`;
+  return `${typed} is read ${how} (single quotes around the whole word keep its ${word.slip?.what})`;
 }

@@ -134,7 +134,7 @@ class WordReader {
     if (this.#backslashSlip !== null) return this.#backslashSlip;
     if (this.#hasQuotes && this.#hasBareText) return { what: "quotes", isCertain: false };
     // In a path of Windows, \t and \n are hardly meant as escapes.
-    return /^"[A-Z]:\\[ntr]/.test(first) ? { what: "backslash", isCertain: false } : null;
+    return /^"[A-Za-z]:\\[ntr]/.test(first) ? { what: "backslash", isCertain: false } : null;
   }
 
   #part(character: string | undefined): Problem | null {

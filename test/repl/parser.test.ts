@@ -201,6 +201,20 @@ test("a word that a shell would read in the same way gets a warning if it may be
   }
 });
 
+test("the warning about a path in double quotes says what becomes of its backslashes", () => {
+  for (const path of [String.raw`"C:\temp\new"`, String.raw`"c:\new"`]) {
+    const parsed = parseLine(`put k ${path}`);
+    assert.match((parsed.ok && parsed.warning) || "", "is read with a tab or a line break", path);
+  }
+});
+
+test("a negative wait is refused, because other programs wait for ever then", () => {
+  for (const line of ["lock acquire a", "election campaign a v", "job take q"]) {
+    assert.match(problemOf(`${line} --wait -1`).detail, "-1 is not a valid --wait");
+    assert.equal(commandOf(`${line} --wait 0s`), commandOf(`${line} --wait 0`));
+  }
+});
+
 test("no word at the end of a long line is ignored", () => {
   const rights = (count: number): string => `token create t${" --read p".repeat(count)} --admin`;
   assert.match(JSON.stringify(commandOf(rights(20))), '"admin":true');
