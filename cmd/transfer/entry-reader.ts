@@ -17,6 +17,7 @@ import {
   type Put,
 } from "./entry.ts";
 import { isNumber, isRounded, plainText, type RecordFields } from "./exact-json.ts";
+import { jobIn } from "./jobs.ts";
 import type { InputRecord } from "./json-records.ts";
 
 const jsonType = "application/json";
@@ -118,8 +119,10 @@ export class EntryReader {
     const isNamed = (this.#options.names.value ?? "value").toLowerCase() !== "value";
     const isBytes = isGiven(valueBase64) && !(isNamed && isGiven(value));
     const isEmpty = valueBase64 === "" && value === undefined;
+    const isJob = typeof key === "string" && jobIn(this.#options.names.prefix + key) !== null;
     const lost = {
       ...unknown,
+      ...(!isJob && { dueInMs }),
       ...(isBytes ? { value } : { valueBase64 }),
       ...(isGiven(ttlMs) && { ttl }),
     };
@@ -127,7 +130,8 @@ export class EntryReader {
     if (isGiven(lease)) this.#counts.leased++;
     const type = contentType === "" ? undefined : contentType;
     const rest = { contentType: type, ...this.#lasting(ttl, ttlMs) };
-    const due = isGiven(dueInMs) ? { dueInMs: Math.ceil(millisecondsIn("dueInMs", dueInMs)) } : {};
+    const due =
+      isJob && isGiven(dueInMs) ? { dueInMs: Math.ceil(millisecondsIn("dueInMs", dueInMs)) } : {};
     if (isBytes || isEmpty) return { ...this.#entry(key, { valueBase64, ...rest }), ...due };
     if (value === null || value === undefined) {
       const name = this.#options.names.value ?? "value";

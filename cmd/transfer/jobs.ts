@@ -22,7 +22,7 @@ const pageRowsMax = 1_000;
 const dueMsMax = 10 ** 14 - 1;
 
 /** Null if the key is not that of a job. */
-function jobIn(key: string): JobKey | null {
+export function jobIn(key: string): JobKey | null {
   const at = key.lastIndexOf("/due/");
   const parts = at > 0 ? partsOfToken(key.slice(at + "/due/".length)) : null;
   const queue = key.slice(0, at);

@@ -135,6 +135,14 @@ test("keys that will expire are reported, and an empty key gets no prefix", asyn
   }
 });
 
+test("the time until a job is due is reported as left out if the key is no job", async () => {
+  const { puts, notes } = await readImport("key,value,dueInMs\na,x,5\nb,y,soon");
+  assert.equal(notes, ["not imported, because there is a value: dueInMs"]);
+  assert.not.ok(puts.some((put) => "dueInMs" in put));
+  const job = await readImport('{"key":"q/due/00000000000001-a","value":"{}","dueInMs":5}');
+  assert.equal([job.puts[0]?.dueInMs, job.notes], [5, []]);
+});
+
 test("a field or a flag that loses against another one is reported", async () => {
   const both = '{"key":"a","value":"1","valueBase64":"Mg==","ttl":5,"ttlMs":9}';
   assert.match((await readImport(both)).notes.join(), /not imported.*: value, ttl,/);
