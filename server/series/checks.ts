@@ -11,7 +11,7 @@ import {
   type SeriesValue,
 } from "../commands/series.ts";
 import { stepText } from "../format/series-json.ts";
-import { isLikeSeconds } from "../format/time-point.ts";
+import { isLikeSeconds, timePointForm } from "../format/time-point.ts";
 import { levels } from "../machines/series-levels.ts";
 import { badRequest, invalidValue, type Failure } from "../store/failure.ts";
 import { seriesAnswerMax, seriesPointsMax, seriesReadMax } from "../store/series.ts";
@@ -133,6 +133,10 @@ export function wrongNames(names: readonly string[]): Failure | null {
 export function wrongRange({ fromMs, toMs, nowMs, points }: AskedRange): Failure | null {
   const wrongUnit = inSeconds(fromMs, nowMs, "from") ?? inSeconds(toMs, nowMs, "to");
   if (wrongUnit !== null) return wrongUnit;
+  // An early `from` stands for all values, but such an end is a mistake, such as 20261201 for a day.
+  if (toMs < 1e9 && toMs <= nowMs - keptMsMax) {
+    return badRequest(`\`to\` is ${toMs}, which is a time in 1970; use ${timePointForm}`, "to");
+  }
   if (fromMs >= toMs) return badRequest("`from` is not before `to`; exchange them", "from");
   if (Number.isSafeInteger(points) && points >= 1 && points <= seriesPointsMax) return null;
   return invalidValue("points", points, `a whole number from 1 to ${seriesPointsMax}`);

@@ -121,6 +121,16 @@ test("a time in another unit or order is refused with the right one", async () =
   assert.is((await ask("GET", `${path}?name=a&from=1`)).status, 200);
 });
 
+test("a year or a date in digits as the end is refused, and not read as a time in 1970", async () => {
+  const { ask } = scene();
+  for (const range of ["from=2025&to=2026", "from=20251101&to=20251201", "to=20251201"]) {
+    const { json } = await ask("GET", `${path}?name=a&${range}`);
+    assert.is(json["field"], "to", range);
+    assert.match(String(json["detail"]), "milliseconds since 1970");
+  }
+  assert.is((await ask("GET", `${path}?name=a&from=1`)).status, 200);
+});
+
 test("a day that does not exist is refused, and one before 1970 is not a relative time", async () => {
   const { ask, add } = scene();
   for (const time of [
