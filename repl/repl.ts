@@ -167,8 +167,10 @@ export interface RunPipeOptions {
   /** For example `process.stdin`. */
   readonly input: AsyncIterable<Uint8Array>;
   readonly output: PipeOutput;
-  /** Takes the texts of errors and warnings. Default: `output`. */
+  /** Takes the texts of errors. Default: `output`. */
   readonly errors?: PipeOutput;
+  /** Takes the warnings, which are no answers. Default: they go with the errors. */
+  readonly warn?: (text: string) => void;
   /** Is called for each line that fails. */
   readonly onFailure?: (code: Failure["code"]) => void;
   /** The clock for `.timing`. */
@@ -194,10 +196,11 @@ export async function runPipe(options: RunPipeOptions): Promise<"exit" | "end"> 
   const errors = options.errors === undefined ? printer : new PipePrinter(options.errors);
   const executor = new LineExecutor(options.store, options.monotonicMs);
   const print = (shown: string): Promise<void> => printer.print(shown);
+  const warn: (text: string) => unknown = options.warn ?? ((text) => errors.print(text));
   const show = async (executed: ExecutedLine): Promise<boolean> => {
     const { text, warning, failure, isErrorText = false } = executed;
     if (failure !== undefined) options.onFailure?.(failure);
-    if (warning !== undefined) await errors.print(warning);
+    if (warning !== undefined) await warn(warning);
     if (text !== null) await (isErrorText ? errors : printer).print(text);
     return executed.exit;
   };

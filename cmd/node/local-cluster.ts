@@ -114,7 +114,7 @@ async function runPrompt(options: {
     return terminal.ended;
   }
   if (input === "pipe") {
-    const end = await runPipe(talk);
+    const end = await runPipe({ ...talk, warn: printStderr });
     if (end === "exit") return "exit";
   }
   return new Promise(() => {});

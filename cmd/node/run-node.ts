@@ -88,7 +88,7 @@ class NodePrompt {
     if (input === "pipe") {
       // The first line waits for a leader, because lines may be written before the start has finished.
       await server.ready();
-      const end = await runPipe(talk);
+      const end = await runPipe({ ...talk, warn: printStderr });
       if (end === "exit") return "exit";
     }
     return new Promise(() => {});

@@ -71,6 +71,14 @@ scenario("quotes and escapes are a shell's", async () => {
   }
 });
 
+scenario("a warning goes to standard error, so that each line has one answer", async () => {
+  const node = cluster().node(1);
+  assert.not.match(await run(node, 'put q once="told"'), "warning");
+  await until("the warning", 5_000, () =>
+    node.process.stderr.includes('warning: once="told" is read'),
+  );
+});
+
 scenario("words that begin with a dash are plain words", async () => {
   await run(cluster().node(1), "put --key --value");
   assert.is((await cluster().node(2).get("--key")).text, "--value");
