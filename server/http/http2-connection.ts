@@ -17,7 +17,7 @@ import type { ConnectionServices, HttpConnection } from "./connection.ts";
 import { parseHttp2Head } from "./http2-head.ts";
 import { Http2Progress } from "./http2-progress.ts";
 import { Http2Stream } from "./http2-stream.ts";
-import { malformedRequest, noPlace } from "./rejections.ts";
+import { malformedRequest, noPlace, unreadAnswers } from "./rejections.ts";
 
 const endStreamFlag = 1;
 
@@ -32,7 +32,6 @@ const windowBytes = 16 << 20;
 const sessionMegabytesMax = 4_000;
 
 const tooMany = noPlace("this node has too many open requests; retry later");
-const unread = noPlace("too many answers wait on this connection; read them, and retry");
 
 export interface Http2Services extends ConnectionServices {
   /** Whether the server takes one more request. Each request of such a connection counts like a connection. */
@@ -47,7 +46,7 @@ export class Http2Connection implements SocketEvents, HttpConnection {
   readonly #session: ServerHttp2Session;
   readonly #requests = new Set<Http2Stream>();
   readonly #progress = new Http2Progress();
-  /** Bytes of the complete answers whose streams are open. */
+  /** Bytes of answers that wait for the client. */
   #answerBytes = 0;
   /** Sweeps since the last request began. */
   #sweeps = 0;
@@ -120,15 +119,13 @@ export class Http2Connection implements SocketEvents, HttpConnection {
     const { request } = channel;
     this.#requests.add(channel);
     this.#sweeps = 0;
-    if (!hasPlace) request.reject(isUnread ? unread : tooMany);
+    if (!hasPlace) request.reject(isUnread ? unreadAnswers : tooMany);
     else if (parsed.ok) request.begin(null);
     else request.reject(malformedRequest(parsed.detail, parsed.status));
     if (services.isDraining) this.drain();
   }
 
-  readonly #holds = (bytes: number): void => {
-    this.#answerBytes += bytes;
-  };
+  readonly #holds = (bytes: number): number => (this.#answerBytes += bytes);
 
   get isIdle(): boolean {
     return this.#requests.size === 0 && this.#socket.waitingBytes === 0;

@@ -25,7 +25,13 @@ import type { BodyWriter } from "./body-writer.ts";
 import type { Head } from "./head.ts";
 import type { Http1Limits, SharedRoom } from "./http-limits.ts";
 import { problemAnswer } from "./problem.ts";
-import { bodyTooLarge, lateRequest, malformedRequest, overloadedByBodies } from "./rejections.ts";
+import {
+  bodyTooLarge,
+  lateRequest,
+  malformedRequest,
+  overloadedByBodies,
+  unreadAnswers,
+} from "./rejections.ts";
 import { must } from "../raft/assert.ts";
 import { bugFailure, isCutOff, type Failure } from "../store/failure.ts";
 
@@ -79,6 +85,8 @@ export interface Channel {
   readonly isShared: boolean;
   /** Bytes of the answer that the client has not taken. */
   readonly waitingBytes: number;
+  /** Too many answers wait on the connection, and no read may add one. */
+  readonly isCrowded?: boolean;
   /** Prepares for the body of `head`, and sends `100 Continue` if the client waits for it. */
   expectBody(head: Head, bytesMax: number): BodyReader;
   /** Begins the answer. Returns the writer of its body if that is streamed, or null if the answer is complete. */
@@ -297,7 +305,10 @@ export class HttpRequest implements Requester, RestingClient {
 
   #answerLate(answer: AnyAnswer): void {
     try {
-      this.#answer(answer);
+      const head = this.#knownHead;
+      const isDropped = this.#channel.isCrowded === true && !isWrite(head.method, head.target);
+      if (isDropped && answer instanceof Response) this.#cancel(answer.body);
+      this.#answer(isDropped ? this.#services.readable(head, unreadAnswers) : answer);
     } catch (error) {
       this.#fail(error);
     }

@@ -129,6 +129,29 @@ test("while too many answers wait on a connection, its new requests are rejected
   assert.is((await client.ask("/livez")).status, 200);
 });
 
+test("unread lists count as waiting answers, and reads that began together are bounded too", async () => {
+  const { listener, store } = await start({ answersWaitingBytesMax: 100_000 });
+  await store.put("a", new Uint8Array(1 << 20));
+  // A node answers waiting lists in separate turns.
+  const list = store.list.bind(store);
+  let turn = Promise.resolve();
+  store.list = (options) => {
+    turn = turn.then(() => new Promise((resolve) => setImmediate(resolve)));
+    return turn.then(() => list(options));
+  };
+  for (const path of ["/v1/kv?prefix=a", "/v1/kv/a"]) {
+    const client = new Client(listener);
+    const reads = Array.from({ length: 20 }, () => client.open(path));
+    for (const { stream } of reads) stream.pause();
+    await untilHolds("the answers have begun", () => reads.every(({ status }) => status > 0));
+    assert.is(reads[0]?.status, 200, path);
+    assert.is(reads.at(-1)?.status, 503, path);
+    for (const { stream } of reads) stream.resume();
+    await untilHolds("the answers were read", () => listener.openRequests === 0);
+    assert.is((await client.ask(path)).status, 200);
+  }
+});
+
 test("`:authority` is checked like the Host header", async () => {
   const { listener } = await start();
   const foreign = { ":authority": "evil.example" };
