@@ -15,7 +15,7 @@ import type { LockKind } from "./lock.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { outageMsMax, waitPartOf } from "../requests/long-wait.ts";
 import { jsonHeaders, newIdempotencyKey } from "../requests/request-parts.ts";
-import { elapsedMs, millisecondsOf, pause, pauseMsOf, thisMoment } from "../values/time.ts";
+import { elapsedMs, millisecondsOf, pause, thisMoment } from "../values/time.ts";
 import type { Duration, Moment } from "../values/time.ts";
 
 const ttlMsDefault = 10_000;
@@ -73,8 +73,12 @@ const isPlaceLost = (error: unknown): boolean =>
   (KvError.is(error, "conflict") && error.field === undefined) ||
   (KvError.is(error, "not_found") && error.field === "lease");
 
-const waitMsOf = (wait: Duration | undefined): number =>
-  wait === undefined ? Infinity : pauseMsOf(wait, "wait", "not_applied");
+function waitMsOf(wait: Duration | undefined): number {
+  if (wait === undefined) return Infinity;
+  return /^0(?:ms|s|m|h|d)$/.test(String(wait)) || wait === 0
+    ? 0
+    : millisecondsOf(wait, "wait", "not_applied");
+}
 
 /** The place of this client in the queue, over several requests. */
 class Places {

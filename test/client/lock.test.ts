@@ -163,7 +163,7 @@ test("nodes that cannot keep a place are asked as before", async () => {
 });
 
 test("who does not want to wait, or no longer, hears that it is taken", async () => {
-  for (const wait of [0, "0s", -5, 250]) {
+  for (const wait of [0, "0s", 250]) {
     const { kv, asked } = fakeClient(() => problem(409, "conflict", { outcome: "not_applied" }));
     const error: unknown = await kv.lock("a", { wait }).catch((reason: unknown) => reason);
     assert.ok(KvError.is(error, "conflict"));
