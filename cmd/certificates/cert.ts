@@ -11,6 +11,7 @@ import {
   createCertificate,
   isMislabeled,
   isPair,
+  limitsNames,
   signerProblem,
 } from "../../server/certificates/certificate.ts";
 import type { KeyPair } from "../../server/socket/socket.ts";
@@ -103,7 +104,8 @@ function createForNode({ out, ca, host, isForced }: CertSettings): Report {
   if (problem !== null) throw new StartError(`the CA in ${authority} cannot sign: ${problem}`);
   const [name = ""] = hosts;
   const pair = create({ name, hosts, days: nodeDays, signer });
-  const { subject, issuer, validTo } = new X509Certificate(signer.certificate);
+  const signing = new X509Certificate(signer.certificate);
+  const { subject, issuer, validTo } = signing;
   // Clients that trust only the root need the certificates between it and the node.
   const chain = subject === issuer ? [] : certificatesIn(signer.certificate);
   const withChain = { ...pair, certificate: pair.certificate + chain.join("") };
@@ -111,6 +113,11 @@ function createForNode({ out, ca, host, isForced }: CertSettings): Report {
   if (Date.parse(validTo) < Date.now() + nodeDays * dayMs) {
     printStderr(
       `kv: the CA expires at ${dateOf(validTo)}, and clients refuse the certificate from then on`,
+    );
+  }
+  if (limitsNames(signing)) {
+    printStderr(
+      "kv: the CA may sign only for some names, which kv does not check; try the certificate with openssl verify",
     );
   }
   const [certificate, key] = [nodeNames.certificate, nodeNames.key].map((each) =>

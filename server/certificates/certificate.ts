@@ -66,6 +66,7 @@ const algorithms: ReadonlyMap<string | undefined, SignatureAlgorithm> = new Map(
 const oids = {
   commonName: "2.5.4.3",
   subjectKeyId: "2.5.29.14",
+  nameConstraints: "2.5.29.30",
   keyUsage: "2.5.29.15",
   hosts: "2.5.29.17",
   basicConstraints: "2.5.29.19",
@@ -201,11 +202,22 @@ export function isPair({ certificate, key }: KeyPair): boolean {
   );
 }
 
+/** OpenSSL rejects shorter RSA keys at its usual security level. */
+const rsaBitsMin = 2_048;
+
+/** Whether a CA may sign only for some names (RFC 5280 §4.2.1.10). */
+export const limitsNames = (ca: X509Certificate): boolean =>
+  extensionsOf(ca).some(
+    ([name]) => name !== undefined && objectId(oids.nameConstraints).equals(name),
+  );
+
 /** Why clients would reject the certificates that `ca` signs at this time. Null if they accept them. */
 export function signerProblem(ca: KeyPair, nowMs: number): string | null {
   try {
     const certificate = new X509Certificate(ca.certificate);
-    const type = createPrivateKey(ca.key).asymmetricKeyType;
+    const { asymmetricKeyType: type, asymmetricKeyDetails } = createPrivateKey(ca.key);
+    const rsaBits = asymmetricKeyDetails?.modulusLength ?? rsaBitsMin;
+    if (rsaBits < rsaBitsMin) return `its key has ${rsaBits} bits; use at least ${rsaBitsMin}`;
     if (!algorithms.has(type)) return `its key is of type ${type}; use EC, RSA or Ed25519`;
     if (!isPair(ca)) return "the key does not belong to the certificate";
     const isOfCa = certificate.ca || extensionsOf(certificate).length === 0;

@@ -16,6 +16,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { runCert } from "../../cmd/certificates/cert.ts";
 import { StartError } from "../../cmd/process/exit.ts";
+import { limitsNames } from "../../server/certificates/certificate.ts";
 import { bits, partsOf, sequence } from "../../server/certificates/der.ts";
 import { skipped } from "../harness/skipped.ts";
 
@@ -85,6 +86,7 @@ withOpenssl("a CA that cannot sign is refused, and no file is written", () => {
     [mixed, /key does not belong to the certificate/],
     [locked, /without a password/],
     [newCa(`${p256} -addext basicConstraints=CA:FALSE`), /not that of a CA/],
+    [newCa("rsa:1024"), /at least 2048/],
     [newCa("ed448"), /EC, RSA or Ed25519/],
   ] as const) {
     assert.throws(
@@ -93,6 +95,12 @@ withOpenssl("a CA that cannot sign is refused, and no file is written", () => {
     );
     assert.not.ok(existsSync(join(ca, "tls")));
   }
+});
+
+withOpenssl("a CA that may sign only for some names is recognised", () => {
+  const limited = newCa(`${p256} -addext nameConstraints=permitted;DNS:example.org`);
+  const limits = (ca: string) => limitsNames(new X509Certificate(readFileSync(join(ca, "ca.pem"))));
+  assert.equal([limits(limited), limits(newCa(p256))], [true, false]);
 });
 
 withOpenssl("kv cert show finds a signature of RSA under the name of ECDSA", () => {
