@@ -5,7 +5,7 @@
  *   const db = await openKv(library, connect(["10.0.0.1:8001", "10.0.0.2:8001", "10.0.0.3:8001"]));
  *
  * `db` behaves as `Deno.Kv` does (`client/deno/database.ts`). The library gives it only its types and the class `KvU64`.
- * What differs from Deno's own client of a database on a server:
+ * Differences from Deno's own client of a database on a server:
  *
  *   - Requests go to another node if one does not answer. The cluster recognizes a repeated write by its idempotency
  *     key, so a `sum` counts once.

@@ -5,7 +5,7 @@ export interface Silence {
   readonly sent: boolean;
   readonly why: string;
   readonly cause: unknown;
-  /** What a person has to do, if another try would fail in the same way. */
+  /** Advice for a person, if another try would fail in the same way. */
   readonly remedy?: string;
   /** The other side has closed the connection. */
   readonly isClosed?: boolean;

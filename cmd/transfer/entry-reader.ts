@@ -63,7 +63,7 @@ export class EntryReader {
     }
   }
 
-  /** What was guessed, and what was not stored as it was written. */
+  /** Remarks on guesses, and on input that was not stored as it was written. */
   notes(): string[] {
     const { leased, expired, expiring } = this.#counts;
     const [stores, ignored, joined] = [this.#stores, this.#ignored, this.#joined].map(listed);
