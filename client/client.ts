@@ -54,7 +54,7 @@ import type { Leader, LockOptions, LockPort } from "./locks/lock.ts";
 import { newLease } from "./locks/new-lease.ts";
 import { Mirror, type MirrorOptions, type MirrorPort } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
-import { optionsAtCall } from "./requests/options.ts";
+import { optionsAtCall, withoutIdempotencyKey } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import { observed } from "./requests/observer.ts";
 import type {
@@ -529,10 +529,7 @@ export class Client {
       // Without a key, a node gives larger results than it can remember under one.
       const isTooLarge = own !== undefined && request.path === "/v1/txn";
       if (!isTooLarge || !KvError.is(error, "too_large")) throw error;
-      return this.#request(request, {
-        ...(signal === undefined ? {} : { signal }),
-        idempotencyKey: false,
-      });
+      return this.#request(request, withoutIdempotencyKey(signal));
     }
   }
 

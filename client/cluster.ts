@@ -2,7 +2,11 @@
 
 import type { RawRequest, Reply } from "./requests/call.ts";
 import { badArgument } from "./values/error.ts";
-import type { CallOptions, RequestOptions } from "./requests/options.ts";
+import {
+  withoutIdempotencyKey,
+  type CallOptions,
+  type RequestOptions,
+} from "./requests/options.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import { jsonOf, notOfNode } from "./requests/reply.ts";
 import { jsonHeaders } from "./requests/request-parts.ts";
@@ -138,7 +142,7 @@ export class ClusterAdmin {
     checkOptions("cluster.transferLeadership", options, this.#warn);
     const body = JSON.stringify({ to });
     const call = { method: "POST", path: "/v1/transfer", headers: jsonHeaders, body } as const;
-    await this.#port.request({ ...call, isExclusive: true }, withoutKey(options));
+    await this.#port.request({ ...call, isExclusive: true }, withoutIdempotencyKey(options.signal));
   }
 
   /**
@@ -149,7 +153,7 @@ export class ClusterAdmin {
     checkOptions("cluster.compact", options, this.#warn);
     const body = JSON.stringify({ revision });
     const call = { method: "POST", path: "/v1/compact", headers: jsonHeaders, body } as const;
-    const json = jsonOf(await this.#port.request(call, withoutKey(options)));
+    const json = jsonOf(await this.#port.request(call, withoutIdempotencyKey(options.signal)));
     if (typeof json["nodeId"] !== "number") throw notOfNode("unknown");
     return json as unknown as CompactionResult;
   }
@@ -175,14 +179,12 @@ export class ClusterAdmin {
       ...(json === undefined ? {} : { body: JSON.stringify(json) }),
       isExclusive: true,
     };
-    return membersIn(await this.#port.request(request, withoutKey(options)), "unknown");
+    return membersIn(
+      await this.#port.request(request, withoutIdempotencyKey(options.signal)),
+      "unknown",
+    );
   }
 }
-
-const withoutKey = ({ signal }: CallOptions): RequestOptions => ({
-  ...(signal === undefined ? {} : { signal }),
-  idempotencyKey: false,
-});
 
 function pathOf(id: number): string {
   if (Number.isSafeInteger(id) && id >= 1) return `/v1/members/${id}`;

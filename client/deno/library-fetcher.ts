@@ -1,7 +1,7 @@
 /** Sends the requests of the library `@deno/kv` through the client, for programs that open a database with the library. */
 
-import { isOutage } from "../jobs/taking.ts";
 import type { RawRequest } from "../requests/call.ts";
+import { isOutage } from "../values/error.ts";
 import type { DenoClient } from "./connection.ts";
 import { chunksIn } from "./watch.ts";
 

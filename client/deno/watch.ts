@@ -3,9 +3,8 @@
  * connection needs no place from which to continue, and a slow reader needs only the newest message.
  */
 
-import { isOutage } from "../jobs/taking.ts";
 import { joined } from "../values/bytes.ts";
-import { KvError } from "../values/error.ts";
+import { isOutage, KvError } from "../values/error.ts";
 import { afterQuietly, pause } from "../values/time.ts";
 import type { DenoConnection } from "./connection.ts";
 import { checkLimit } from "./limits.ts";

@@ -17,10 +17,10 @@ import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { outageMsMax } from "../requests/long-wait.ts";
 import { escaped, jsonHeaders } from "../requests/request-parts.ts";
 import type { Value } from "../values/bytes.ts";
-import { badArgument, errorWith, KvError } from "../values/error.ts";
+import { badArgument, errorWith, isOutage, KvError } from "../values/error.ts";
 import { millisecondsOf, pause, pauseMsOf, type Duration } from "../values/time.ts";
 import { Job, pauseJson, type JobPort } from "./job.ts";
-import { isOutage, takeJob } from "./taking.ts";
+import { takeJob } from "./taking.ts";
 
 export interface AddOptions {
   /** The job can be taken after this time, which is at most 3650d. If it is 0 or negative, at once. */

@@ -15,7 +15,7 @@ import { waitInParts, type WaitPart } from "../requests/long-wait.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import { bytesOfJson } from "../values/entry.ts";
-import { isOfOtherCluster, isPassing, KvError } from "../values/error.ts";
+import { isOutage, KvError } from "../values/error.ts";
 import { elapsedMs, pause, thisMoment } from "../values/time.ts";
 import { renewedToken, type HeldJob, type JobPort } from "./job.ts";
 
@@ -51,12 +51,6 @@ export async function takeJob(port: TakingPort, taking: Taking): Promise<HeldJob
     if (mayBeDue === undefined) return undefined;
   }
 }
-
-/** Whether no node could serve the request. A proxy says so with a status of its own. */
-export const isOutage = (error: unknown): boolean =>
-  isPassing(error) ||
-  isOfOtherCluster(error) ||
-  (KvError.is(error, "protocol") && (error.status === 429 || (error.status ?? 0) >= 500));
 
 /** Resolves to undefined if no job is due within this part of the wait. */
 async function awaitDue(

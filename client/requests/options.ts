@@ -125,6 +125,11 @@ export interface IncrementOptions extends WriteCallOptions {
   readonly ttl?: Duration;
 }
 
+export const withoutIdempotencyKey = (signal: AbortSignal | undefined): RequestOptions => ({
+  ...(signal === undefined ? {} : { signal }),
+  idempotencyKey: false,
+});
+
 /** The options as they are now, because the program may change its object as soon as a call returns. */
 export function optionsAtCall<T extends object>(options: T): T {
   // Programs without types may pass anything. A later check rejects it.

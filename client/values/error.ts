@@ -168,6 +168,12 @@ export const clusterHeader = "x-kv-cluster";
 export const isOfOtherCluster = (error: unknown): boolean =>
   KvError.is(error, "wrong_host") && error.field === clusterHeader;
 
+/** Whether no node could serve the request. A proxy says so with a status of its own. */
+export const isOutage = (error: unknown): boolean =>
+  isPassing(error) ||
+  isOfOtherCluster(error) ||
+  (KvError.is(error, "protocol") && (error.status === 429 || (error.status ?? 0) >= 500));
+
 const known: ReadonlySet<unknown> = new Set(serverCodes);
 
 /** The error that the answer describes. If a proxy has answered, the error has the code `protocol`. */
