@@ -24,7 +24,8 @@ const ownNames =
   /^(?:host|connection|content-length|transfer-encoding|accept-encoding|keep-alive|expect|upgrade|te|trailer)$/i;
 
 /**
- * Returns the head with the body. Null if the path or a header is not a plain one. `fetch` then decides what it means, or that it is wrong.
+ * Returns the head with the body, or null if the path or a header is not a plain one. Such a request goes to
+ * `fetch`, which sends or rejects it.
  */
 export function encodedRequest(
   host: string,

@@ -1,4 +1,4 @@
-/** What `kv delrange` costs a node, for 100,000 keys and for ten times as many. */
+/** Measures the processor time and memory of a node during `kv delrange` of 100,000 and of 1,000,000 keys. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-/** What commands leave out on Windows. These tests name the platform; they do not run on it. */
+/** Tests the steps that commands skip on Windows. The platform is an argument, so the tests need no Windows. */
 
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

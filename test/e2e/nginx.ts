@@ -15,7 +15,7 @@ import { until } from "./wait.ts";
 
 export const deploymentPage = readFileSync(join(root, "docs/deployment.md"), "utf8");
 
-/** Null if there is none. Debian puts it into a folder that only root has on the path. */
+/** Returns the nginx command, or null if nginx is not installed. On Debian, only root has /usr/sbin in PATH. */
 export const findNginx = (): string | null =>
   ["nginx", "/usr/sbin/nginx"].find((name) => spawnSync(name, ["-v"]).status === 0) ?? null;
 

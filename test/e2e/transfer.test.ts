@@ -1,4 +1,4 @@
-/** What `kv export` and `kv import` do with data that is more than a key. */
+/** Tests `kv export` and `kv import` with jobs, and with data that an export leaves out. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -61,12 +61,12 @@ export class ClientScene {
 
   // ------------------------------------------------------------------ the model
 
-  /** What the current cluster has committed. */
+  /** The committed changes of the current cluster. */
   get history(): CommittedChanges {
     return this.#options.site.cluster.changes;
   }
 
-  /** What each cluster has committed, oldest cluster first. */
+  /** The committed changes of each cluster, oldest cluster first. */
   get histories(): readonly CommittedChanges[] {
     return this.#options.site.histories;
   }

@@ -19,7 +19,7 @@ const places = [
   ...["a watch yields a change", "a watch ends with its cluster"],
 ];
 
-/** Of the runs of the first test, by seed. */
+/** The trace hash of each seed. The first test fills this map. */
 const hashes = new Map<number, string>();
 
 test("the client library agrees with the model under every kind of fault", async () => {

@@ -24,7 +24,7 @@ export interface SiteOptions {
 }
 
 export class Site {
-  /** What each cluster has committed, oldest cluster first. */
+  /** The committed changes of each cluster, oldest cluster first. */
   readonly histories: CommittedChanges[] = [];
   readonly #options: SiteOptions;
   #current: { readonly cluster: LabCluster; readonly programs: SimulatedFetch };

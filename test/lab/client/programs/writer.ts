@@ -24,7 +24,7 @@ export function keepWriting(scene: ClientScene, prefix: string): Promise<void> {
   );
 }
 
-/** The first revision after `after` that changes a key below `prefix`, with these changes. Null if there is none. */
+/** Returns the next revision that changes keys with this prefix, and its changes. Returns null if there is none. */
 export function nextChanges(
   history: CommittedChanges,
   prefix: string,
