@@ -285,8 +285,9 @@ scenario(
     await until("the second standby has the entry", catchUpMs, async () => {
       return (await second.get("k", "local")).text === "v";
     });
-    await first.stop();
+    // The source stops first. Otherwise the second standby may turn to it, and then no longer follows the first one.
     await member.stop();
+    await first.stop();
     first.start({ flags: ["--follow", addressOf(second)] });
     await until("the ring is found", catchUpMs, async () => {
       const { problem } = (await first.ask("GET", "/v1/standby")).json();
