@@ -6,12 +6,12 @@
 import { actionLines } from "../repl/parse/help.ts";
 import { commandFlags } from "../repl/parse/usage.ts";
 import { benchFlags } from "./bench/bench.ts";
-import { clientFlags, connectionFlags } from "./command-line/endpoints.ts";
-import { nodeFlags } from "./command-line/node-config.ts";
+import { clientFlags, connectionFlags } from "../node/config/endpoints.ts";
+import { nodeFlags } from "../node/config/node-config.ts";
 import { certActions, certFlags } from "./certificates/cert.ts";
 import { operatorCommands } from "./directory/operator-commands.ts";
 import { secretFlags } from "./certificates/secret.ts";
-import { UsageError } from "./process/exit.ts";
+import { UsageError } from "../node/process/exit.ts";
 import { exportFlags } from "./transfer/export.ts";
 import { importFlags } from "./transfer/import.ts";
 import { standbyActions } from "./requests/standby.ts";

@@ -11,7 +11,7 @@ import {
   type Subcommand,
   type CommandFlag,
 } from "./commands.ts";
-import { UsageError } from "./process/exit.ts";
+import { UsageError } from "../node/process/exit.ts";
 
 interface FlagWords {
   /** With their dashes: `-o`, `--output`. */

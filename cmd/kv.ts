@@ -3,8 +3,8 @@
  * `program.ts` does the rest.
  */
 
-import { useSmallHeap } from "./node/heap.ts";
-import { ignoreEnvFiles } from "./process/env-files.ts";
+import { useSmallHeap } from "./serve/heap.ts";
+import { ignoreEnvFiles } from "../node/process/env-files.ts";
 
 ignoreEnvFiles();
 // A node is started without a command: `kv --nodeid 1`.

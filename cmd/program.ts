@@ -18,18 +18,18 @@
 import { readFileSync } from "node:fs";
 import { cac } from "cac";
 import { LiteralArguments, requireUtf8, type KnownFlags } from "./command-line/arguments.ts";
-import { UsageError, endAtOnce } from "./process/exit.ts";
+import { UsageError, endAtOnce } from "../node/process/exit.ts";
 import { commandFlags, type Flags } from "../repl/parse/usage.ts";
 import { nearestCommand } from "../repl/parse/misspellings.ts";
 import { benchFlags, benchValueFlags, runBench } from "./bench/bench.ts";
 import { runClientCommand, type ClientOptions } from "./requests/client-commands.ts";
 import type { ClientCommandName } from "./requests/command-table.ts";
-import { readClientCertificates } from "./command-line/client-certificates.ts";
-import { readClientToken } from "./command-line/client-token.ts";
-import { clientFlags, endpointsOf, parseMode } from "./command-line/endpoints.ts";
+import { readClientCertificates } from "../node/config/client-certificates.ts";
+import { readClientToken } from "../node/config/client-token.ts";
+import { clientFlags, endpointsOf, parseMode } from "../node/config/endpoints.ts";
 import { runStandby } from "./requests/standby.ts";
 import { runShell } from "./requests/shell.ts";
-import { runCluster } from "./node/local-cluster.ts";
+import { runCluster } from "./serve/local-cluster.ts";
 import { commands, commonFlags, commandHelp } from "./commands.ts";
 import { certFlags, runCert } from "./certificates/cert.ts";
 import { runSecret } from "./certificates/secret.ts";
@@ -42,25 +42,25 @@ import {
   type NodeFlag,
   type NodeConfig,
   type NodeFlagValues,
-} from "./command-line/node-config.ts";
-import { type LogFormat, printMessage } from "./process/log.ts";
+} from "../node/config/node-config.ts";
+import { type LogFormat, printMessage } from "../node/process/log.ts";
 import {
   operatorCommands,
   runOperatorCommand,
   type OperatorCommandName,
   type OperatorSettings,
 } from "./directory/operator-commands.ts";
-import { ignoreProxies, unknownVariables } from "./command-line/environment.ts";
-import { idleSettings } from "./command-line/idle-settings.ts";
-import { isSet } from "./command-line/switches.ts";
-import { reportFatal } from "./process/fatal-error.ts";
-import { report, write } from "./process/output.ts";
-import { runNode } from "./node/run-node.ts";
-import { useAccessToken } from "./remote/access-token.ts";
-import { useCertificates } from "./remote/certificates.ts";
+import { ignoreProxies, unknownVariables } from "../node/config/environment.ts";
+import { idleSettings } from "../node/config/idle-settings.ts";
+import { isSet } from "../node/config/switches.ts";
+import { reportFatal } from "../node/process/fatal-error.ts";
+import { report, write } from "../node/process/output.ts";
+import { runNode } from "./serve/run-node.ts";
+import { useAccessToken } from "../node/outbound/access-token.ts";
+import { useCertificates } from "../node/outbound/certificates.ts";
 import { runExport } from "./transfer/export.ts";
 import { importFlags, runImport } from "./transfer/import.ts";
-import { requireRuntime, versionLine } from "./process/version.ts";
+import { requireRuntime, versionLine } from "../node/process/version.ts";
 
 type Options = Readonly<Record<string, unknown>>;
 

@@ -4,10 +4,10 @@
 FROM node:24-slim AS build
 WORKDIR /source
 COPY package.json package-lock.json ./
-COPY .ci/ready.js .ci/
+COPY scripts/ready.js scripts/
 RUN npm run ready
 COPY tsconfig.json bunfig.toml ./
-COPY .ci .ci
+COPY scripts scripts
 COPY client client
 COPY cmd cmd
 COPY node node

@@ -4,13 +4,13 @@
  */
 
 import { must } from "../server/raft/assert.ts";
-import { clusterIdOf } from "../server/members/formation.ts";
+import { clusterIdOf } from "../server/replica/members/formation.ts";
 import { defaultLimits } from "../server/limits.ts";
 import type { PeerMessage } from "../server/peer-message.ts";
 import { configuration, type Configuration } from "../server/raft/configuration.ts";
 import { nodeId, type NodeId } from "../server/raft/entry.ts";
-import { isActive, knownFeatures } from "../server/state-machine/known-features.ts";
-import { defaultWatcherLimits } from "../server/watch/watches.ts";
+import { isActive, knownFeatures } from "../server/state/keys/known-features.ts";
+import { defaultWatcherLimits } from "../server/replica/watch/watches.ts";
 import { Checks } from "./checks/checks.ts";
 import { incarnationOf, memberNamed } from "./process/directories.ts";
 import { Meetings } from "./process/meetings.ts";

@@ -1,8 +1,8 @@
 /** A node on a network warns after its start if other programs can reach its data, and repeats that every day with `--open`. */
 
 import { formatAddress } from "../server/socket/address.ts";
-import { isLoopback, type NodeConfig } from "../cmd/command-line/node-config.ts";
-import type { Log } from "../cmd/process/log.ts";
+import { isLoopback, type NodeConfig } from "./config/node-config.ts";
+import type { Log } from "./process/log.ts";
 import type { Clock } from "../server/ports.ts";
 
 const dayMs = 86_400_000;

@@ -3,8 +3,8 @@
  * first token for good: it does not open when the last token has expired. A mark among the tokens says so to all nodes.
  */
 
-import { isLoopback, type NodeConfig } from "../cmd/command-line/node-config.ts";
-import type { NodeStore } from "../server/node-store/node-store.ts";
+import { isLoopback, type NodeConfig } from "./config/node-config.ts";
+import type { NodeStore } from "../server/app/node-store.ts";
 import type { Clock } from "../server/ports.ts";
 import type { Identity } from "../storage/directory/identity.ts";
 

@@ -1,18 +1,13 @@
 /** Reads the options of a node as the command line reads its flags. */
 
 import { parseArgs } from "node:util";
-import { unknownVariables } from "../cmd/command-line/environment.ts";
-import {
-  nodeConfig,
-  nodeFlags,
-  type NodeFlag,
-  type NodeFlagValues,
-} from "../cmd/command-line/node-config.ts";
-import { isSet } from "../cmd/command-line/switches.ts";
-import { UsageError } from "../cmd/process/exit.ts";
-import { printStderr } from "../cmd/process/output.ts";
-import { hookNames, type HookName } from "../server/trace/hooks.ts";
-import type { NodeObserver } from "../server/trace/observer.ts";
+import { unknownVariables } from "./config/environment.ts";
+import { nodeConfig, nodeFlags, type NodeFlag, type NodeFlagValues } from "./config/node-config.ts";
+import { isSet } from "./config/switches.ts";
+import { UsageError } from "./process/exit.ts";
+import { printStderr } from "./process/output.ts";
+import { hookNames, type HookName } from "../server/replica/trace/hooks.ts";
+import type { NodeObserver } from "../server/replica/trace/observer.ts";
 import type { NodeSetup } from "./prepare-node.ts";
 import type { EmbeddedNodeOptions } from "./options.ts";
 

@@ -1,29 +1,29 @@
 /** The HTTP side of a node: opens the port, answers requests through the store, and measures them. */
 
 import { formatAddress } from "../server/socket/address.ts";
-import { Audit } from "../server/access/audit.ts";
-import { masterTokenOf } from "../server/access/token-text.ts";
-import { Gate } from "../server/access/gate.ts";
-import { notValid } from "../server/access/refusals.ts";
-import { admissionLimits } from "../server/http/admission-limit.ts";
-import { Admission } from "../server/http/admission.ts";
-import type { Http1Limits } from "../server/http/http-limits.ts";
-import { listen, type Listener, type ListenOptions } from "../server/http/server.ts";
-import { DenoDatabases } from "../server/deno/databases.ts";
-import type { Backups } from "../server/node-store/backups.ts";
-import type { NodeStore } from "../server/node-store/node-store.ts";
+import { Audit } from "../server/api/access/audit.ts";
+import { masterTokenOf } from "../server/api/access/token-text.ts";
+import { Gate } from "../server/api/access/gate.ts";
+import { notValid } from "../server/api/access/refusals.ts";
+import { admissionLimits } from "../server/api/http/admission-limit.ts";
+import { Admission } from "../server/api/http/admission.ts";
+import type { Http1Limits } from "../server/api/http/http-limits.ts";
+import { listen, type Listener, type ListenOptions } from "../server/api/http/server.ts";
+import { DenoDatabases } from "../server/features/deno/databases.ts";
+import type { Backups } from "../server/replica/requests/backups.ts";
+import type { NodeStore } from "../server/app/node-store.ts";
 import type { Clock } from "../server/ports.ts";
 import { assert } from "../server/raft/assert.ts";
 import type { ObjectPort } from "../server/store/objects.ts";
-import { StoreSessionLists } from "../server/node-store/session-lists.ts";
-import type { ReceivedReport } from "../server/members/node-reports.ts";
+import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
+import type { ReceivedReport } from "../server/replica/members/node-reports.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import type { Status } from "../server/store/store.ts";
-import type { WebPage } from "../server/http/web-page.ts";
-import type { Offer } from "../server/standby/offer.ts";
+import type { WebPage } from "../server/api/http/web-page.ts";
+import type { Offer } from "../server/features/standby/offer.ts";
 import type { StandbyPort } from "../server/store/standby.ts";
-import type { ClientPort } from "../server/access/client-port.ts";
-import { PendingCalls } from "../server/access/pending-calls.ts";
+import type { ClientPort } from "../server/api/access/client-port.ts";
+import { PendingCalls } from "../server/api/access/pending-calls.ts";
 import {
   bodyBytesMax,
   createApp,
@@ -31,18 +31,23 @@ import {
   type DirectHandler,
   type HttpApp,
   type HttpOptions,
-} from "../server/routes/app.ts";
-import { RequestCounts } from "../server/metrics/request-counts.ts";
-import { withCorsHeaders } from "../server/access/web-guard.ts";
-import { addressOf, type NodeConfig } from "../cmd/command-line/node-config.ts";
-import type { Log } from "../cmd/process/log.ts";
-import { localTokenVariable } from "../cmd/process/input.ts";
-import { systemRandom } from "../cmd/process/system.ts";
-import { version } from "../cmd/process/version.ts";
+} from "../server/app/app.ts";
+import { RequestCounts } from "../server/api/metrics/request-counts.ts";
+import { withCorsHeaders } from "../server/api/access/web-guard.ts";
+import { addressOf, type NodeConfig } from "./config/node-config.ts";
+import type { Log } from "./process/log.ts";
+import { localTokenVariable } from "./process/input.ts";
+import { systemRandom } from "./process/system.ts";
+import { version } from "./process/version.ts";
 import { CertificateFiles } from "./certificate-files.ts";
 import { plainOptions, together } from "./plain-port.ts";
 import { nodeMetrics, type NodeFigures } from "./node-metrics.ts";
-import { encodeReport, nodesAnswer, ownReport, reportIn } from "../server/members/node-report.ts";
+import {
+  encodeReport,
+  nodesAnswer,
+  ownReport,
+  reportIn,
+} from "../server/replica/members/node-report.ts";
 import type { RequestBugs } from "./request-bugs.ts";
 import { servedFetch } from "./served-fetch.ts";
 import { portError } from "./start-errors.ts";

@@ -13,8 +13,8 @@ import type { DirectPort } from "../client/requests/direct.ts";
 import type { Exchange } from "../client/requests/exchange.ts";
 import type { PlainRequest } from "../client/sockets/request.ts";
 import { silenceOf, type Silence } from "../client/sockets/silence.ts";
-import type { HttpAnswer, Requester } from "../server/http/answer.ts";
-import type { DirectHandler, HttpApp } from "../server/routes/app.ts";
+import type { HttpAnswer, Requester } from "../server/api/http/answer.ts";
+import type { DirectHandler, HttpApp } from "../server/app/app.ts";
 
 /** The endpoint that the client is given. No request leaves the process. */
 export const localOrigin = "http://localhost";

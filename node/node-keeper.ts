@@ -7,23 +7,23 @@ import {
   formedConfiguration,
   type Formed,
   type PlannedMember,
-} from "../server/members/formation.ts";
-import type { Backups } from "../server/node-store/backups.ts";
-import type { NodeStore } from "../server/node-store/node-store.ts";
-import type { RoleStatus } from "../server/node/leadership.ts";
-import type { Node } from "../server/node/node.ts";
-import { ReplicaDiffers } from "../server/node/replica-comparison.ts";
+} from "../server/replica/members/formation.ts";
+import type { Backups } from "../server/replica/requests/backups.ts";
+import type { NodeStore } from "../server/app/node-store.ts";
+import type { RoleStatus } from "../server/replica/loop/leadership.ts";
+import type { Node } from "../server/replica/loop/node.ts";
+import { ReplicaDiffers } from "../server/replica/loop/replica-comparison.ts";
 import type { Clock } from "../server/ports.ts";
 import { must } from "../server/raft/assert.ts";
-import type { Offer, OfferedNode } from "../server/standby/offer.ts";
-import type { Hooks } from "../server/trace/hooks.ts";
+import type { Offer, OfferedNode } from "../server/features/standby/offer.ts";
+import type { Hooks } from "../server/replica/trace/hooks.ts";
 import type { Suspect } from "../storage/directory/group-files.ts";
 import { LogDamaged } from "../storage/log/damage.ts";
 import { StateDamaged } from "../storage/state/key-value-store.ts";
-import type { NodeConfig } from "../cmd/command-line/node-config.ts";
-import { becomeCluster } from "../cmd/directory/new-cluster.ts";
-import type { NodeDirectory } from "../cmd/directory/node-directory.ts";
-import type { Log } from "../cmd/process/log.ts";
+import type { NodeConfig } from "./config/node-config.ts";
+import { becomeCluster } from "./directory/new-cluster.ts";
+import type { NodeDirectory } from "./directory/node-directory.ts";
+import type { Log } from "./process/log.ts";
 import type { HttpService } from "./http-service.ts";
 import type { Peers } from "./peers.ts";
 import { RunningNode } from "./running/running-node.ts";

@@ -1,6 +1,6 @@
 /**
  * One node, from the checked configuration to its orderly end. It knows no command line, no prompt and no signals, and
- * it never ends the process: `cmd/node/run-node.ts` adds them, and `start-node.ts` puts a node into another program.
+ * it never ends the process: `cmd/serve/run-node.ts` adds them, and `start-node.ts` puts a node into another program.
  *
  *   1. lock the directory, open the ports     nothing is created before the ports are open
  *   2. find the other nodes                   `peers.ts` waits until a cluster has formed or is joined
@@ -15,26 +15,26 @@
 
 import { resolve as absolute } from "node:path";
 import { formatAddress } from "../server/socket/address.ts";
-import { admissionLimits } from "../server/http/admission-limit.ts";
-import { Backups } from "../server/node-store/backups.ts";
-import { clusterIdOf, type Formed } from "../server/members/formation.ts";
-import { shownHttp1Limits } from "../server/http/http-limits.ts";
-import type { RoleStatus } from "../server/node/leadership.ts";
+import { admissionLimits } from "../server/api/http/admission-limit.ts";
+import { Backups } from "../server/replica/requests/backups.ts";
+import { clusterIdOf, type Formed } from "../server/replica/members/formation.ts";
+import { shownHttp1Limits } from "../server/api/http/http-limits.ts";
+import type { RoleStatus } from "../server/replica/loop/leadership.ts";
 import type { Clock } from "../server/ports.ts";
-import { ReplicaDiffers } from "../server/node/replica-comparison.ts";
-import { Offer } from "../server/standby/offer.ts";
+import { ReplicaDiffers } from "../server/replica/loop/replica-comparison.ts";
+import { Offer } from "../server/features/standby/offer.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import { noObjects } from "../server/store/objects.ts";
 import { syncDirectory } from "../storage/disk/directory-sync.ts";
-import { isLoopback, type NodeConfig } from "../cmd/command-line/node-config.ts";
+import { isLoopback, type NodeConfig } from "./config/node-config.ts";
 import { HttpService } from "./http-service.ts";
 import { warnOfAccess } from "./access-warnings.ts";
 import { keepClosed } from "./closed-clusters.ts";
-import { connectionsWithin } from "../cmd/process/descriptors.ts";
-import { StartError } from "../cmd/process/exit.ts";
-import { createLog, type Log } from "../cmd/process/log.ts";
-import { NodeDirectory } from "../cmd/directory/node-directory.ts";
-import { Hooks } from "../server/trace/hooks.ts";
+import { connectionsWithin } from "./process/descriptors.ts";
+import { StartError } from "./process/exit.ts";
+import { createLog, type Log } from "./process/log.ts";
+import { NodeDirectory } from "./directory/node-directory.ts";
+import { Hooks } from "../server/replica/trace/hooks.ts";
 import { Following } from "./standby/following.ts";
 import { Peers } from "./peers.ts";
 import { RequestBugs } from "./request-bugs.ts";
@@ -43,8 +43,8 @@ import { finishRequests, untilTrue } from "./running/last-requests.ts";
 import { NodeKeeper } from "./node-keeper.ts";
 import type { LocalReader, NodeObjects, NodeServerOptions } from "./server-options.ts";
 import { PromptStore } from "./running/prompt-store.ts";
-import { systemClock, systemRandom } from "../cmd/process/system.ts";
-import { version } from "../cmd/process/version.ts";
+import { systemClock, systemRandom } from "./process/system.ts";
+import { version } from "./process/version.ts";
 
 const leaveQueuesMs = 500;
 

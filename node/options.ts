@@ -2,10 +2,10 @@
 
 import type { Client } from "../client/client.ts";
 import type { Clock, LogStore, Network } from "../server/ports.ts";
-import type { NodeObserver } from "../server/trace/observer.ts";
+import type { NodeObserver } from "../server/replica/trace/observer.ts";
 
 export type { Clock, Timer } from "../server/ports.ts";
-export type { NodeObserver, ObservedEntry } from "../server/trace/observer.ts";
+export type { NodeObserver, ObservedEntry } from "../server/replica/trace/observer.ts";
 
 export interface EmbeddedNode extends AsyncDisposable {
   readonly id: number;

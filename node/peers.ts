@@ -5,32 +5,32 @@
  */
 
 import { formatAddress, parseAddress } from "../server/socket/address.ts";
-import { knownFeatures } from "../server/state-machine/known-features.ts";
-import { Formation, judgePeer, type Formed } from "../server/members/formation.ts";
+import { knownFeatures } from "../server/state/keys/known-features.ts";
+import { Formation, judgePeer, type Formed } from "../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../server/peer-identity.ts";
-import type { PeerRejection } from "../server/members/rejection-reasons.ts";
-import type { Node } from "../server/node/node.ts";
+import type { PeerRejection } from "../server/replica/members/rejection-reasons.ts";
+import type { Node } from "../server/replica/loop/node.ts";
 import type { Clock } from "../server/ports.ts";
 import type { Configurations } from "../server/raft/configuration.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import { majority } from "../server/raft/quorum.ts";
-import { meaningOf, type RejectedHandshake } from "../server/members/rejection-reasons.ts";
+import { meaningOf, type RejectedHandshake } from "../server/replica/members/rejection-reasons.ts";
 import { must } from "../server/raft/assert.ts";
-import { Roster, type RosterOptions } from "../server/members/roster.ts";
+import { Roster, type RosterOptions } from "../server/replica/members/roster.ts";
 import type { SocketAddress } from "../server/socket/socket.ts";
-import { formationListenMs } from "../server/peers/transport-limits.ts";
-import { PeerTransport } from "../server/peers/transport.ts";
-import { addressOf, type NodeConfig } from "../cmd/command-line/node-config.ts";
-import { StartError } from "../cmd/process/exit.ts";
-import { RepeatedWarnings } from "../server/peers/repeated-warnings.ts";
-import type { Hooks } from "../server/trace/hooks.ts";
-import type { Log } from "../cmd/process/log.ts";
+import { formationListenMs } from "../server/replica/peers/transport-limits.ts";
+import { PeerTransport } from "../server/replica/peers/transport.ts";
+import { addressOf, type NodeConfig } from "./config/node-config.ts";
+import { StartError } from "./process/exit.ts";
+import { RepeatedWarnings } from "../server/replica/peers/repeated-warnings.ts";
+import type { Hooks } from "../server/replica/trace/hooks.ts";
+import type { Log } from "./process/log.ts";
 import { untilTrue } from "./running/last-requests.ts";
 import { MemberMoves } from "./member-moves.ts";
 import { SecretFile } from "./secret-file.ts";
-import type { NodeDirectory } from "../cmd/directory/node-directory.ts";
+import type { NodeDirectory } from "./directory/node-directory.ts";
 import { foreignDirectory } from "./start-errors.ts";
-import { systemRandom } from "../cmd/process/system.ts";
+import { systemRandom } from "./process/system.ts";
 
 /** With `--bootstrap`: time to find nodes that already belong to a cluster. */
 const bootstrapWaitMs = 2_000;

@@ -1,9 +1,9 @@
 /** Prepares a node for the program around it: for `kv/node`, and for the services of `kv/service`. */
 
 import { Client } from "../client/client.ts";
-import type { NodeConfig } from "../cmd/command-line/node-config.ts";
-import { fatalMessage } from "../cmd/process/fatal-error.ts";
-import { requireRuntime } from "../cmd/process/version.ts";
+import type { NodeConfig } from "./config/node-config.ts";
+import { fatalMessage } from "./process/fatal-error.ts";
+import { requireRuntime } from "./process/version.ts";
 import { localFetch, localOrigin, LocalRequests } from "./local-fetch.ts";
 import { NodeServer } from "./node-server.ts";
 import type { NodeServerOptions } from "./server-options.ts";

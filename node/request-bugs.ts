@@ -2,7 +2,7 @@
 
 import { AssertionError } from "../server/raft/assert.ts";
 import { withoutTokens } from "../server/store/failure.ts";
-import type { Log } from "../cmd/process/log.ts";
+import type { Log } from "./process/log.ts";
 
 export interface RequestBugsOptions {
   readonly log: Pick<Log, "error">;

@@ -4,10 +4,10 @@
  */
 
 import type { Clock, Timer } from "../server/ports.ts";
-import { parseSecrets, type SecretSource } from "../cmd/command-line/secrets.ts";
-import { UsageError } from "../cmd/process/exit.ts";
-import type { Log } from "../cmd/process/log.ts";
-import { readGivenFile, readPrivateFile } from "../cmd/process/private-file.ts";
+import { parseSecrets, type SecretSource } from "./config/secrets.ts";
+import { UsageError } from "./process/exit.ts";
+import type { Log } from "./process/log.ts";
+import { readGivenFile, readPrivateFile } from "./process/private-file.ts";
 
 /** Time between two looks at the file. */
 const lookMs = 10_000;

@@ -1,11 +1,11 @@
 /** The options and the events of `NodeServer`. */
 
-import type { NodeConfig } from "../cmd/command-line/node-config.ts";
-import type { Query, QueryResult } from "../server/commands/command.ts";
+import type { NodeConfig } from "./config/node-config.ts";
+import type { Query, QueryResult } from "../server/state/commands/command.ts";
 import type { Clock, LogStore, Network } from "../server/ports.ts";
-import type { Sample } from "../server/metrics/metrics.ts";
+import type { Sample } from "../server/api/metrics/metrics.ts";
 import type { ObjectPort } from "../server/store/objects.ts";
-import type { NodeObserver } from "../server/trace/observer.ts";
+import type { NodeObserver } from "../server/replica/trace/observer.ts";
 
 /** Functions that make the ports which take the place of the node's own. */
 export interface Replacements {

@@ -11,16 +11,16 @@ import {
   queueNameBytesMax,
   leasedKeysMax,
   leaseKeysMax,
-} from "./commands/transaction.ts";
-import { requestKeyBytesMax, ttlMsMax, waitMsMax } from "./commands/command.ts";
-import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./commands/row.ts";
-import { deadlinesMax, expiredPerEntry } from "./state-machine/deadlines.ts";
+} from "./state/commands/transaction.ts";
+import { requestKeyBytesMax, ttlMsMax, waitMsMax } from "./state/commands/command.ts";
+import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./state/commands/row.ts";
+import { deadlinesMax, expiredPerEntry } from "./state/keys/deadlines.ts";
 import {
   onceResultBytesMax,
   requestKeptMs,
   requestsBytesMax,
   requestsMax,
-} from "./state-machine/once.ts";
+} from "./state/keys/once.ts";
 
 import type { RaftOptions } from "./raft/raft.ts";
 

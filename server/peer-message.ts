@@ -9,7 +9,7 @@ import type { Message, Snapshot } from "./raft/message.ts";
 /** A follower forwards commands of its clients to the leader. It gets the results by applying the log. */
 export interface Forward {
   readonly type: "forward";
-  /** Commands with their headers (`server/commands/command-header.ts`). Each becomes a log entry. */
+  /** Commands with their headers (`server/state/commands/command-header.ts`). Each becomes a log entry. */
   readonly commands: readonly Uint8Array[];
 }
 
@@ -75,7 +75,7 @@ export interface SnapshotProgress {
   readonly phase: "receiving" | "building" | "installed" | "refused" | "noRoom" | "damaged";
 }
 
-/** A request about the cluster to the leader. `server/members/cluster-codec.ts` encodes `body`. */
+/** A request about the cluster to the leader. `server/replica/members/cluster-codec.ts` encodes `body`. */
 export interface Ask {
   readonly type: "ask";
   readonly requestId: number;

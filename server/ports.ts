@@ -8,13 +8,13 @@
  * | Interface | Implemented by |
  * |---|---|
  * | `Clock`, `Random` | `cmd/` |
- * | `Network` | `server/peers/`: connections to the other nodes |
+ * | `Network` | `server/replica/peers/`: connections to the other nodes |
  * | `LogStore` | `storage/log/`: the Raft log |
  * | `HardStateStore`, `RepairStore` | `storage/directory/`: small files of a node |
  * | `SnapshotStore`, `BackupStore` | `storage/snapshots/` |
  * | `DiskSpace` | `storage/disk/`: free space |
  *
- * The state machine has an interface of its own, `server/state-machine/port.ts`.
+ * The state machine has an interface of its own, `server/state/keys/port.ts`.
  *
  * A method that returns "full" has not changed anything because the disk has no space. All other disk
  * errors are thrown, and end the process.

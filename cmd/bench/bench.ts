@@ -9,11 +9,11 @@
 
 import { RemoteStore } from "../remote/remote-store.ts";
 import type { BenchEndpoint } from "./connection.ts";
-import { keyBytesMax, valueBytesMax } from "../../server/commands/row.ts";
-import { UsageError, exitCodeOf, exitCodes, StartError } from "../process/exit.ts";
+import { keyBytesMax, valueBytesMax } from "../../server/state/commands/row.ts";
+import { UsageError, exitCodeOf, exitCodes, StartError } from "../../node/process/exit.ts";
 import { shutdownSignals } from "../process/signals.ts";
-import { write } from "../process/output.ts";
-import { systemClock, systemRandom } from "../process/system.ts";
+import { write } from "../../node/process/output.ts";
+import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { Load, type LoadOptions } from "./load.ts";
 import { benchReport, renderProgress, renderReport } from "./report.ts";
 

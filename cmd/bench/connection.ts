@@ -4,9 +4,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import { accessToken } from "../remote/access-token.ts";
+import { accessToken } from "../../node/outbound/access-token.ts";
 import { formatAddress } from "../../server/socket/address.ts";
-import { clientCertificates } from "../remote/certificates.ts";
+import { clientCertificates } from "../../node/outbound/certificates.ts";
 import { sockets } from "../../server/socket/runtime.ts";
 import type { RuntimeSocket, SocketAddress } from "../../server/socket/socket.ts";
 

@@ -8,7 +8,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { pathOfKey } from "../../server/format/key-path.ts";
+import { pathOfKey } from "../../server/store/format/key-path.ts";
 import type { Clock, Random, Timer } from "../../server/ports.ts";
 import { BenchConnection, type BenchEndpoint, type BenchReply } from "./connection.ts";
 import { LatencyHistogram } from "./histogram.ts";

@@ -13,11 +13,11 @@ import {
   isPair,
   limitsNames,
   signerProblem,
-} from "../../server/certificates/certificate.ts";
+} from "../../server/socket/certificates/certificate.ts";
 import type { KeyPair } from "../../server/socket/socket.ts";
-import { exitCodes, StartError, UsageError, type Report } from "../process/exit.ts";
-import { printStderr } from "../process/output.ts";
-import { readGivenFile } from "../process/private-file.ts";
+import { exitCodes, StartError, UsageError, type Report } from "../../node/process/exit.ts";
+import { printStderr } from "../../node/process/output.ts";
+import { readGivenFile } from "../../node/process/private-file.ts";
 
 const dayMs = 86_400_000;
 /** Clocks of clients may be slow. */

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
-import { exitCodes, StartError, UsageError, type Report } from "../process/exit.ts";
+import { exitCodes, StartError, UsageError, type Report } from "../../node/process/exit.ts";
 
 export const secretFlags = {
   out: {

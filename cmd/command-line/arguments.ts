@@ -1,6 +1,6 @@
 /** Prepares the arguments for the parser `cac`, so that values stay exactly as they were typed. */
 
-import { UsageError } from "../process/exit.ts";
+import { UsageError } from "../../node/process/exit.ts";
 
 /** The names of all flags, without dashes. */
 export interface KnownFlags {

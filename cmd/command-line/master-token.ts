@@ -1,15 +1,15 @@
 /** `--secret-file` of commands: the shared secret of the nodes stands for a token with all rights. */
 
 import { networkInterfaces } from "node:os";
-import { masterTokenOf } from "../../server/access/token-text.ts";
+import { masterTokenOf } from "../../server/api/access/token-text.ts";
 import { must } from "../../server/raft/assert.ts";
 import { parseAddress } from "../../server/socket/address.ts";
-import { UsageError } from "../process/exit.ts";
-import { printStderr } from "../process/output.ts";
-import { readPrivateFile } from "../process/private-file.ts";
-import { endpointsOf } from "./endpoints.ts";
-import { isLoopback } from "./node-config.ts";
-import { parseSecrets } from "./secrets.ts";
+import { UsageError } from "../../node/process/exit.ts";
+import { printStderr } from "../../node/process/output.ts";
+import { readPrivateFile } from "../../node/process/private-file.ts";
+import { endpointsOf } from "../../node/config/endpoints.ts";
+import { isLoopback } from "../../node/config/node-config.ts";
+import { parseSecrets } from "../../node/config/secrets.ts";
 
 export function masterTokenIn(path: string): string {
   const from = "--secret-file";

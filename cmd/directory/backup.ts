@@ -1,6 +1,6 @@
 /** `kv backup`: downloads a backup from a node and verifies it before the file gets its name. */
 
-import { counted } from "../../repl/render/answers.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import { randomUUID } from "node:crypto";
 import {
   createReadStream,
@@ -19,11 +19,11 @@ import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError } from "../../storage/sqlite/port.ts";
 import { syncDirectory } from "../../storage/disk/directory-sync.ts";
 import { StateDamaged } from "../../storage/tables/schema.ts";
-import { UsageError, exitCodes, StartError, type Report } from "../process/exit.ts";
-import { failureOf } from "../remote/answers.ts";
-import { standardInputName } from "../process/input.ts";
+import { UsageError, exitCodes, StartError, type Report } from "../../node/process/exit.ts";
+import { failureOf } from "../../node/outbound/answers.ts";
+import { standardInputName } from "../../node/process/input.ts";
 import { pausesForSignals } from "../process/interruption.ts";
-import { printStderr, write } from "../process/output.ts";
+import { printStderr, write } from "../../node/process/output.ts";
 import { directClient } from "../remote/direct-client.ts";
 import { removeOnSignal, withTemporaryFile } from "../process/temporary-file.ts";
 

@@ -1,6 +1,6 @@
 /** `kv check`: verifies the files of stopped nodes, and says how to repair damage. It changes nothing. */
 
-import { counted } from "../../repl/render/answers.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import { join, resolve } from "node:path";
 import { configuration, hasOtherVoter } from "../../server/raft/configuration.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
@@ -16,8 +16,14 @@ import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
 import { compareNodes, type ComparedNode } from "./comparison.ts";
-import { exitCodes, StartError, type Report } from "../process/exit.ts";
-import { adviceAlone, withDiskErrors, groupDirectory, group, ownersIn } from "./node-directory.ts";
+import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
+import {
+  adviceAlone,
+  withDiskErrors,
+  groupDirectory,
+  group,
+  ownersIn,
+} from "../../node/directory/node-directory.ts";
 
 /** Checks every `node-N` in `dataDir`, or `dataDir` itself if it is the directory of a node. */
 export async function check(dataDir: string): Promise<Report> {

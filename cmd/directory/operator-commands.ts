@@ -11,19 +11,19 @@
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { unreachable } from "../../server/raft/assert.ts";
-import { UsageError, StartError, type Report } from "../process/exit.ts";
+import { UsageError, StartError, type Report } from "../../node/process/exit.ts";
 import { backup } from "./backup.ts";
 import { check } from "./check.ts";
-import { connectionFlags, endpointsOf } from "../command-line/endpoints.ts";
-import { standardInputName } from "../process/input.ts";
+import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
+import { standardInputName } from "../../node/process/input.ts";
 import {
   builtInCluster,
   defaultDataDir,
   nodeFlags,
   parseCluster,
   type Setting,
-} from "../command-line/node-config.ts";
-import { report } from "../process/output.ts";
+} from "../../node/config/node-config.ts";
+import { report } from "../../node/process/output.ts";
 import { recover } from "./recover.ts";
 import { restore } from "./restore.ts";
 import { withTemporaryFile } from "../process/temporary-file.ts";

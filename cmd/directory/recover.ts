@@ -1,8 +1,8 @@
 /** `kv recover`: creates a new cluster from one remaining node after the majority is lost for good. */
 
-import { counted } from "../../repl/render/answers.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import { join, resolve } from "node:path";
-import { refuseNewerFeatures } from "../../server/members/features.ts";
+import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
 import type { Member } from "../../server/raft/configuration.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import { DirectoryLock } from "../../storage/directory/directory-lock.ts";
@@ -11,9 +11,15 @@ import { readIdentity, type Identity } from "../../storage/directory/identity.ts
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { advised } from "./check.ts";
-import { exitCodes, StartError, type Report } from "../process/exit.ts";
-import { becomeCluster } from "./new-cluster.ts";
-import { withDiskErrors, group, groupDirectory, isLogFile, ownersIn } from "./node-directory.ts";
+import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
+import { becomeCluster } from "../../node/directory/new-cluster.ts";
+import {
+  withDiskErrors,
+  group,
+  groupDirectory,
+  isLogFile,
+  ownersIn,
+} from "../../node/directory/node-directory.ts";
 
 export interface RecoverOptions {
   readonly nodeId: number;

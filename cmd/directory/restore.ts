@@ -1,11 +1,11 @@
 /** `kv restore`: creates the data directories of a new cluster. All nodes get the data of the backup. */
 
-import { counted } from "../../repl/render/answers.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import { join, resolve } from "node:path";
-import { TokenTable, tokenQueue } from "../../server/access/token-table.ts";
-import { transactionOf, type TransactionCommand } from "../../server/commands/transaction.ts";
-import { clusterIdOf, type PlannedMember } from "../../server/members/formation.ts";
-import { refuseNewerFeatures } from "../../server/members/features.ts";
+import { TokenTable, tokenQueue } from "../../server/api/access/token-table.ts";
+import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
+import { clusterIdOf, type PlannedMember } from "../../server/replica/members/formation.ts";
+import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
 import { must } from "../../server/raft/assert.ts";
 import { configuration, type Configuration, type Member } from "../../server/raft/configuration.ts";
 import { BackupReader } from "../../storage/snapshots/backup-file.ts";
@@ -16,8 +16,8 @@ import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import type { SqliteDriver } from "../../storage/sqlite/port.ts";
 import { StateDamaged } from "../../storage/tables/schema.ts";
-import { isOnNetwork } from "../command-line/node-config.ts";
-import { exitCodes, StartError, type Report } from "../process/exit.ts";
+import { isOnNetwork } from "../../node/config/node-config.ts";
+import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { whyNoDatabase } from "./file-access.ts";
 import {
   createDirectory,
@@ -27,9 +27,9 @@ import {
   group,
   groupDirectory,
   ownersIn,
-} from "./node-directory.ts";
+} from "../../node/directory/node-directory.ts";
 import { pausesForSignals, cleanOnSignal } from "../process/interruption.ts";
-import { systemClock } from "../process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 
 export interface RestoreOptions {
   readonly file: string;

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { StartError } from "./exit.ts";
+import { StartError } from "../../node/process/exit.ts";
 import { cleanOnSignal } from "./interruption.ts";
 
 /** Calls `run` with the path of a file that does not exist yet, in a new directory. */

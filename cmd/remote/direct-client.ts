@@ -1,8 +1,8 @@
 /** The client as the commands use it: it asks the given endpoints and no other address, by default each once. */
 
 import { connect, type Client, type ConnectOptions } from "../../client/client.ts";
-import { accessToken } from "./access-token.ts";
-import { HttpTransport } from "./http-transport.ts";
+import { accessToken } from "../../node/outbound/access-token.ts";
+import { HttpTransport } from "../../node/outbound/http-transport.ts";
 
 export function directClient(
   endpoints: readonly string[],

@@ -4,10 +4,10 @@ import type { Client, RawRequest, Reply } from "../../client/client.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
 import { takeJob, type TakingPort } from "../../client/jobs/taking.ts";
 import { jsonHeaders, timingOf } from "../../client/requests/request-parts.ts";
-import { valueJson } from "../../server/format/json-row.ts";
-import { pathOfJobs } from "../../server/format/key-path.ts";
+import { valueJson } from "../../server/store/format/json-row.ts";
+import { pathOfJobs } from "../../server/store/format/key-path.ts";
 import type { JobAccess, NewJob, Taking } from "../../server/store/jobs.ts";
-import { answered, mustRevisionIn, numbersIn } from "./answers.ts";
+import { answered, mustRevisionIn, numbersIn } from "../../node/outbound/answers.ts";
 
 export class RemoteJobs implements JobAccess {
   readonly #kv: Pick<Client, "request">;

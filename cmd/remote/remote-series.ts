@@ -4,9 +4,9 @@ import { Buffer } from "node:buffer";
 import type { Client, Reply } from "../../client/client.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
 import { jsonHeaders, queryText } from "../../client/requests/request-parts.ts";
-import type { SeriesLevel, SeriesPoint, SeriesValue } from "../../server/commands/series.ts";
-import { parseDuration } from "../../server/format/duration.ts";
-import { levelsJson } from "../../server/format/series-json.ts";
+import type { SeriesLevel, SeriesPoint, SeriesValue } from "../../server/state/commands/series.ts";
+import { parseDuration } from "../../server/store/format/duration.ts";
+import { levelsJson } from "../../server/store/format/series-json.ts";
 import type { ReadOptions } from "../../server/store/options.ts";
 import type {
   SeriesPart,
@@ -14,7 +14,7 @@ import type {
   SeriesReading,
   SeriesSelection,
 } from "../../server/store/series.ts";
-import { answered, recencyOf, mustRevisionIn, numbersIn } from "./answers.ts";
+import { answered, recencyOf, mustRevisionIn, numbersIn } from "../../node/outbound/answers.ts";
 
 type Parameters = Readonly<Record<string, string | readonly string[] | undefined>>;
 

@@ -3,9 +3,9 @@
 import type { Client, RawRequest, Reply } from "../../client/client.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
 import { jsonHeaders, newIdempotencyKey } from "../../client/requests/request-parts.ts";
-import { waitMsMax } from "../../server/commands/command.ts";
-import { valueJson } from "../../server/format/json-row.ts";
-import { pathOfQueue } from "../../server/format/key-path.ts";
+import { waitMsMax } from "../../server/state/commands/command.ts";
+import { valueJson } from "../../server/store/format/json-row.ts";
+import { pathOfQueue } from "../../server/store/format/key-path.ts";
 import type {
   EnterAnswer,
   Entering,
@@ -17,7 +17,7 @@ import type {
   SessionRead,
   SessionWrite,
 } from "../../server/store/sessions.ts";
-import { answered, mustRevisionIn, numbersIn } from "./answers.ts";
+import { answered, mustRevisionIn, numbersIn } from "../../node/outbound/answers.ts";
 import { leaderOfJson, watchRemoteLeaders } from "./remote-watch.ts";
 
 export class RemoteSessions implements SessionPort {

@@ -21,11 +21,11 @@ import {
   queryText,
   timingOf,
 } from "../../client/requests/request-parts.ts";
-import { keyBytesMax, type Row } from "../../server/commands/row.ts";
-import { readsOnly, type TransactionCommand } from "../../server/commands/transaction.ts";
-import { rowOfJson, type JsonRow } from "../../server/format/json-row.ts";
-import { pathOfKey } from "../../server/format/key-path.ts";
-import { resultOfJson, transactionJson } from "../../server/format/transaction-json.ts";
+import { keyBytesMax, type Row } from "../../server/state/commands/row.ts";
+import { readsOnly, type TransactionCommand } from "../../server/state/commands/transaction.ts";
+import { rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
+import { pathOfKey } from "../../server/store/format/key-path.ts";
+import { resultOfJson, transactionJson } from "../../server/store/format/transaction-json.ts";
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../../server/store/cluster.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { JobAccess, JobStore } from "../../server/store/jobs.ts";
@@ -56,9 +56,15 @@ import type { Result } from "../../server/store/failure.ts";
 import type { TokenPort } from "../../server/store/tokens.ts";
 import type { TraceAnswer, WriteTrace } from "../../server/store/trace.ts";
 import type { WatchAnswer, WatchOptions } from "../../server/store/watching.ts";
-import { answered, recencyOf, mustRevisionIn, numbersIn, revisionIn } from "./answers.ts";
+import {
+  answered,
+  recencyOf,
+  mustRevisionIn,
+  numbersIn,
+  revisionIn,
+} from "../../node/outbound/answers.ts";
 import { directClient } from "./direct-client.ts";
-import { HttpTransport } from "./http-transport.ts";
+import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { RemoteJobs } from "./remote-jobs.ts";
 import { RemoteSessions } from "./remote-sessions.ts";
 import { RemoteSeries } from "./remote-series.ts";

@@ -4,10 +4,10 @@ import { randomBytes } from "node:crypto";
 import type { Client } from "../../client/client.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
 import { jsonHeaders } from "../../client/requests/request-parts.ts";
-import { hashOf, idIn, newTokenText } from "../../server/access/token-text.ts";
+import { hashOf, idIn, newTokenText } from "../../server/api/access/token-text.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { NewToken, TokenInfo, TokenPort } from "../../server/store/tokens.ts";
-import { answered } from "./answers.ts";
+import { answered } from "../../node/outbound/answers.ts";
 
 /** A token as the node describes it. */
 type TokenJson = Omit<TokenInfo, "usedMs"> & Partial<Pick<TokenInfo, "usedMs">>;

@@ -4,9 +4,9 @@ import { KvError, type Client, type LineReader } from "../../client/client.ts";
 import { after } from "../../client/values/time.ts";
 import { watchPath } from "../../client/watch/watch.ts";
 import { WatchPlace } from "../../client/watch/watch-place.ts";
-import { valueOfJson, type JsonRow } from "../../server/format/json-row.ts";
-import { pathOfQueue } from "../../server/format/key-path.ts";
-import { eventOfJson } from "../../server/format/event-json.ts";
+import { valueOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
+import { pathOfQueue } from "../../server/store/format/key-path.ts";
+import { eventOfJson } from "../../server/store/format/event-json.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { ElectionLeader, LeaderEvent, LeaderEvents } from "../../server/store/sessions.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
@@ -17,7 +17,7 @@ import type {
   WatchOptions,
   WatchOver,
 } from "../../server/store/watching.ts";
-import { failureOf } from "./answers.ts";
+import { failureOf } from "../../node/outbound/answers.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 

@@ -1,12 +1,12 @@
 /** `kv call KIND/ID METHOD [ARGUMENT …]`: calls a method of a replicated object. */
 
-import { renderLine, shorten } from "../../repl/render/text.ts";
-import { pathOfObject } from "../../server/format/key-path.ts";
+import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
+import { pathOfObject } from "../../server/store/format/key-path.ts";
 import type { Result } from "../../server/store/failure.ts";
-import { answered } from "../remote/answers.ts";
+import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
-import { UsageError } from "../process/exit.ts";
-import { printStderr } from "../process/output.ts";
+import { UsageError } from "../../node/process/exit.ts";
+import { printStderr } from "../../node/process/output.ts";
 
 /** The JSON of the result. */
 export async function runCall(

@@ -2,8 +2,8 @@
 
 import { spawn, type ChildProcess, type SpawnOptions } from "node:child_process";
 import { constants } from "node:os";
-import { givenEnvironment } from "../command-line/environment.ts";
-import { printStderr } from "../process/output.ts";
+import { givenEnvironment } from "../../node/config/environment.ts";
+import { printStderr } from "../../node/process/output.ts";
 import { ignoresHangup, type ShutdownSignal } from "../process/signals.ts";
 
 /** The program and its arguments. */

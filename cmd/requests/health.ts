@@ -1,11 +1,11 @@
 /** `kv health`: checks whether each node is ready, for probes and scripts. */
 
-import type { Mode } from "../../repl/render/mode.ts";
-import { jsonLine, renderLine } from "../../repl/render/text.ts";
-import { answered } from "../remote/answers.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
+import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
+import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
-import { exitCodes, type ExitCode } from "../process/exit.ts";
-import { printStderr, write } from "../process/output.ts";
+import { exitCodes, type ExitCode } from "../../node/process/exit.ts";
+import { printStderr, write } from "../../node/process/output.ts";
 
 /** Short enough for the probes of container runtimes. */
 const timeoutMs = 3_000;

@@ -5,12 +5,12 @@ import { connect, KvError, type Lock } from "../../client/client.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { withFlag } from "../../repl/execute/session-reply.ts";
 import type { SessionQuestion } from "../../repl/parse/session-words.ts";
-import { accessToken } from "../remote/access-token.ts";
-import { failureOf } from "../remote/answers.ts";
-import { HttpTransport } from "../remote/http-transport.ts";
-import { exitCodes } from "../process/exit.ts";
+import { accessToken } from "../../node/outbound/access-token.ts";
+import { failureOf } from "../../node/outbound/answers.ts";
+import { HttpTransport } from "../../node/outbound/http-transport.ts";
+import { exitCodes } from "../../node/process/exit.ts";
 import { shutdownSignals, type ShutdownSignal } from "../process/signals.ts";
-import { printStderr } from "../process/output.ts";
+import { printStderr } from "../../node/process/output.ts";
 import {
   codeAfter,
   endOfCommand,

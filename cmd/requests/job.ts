@@ -3,10 +3,10 @@
 import type { Job } from "../../client/client.ts";
 import type { JobQuestion } from "../../repl/parse/job-words.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import { exitCodes } from "../process/exit.ts";
-import { printStderr } from "../process/output.ts";
+import { exitCodes } from "../../node/process/exit.ts";
+import { printStderr } from "../../node/process/output.ts";
 import { shutdownSignals, type ShutdownSignal } from "../process/signals.ts";
-import { answered } from "../remote/answers.ts";
+import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
 import {
   codeAfter,

@@ -1,16 +1,16 @@
 /** `kv list`: prints all rows, page by page. */
 
 import { renderCounts, renderList } from "../../repl/render/answers.ts";
-import type { Mode } from "../../repl/render/mode.ts";
-import { jsonLine } from "../../repl/render/text.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
+import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { listingPages } from "../../repl/execute/listing.ts";
 import { tableOf } from "../../repl/execute/reply.ts";
 import { TableLines } from "../../repl/render/table.ts";
-import { keyJson, rowJson } from "../../server/format/json-row.ts";
+import { keyJson, rowJson } from "../../server/store/format/json-row.ts";
 import type { Store, ListAnswer } from "../../server/store/store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
-import { printStderr, write } from "../process/output.ts";
+import { printStderr, write } from "../../node/process/output.ts";
 
 type Page = Extract<ListAnswer, { readonly ok: true }>;
 

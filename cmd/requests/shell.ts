@@ -3,11 +3,11 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { runPipe, runTerminal } from "../../repl/repl.ts";
-import { exitCodeOf, exitCodes, StartError } from "../process/exit.ts";
-import { standardInput } from "../process/input.ts";
+import { exitCodeOf, exitCodes, StartError } from "../../node/process/exit.ts";
+import { standardInput } from "../../node/process/input.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
-import { OutputError, write } from "../process/output.ts";
-import { systemClock } from "../process/system.ts";
+import { OutputError, write } from "../../node/process/output.ts";
+import { systemClock } from "../../node/process/system.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 
 /** In the home directory, like the histories of other shells. */

@@ -1,14 +1,14 @@
 /** `kv standby`: shows and changes a standby, and lists the standbys of a cluster. */
 
-import { counted } from "../../repl/render/answers.ts";
-import type { Mode } from "../../repl/render/mode.ts";
-import { jsonLine } from "../../repl/render/text.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
+import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import type { Result } from "../../server/store/failure.ts";
 import type { FollowerInfo, Promoted, StandbyInfo } from "../../server/store/standby.ts";
-import { parseRate } from "../command-line/follow-settings.ts";
-import { UsageError } from "../process/exit.ts";
-import { printStderr, write } from "../process/output.ts";
-import { answered } from "../remote/answers.ts";
+import { parseRate } from "../../node/config/follow-settings.ts";
+import { UsageError } from "../../node/process/exit.ts";
+import { printStderr, write } from "../../node/process/output.ts";
+import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
 import { refuse } from "./client-commands.ts";
 

@@ -1,15 +1,15 @@
 /** `kv watch`: prints one line for each change until Ctrl-C, or until the reader of the output is gone. */
 
 import { renderEvent } from "../../repl/render/answers.ts";
-import type { Mode } from "../../repl/render/mode.ts";
-import { jsonLine } from "../../repl/render/text.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
+import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { leaderLine } from "../../repl/execute/session-reply.ts";
 import type { Store } from "../../server/store/store.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import { leaderEventJson, eventJson } from "../../server/format/event-json.ts";
+import { leaderEventJson, eventJson } from "../../server/store/format/event-json.ts";
 import type { WatchEvent, WatchOptions } from "../../server/store/watching.ts";
 import { shutdownSignals } from "../process/signals.ts";
-import { write } from "../process/output.ts";
+import { write } from "../../node/process/output.ts";
 
 /** Returns null after an interruption, otherwise the failure. */
 export async function runWatch(

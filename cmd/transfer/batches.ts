@@ -1,6 +1,6 @@
 /** Collects keys and stores them in transactions. */
 
-import { operationsMax } from "../../server/commands/transaction.ts";
+import { operationsMax } from "../../server/state/commands/transaction.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { Store } from "../../server/store/store.ts";
 import type { Exported, Put } from "./entry.ts";

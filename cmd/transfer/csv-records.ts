@@ -5,7 +5,7 @@
 
 import { parse, type CsvError } from "csv-parse";
 import { parse as parseNow } from "csv-parse/sync";
-import { counted } from "../../repl/render/answers.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import { InputProblem, keyNameOf, shortened, type EntryNames } from "./entry.ts";
 import { lineLengthMax, type InputRecord } from "./json-records.ts";
 

@@ -7,7 +7,7 @@
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDatabase, type SqliteRow } from "../../storage/sqlite/port.ts";
-import { UsageError } from "../process/exit.ts";
+import { UsageError } from "../../node/process/exit.ts";
 
 export interface DenoRow {
   readonly key: Uint8Array;

@@ -7,12 +7,12 @@
 
 import { KvError, type Client, type RawRequest } from "../../client/client.ts";
 import { denoWriteBytes, failedChecksIn, type DenoWrite } from "../../client/deno/atomic-write.ts";
-import { counted } from "../../repl/render/answers.ts";
-import { answered, failureOf } from "../remote/answers.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import { answered, failureOf } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
-import { exitCodeOf, exitCodes, StartError, type ExitCode } from "../process/exit.ts";
+import { exitCodeOf, exitCodes, StartError, type ExitCode } from "../../node/process/exit.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
-import { printStderr, write } from "../process/output.ts";
+import { printStderr, write } from "../../node/process/output.ts";
 import { DenoFile, type DenoQueued, type DenoRow } from "./deno-file.ts";
 import { TransferProgress } from "./progress.ts";
 

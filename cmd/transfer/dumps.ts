@@ -9,7 +9,7 @@
  */
 
 import { Buffer, isUtf8 } from "node:buffer";
-import { ttlMsMax } from "../../server/commands/command.ts";
+import { ttlMsMax } from "../../server/state/commands/command.ts";
 import { InputProblem } from "./entry.ts";
 import { isNumber, isObject, plainText, type RecordFields } from "./exact-json.ts";
 

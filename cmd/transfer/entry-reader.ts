@@ -1,10 +1,10 @@
 /** Turns the records of an import into keys, and remembers what the user has to know about that. */
 
 import { contentTypeOf } from "../../repl/parse/content-type.ts";
-import { counted } from "../../repl/render/answers.ts";
-import { renderKey } from "../../repl/render/text.ts";
-import { compareKeys } from "../../server/commands/key-range.ts";
-import { transactionOfJson } from "../../server/format/transaction-json.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import { renderKey } from "../../server/store/format/terminal-text.ts";
+import { compareKeys } from "../../server/state/commands/key-range.ts";
+import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
 import { dumpRecord, plainAdvice } from "./dumps.ts";
 import {
   atLine,

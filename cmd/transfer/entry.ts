@@ -1,8 +1,8 @@
 /** One key with its value: `kv export` writes it as a line of JSON, and `kv import` reads it from a record. */
 
-import { jsonLine, renderLine } from "../../repl/render/text.ts";
-import type { TransactionOperation } from "../../server/commands/transaction.ts";
-import { valueJson } from "../../server/format/json-row.ts";
+import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
+import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
+import { valueJson } from "../../server/store/format/json-row.ts";
 
 export type Put = Extract<TransactionOperation, { readonly op: "put" }>;
 

@@ -3,10 +3,10 @@
  * and keys that are written in the meantime may be missing.
  */
 
-import { counted } from "../../repl/render/answers.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import type { JobStore } from "../../server/store/jobs.ts";
-import { exitCodeOf, exitCodes, StartError, UsageError } from "../process/exit.ts";
-import { printStderr, write } from "../process/output.ts";
+import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
+import { printStderr, write } from "../../node/process/output.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
 import { lineOf, type Exported } from "./entry.ts";

@@ -8,11 +8,11 @@
  */
 
 import { createReadStream, statSync } from "node:fs";
-import { counted } from "../../repl/render/answers.ts";
-import { exitCodeOf, exitCodes, StartError, UsageError } from "../process/exit.ts";
-import { standardInputName } from "../process/input.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
+import { standardInputName } from "../../node/process/input.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
-import { printStderr, write } from "../process/output.ts";
+import { printStderr, write } from "../../node/process/output.ts";
 import { BatchWriter, StoreRefused, type Batches } from "./batches.ts";
 import { csvRecords, withStart } from "./csv-records.ts";
 import { isSqlite } from "./deno-file.ts";

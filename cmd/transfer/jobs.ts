@@ -1,12 +1,12 @@
 /**
- * Jobs in an export and an import. The key of a job has the time at which it is due (`server/commands/job-rows.ts`). That
+ * Jobs in an export and an import. The key of a job has the time at which it is due (`server/state/commands/job-rows.ts`). That
  * is the time of the log, which differs between clusters, because it stands still while all nodes are down. So an export
  * adds the time that remains, and an import makes a new key of it.
  */
 
-import { counted } from "../../repl/render/answers.ts";
-import { dueKey, duePrefix, jobToken, partsOfToken } from "../../server/commands/job-rows.ts";
-import { queueNameProblem } from "../../server/format/transaction-json.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import { dueKey, duePrefix, jobToken, partsOfToken } from "../../server/state/commands/job-rows.ts";
+import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import type { JobStore } from "../../server/store/jobs.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
 import type { Exported } from "./entry.ts";

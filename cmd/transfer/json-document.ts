@@ -1,6 +1,6 @@
 /** Finds the records in one JSON document. */
 
-import { renderKey, shorten } from "../../repl/render/text.ts";
+import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
 import { etcdRecords, plainAdvice, wranglerEnd, wranglerRecords } from "./dumps.ts";
 import { InputProblem, keyNameOf, listed, shortened, type EntryNames } from "./entry.ts";
 import { isObject, memberNames, parseExactly, type RecordFields } from "./exact-json.ts";

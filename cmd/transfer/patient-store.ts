@@ -1,6 +1,6 @@
 /** The store for commands that send many requests: each waits until the cluster has a leader again. */
 
-import { exitCodeOf, StartError } from "../process/exit.ts";
+import { exitCodeOf, StartError } from "../../node/process/exit.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 
 /** An election takes a second or two, and a restart of a node some seconds. */

@@ -4,7 +4,7 @@
  */
 
 import type { Limits } from "../../server/limits.ts";
-import type { RoleStatus } from "../../server/node/leadership.ts";
+import type { RoleStatus } from "../../server/replica/loop/leadership.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { majority } from "../../server/raft/quorum.ts";
 import { claim } from "../world/trace.ts";

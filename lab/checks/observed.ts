@@ -1,6 +1,6 @@
 /** Reads from a running node what the checks need after each event. */
 
-import type { Node } from "../../server/node/node.ts";
+import type { Node } from "../../server/replica/loop/node.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 

@@ -7,7 +7,7 @@
  * - A node ends for good when a peer reports that its data directory was removed from the cluster.
  */
 
-import { judgePeer } from "../../server/members/formation.ts";
+import { judgePeer } from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/peer-identity.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { SimNetwork } from "../world/network.ts";

@@ -1,7 +1,7 @@
 /** Settings of the simulated processes. They stay the same for a whole simulation. */
 
 import type { Limits } from "../../server/limits.ts";
-import type { WatcherLimits } from "../../server/watch/watcher.ts";
+import type { WatcherLimits } from "../../server/replica/watch/watcher.ts";
 import type { Version } from "../state/versions.ts";
 
 export interface ProcessOptions {

@@ -19,15 +19,15 @@
  * and fails the simulation.
  */
 
-import { Formation, type Formed } from "../../server/members/formation.ts";
+import { Formation, type Formed } from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/peer-identity.ts";
-import { Node } from "../../server/node/node.ts";
-import { ReplicaDiffers } from "../../server/node/replica-comparison.ts";
+import { Node } from "../../server/replica/loop/node.ts";
+import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import type { Clock, LogStore, Network } from "../../server/ports.ts";
 import { configuration, hasOtherVoter, voters } from "../../server/raft/configuration.ts";
 import { index, type NodeId } from "../../server/raft/entry.ts";
-import { NewerEntry } from "../../server/state-machine/newer-entry.ts";
-import { Roster } from "../../server/members/roster.ts";
+import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
+import { Roster } from "../../server/replica/members/roster.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import {
   openGroup,

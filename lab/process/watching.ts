@@ -1,12 +1,12 @@
 /** Watches on one simulated node, and the change history that it saves for its next process. */
 
-import type { Node } from "../../server/node/node.ts";
-import { NodeStore } from "../../server/node-store/node-store.ts";
+import type { Node } from "../../server/replica/loop/node.ts";
+import { NodeStore } from "../../server/app/node-store.ts";
 import type { Clock } from "../../server/ports.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { Index, NodeId } from "../../server/raft/entry.ts";
-import type { ChangeSink } from "../../server/state-machine/changes.ts";
-import { Watches } from "../../server/watch/watches.ts";
+import type { ChangeSink } from "../../server/state/keys/changes.ts";
+import { Watches } from "../../server/replica/watch/watches.ts";
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";
 import type { CommittedChange, CommittedChanges } from "../state/changes.ts";
 import type { SimDisk } from "../world/disk.ts";

@@ -4,8 +4,8 @@
  */
 
 import { must } from "../../server/raft/assert.ts";
-import type { ChangeType } from "../../server/state-machine/changes.ts";
-import type { Row } from "../../server/commands/row.ts";
+import type { ChangeType } from "../../server/state/keys/changes.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 
 interface RowChange {
   readonly key: string;

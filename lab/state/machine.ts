@@ -9,8 +9,8 @@
  */
 
 import { crc32 } from "node:zlib";
-import { answerQuery } from "../../server/machines/answer-query.ts";
-import { applyCommand, isRemembered } from "../../server/machines/machines.ts";
+import { answerQuery } from "../../server/state/answer-query.ts";
+import { applyCommand, isRemembered } from "../../server/state/machines.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import {
   decodeConfiguration,
@@ -18,12 +18,12 @@ import {
   type Configuration,
 } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
-import { WatchedRows, type ChangeSink } from "../../server/state-machine/changes.ts";
-import type { QueryResult, CommandResult, Query } from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { execute } from "../../server/state-machine/execute.ts";
-import type { RequestRecord } from "../../server/state-machine/once.ts";
-import { rowOf } from "../../server/state-machine/rows.ts";
+import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
+import type { QueryResult, CommandResult, Query } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { execute } from "../../server/state/keys/execute.ts";
+import type { RequestRecord } from "../../server/state/keys/once.ts";
+import { rowOf } from "../../server/state/keys/rows.ts";
 import type {
   AppliedState,
   RowBatch,
@@ -32,7 +32,7 @@ import type {
   StateMachine,
   StateRecovery,
   StateView,
-} from "../../server/state-machine/port.ts";
+} from "../../server/state/keys/port.ts";
 import { hex32, rowChecksum, StateHash, stateMarkOf } from "../../storage/tables/state-hash.ts";
 import type { SeededRandom } from "../world/random.ts";
 import { MapRequests, requestRows, requestsIn } from "./map-requests.ts";

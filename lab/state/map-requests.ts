@@ -2,8 +2,8 @@
 
 import { crc32 } from "node:zlib";
 import { StateHash } from "../../storage/tables/state-hash.ts";
-import type { RequestRecord, RequestStore } from "../../server/state-machine/once.ts";
-import type { RowBatch, SnapshotValue } from "../../server/state-machine/port.ts";
+import type { RequestRecord, RequestStore } from "../../server/state/keys/once.ts";
+import type { RowBatch, SnapshotValue } from "../../server/state/keys/port.ts";
 
 /** Cached checksums, because each start of a simulated node hashes all stored requests again. */
 const checksums = new WeakMap<RequestRecord, number>();

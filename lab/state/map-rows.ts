@@ -1,17 +1,17 @@
 /** The rows of the key-value store in memory, for the simulator and for tests. */
 
 import type { Index } from "../../server/raft/entry.ts";
-import type { Row, RowRevisions } from "../../server/commands/row.ts";
-import { Deadlines } from "../../server/state-machine/deadlines.ts";
-import { compareKeys, type KeyRange } from "../../server/commands/key-range.ts";
-import { LeasedKeys } from "../../server/state-machine/leased-keys.ts";
+import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
+import { Deadlines } from "../../server/state/keys/deadlines.ts";
+import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
+import { LeasedKeys } from "../../server/state/keys/leased-keys.ts";
 import {
   rowOf,
   withTtl,
   type NewRow,
   type Rows,
   type ScanOptions,
-} from "../../server/state-machine/rows.ts";
+} from "../../server/state/keys/rows.ts";
 
 export class MapRows implements Rows {
   readonly #rows: Map<string, Row>;

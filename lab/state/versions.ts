@@ -6,9 +6,9 @@
  *   the program has not given to any command, so `older` must stop before an entry that carries it.
  */
 
-import { knownFeatures } from "../../server/state-machine/known-features.ts";
-import type { PutCommand } from "../../server/commands/command.ts";
-import { commandHeaderBytes } from "../../server/commands/command-header.ts";
+import { knownFeatures } from "../../server/state/keys/known-features.ts";
+import type { PutCommand } from "../../server/state/commands/command.ts";
+import { commandHeaderBytes } from "../../server/state/commands/command-header.ts";
 import type { LogEntry } from "../../server/raft/entry.ts";
 
 export type Version = "older" | "newer";

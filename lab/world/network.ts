@@ -3,7 +3,7 @@
  * the other one works. The rates of lost, duplicated and reordered messages apply to all links.
  */
 
-import { PeerEncoder, decodePeerMessage } from "../../server/peers/peer-codec.ts";
+import { PeerEncoder, decodePeerMessage } from "../../server/replica/peers/peer-codec.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import { assert } from "../../server/raft/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";

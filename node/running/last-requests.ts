@@ -1,9 +1,9 @@
 /** The end of a node without failed requests: another node takes over, and pending requests are answered. */
 
-import type { Listener } from "../../server/http/server.ts";
-import type { Node } from "../../server/node/node.ts";
-import type { Log } from "../../cmd/process/log.ts";
-import { systemClock } from "../../cmd/process/system.ts";
+import type { Listener } from "../../server/api/http/server.ts";
+import type { Node } from "../../server/replica/loop/node.ts";
+import type { Log } from "../process/log.ts";
+import { systemClock } from "../process/system.ts";
 
 /** Maximum time for the transfer of the leadership, and for the answers to pending requests. */
 const transferMs = 1_000;

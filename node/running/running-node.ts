@@ -3,18 +3,18 @@
  * checks of the files. If the files are replaced, another `RunningNode` follows. The ports stay open meanwhile.
  */
 
-import { formedConfiguration, type Formed } from "../../server/members/formation.ts";
-import { watchesOf } from "../../server/node-store/watching.ts";
-import type { TokenTable } from "../../server/access/token-table.ts";
-import type { NodeOptions } from "../../server/node/node-options.ts";
-import { Node } from "../../server/node/node.ts";
+import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
+import { watchesOf } from "../../server/replica/requests/watching.ts";
+import type { TokenTable } from "../../server/api/access/token-table.ts";
+import type { NodeOptions } from "../../server/replica/loop/node-options.ts";
+import { Node } from "../../server/replica/loop/node.ts";
 import type { Clock, LogStore } from "../../server/ports.ts";
-import type { OfferedNode } from "../../server/standby/offer.ts";
-import type { Hooks } from "../../server/trace/hooks.ts";
-import type { Watches } from "../../server/watch/watches.ts";
-import type { OpenedGroup } from "../../cmd/directory/node-directory.ts";
-import type { Log } from "../../cmd/process/log.ts";
-import { systemRandom } from "../../cmd/process/system.ts";
+import type { OfferedNode } from "../../server/features/standby/offer.ts";
+import type { Hooks } from "../../server/replica/trace/hooks.ts";
+import type { Watches } from "../../server/replica/watch/watches.ts";
+import type { OpenedGroup } from "../directory/node-directory.ts";
+import type { Log } from "../process/log.ts";
+import { systemRandom } from "../process/system.ts";
 import { BackgroundChecks } from "./background-checks.ts";
 
 const lostEntries =

@@ -1,21 +1,21 @@
 /**
  * A process that runs a standby: finds the source, keeps the settings on disk, and promotes the node. The stream itself is
- * in `server/standby/standby.ts`.
+ * in `server/features/standby/standby.ts`.
  */
 
-import { accessToken } from "../../cmd/remote/access-token.ts";
-import { counted } from "../../repl/render/answers.ts";
+import { accessToken } from "../outbound/access-token.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import {
   formedConfiguration,
   type Formed,
   type PlannedMember,
-} from "../../server/members/formation.ts";
-import type { Node } from "../../server/node/node.ts";
+} from "../../server/replica/members/formation.ts";
+import type { Node } from "../../server/replica/loop/node.ts";
 import type { Clock } from "../../server/ports.ts";
 import { must, unreachable } from "../../server/raft/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
-import { Standby } from "../../server/standby/standby.ts";
+import { Standby } from "../../server/features/standby/standby.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import {
   notStandby,
@@ -26,13 +26,13 @@ import {
   type StandbyPort,
 } from "../../server/store/standby.ts";
 import type { Identity, StandbySettings } from "../../storage/directory/identity.ts";
-import { readClientToken } from "../../cmd/command-line/client-token.ts";
-import { parseEndpoints } from "../../cmd/command-line/endpoints.ts";
-import { parseRate } from "../../cmd/command-line/follow-settings.ts";
-import { isLoopback, isOnNetwork, type NodeConfig } from "../../cmd/command-line/node-config.ts";
-import type { NodeDirectory } from "../../cmd/directory/node-directory.ts";
-import { StartError, UsageError } from "../../cmd/process/exit.ts";
-import type { Log } from "../../cmd/process/log.ts";
+import { readClientToken } from "../config/client-token.ts";
+import { parseEndpoints } from "../config/endpoints.ts";
+import { parseRate } from "../config/follow-settings.ts";
+import { isLoopback, isOnNetwork, type NodeConfig } from "../config/node-config.ts";
+import type { NodeDirectory } from "../directory/node-directory.ts";
+import { StartError, UsageError } from "../process/exit.ts";
+import type { Log } from "../process/log.ts";
 import { HttpSource, type FormedSource, type SourceProblem } from "./http-source.ts";
 
 export interface FollowingOptions {

@@ -1,18 +1,18 @@
 /** The source of a standby over HTTP: `GET /v1/log` and `GET /v1/log/copy` of its nodes. */
 
-import { FrameAssembler } from "../../server/peers/frame.ts";
-import { decodePeerMessage } from "../../server/peers/peer-codec.ts";
+import { FrameAssembler } from "../../server/replica/peers/frame.ts";
+import { decodePeerMessage } from "../../server/replica/peers/peer-codec.ts";
 import { index, type Index } from "../../server/raft/entry.ts";
-import type { Fed } from "../../server/standby/feed.ts";
+import type { Fed } from "../../server/features/standby/feed.ts";
 import type {
   OpenedStream,
   Source,
   SourceStream,
   WantedCopy,
-} from "../../server/standby/source.ts";
+} from "../../server/features/standby/source.ts";
 import type { MemberInfo } from "../../server/store/cluster.ts";
 import type { SourceInfo } from "../../server/store/standby.ts";
-import { HttpTransport } from "../../cmd/remote/http-transport.ts";
+import { HttpTransport } from "../outbound/http-transport.ts";
 
 export interface HttpSourceOptions {
   /** A name for the operators of the source, such as `standby-1`. */

@@ -1,6 +1,6 @@
 /** The metrics of a standby, and those of a node about its standbys. */
 
-import { counter, gauge, type Metric } from "../../server/metrics/metrics.ts";
+import { counter, gauge, type Metric } from "../../server/api/metrics/metrics.ts";
 import type { FollowerInfo, StandbyInfo } from "../../server/store/standby.ts";
 
 const connected: readonly StandbyInfo["state"][] = ["following", "copying"];

@@ -1,10 +1,10 @@
 /** Adds and takes jobs, and prepares the answers for every output format. */
 
-import { valueJson } from "../../server/format/json-row.ts";
+import { valueJson } from "../../server/store/format/json-row.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { JobStore, TakenJob } from "../../server/store/jobs.ts";
 import type { JobQuestion } from "../parse/job-words.ts";
-import { renderKey, renderValue } from "../render/text.ts";
+import { renderKey, renderValue } from "../../server/store/format/terminal-text.ts";
 import { nothing, reply, type ReplyForms } from "../render/reply-forms.ts";
 
 /** Aborting `signal` ends the wait for a job. */

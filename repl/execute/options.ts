@@ -1,6 +1,6 @@
 /** Options for executing a line: the settings of a prompt, and the abilities of its terminal. */
 
-import type { Mode } from "../render/mode.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
 
 /** The values of `.mode` and `.timing`. */
 export interface Settings {

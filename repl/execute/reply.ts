@@ -1,5 +1,6 @@
 /** Sends a question to the store, and prepares the answer for every output format. */
 
+import { counted } from "../../server/store/format/counted.ts";
 import type {
   AtomicAnswer,
   Store,
@@ -20,12 +21,11 @@ import { deleteInSteps } from "../../server/store/delete-steps.ts";
 import type { JobStore } from "../../server/store/jobs.ts";
 import type { MembersAnswer } from "../../server/store/cluster.ts";
 import { getChanged, type Wait } from "../../server/store/long-poll.ts";
-import { keyJson, rowJson, valueJson } from "../../server/format/json-row.ts";
+import { keyJson, rowJson, valueJson } from "../../server/store/format/json-row.ts";
 import { unreachable } from "../../server/raft/assert.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { resultJson } from "../../server/format/transaction-json.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { resultJson } from "../../server/store/format/transaction-json.ts";
 import {
-  counted,
   renderAtomic,
   renderCount,
   renderDelete,
@@ -43,7 +43,11 @@ import {
 } from "../render/answers.ts";
 import type { Question, TracedWrite } from "../parse/question.ts";
 import { renderTrace } from "../render/trace.ts";
-import { renderKey, renderLine, renderListedValue } from "../render/text.ts";
+import {
+  renderKey,
+  renderLine,
+  renderListedValue,
+} from "../../server/store/format/terminal-text.ts";
 import { nothing, reply, type ReplyForms } from "../render/reply-forms.ts";
 import { askJob } from "./job-reply.ts";
 import { askSession } from "./session-reply.ts";

@@ -1,12 +1,12 @@
 /** Sends questions about series, and prepares the answers for every format. */
 
-import { levelsJson, seriesJson } from "../../server/format/series-json.ts";
+import { levelsJson, seriesJson } from "../../server/store/format/series-json.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { Store } from "../../server/store/store.ts";
 import type { SeriesQuestion } from "../parse/series-words.ts";
 import { nothing, reply, type ReplyForms } from "../render/reply-forms.ts";
 import { renderSeries, seriesTable } from "../render/series.ts";
-import { renderKey } from "../render/text.ts";
+import { renderKey } from "../../server/store/format/terminal-text.ts";
 
 const namesMax = 1_000;
 

@@ -2,11 +2,12 @@
 
 import type { Store } from "../../server/store/store.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import { leaderJson } from "../../server/format/event-json.ts";
+import { leaderJson } from "../../server/store/format/event-json.ts";
 import { unreachable } from "../../server/raft/assert.ts";
 import type { ElectionLeader, LeaderEvent, QueueKind } from "../../server/store/sessions.ts";
-import { counted, renderTime } from "../render/answers.ts";
-import { renderListedValue } from "../render/text.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import { renderTime } from "../render/answers.ts";
+import { renderListedValue } from "../../server/store/format/terminal-text.ts";
 import { nothing, reply, type ReplyForms } from "../render/reply-forms.ts";
 import type { SessionQuestion } from "../parse/session-words.ts";
 

@@ -1,13 +1,13 @@
 /** `watch` at the prompt: prints one line for each change until it is interrupted. */
 
 import type { Store } from "../../server/store/store.ts";
-import { leaderEventJson, eventJson } from "../../server/format/event-json.ts";
+import { leaderEventJson, eventJson } from "../../server/store/format/event-json.ts";
 import type { WatchEvent, WatchOptions } from "../../server/store/watching.ts";
 import { renderEvent, renderFailure } from "../render/answers.ts";
 import { renderProblem } from "../parse/words.ts";
 import type { ExecuteOptions } from "./options.ts";
-import type { Mode } from "../render/mode.ts";
-import { jsonLine } from "../render/text.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
+import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { leaderLine } from "./session-reply.ts";
 
 const needsTerminal = (inShell: string): string =>

@@ -9,16 +9,16 @@ import type {
   RowSelection,
   WriteOptions,
 } from "../../server/store/options.ts";
-import { parseDuration, parsePause } from "../../server/format/duration.ts";
+import { parseDuration, parsePause } from "../../server/store/format/duration.ts";
 import type { Wait } from "../../server/store/long-poll.ts";
 import type { Entering } from "../../server/store/sessions.ts";
-import { retriesMax } from "../../server/commands/job-rows.ts";
-import { requestKeyBytesMax, waitMsMax } from "../../server/commands/command.ts";
-import { keyBytesMax } from "../../server/commands/row.ts";
-import { parseInteger, revisionOfText } from "../../server/commands/integer.ts";
-import { compareKeys } from "../../server/commands/key-range.ts";
+import { retriesMax } from "../../server/state/commands/job-rows.ts";
+import { requestKeyBytesMax, waitMsMax } from "../../server/state/commands/command.ts";
+import { keyBytesMax } from "../../server/state/commands/row.ts";
+import { parseInteger, revisionOfText } from "../../server/state/commands/integer.ts";
+import { compareKeys } from "../../server/state/commands/key-range.ts";
 import type { WatchOptions } from "../../server/store/watching.ts";
-import { renderKey, shorten } from "../render/text.ts";
+import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
 
 /** The flags of one command line, by name. The value is true for a flag that takes none. */
 export type GivenFlags = ReadonlyMap<string, string | true>;

@@ -1,7 +1,11 @@
 /** Parses the arguments of `job`. */
 
-import { jobLeaseMsDefault, partsOfToken, retryMsDefault } from "../../server/commands/job-rows.ts";
-import { queueNameProblem } from "../../server/format/transaction-json.ts";
+import {
+  jobLeaseMsDefault,
+  partsOfToken,
+  retryMsDefault,
+} from "../../server/state/commands/job-rows.ts";
+import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import type { NewJob } from "../../server/store/jobs.ts";
 import { readFlags } from "./flags.ts";
 import { actionForms, actionsOf } from "./usage.ts";

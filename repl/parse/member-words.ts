@@ -1,7 +1,7 @@
 /** Parses the arguments of `member`, `transfer` and `compact`. */
 
 import type { MemberChange } from "../../server/store/cluster.ts";
-import { parseMemberId, parseMemberText } from "../../server/format/member-text.ts";
+import { parseMemberId, parseMemberText } from "../../server/store/format/member-text.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { actionForms } from "./usage.ts";
 

@@ -12,10 +12,10 @@
 
 import type { AtomicOperation } from "../../server/store/options.ts";
 import { unreachable } from "../../server/raft/assert.ts";
-import { valueBytesMax } from "../../server/commands/row.ts";
-import { parseDuration } from "../../server/format/duration.ts";
-import { parseInteger } from "../../server/commands/integer.ts";
-import { transactionOfJson } from "../../server/format/transaction-json.ts";
+import { valueBytesMax } from "../../server/state/commands/row.ts";
+import { parseDuration } from "../../server/store/format/duration.ts";
+import { parseInteger } from "../../server/state/commands/integer.ts";
+import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
 import { contentTypeOf, typedTransaction } from "./content-type.ts";
 import { readFlags, type FlagReader, type GivenFlags } from "./flags.ts";
 import { nearestCommand } from "./misspellings.ts";
@@ -26,8 +26,8 @@ import {
   readRevision,
   readTransferWords,
 } from "./member-words.ts";
-import { modes } from "../render/mode.ts";
-import { renderKey, renderLine, shorten } from "../render/text.ts";
+import { modes } from "../../server/store/format/mode.ts";
+import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import type { ReplCommand, TracedWrite } from "./question.ts";
 import { parseJob } from "./job-words.ts";
 import { parseSession } from "./session-words.ts";

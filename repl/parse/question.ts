@@ -11,9 +11,9 @@ import type {
   WriteOptions,
 } from "../../server/store/options.ts";
 import type { WatchOptions } from "../../server/store/watching.ts";
-import type { TransactionCommand } from "../../server/commands/transaction.ts";
+import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import type { Mode } from "../render/mode.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
 import type { JobQuestion } from "./job-words.ts";
 import type { LeadersQuestion, SessionQuestion } from "./session-words.ts";
 import type { SeriesQuestion } from "./series-words.ts";

@@ -1,8 +1,12 @@
 /** Parses the arguments of `series`. A word that ends with a slash stands for all series that begin with it. */
 
-import { bucketOf, type SeriesLevel, type SeriesValue } from "../../server/commands/series.ts";
-import { parseDuration } from "../../server/format/duration.ts";
-import { parseTimePoint, timePointForm } from "../../server/format/time-point.ts";
+import {
+  bucketOf,
+  type SeriesLevel,
+  type SeriesValue,
+} from "../../server/state/commands/series.ts";
+import { parseDuration } from "../../server/store/format/duration.ts";
+import { parseTimePoint, timePointForm } from "../../server/store/format/time-point.ts";
 import type { SeriesReading, SeriesSelection } from "../../server/store/series.ts";
 import { actionForms, actionsOf } from "./usage.ts";
 import type { WordArguments } from "./word-arguments.ts";

@@ -1,11 +1,11 @@
 /** Parses the arguments of `lease`, `lock` and `election`. */
 
-import { parseDuration } from "../../server/format/duration.ts";
+import { parseDuration } from "../../server/store/format/duration.ts";
 import { unreachable } from "../../server/raft/assert.ts";
 import type { Entering, QueueKind, SessionWrite } from "../../server/store/sessions.ts";
-import { revisionOfText } from "../../server/commands/integer.ts";
-import { queueNameProblem } from "../../server/format/transaction-json.ts";
-import { renderKey, shorten } from "../render/text.ts";
+import { revisionOfText } from "../../server/state/commands/integer.ts";
+import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
+import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
 import { readFlags } from "./flags.ts";
 import { actionForms, actionsOf, type SessionName } from "./usage.ts";
 import type { WordArguments } from "./word-arguments.ts";

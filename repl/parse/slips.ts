@@ -1,6 +1,6 @@
 /** The messages about words that lose quotes or backslashes which the user may have meant as text. */
 
-import { renderLine, shorten } from "../render/text.ts";
+import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { problemAt, type Problem, type Word } from "./words.ts";
 
 const decoder = new TextDecoder();

@@ -1,6 +1,6 @@
 /** Parses the arguments of `token`. */
 
-import { parseDuration } from "../../server/format/duration.ts";
+import { parseDuration } from "../../server/store/format/duration.ts";
 import type { NewToken, Rights } from "../../server/store/tokens.ts";
 import type { GivenFlags } from "./flags.ts";
 import { actionForms, actionsOf } from "./usage.ts";

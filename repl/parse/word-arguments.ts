@@ -1,10 +1,10 @@
 /** The words after a command's name, sorted into arguments and flags. */
 
-import { keyBytesMax } from "../../server/commands/row.ts";
+import { keyBytesMax } from "../../server/state/commands/row.ts";
 import { type GivenFlags, type WrongFlag } from "./flags.ts";
 import { commandFlags, exampleOf, usageOf, type CommandName } from "./usage.ts";
 import type { WrongWord } from "./member-words.ts";
-import { renderLine, shorten } from "../render/text.ts";
+import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { problemAt, type Problem, type Word } from "./words.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

@@ -7,7 +7,7 @@
  * So quotes and backslashes disappear from a word. If the user has probably meant them as text, the word has a `slip`.
  */
 
-import { keyBytesMax, valueBytesMax } from "../../server/commands/row.ts";
+import { keyBytesMax, valueBytesMax } from "../../server/state/commands/row.ts";
 
 /** Maximum length of a line: enough for a key and a value of maximum size with every byte as `\xHH`. */
 export const lineBytesMax = 4 * valueBytesMax + 4 * keyBytesMax + 64;

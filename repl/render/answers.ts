@@ -9,6 +9,7 @@
  * Programs should use JSON (`-o json`, `.mode json`), because these texts may change.
  */
 
+import { counted } from "../../server/store/format/counted.ts";
 import type {
   AtomicAnswer,
   CountAnswer,
@@ -25,11 +26,16 @@ import type { Failure, Result } from "../../server/store/failure.ts";
 import type { Compacted, MemberInfo } from "../../server/store/cluster.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { unreachable } from "../../server/raft/assert.ts";
-import type { Row } from "../../server/commands/row.ts";
-import type { TransactionOperationResult } from "../../server/commands/transaction.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import type { TransactionOperationResult } from "../../server/state/commands/transaction.ts";
 import type { WatchEvent } from "../../server/store/watching.ts";
 import { shortenedTo } from "./display.ts";
-import { renderKey, renderLine, renderListedValue, renderValue } from "./text.ts";
+import {
+  renderKey,
+  renderLine,
+  renderListedValue,
+  renderValue,
+} from "../../server/store/format/terminal-text.ts";
 
 export function renderPut(answer: PutAnswer): string {
   if (!answer.ok) return renderFailure(answer);
@@ -153,10 +159,6 @@ export function renderCounts(listed: {
   const more = after === null ? "" : `; continue with --after ${renderKey(after)}`;
   return `(${counted(rows, "key", "keys")}${also}${more})`;
 }
-
-/** For example `1 key` or `3 keys`. */
-export const counted = (count: number, one: string, many: string): string =>
-  `${count} ${count === 1 ? one : many}`;
 
 export function renderCount(answer: CountAnswer): string {
   return answer.ok ? String(answer.count) : renderFailure(answer);

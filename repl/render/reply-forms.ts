@@ -1,7 +1,7 @@
 /** An answer that can be shown in every output format, and the function that chooses the format. */
 
-import type { Mode } from "./mode.ts";
-import { jsonLine } from "./text.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
+import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { renderTable, type Table } from "./table.ts";
 
 export interface ReplyForms {

@@ -1,10 +1,10 @@
 /** Renders series: one line for each bucket, on a terminal with a bar. */
 
-import type { SeriesPoint } from "../../server/commands/series.ts";
+import type { SeriesPoint } from "../../server/state/commands/series.ts";
 import type { SeriesAnswer } from "../../server/store/series.ts";
 import { columnsOf } from "./display.ts";
 import type { Table } from "./table.ts";
-import { renderKey } from "./text.ts";
+import { renderKey } from "../../server/store/format/terminal-text.ts";
 
 type Found = Extract<SeriesAnswer, { readonly ok: true }>;
 

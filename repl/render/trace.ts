@@ -2,7 +2,7 @@
 
 import { unreachable } from "../../server/raft/assert.ts";
 import type { TraceStep, WriteTrace } from "../../server/store/trace.ts";
-import { renderKey, renderLine } from "./text.ts";
+import { renderKey, renderLine } from "../../server/store/format/terminal-text.ts";
 
 /** A larger error of a time is shown. */
 const exactMs = 1;

@@ -8,8 +8,8 @@ import {
   actionsOf,
   isSessionName,
 } from "../parse/usage.ts";
-import { modes } from "../render/mode.ts";
-import { renderKey, renderKeyStart } from "../render/text.ts";
+import { modes } from "../../server/store/format/mode.ts";
+import { renderKey, renderKeyStart } from "../../server/store/format/terminal-text.ts";
 import { splitWords } from "../parse/words.ts";
 
 /** Maximum number of keys that are read. If there are more, their common beginning is unknown. */

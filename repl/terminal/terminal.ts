@@ -18,7 +18,7 @@ import type { Drainable } from "./drained.ts";
 import { KeyDecoder, pasteMarksOff, pasteMarksOn } from "./keys.ts";
 import type { Key, KeyEvent } from "./keys.ts";
 import { LineEditor } from "./line-editor.ts";
-import { renderLine } from "../render/text.ts";
+import { renderLine } from "../../server/store/format/terminal-text.ts";
 
 /** The part of `process.stdin` that the prompt uses. */
 export interface TerminalInput {

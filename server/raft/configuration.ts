@@ -63,7 +63,7 @@ export interface Configuration {
   readonly successors: readonly Member[];
   /**
    * Names of the features in force from this entry on, sorted. Missing if there are none, because versions
-   * without features write it so. A feature is never removed. `server/members/features.ts` explains
+   * without features write it so. A feature is never removed. `server/replica/members/features.ts` explains
    * features.
    */
   readonly features?: readonly string[];

@@ -1,6 +1,6 @@
 /** Deletes more keys than one transaction can. */
 
-import { rangeRowsMax } from "../commands/transaction.ts";
+import { rangeRowsMax } from "../state/commands/transaction.ts";
 import type { DeleteRowsOptions, RowSelection } from "./options.ts";
 import type { DeleteRangeAnswer, Store } from "./store.ts";
 

@@ -1,10 +1,10 @@
 /**
  * Deno KV databases: keys are lists of values, which the clients encode as bytes. The types follow the messages of the
- * clients (`server/deno/messages.ts`).
+ * clients (`server/features/deno/messages.ts`).
  */
 
-import type { DenoWriteResult } from "../commands/deno-write.ts";
-import type { Row } from "../commands/row.ts";
+import type { DenoWriteResult } from "../state/commands/deno-write.ts";
+import type { Row } from "../state/commands/row.ts";
 import type { Result } from "./failure.ts";
 import type { WriteOptions } from "./options.ts";
 

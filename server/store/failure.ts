@@ -5,7 +5,7 @@
 
 import type { NodeId } from "../raft/entry.ts";
 
-/** Each code has one HTTP status (`server/http/problem.ts`). Clients rely on both, so no code is ever removed. */
+/** Each code has one HTTP status (`server/api/http/problem.ts`). Clients rely on both, so no code is ever removed. */
 export const failureCodes = [
   "bad_request",
   "unauthorized",

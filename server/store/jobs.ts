@@ -1,6 +1,6 @@
 /** The part of the store's contract about jobs, which one program adds and another one does. */
 
-import type { Row } from "../commands/row.ts";
+import type { Row } from "../state/commands/row.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Result } from "./failure.ts";
 import type { WriteOptions } from "./options.ts";

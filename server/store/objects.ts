@@ -1,4 +1,4 @@
-/** Calls of replicated objects. Only a node inside a service has the methods (`service/`). */
+/** Calls of replicated objects. Only a node inside a service has the methods (`node/service/`). */
 
 import type { Failure, Result } from "./failure.ts";
 

@@ -1,8 +1,8 @@
 /** The options of requests to a store: which keys, how recent a read is, and the conditions of a write. */
 
-import type { QueryResult } from "../commands/command.ts";
-import { compareKeys, firstKey, prefixRange, type KeyRange } from "../commands/key-range.ts";
-import type { TransactionOperation } from "../commands/transaction.ts";
+import type { QueryResult } from "../state/commands/command.ts";
+import { compareKeys, firstKey, prefixRange, type KeyRange } from "../state/commands/key-range.ts";
+import type { TransactionOperation } from "../state/commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Result } from "./failure.ts";
 

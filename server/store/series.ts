@@ -5,7 +5,12 @@
  * that answers: 0 is now, and -60_000 is a minute ago.
  */
 
-import type { SeriesLevel, SeriesPoint, SeriesRange, SeriesValue } from "../commands/series.ts";
+import type {
+  SeriesLevel,
+  SeriesPoint,
+  SeriesRange,
+  SeriesValue,
+} from "../state/commands/series.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Result } from "./failure.ts";
 import type { ReadMeta, ReadOptions, WriteOptions } from "./options.ts";

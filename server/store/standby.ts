@@ -1,4 +1,4 @@
-/** The part of the contract about standbys: nodes that follow a cluster at a distance (`server/standby/`). */
+/** The part of the contract about standbys: nodes that follow a cluster at a distance (`server/features/standby/`). */
 
 import type { Index, Term } from "../raft/entry.ts";
 import type { MemberInfo } from "./cluster.ts";

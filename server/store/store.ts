@@ -2,7 +2,7 @@
  * The contract of a store: everything that the prompt, the commands and the HTTP routes can ask for.
  *
  *     prompt ----------+
- *     commands --------+--> Store --+--> the node in this process   (`server/node-store/`)
+ *     commands --------+--> Store --+--> the node in this process   (`server/replica/requests/`)
  *     HTTP routes -----+            +--> another node, over HTTP
  *
  * Callers do not know which of the two they use. Rules for both:
@@ -33,8 +33,11 @@ import type { TokenPort } from "./tokens.ts";
 import type { TraceAnswer } from "./trace.ts";
 import type { WatchAnswer, WatchOptions } from "./watching.ts";
 import type { Index, NodeId, Term } from "../raft/entry.ts";
-import type { Row } from "../commands/row.ts";
-import type { TransactionOperationResult, TransactionCommand } from "../commands/transaction.ts";
+import type { Row } from "../state/commands/row.ts";
+import type {
+  TransactionOperationResult,
+  TransactionCommand,
+} from "../state/commands/transaction.ts";
 
 export interface Store extends ClusterPort {
   /** Leases, locks and elections. */

@@ -7,7 +7,7 @@
 import type { Failure, Result } from "./failure.ts";
 import type { RowSelection } from "./options.ts";
 import type { Index } from "../raft/entry.ts";
-import type { Row } from "../commands/row.ts";
+import type { Row } from "../state/commands/row.ts";
 
 /** Watches one key, or a selection. Without both, all keys. */
 export interface WatchOptions extends RowSelection {

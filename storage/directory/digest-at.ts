@@ -4,7 +4,7 @@
  */
 
 import { index } from "../../server/raft/entry.ts";
-import type { StateDigest } from "../../server/state-machine/port.ts";
+import type { StateDigest } from "../../server/state/keys/port.ts";
 import { ownershipOf } from "../disk/owner.ts";
 import { ReadOnlyDisk } from "../disk/read-only-disk.ts";
 import { RaftLog } from "../log/raft-log.ts";

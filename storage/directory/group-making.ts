@@ -5,11 +5,11 @@
  */
 
 import { encodeConfiguration, type Configuration } from "../../server/raft/configuration.ts";
-import { encodeCommand } from "../../server/commands/command-codec.ts";
-import { frameCommand } from "../../server/commands/command-header.ts";
-import type { TransactionCommand } from "../../server/commands/transaction.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
+import { frameCommand } from "../../server/state/commands/command-header.ts";
+import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { index, nodeId, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
-import type { AppliedState } from "../../server/state-machine/port.ts";
+import type { AppliedState } from "../../server/state/keys/port.ts";
 import { DiskError } from "../disk/disk.ts";
 import type { BackupReader } from "../snapshots/backup-file.ts";
 import type { SqliteDriver } from "../sqlite/port.ts";

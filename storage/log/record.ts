@@ -30,7 +30,7 @@
 import { crc32 } from "node:zlib";
 import { assert, AssertionError, must, unreachable } from "../../server/raft/assert.ts";
 import { index, term, type LogEntry, type EntryKind } from "../../server/raft/entry.ts";
-import { NewerEntry } from "../../server/state-machine/newer-entry.ts";
+import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 
 export const recordHeaderBytes = 48;
 export const recordAlignment = 8;

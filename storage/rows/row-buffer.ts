@@ -3,8 +3,12 @@
  * row is written to the database. After a crash, the changes are applied again from the Raft log.
  */
 
-import { afterEveryKey, compareKeys, type KeyRange } from "../../server/commands/key-range.ts";
-import type { Row } from "../../server/commands/row.ts";
+import {
+  afterEveryKey,
+  compareKeys,
+  type KeyRange,
+} from "../../server/state/commands/key-range.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { RowVersion } from "../tables/state-hash.ts";
 

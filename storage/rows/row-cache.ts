@@ -3,7 +3,7 @@
  * not cached, because copying them takes longer than reading them.
  */
 
-import type { Row } from "../../server/commands/row.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import type { Index } from "../../server/raft/entry.ts";
 import { KeyedRing, type Place } from "./keyed-ring.ts";
 

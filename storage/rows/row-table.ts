@@ -18,12 +18,12 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { KeyRange } from "../../server/commands/key-range.ts";
-import type { Row } from "../../server/commands/row.ts";
+import type { KeyRange } from "../../server/state/commands/key-range.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import { Deadlines } from "../../server/state-machine/deadlines.ts";
-import { LeasedKeys } from "../../server/state-machine/leased-keys.ts";
+import { Deadlines } from "../../server/state/keys/deadlines.ts";
+import { LeasedKeys } from "../../server/state/keys/leased-keys.ts";
 import {
   mergeRows,
   rowOf,
@@ -32,7 +32,7 @@ import {
   type RowChange,
   type Rows,
   type ScanOptions,
-} from "../../server/state-machine/rows.ts";
+} from "../../server/state/keys/rows.ts";
 import { SqliteError, type SqliteDatabase, type SqliteRow } from "../sqlite/port.ts";
 import { BackgroundCheck } from "../tables/background-check.ts";
 import { rowDamage, readRow } from "../tables/row-check.ts";

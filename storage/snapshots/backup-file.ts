@@ -13,7 +13,7 @@ import type {
   RowBatch,
   StateDigest,
   StateView,
-} from "../../server/state-machine/port.ts";
+} from "../../server/state/keys/port.ts";
 import { removeLarge, WriteBack } from "../disk/large-file.ts";
 import {
   SqliteError,

@@ -2,7 +2,7 @@
 
 import type { BackupMaking, BackupStore } from "../../server/ports.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
-import type { StateMachine } from "../../server/state-machine/port.ts";
+import type { StateMachine } from "../../server/state/keys/port.ts";
 import { readFully, type Disk, type DiskFile } from "../disk/disk.ts";
 import { SqliteError, type SqliteDriver } from "../sqlite/port.ts";
 import { BackupWriter } from "./backup-file.ts";

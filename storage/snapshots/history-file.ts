@@ -13,7 +13,7 @@ import type {
   SavedHistory,
   SnapshotValue,
   StateDigest,
-} from "../../server/state-machine/port.ts";
+} from "../../server/state/keys/port.ts";
 import { DiskError, type Disk } from "../disk/disk.ts";
 import { ChunkReader, ChunkWriter, FileSource, type ByteSource } from "./chunk-file.ts";
 import { decodeRows, encodeRows } from "./format.ts";

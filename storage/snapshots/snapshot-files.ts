@@ -22,7 +22,7 @@ import type { SnapshotInfo, SnapshotStore } from "../../server/ports.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import type { StateMachine, StateRecovery, StateView } from "../../server/state-machine/port.ts";
+import type { StateMachine, StateRecovery, StateView } from "../../server/state/keys/port.ts";
 import { DiskError, readFully, writeFully, type Disk, type DiskFile } from "../disk/disk.ts";
 import type { LogBase } from "../log/reset.ts";
 import { SqliteError } from "../sqlite/port.ts";

@@ -2,7 +2,7 @@
 
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";
-import type { AppliedState } from "../../server/state-machine/port.ts";
+import type { AppliedState } from "../../server/state/keys/port.ts";
 import type { StateMeta } from "../tables/schema.ts";
 import { StateHash } from "../tables/state-hash.ts";
 

@@ -4,16 +4,16 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { CommandResult, Query, QueryResult } from "../../server/commands/command.ts";
-import { answerQuery } from "../../server/machines/answer-query.ts";
-import { applyCommand, isRemembered } from "../../server/machines/machines.ts";
+import type { CommandResult, Query, QueryResult } from "../../server/state/commands/command.ts";
+import { answerQuery } from "../../server/state/answer-query.ts";
+import { applyCommand, isRemembered } from "../../server/state/machines.ts";
 import { assert, unreachable } from "../../server/raft/assert.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import type { LogEntry, Index } from "../../server/raft/entry.ts";
-import { WatchedRows, type ChangeSink } from "../../server/state-machine/changes.ts";
-import { NewerEntry } from "../../server/state-machine/newer-entry.ts";
-import type { AppliedState, StateDigest } from "../../server/state-machine/port.ts";
-import type { Rows } from "../../server/state-machine/rows.ts";
+import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
+import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
+import type { AppliedState, StateDigest } from "../../server/state/keys/port.ts";
+import type { Rows } from "../../server/state/keys/rows.ts";
 import { RowTable } from "../rows/row-table.ts";
 import type { SqliteDatabase } from "../sqlite/port.ts";
 import { RequestTable } from "../tables/request-table.ts";

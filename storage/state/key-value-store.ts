@@ -23,18 +23,18 @@
 
 import { renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import type { CommandResult, Query, QueryResult } from "../../server/commands/command.ts";
+import type { CommandResult, Query, QueryResult } from "../../server/state/commands/command.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import { encodeConfiguration } from "../../server/raft/configuration.ts";
 import type { LogEntry, Index } from "../../server/raft/entry.ts";
-import type { ChangeSink } from "../../server/state-machine/changes.ts";
+import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import type {
   AppliedState,
   StateDigest,
   StateMachine,
   StateRecovery,
   StateView,
-} from "../../server/state-machine/port.ts";
+} from "../../server/state/keys/port.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import type { FileDamage } from "../disk/disk.ts";
 import { replaceLarge } from "../disk/large-file.ts";

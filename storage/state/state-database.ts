@@ -7,10 +7,10 @@
  * transaction would block the event loop. Entries are applied and rows are read between the parts.
  */
 
-import type { CommandResult } from "../../server/commands/command.ts";
+import type { CommandResult } from "../../server/state/commands/command.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import { index, type LogEntry, type Index } from "../../server/raft/entry.ts";
-import type { StateView } from "../../server/state-machine/port.ts";
+import type { StateView } from "../../server/state/keys/port.ts";
 import { SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { damageInRow } from "../tables/row-check.ts";
 import {

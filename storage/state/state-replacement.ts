@@ -7,7 +7,7 @@
 import { fdatasyncSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { assert } from "../../server/raft/assert.ts";
-import type { RowBatch, StateRecovery } from "../../server/state-machine/port.ts";
+import type { RowBatch, StateRecovery } from "../../server/state/keys/port.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
 import { removeLarge, WriteBack } from "../disk/large-file.ts";

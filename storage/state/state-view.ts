@@ -19,7 +19,7 @@ import type {
   RowBatch,
   StateDigest,
   StateView,
-} from "../../server/state-machine/port.ts";
+} from "../../server/state/keys/port.ts";
 import { removeLarge } from "../disk/large-file.ts";
 import type { SqliteDatabase, SqliteRow, SqliteStatement, SqliteValue } from "../sqlite/port.ts";
 import type { StateTable } from "../tables/schema.ts";

@@ -8,7 +8,7 @@ import {
   type RequestMark,
   type RequestRecord,
   type RequestStore,
-} from "../../server/state-machine/once.ts";
+} from "../../server/state/keys/once.ts";
 import type { SqliteDatabase, SqliteRow, SqliteStatement, SqliteValue } from "../sqlite/port.ts";
 import { KnownKeys } from "./known-keys.ts";
 import { requestTable, StateDamaged } from "./schema.ts";

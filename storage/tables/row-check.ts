@@ -1,9 +1,9 @@
 /** Reads and verifies rows: one row, or all rows of a database. */
 
-import type { Row } from "../../server/commands/row.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import type { RowBatch, StateDigest } from "../../server/state-machine/port.ts";
-import { rowOf } from "../../server/state-machine/rows.ts";
+import type { RowBatch, StateDigest } from "../../server/state/keys/port.ts";
+import { rowOf } from "../../server/state/keys/rows.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
 import { addRequest, requestDamage } from "./request-table.ts";
 import { StateDamaged, stateTables, userTable, type StateTable } from "./schema.ts";

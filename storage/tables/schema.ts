@@ -28,7 +28,7 @@ import {
 /** Increase this number if the meaning of the tables changes. */
 const formatVersion = 5;
 /**
- * The tables are equal, but the cluster uses features (`server/members/features.ts`). Versions without
+ * The tables are equal, but the cluster uses features (`server/replica/members/features.ts`). Versions without
  * features reject this number, so they never apply entries that they do not understand.
  */
 const featuredFormat = 6;

@@ -4,7 +4,7 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { NewRow } from "../../server/state-machine/rows.ts";
+import type { NewRow } from "../../server/state/keys/rows.ts";
 
 /** Checksum of all columns except the checksum itself, 32 bits. It is stored in the row. */
 export function rowChecksum(

@@ -2,10 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Audit, type AuditEvent, type AuditScope } from "../../server/access/audit.ts";
-import { systemRandom } from "../../cmd/process/system.ts";
-import type { GateOptions } from "../../server/access/gate.ts";
-import { masterTokenOf, newTokenText } from "../../server/access/token-text.ts";
+import { Audit, type AuditEvent, type AuditScope } from "../../server/api/access/audit.ts";
+import { systemRandom } from "../../node/process/system.ts";
+import type { GateOptions } from "../../server/api/access/gate.ts";
+import { masterTokenOf, newTokenText } from "../../server/api/access/token-text.ts";
 import type { Rights } from "../../server/store/tokens.ts";
 import { asJson } from "../server/asker.ts";
 import { MapStore } from "../server/map-store.ts";

@@ -2,15 +2,15 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Gate } from "../../server/access/gate.ts";
-import { masterTokenOf } from "../../server/access/token-text.ts";
-import { transactionOf } from "../../server/commands/transaction.ts";
+import type { Gate } from "../../server/api/access/gate.ts";
+import { masterTokenOf } from "../../server/api/access/token-text.ts";
+import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { Rights } from "../../server/store/tokens.ts";
 import { MapStore } from "../server/map-store.ts";
 import { gateOf } from "../server/raw-http.ts";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import { untilHolds } from "../server/until-holds.ts";
 
 /** A stream for a standby that sends a byte and then waits. */

@@ -1,7 +1,7 @@
 /** Requests that wait for something give up a hundred times earlier than usual. */
 
-import { systemClock, systemRandom } from "../../cmd/process/system.ts";
-import type { JobQueuesOptions } from "../../server/jobs/job-queues.ts";
+import { systemClock, systemRandom } from "../../node/process/system.ts";
+import type { JobQueuesOptions } from "../../server/features/jobs/job-queues.ts";
 import type { Clock } from "../../server/ports.ts";
 
 export const fastClock: Clock = {

@@ -2,9 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
-import { Gate } from "../../server/access/gate.ts";
-import { TokenTable } from "../../server/access/token-table.ts";
+import { systemClock } from "../../node/process/system.ts";
+import { Gate } from "../../server/api/access/gate.ts";
+import { TokenTable } from "../../server/api/access/token-table.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
 import type { Rights } from "../../server/store/tokens.ts";
 import { asJson, client, type Answered } from "../server/asker.ts";

@@ -6,7 +6,7 @@
 import { connect } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { listen } from "../../server/http/server.ts";
+import { listen } from "../../server/api/http/server.ts";
 import { Random } from "../raft/random.ts";
 import { MapStore } from "../server/map-store.ts";
 import { gateOf, listenOptions } from "../server/raw-http.ts";

@@ -5,7 +5,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import type { Rights } from "../../server/store/tokens.ts";
 import { Random } from "../raft/random.ts";
 import { MapStore } from "../server/map-store.ts";

@@ -6,17 +6,17 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemRandom } from "../../cmd/process/system.ts";
-import { Gate } from "../../server/access/gate.ts";
-import { notValid } from "../../server/access/refusals.ts";
+import { systemRandom } from "../../node/process/system.ts";
+import { Gate } from "../../server/api/access/gate.ts";
+import { notValid } from "../../server/api/access/refusals.ts";
 import { defaultLimits } from "../../server/limits.ts";
-import { DenoDatabases } from "../../server/deno/databases.ts";
-import { NodeStore } from "../../server/node-store/node-store.ts";
-import { watchesOf } from "../../server/node-store/watching.ts";
+import { DenoDatabases } from "../../server/features/deno/databases.ts";
+import { NodeStore } from "../../server/app/node-store.ts";
+import { watchesOf } from "../../server/replica/requests/watching.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
-import { knownFeatures } from "../../server/state-machine/known-features.ts";
-import { prefixRange } from "../../server/commands/key-range.ts";
-import { transactionOf } from "../../server/commands/transaction.ts";
+import { knownFeatures } from "../../server/state/keys/known-features.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
+import { transactionOf } from "../../server/state/commands/transaction.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { Random } from "../raft/random.ts";

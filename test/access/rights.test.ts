@@ -3,9 +3,9 @@
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { allows, prefixesMax, rightsIn, type KeyAction } from "../../server/access/rights.ts";
-import { afterEveryKey, compareKeys, firstKey } from "../../server/commands/key-range.ts";
-import { Fields, reading } from "../../server/format/json-fields.ts";
+import { allows, prefixesMax, rightsIn, type KeyAction } from "../../server/api/access/rights.ts";
+import { afterEveryKey, compareKeys, firstKey } from "../../server/state/commands/key-range.ts";
+import { Fields, reading } from "../../server/store/format/json-fields.ts";
 import type { Rights } from "../../server/store/tokens.ts";
 import { Random } from "../raft/random.ts";
 

@@ -2,10 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { notValid } from "../../server/access/refusals.ts";
-import { KnownToken } from "../../server/access/token-table.ts";
-import { hashOf } from "../../server/access/token-text.ts";
-import { noStateHash, withoutKey } from "../../server/node-store/status.ts";
+import { notValid } from "../../server/api/access/refusals.ts";
+import { KnownToken } from "../../server/api/access/token-table.ts";
+import { hashOf } from "../../server/api/access/token-text.ts";
+import { noStateHash, withoutKey } from "../../server/replica/requests/status.ts";
 import { shownValue } from "../../server/store/failure.ts";
 import type { Rights } from "../../server/store/tokens.ts";
 import { SimulatedNodes } from "../server/simulated-nodes.ts";

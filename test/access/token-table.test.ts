@@ -2,20 +2,20 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { hashOf, hasHash, idIn, newTokenText } from "../../server/access/token-text.ts";
+import { hashOf, hasHash, idIn, newTokenText } from "../../server/api/access/token-text.ts";
 import {
   storedTokenIn,
   tokenBytes,
   tokenQueue,
   TokenTable,
-} from "../../server/access/token-table.ts";
-import type { Command } from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { transactionOf } from "../../server/commands/transaction.ts";
+} from "../../server/api/access/token-table.ts";
+import type { Command } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { transactionOf } from "../../server/state/commands/transaction.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import { WatchedRows, type ChangeSink } from "../../server/state-machine/changes.ts";
-import { execute } from "../../server/state-machine/execute.ts";
-import { list } from "../../server/state-machine/listing.ts";
+import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
+import { execute } from "../../server/state/keys/execute.ts";
+import { list } from "../../server/state/keys/listing.ts";
 import { Random } from "../raft/random.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";

@@ -5,7 +5,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { clusterNeeds, type NeedsOf } from "../../server/access/needs.ts";
+import { clusterNeeds, type NeedsOf } from "../../server/api/access/needs.ts";
 import type { ClusterPort } from "../../server/store/cluster.ts";
 import type { Rights } from "../../server/store/tokens.ts";
 import { asJson, client } from "../server/asker.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { WrongTokens } from "../../server/access/wrong-tokens.ts";
+import { WrongTokens } from "../../server/api/access/wrong-tokens.ts";
 
 test("after twenty wrong tokens in a minute, an address has to wait for its end", () => {
   const wrong = new WrongTokens();

@@ -1,6 +1,6 @@
 /** Very many keys in little time: in transactions, as many puts in each as it takes. */
 
-import { operationsMax } from "../../server/commands/transaction.ts";
+import { operationsMax } from "../../server/state/commands/transaction.ts";
 import type { Running } from "./cluster.ts";
 import { keyOf } from "./subject.ts";
 

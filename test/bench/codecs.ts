@@ -6,11 +6,11 @@
  */
 
 import { Decoder, Encoder } from "@msgpack/msgpack";
-import { decodeCommand, encodeCommand } from "../../server/commands/command-codec.ts";
-import { frameCommand } from "../../server/commands/command-header.ts";
-import type { Command, CommandResult } from "../../server/commands/command.ts";
-import { decodeResult, encodeResult } from "../../server/commands/result-codec.ts";
-import { decodePeerMessage, PeerEncoder } from "../../server/peers/peer-codec.ts";
+import { decodeCommand, encodeCommand } from "../../server/state/commands/command-codec.ts";
+import { frameCommand } from "../../server/state/commands/command-header.ts";
+import type { Command, CommandResult } from "../../server/state/commands/command.ts";
+import { decodeResult, encodeResult } from "../../server/state/commands/result-codec.ts";
+import { decodePeerMessage, PeerEncoder } from "../../server/replica/peers/peer-codec.ts";
 import { assert } from "../../server/raft/assert.ts";
 import { index, nodeId, term, type LogEntry } from "../../server/raft/entry.ts";
 import type { Append } from "../../server/raft/message.ts";

@@ -2,7 +2,7 @@
 
 import { benchReport, type BenchReport } from "../../cmd/bench/report.ts";
 import { Load, type LoadOptions } from "../../cmd/bench/load.ts";
-import { systemClock, systemRandom } from "../../cmd/process/system.ts";
+import { systemClock, systemRandom } from "../../node/process/system.ts";
 import type { BenchCluster, Running } from "./cluster.ts";
 import { cpuUs } from "./processor-time.ts";
 

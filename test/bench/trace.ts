@@ -4,11 +4,11 @@
  * so the real cost is lower.
  */
 
-import { systemClock, systemRandom } from "../../cmd/process/system.ts";
+import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import type { LogStore, Network } from "../../server/ports.ts";
 import { index, nodeId, term, type LogEntry, type NodeId } from "../../server/raft/entry.ts";
-import { Tracer } from "../../server/trace/tracer.ts";
+import { Tracer } from "../../server/replica/trace/tracer.ts";
 import { BenchCluster } from "./cluster.ts";
 import { drive } from "./driven.ts";
 

@@ -7,7 +7,7 @@ import { fetcherOf, openKv } from "../../client/adapters/deno-kv.ts";
 import { connect, KvError, type Client } from "../../client/client.ts";
 import { decodeV8 } from "../../client/v8/reader.ts";
 import { encodeV8 } from "../../client/v8/writer.ts";
-import { otherCluster } from "../../server/access/cluster-guard.ts";
+import { otherCluster } from "../../server/api/access/cluster-guard.ts";
 import { untilHolds } from "../server/until-holds.ts";
 import { kvErrorOf } from "./errors.ts";
 import { withStore } from "./store.ts";

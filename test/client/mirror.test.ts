@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client, type Entry, type KvError } from "../../client/client.ts";
 import type { Mirror, MirrorChange } from "../../client/client.ts";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import { Random } from "../raft/random.ts";
 import type { MapStore } from "../server/map-store.ts";
 import { serveRows } from "../server/raw-http.ts";

@@ -6,7 +6,7 @@ import { json, type Client, type connect, type Job, type Jobs } from "../../clie
 import type { Series, Transaction } from "../../client/client.ts";
 import type { ObjectRows } from "../../client/objects/kind.ts";
 import type { optionNames } from "../../client/requests/option-names.ts";
-import type { Service } from "../../service/service.ts";
+import type { Service } from "../../node/service/service.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem } from "./fake-server.ts";
 

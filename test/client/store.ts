@@ -1,7 +1,7 @@
 /** A client of a server in this process, whose keys are in a map. */
 
 import { connect, type Client } from "../../client/client.ts";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import type { MapStore } from "../server/map-store.ts";
 import { serveRows } from "../server/raw-http.ts";
 

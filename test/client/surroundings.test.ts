@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
-import { createCertificate } from "../../server/certificates/certificate.ts";
+import { createCertificate } from "../../server/socket/certificates/certificate.ts";
 import { currentRuntime, runtimeCommand } from "../harness/run-file.ts";
 import { kvErrorOf } from "./errors.ts";
 import { withStore } from "./store.ts";

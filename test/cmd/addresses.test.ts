@@ -2,8 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { parseEndpoints } from "../../cmd/command-line/endpoints.ts";
-import { HttpTransport } from "../../cmd/remote/http-transport.ts";
+import { parseEndpoints } from "../../node/config/endpoints.ts";
+import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { serveRows } from "../server/raw-http.ts";
 
 test("a URL without a port has the port of its scheme", () => {

@@ -7,7 +7,7 @@ import {
   requireUtf8,
   type KnownFlags,
 } from "../../cmd/command-line/arguments.ts";
-import { UsageError } from "../../cmd/process/exit.ts";
+import { UsageError } from "../../node/process/exit.ts";
 
 const flags: KnownFlags = {
   values: new Set(["data-dir", "output"]),

@@ -7,10 +7,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { CertificateFiles } from "../../node/certificate-files.ts";
 import { plainOptions } from "../../node/plain-port.ts";
-import { isReadOnly } from "../../cmd/process/private-file.ts";
-import { systemRandom } from "../../cmd/process/system.ts";
-import { createCertificate } from "../../server/certificates/certificate.ts";
-import type { ListenOptions } from "../../server/http/server.ts";
+import { isReadOnly } from "../../node/process/private-file.ts";
+import { systemRandom } from "../../node/process/system.ts";
+import { createCertificate } from "../../server/socket/certificates/certificate.ts";
+import type { ListenOptions } from "../../server/api/http/server.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { KeyPair } from "../../server/socket/socket.ts";
 

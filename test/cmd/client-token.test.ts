@@ -2,8 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { readClientToken } from "../../cmd/command-line/client-token.ts";
-import { UsageError } from "../../cmd/process/exit.ts";
+import { readClientToken } from "../../node/config/client-token.ts";
+import { UsageError } from "../../node/process/exit.ts";
 
 const token = `kv_0123456789ab_${"S".repeat(43)}`;
 

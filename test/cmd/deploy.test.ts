@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { unknownVariables } from "../../cmd/command-line/environment.ts";
+import { unknownVariables } from "../../node/config/environment.ts";
 import { commands } from "../../cmd/commands.ts";
 import { root } from "../e2e/executable.ts";
 

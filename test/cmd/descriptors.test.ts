@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connectionsWithin } from "../../cmd/process/descriptors.ts";
+import { connectionsWithin } from "../../node/process/descriptors.ts";
 
 test("as many connections as wanted, or as the descriptors allow", () => {
   assert.is(connectionsWithin(10_000, 1 << 20), 10_000);

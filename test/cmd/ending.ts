@@ -1,6 +1,6 @@
 /** Writes to the database it is given, and ends as a node does that can promise nothing more. */
 
-import { endAtOnce, exitCodes } from "../../cmd/process/exit.ts";
+import { endAtOnce, exitCodes } from "../../node/process/exit.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 
 const [, , path = ""] = process.argv;

@@ -2,10 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { UsageError, StartError } from "../../cmd/process/exit.ts";
-import { fatalMessage } from "../../cmd/process/fatal-error.ts";
+import { UsageError, StartError } from "../../node/process/exit.ts";
+import { fatalMessage } from "../../node/process/fatal-error.ts";
 import { index } from "../../server/raft/entry.ts";
-import { NewerEntry } from "../../server/state-machine/newer-entry.ts";
+import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import { SqliteMissing } from "../../storage/sqlite/open.ts";
 import { StateMoved } from "../../storage/state/state-files.ts";

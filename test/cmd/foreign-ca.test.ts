@@ -15,9 +15,9 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { runCert } from "../../cmd/certificates/cert.ts";
-import { StartError } from "../../cmd/process/exit.ts";
-import { limitsNames } from "../../server/certificates/certificate.ts";
-import { bits, partsOf, sequence } from "../../server/certificates/der.ts";
+import { StartError } from "../../node/process/exit.ts";
+import { limitsNames } from "../../server/socket/certificates/certificate.ts";
+import { bits, partsOf, sequence } from "../../server/socket/certificates/der.ts";
 import { skipped } from "../harness/skipped.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kv-ca-"));

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { commandHelp } from "../../cmd/commands.ts";
-import { requireRuntime } from "../../cmd/process/version.ts";
+import { requireRuntime } from "../../node/process/version.ts";
 
 test("touch says that its time is needed, in either place", () => {
   assert.match(commandHelp("touch"), /needs \[time\] or --ttl/);

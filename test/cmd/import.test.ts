@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { UsageError } from "../../cmd/process/exit.ts";
+import { UsageError } from "../../node/process/exit.ts";
 import { BatchWriter, StoreRefused } from "../../cmd/transfer/batches.ts";
 import { lineOf, type Put } from "../../cmd/transfer/entry.ts";
 import { runImport } from "../../cmd/transfer/import.ts";

@@ -2,13 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { UsageError } from "../../cmd/process/exit.ts";
-import { parseEndpoints } from "../../cmd/command-line/endpoints.ts";
-import {
-  nodeConfig,
-  type NodeConfig,
-  type NodeFlagValues,
-} from "../../cmd/command-line/node-config.ts";
+import { UsageError } from "../../node/process/exit.ts";
+import { parseEndpoints } from "../../node/config/endpoints.ts";
+import { nodeConfig, type NodeConfig, type NodeFlagValues } from "../../node/config/node-config.ts";
 
 function config(flags: NodeFlagValues, environment: Record<string, string> = {}): NodeConfig {
   return nodeConfig({ nodeid: "1", ...flags }, { prompt: false, bootstrap: false, environment });

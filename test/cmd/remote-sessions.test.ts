@@ -2,14 +2,14 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import type { Client } from "../../client/client.ts";
 import { RemoteSessions } from "../../cmd/remote/remote-sessions.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import type { LeaderEvent } from "../../server/store/sessions.ts";
 import { MapStore } from "../server/map-store.ts";
 import { listenOptions } from "../server/raw-http.ts";
-import { listen } from "../../server/http/server.ts";
+import { listen } from "../../server/api/http/server.ts";
 
 async function scene() {
   const store = new MapStore();

@@ -4,7 +4,7 @@ import { createServer, type Socket } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import { patientStore } from "../../cmd/transfer/patient-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { parseSecrets, readSecrets } from "../../cmd/command-line/secrets.ts";
+import { parseSecrets, readSecrets } from "../../node/config/secrets.ts";
 import { safeForSecrets } from "../../cmd/command-line/master-token.ts";
 import { SecretFile } from "../../node/secret-file.ts";
-import { UsageError } from "../../cmd/process/exit.ts";
+import { UsageError } from "../../node/process/exit.ts";
 import { must } from "../../server/raft/assert.ts";
 
 const generated = "Zk3vJq8mUeQ1yT5pLx7w_R2sNdA9cHbF-4oGiK6tMzE";

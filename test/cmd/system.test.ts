@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 
 const deadlineMs = 10_000;
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { readPrivateFile } from "../../cmd/process/private-file.ts";
+import { readPrivateFile } from "../../node/process/private-file.ts";
 import { syncDirectory } from "../../storage/disk/directory-sync.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kv-windows-"));

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { withQuery } from "../../console/api.ts";
 import { folderParts } from "../../console/keys.ts";
-import { parseQuery } from "../../server/routes/query.ts";
+import { parseQuery } from "../../server/api/query.ts";
 
 const oddKeys = [
   "a//b",

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { test } from "uvu";
-import { masterTokenOf } from "../../server/access/token-text.ts";
+import { masterTokenOf } from "../../server/api/access/token-text.ts";
 import { Cluster } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";

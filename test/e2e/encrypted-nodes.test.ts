@@ -6,7 +6,7 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { masterTokenOf } from "../../server/access/token-text.ts";
+import { masterTokenOf } from "../../server/api/access/token-text.ts";
 import { Cluster } from "./cluster.ts";
 import { type Scope, scenario } from "./scope.ts";
 import { inTime, pauseFor, until } from "./wait.ts";

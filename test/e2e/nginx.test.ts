@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { keyBytesMax, valueBytesMax } from "../../server/commands/row.ts";
+import { keyBytesMax, valueBytesMax } from "../../server/state/commands/row.ts";
 import { skipped } from "../harness/skipped.ts";
 import { Cluster, formationMs, kvPath } from "./cluster.ts";
 import { root } from "./executable.ts";

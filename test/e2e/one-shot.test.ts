@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import { serveRows } from "../server/raw-http.ts";
 import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";

@@ -19,7 +19,7 @@ scenario("the source calls no function of JavaScript that Node.js 20 lacks", asy
   const directory = scope.temporaryDirectory();
   // The types of the runtimes would bring the newest language with them.
   const compilerOptions = { lib: ["es2023", "dom", "dom.iterable", ...laterTypes], types: [] };
-  const include = ["client", "cmd", "lab", "node", "service"].map((name) => join(root, name));
+  const include = ["client", "cmd", "lab", "node"].map((name) => join(root, name));
   const project = { extends: join(root, "tsconfig.json"), compilerOptions, include };
   writeFileSync(join(directory, "control.ts"), "Object.groupBy([], String);");
   include.push("control.ts");

@@ -290,13 +290,13 @@ scenario("a folder that is linked works without a build", async (scope) => {
 scenario("the command of a folder that is not built says what to do", async (scope) => {
   const folder = scope.temporaryDirectory();
   await mustRun(scope, folder, ["git", "clone", "--quiet", installed().source, "."]);
-  const { code, output } = await finish(scope, folder, [".ci/kv.js", "--version"]);
+  const { code, output } = await finish(scope, folder, ["cmd/bin.js", "--version"]);
   assert.is(code, 1);
   assert.match(output, /^kv: .* is not built; run `npm run build` there, and start its `.\/kv`\n$/);
 });
 
 scenario("a package whose name is taken is not published", async (scope) => {
-  const check = ["node", ".ci/package.ts", "--check-name"];
+  const check = ["node", "scripts/package.ts", "--check-name"];
   const taken = await finish(scope, root, ["env", "-u", "npm_config_registry", ...check]);
   assert.is(taken.code, 1);
   assert.match(
@@ -308,7 +308,7 @@ scenario("a package whose name is taken is not published", async (scope) => {
 });
 
 scenario("a release for an unknown platform names the known ones", async (scope) => {
-  const { code, output } = await finish(scope, root, ["node", ".ci/release.ts", "plan9"]);
+  const { code, output } = await finish(scope, root, ["node", "scripts/release.ts", "plan9"]);
   assert.is(code, 2);
   assert.match(output, /^release: there is no platform "plan9"; there are linux-x64, .*\n$/);
 });
@@ -357,7 +357,7 @@ scenario("a renamed package is released twice, and its archive is named rightly"
   await mustRun(scope, source, ["npm", "pkg", "delete", "scripts.prepack"]);
   await mustRun(scope, source, ["npm", "pkg", "set", "name=@example/kv"]);
   for (const _ of ["first", "second"]) {
-    const printed = await mustRun(scope, source, ["node", ".ci/release.ts", "package"]);
+    const printed = await mustRun(scope, source, ["node", "scripts/release.ts", "package"]);
     assert.is(printed, `release/example-kv-${version}.tgz\nrelease/SHA256SUMS\n`);
   }
 });

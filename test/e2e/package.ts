@@ -12,7 +12,6 @@ import { inTime } from "./wait.ts";
 /** What the package is made from. */
 const sourceNames = [
   ...[
-    ".ci",
     ".gitignore",
     "client",
     "cmd",
@@ -22,7 +21,7 @@ const sourceNames = [
     "node",
     "repl",
     "server",
-    "service",
+    "scripts",
     "storage",
   ],
   ...["LICENSE", "README.md", "package.json", "package-lock.json", "tsconfig.json"],

@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createCertificate } from "../../server/certificates/certificate.ts";
+import { createCertificate } from "../../server/socket/certificates/certificate.ts";
 import { Cluster } from "./cluster.ts";
 import type { ProgramForm } from "./executable.ts";
 import { freePorts } from "./ports.ts";

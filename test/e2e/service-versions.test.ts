@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { object, serve, type Service } from "../../service/service.ts";
+import { object, serve, type Service } from "../../node/service/service.ts";
 import { Cluster, electionMs } from "./cluster.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";

@@ -6,7 +6,7 @@
 import { Worker } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { object, serve } from "../../service/service.ts";
+import { object, serve } from "../../node/service/service.ts";
 import { freeCluster } from "../node/embedded-nodes.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";

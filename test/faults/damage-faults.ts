@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 import * as assert from "uvu/assert";
-import { exitCodes } from "../../cmd/process/exit.ts";
+import { exitCodes } from "../../node/process/exit.ts";
 import type { ClusterNode } from "../e2e/cluster.ts";
 import {
   databaseFile,

@@ -1,8 +1,8 @@
 /** Reads from the first bytes of a peer connection which node has dialled. */
 
-import { nonceBytes } from "../../server/peers/handshake-bytes.ts";
+import { nonceBytes } from "../../server/replica/peers/handshake-bytes.ts";
 
-/** Magic, protocol version, nonce: see `server/peers/handshake.ts`. */
+/** Magic, protocol version, nonce: see `server/replica/peers/handshake.ts`. */
 const helloBytes = 4 + 2 + nonceBytes;
 /** More than any identity has: whoever sends more without a name is not a node. */
 const lookedAtMax = 16 << 10;

@@ -1,7 +1,7 @@
 /** Batches of any bytes: each is executed as its first line says, or refused, and then nothing was done. */
 
 import * as assert from "uvu/assert";
-import { keyBytesMax } from "../../server/commands/row.ts";
+import { keyBytesMax } from "../../server/state/commands/row.ts";
 import { client } from "../server/asker.ts";
 import type { Tape } from "./tape.ts";
 

@@ -4,14 +4,14 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { LiteralArguments, type KnownFlags } from "../../cmd/command-line/arguments.ts";
-import { UsageError } from "../../cmd/process/exit.ts";
+import { UsageError } from "../../node/process/exit.ts";
 import {
   nodeConfig,
   nodeFlags,
   type NodeFlag,
   type NodeFlagValues,
-} from "../../cmd/command-line/node-config.ts";
-import { fatalMessage } from "../../cmd/process/fatal-error.ts";
+} from "../../node/config/node-config.ts";
+import { fatalMessage } from "../../node/process/fatal-error.ts";
 import { currentRuntime, runtimeCommand } from "../harness/run-file.ts";
 import type { Tape } from "./tape.ts";
 

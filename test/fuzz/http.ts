@@ -1,8 +1,8 @@
 /** The HTTP application asked without a network: any method, target, header and body. */
 
 import * as assert from "uvu/assert";
-import { isWrite } from "../../server/http/answer.ts";
-import { keyBytesMax, valueBytesMax } from "../../server/commands/row.ts";
+import { isWrite } from "../../server/api/http/answer.ts";
+import { keyBytesMax, valueBytesMax } from "../../server/state/commands/row.ts";
 import { appOf } from "../server/raw-http.ts";
 import { MapStore } from "../server/map-store.ts";
 import type { Tape } from "./tape.ts";

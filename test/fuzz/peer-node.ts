@@ -5,8 +5,8 @@
  */
 
 import * as assert from "uvu/assert";
-import { payloadBytesMax } from "../../server/peers/frame.ts";
-import { decodePeerMessage } from "../../server/peers/peer-codec.ts";
+import { payloadBytesMax } from "../../server/replica/peers/frame.ts";
+import { decodePeerMessage } from "../../server/replica/peers/peer-codec.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import { configuration, encodeConfiguration } from "../../server/raft/configuration.ts";
 import {
@@ -18,9 +18,9 @@ import {
   type NodeId,
   type Term,
 } from "../../server/raft/entry.ts";
-import { encodeCommand } from "../../server/commands/command-codec.ts";
-import { frameCommand } from "../../server/commands/command-header.ts";
-import { NewerEntry } from "../../server/state-machine/newer-entry.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
+import { frameCommand } from "../../server/state/commands/command-header.ts";
+import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { SimulatedNodes } from "../server/simulated-nodes.ts";
 import { mutate } from "./mutation.ts";
 import { encoded } from "./peer.ts";

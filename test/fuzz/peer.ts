@@ -9,20 +9,20 @@ import {
   frameHeader,
   frameHeaderBytes,
   payloadBytesMax,
-} from "../../server/peers/frame.ts";
+} from "../../server/replica/peers/frame.ts";
 import {
   DialerHandshake,
   type AcceptorOptions,
   type HandshakeStep,
-} from "../../server/peers/handshake.ts";
-import { nonceBytes } from "../../server/peers/handshake-bytes.ts";
-import { Inbound } from "../../server/peers/inbound.ts";
-import { decodePeerMessage, PeerEncoder } from "../../server/peers/peer-codec.ts";
+} from "../../server/replica/peers/handshake.ts";
+import { nonceBytes } from "../../server/replica/peers/handshake-bytes.ts";
+import { Inbound } from "../../server/replica/peers/inbound.ts";
+import { decodePeerMessage, PeerEncoder } from "../../server/replica/peers/peer-codec.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import type { Clock } from "../../server/ports.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import type { RuntimeSocket } from "../../server/socket/socket.ts";
-import { defaultTransportLimits } from "../../server/peers/transport-limits.ts";
+import { defaultTransportLimits } from "../../server/replica/peers/transport-limits.ts";
 import { identityOf } from "../server/peer-identities.ts";
 import { everyPeerMessage } from "../server/peer-messages.ts";
 import { allocations, largestAllocation } from "./allocation.ts";

@@ -21,7 +21,7 @@ import {
   renderLine,
   renderListedValue,
   renderValue,
-} from "../../repl/render/text.ts";
+} from "../../server/store/format/terminal-text.ts";
 import { runTerminal } from "../../repl/repl.ts";
 import { MemoryStore } from "../repl/memory-store.ts";
 import { chunksOf } from "./mutation.ts";

@@ -5,7 +5,7 @@
 
 import { connect } from "node:net";
 import * as assert from "uvu/assert";
-import type { Listener, ListenOptions } from "../../server/http/server.ts";
+import type { Listener, ListenOptions } from "../../server/api/http/server.ts";
 import { MapStore } from "../server/map-store.ts";
 import { listenOptions } from "../server/raw-http.ts";
 import { chunksOf, mutate } from "./mutation.ts";

@@ -6,7 +6,7 @@ import {
   nodesAnswer,
   reportIn,
   type NodeReport,
-} from "../../server/members/node-report.ts";
+} from "../../server/replica/members/node-report.ts";
 import { index, nodeId } from "../../server/raft/entry.ts";
 import type { Status } from "../../server/store/store.ts";
 import { mutate } from "./mutation.ts";

@@ -1,9 +1,12 @@
 /** Values for series as lines of any text: all of them get into the log as they were read, or none. */
 
 import * as assert from "uvu/assert";
-import { decodeSeriesCommand, encodeSeriesCommand } from "../../server/commands/series-codec.ts";
+import {
+  decodeSeriesCommand,
+  encodeSeriesCommand,
+} from "../../server/state/commands/series-codec.ts";
 import { client } from "../server/asker.ts";
-import { seriesValuesInText } from "../../server/series/series-body.ts";
+import { seriesValuesInText } from "../../server/features/series/series-body.ts";
 import type { Tape } from "./tape.ts";
 
 const names = [

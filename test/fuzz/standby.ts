@@ -2,8 +2,8 @@
 
 import * as assert from "uvu/assert";
 import { index, term } from "../../server/raft/entry.ts";
-import { withoutCommitted } from "../../server/standby/delivery-window.ts";
-import { marksMessage, readMarks, readSuspended } from "../../server/standby/marks.ts";
+import { withoutCommitted } from "../../server/features/standby/delivery-window.ts";
+import { marksMessage, readMarks, readSuspended } from "../../server/features/standby/marks.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 

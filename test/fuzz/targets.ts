@@ -1,6 +1,6 @@
 /** Every fuzz target by name. */
 
-import { listen } from "../../server/http/server.ts";
+import { listen } from "../../server/api/http/server.ts";
 import { checkBatch } from "./batch.ts";
 import { checkDeno } from "./deno.ts";
 import * as commandLine from "./command-line.ts";

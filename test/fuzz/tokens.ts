@@ -1,9 +1,9 @@
 /** The stored row of a token, damaged: it is read whole, or not at all. */
 
 import * as assert from "uvu/assert";
-import { allows } from "../../server/access/rights.ts";
-import { storedTokenIn, tokenBytes, tokenNameForm } from "../../server/access/token-table.ts";
-import { hashOf } from "../../server/access/token-text.ts";
+import { allows } from "../../server/api/access/rights.ts";
+import { storedTokenIn, tokenBytes, tokenNameForm } from "../../server/api/access/token-table.ts";
+import { hashOf } from "../../server/api/access/token-text.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 

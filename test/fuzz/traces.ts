@@ -3,13 +3,13 @@
 import * as assert from "uvu/assert";
 import { renderTrace } from "../../repl/render/trace.ts";
 import { index, nodeId, term } from "../../server/raft/entry.ts";
-import { mergedTrace } from "../../server/trace/merged-trace.ts";
+import { mergedTrace } from "../../server/replica/trace/merged-trace.ts";
 import {
   decodeRecordAnswer,
   decodeRecordQuestion,
   encodeRecordAnswer,
   encodeRecordQuestion,
-} from "../../server/trace/trace-codec.ts";
+} from "../../server/replica/trace/trace-codec.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 

@@ -6,7 +6,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SeededRandom } from "../../lab/world/random.ts";
-import { bodyBytesMax } from "../../server/routes/app.ts";
+import { bodyBytesMax } from "../../server/app/app.ts";
 import { documentOf } from "../access/described-operations.ts";
 import { examplePathOf, requestOf } from "../access/valid-requests.ts";
 import { scenario } from "../e2e/scope.ts";

@@ -1,7 +1,7 @@
 /** A cluster of one node in the process of the test. The test can let the time limits of its HTTP port pass. */
 
 import { startNode, type EmbeddedNodeOptions } from "../../node/start-node.ts";
-import { http1Limits } from "../../server/http/http-limits.ts";
+import { http1Limits } from "../../server/api/http/http-limits.ts";
 import { freePorts } from "../e2e/ports.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";

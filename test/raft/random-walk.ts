@@ -7,7 +7,7 @@ import { must } from "../../server/raft/assert.ts";
 import { configuration, type Configuration } from "../../server/raft/configuration.ts";
 import { index, nodeId } from "../../server/raft/entry.ts";
 import { majority } from "../../server/raft/quorum.ts";
-import { nextStep } from "../../server/members/member-change.ts";
+import { nextStep } from "../../server/replica/members/member-change.ts";
 import type { Raft } from "../../server/raft/raft.ts";
 import { afterPromotion } from "../../lab/checks/electorates.ts";
 import { RaftCluster, flightText, type TestNode } from "./cluster.ts";

@@ -3,20 +3,20 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { fingerprintBytes, type Command } from "../../server/commands/command.ts";
-import { valueBytesMax, type Row } from "../../server/commands/row.ts";
-import { prefixRange } from "../../server/commands/key-range.ts";
-import { rejectionReasons } from "../../server/commands/rejection.ts";
-import { decodeResult } from "../../server/commands/result-codec.ts";
+import { fingerprintBytes, type Command } from "../../server/state/commands/command.ts";
+import { valueBytesMax, type Row } from "../../server/state/commands/row.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
+import { rejectionReasons } from "../../server/state/commands/rejection.ts";
+import { decodeResult } from "../../server/state/commands/result-codec.ts";
 import {
   type TransactionOperation,
   leasedKeysMax,
   leaseKeysMax,
-} from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/transaction.ts";
 import { index } from "../../server/raft/entry.ts";
-import { deadlinesMax } from "../../server/state-machine/deadlines.ts";
-import { execute } from "../../server/state-machine/execute.ts";
-import { rowOf } from "../../server/state-machine/rows.ts";
+import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
+import { execute } from "../../server/state/keys/execute.ts";
+import { rowOf } from "../../server/state/keys/rows.ts";
 import { scenario } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
@@ -117,7 +117,7 @@ scenario(
     const load = async (path: string): Promise<typeof present> =>
       (await import(join(source, path))) as typeof present;
     const released = {
-      ...(await load("server/state-machine/execute.ts")),
+      ...(await load("server/state/keys/execute.ts")),
       ...(await load("test/server/map-rows.ts")),
       ...(await load("test/server/map-requests.ts")),
     };

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { knownFeatures } from "../../server/state-machine/known-features.ts";
+import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import { commandLineOf, releases, root } from "../e2e/executable.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { type Scope, scenario, shared } from "../e2e/scope.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { rangeRowsMax } from "../../server/commands/transaction.ts";
+import { rangeRowsMax } from "../../server/state/commands/transaction.ts";
 import { index } from "../../server/raft/entry.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { MemoryStore } from "./memory-store.ts";

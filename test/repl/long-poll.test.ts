@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import type { Failure } from "../../server/store/failure.ts";

@@ -15,7 +15,7 @@ import type {
   MembersAnswer,
   MemberChange,
 } from "../../server/store/cluster.ts";
-import { JobIds, JobQueues } from "../../server/jobs/job-queues.ts";
+import { JobIds, JobQueues } from "../../server/features/jobs/job-queues.ts";
 import type { JobAccess, JobStore } from "../../server/store/jobs.ts";
 import type { TraceAnswer } from "../../server/store/trace.ts";
 import { exampleTrace } from "../server/example-trace.ts";

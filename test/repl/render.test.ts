@@ -17,8 +17,8 @@ import {
   renderKey,
   renderListedValue,
   renderValue,
-} from "../../repl/render/text.ts";
-import type { Row } from "../../server/commands/row.ts";
+} from "../../server/store/format/terminal-text.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import { must } from "../../server/raft/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import { exampleStatus } from "./memory-store.ts";

@@ -2,10 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import { executeLine } from "../../repl/execute/execute.ts";
 import { index } from "../../server/raft/entry.ts";
-import type { Mode } from "../../repl/render/mode.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
 import type {
   WatchBatches,
   WatchEvent,

@@ -2,12 +2,19 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { encodeCommand } from "../../server/commands/command-codec.ts";
-import { frameCommand, machineIn, machineNumbers } from "../../server/commands/command-header.ts";
-import { decodeSeriesCommand, encodeSeriesCommand } from "../../server/commands/series-codec.ts";
-import { bucketOf, type SeriesCommand } from "../../server/commands/series.ts";
-import { machines } from "../../server/machines/machines.ts";
-import { levelsKey } from "../../server/machines/series-levels.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
+import {
+  frameCommand,
+  machineIn,
+  machineNumbers,
+} from "../../server/state/commands/command-header.ts";
+import {
+  decodeSeriesCommand,
+  encodeSeriesCommand,
+} from "../../server/state/commands/series-codec.ts";
+import { bucketOf, type SeriesCommand } from "../../server/state/commands/series.ts";
+import { machines } from "../../server/state/machines.ts";
+import { levelsKey } from "../../server/state/series/series-levels.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
 import { RowsMachine } from "../server/rows-machine.ts";
 import { SimulatedNodes } from "../server/simulated-nodes.ts";

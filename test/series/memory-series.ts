@@ -1,12 +1,12 @@
 /** Series over rows in memory, with a clock that the test sets. */
 
 import { MapRows } from "../../lab/state/map-rows.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { answerQuery } from "../../server/machines/answer-query.ts";
-import { runSeriesCommand } from "../../server/machines/series.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { answerQuery } from "../../server/state/answer-query.ts";
+import { runSeriesCommand } from "../../server/state/series/series.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import { NodeSeries } from "../../server/series/node-series.ts";
+import { NodeSeries } from "../../server/features/series/node-series.ts";
 import type { SeriesReading } from "../../server/store/series.ts";
 
 export class MemorySeries {

@@ -3,9 +3,13 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SeededRandom } from "../../lab/world/random.ts";
-import { bucketOf, type SeriesPoint, type SeriesValue } from "../../server/commands/series.ts";
+import {
+  bucketOf,
+  type SeriesPoint,
+  type SeriesValue,
+} from "../../server/state/commands/series.ts";
 import { must } from "../../server/raft/assert.ts";
-import { levels } from "../../server/machines/series-levels.ts";
+import { levels } from "../../server/state/series/series-levels.ts";
 import { MemorySeries } from "./memory-series.ts";
 
 const minuteMs = 60_000;

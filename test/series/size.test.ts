@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { frameCommand, machineNumbers } from "../../server/commands/command-header.ts";
-import { encodeSeriesCommand } from "../../server/commands/series-codec.ts";
-import { bucketOf, seriesValuesMax, type SeriesValue } from "../../server/commands/series.ts";
-import { levels } from "../../server/machines/series-levels.ts";
+import { frameCommand, machineNumbers } from "../../server/state/commands/command-header.ts";
+import { encodeSeriesCommand } from "../../server/state/commands/series-codec.ts";
+import { bucketOf, seriesValuesMax, type SeriesValue } from "../../server/state/commands/series.ts";
+import { levels } from "../../server/state/series/series-levels.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import { Scene } from "../storage/store-scene.ts";
 

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { AdmissionLimit, admissionLimits } from "../../server/http/admission-limit.ts";
+import { AdmissionLimit, admissionLimits } from "../../server/api/http/admission-limit.ts";
 
 interface Server {
   /** Requests that it finishes in a millisecond, one after the other. */

@@ -2,10 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
-import { Admission, laneOf, type Lane } from "../../server/http/admission.ts";
-import { admissionLimits } from "../../server/http/admission-limit.ts";
-import { listen } from "../../server/http/server.ts";
+import { systemClock } from "../../node/process/system.ts";
+import { Admission, laneOf, type Lane } from "../../server/api/http/admission.ts";
+import { admissionLimits } from "../../server/api/http/admission-limit.ts";
+import { listen } from "../../server/api/http/server.ts";
 import { MapStore } from "./map-store.ts";
 import { exchange, listenOptions, RawConnection, requestText, statusOfText } from "./raw-http.ts";
 import { untilHolds } from "./until-holds.ts";

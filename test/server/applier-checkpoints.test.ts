@@ -2,13 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Applier } from "../../server/node/applier.ts";
-import type { DiskMonitor } from "../../server/node/disk-monitor.ts";
+import { Applier } from "../../server/replica/loop/applier.ts";
+import type { DiskMonitor } from "../../server/replica/loop/disk-monitor.ts";
 import { defaultLimits } from "../../server/limits.ts";
-import type { AppliedMarks } from "../../server/node/replica-comparison.ts";
+import type { AppliedMarks } from "../../server/replica/loop/replica-comparison.ts";
 import { index, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import type { Raft } from "../../server/raft/raft.ts";
-import type { StateMachine } from "../../server/state-machine/port.ts";
+import type { StateMachine } from "../../server/state/keys/port.ts";
 
 const limits = { ...defaultLimits, flushBytes: 100, checkpointBytes: 1_000 };
 

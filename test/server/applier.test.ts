@@ -2,11 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Applier, type ApplierOptions } from "../../server/node/applier.ts";
+import { Applier, type ApplierOptions } from "../../server/replica/loop/applier.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { index, term, type LogEntry } from "../../server/raft/entry.ts";
-import type { CommandResult } from "../../server/commands/command.ts";
-import { expiredPerEntry } from "../../server/state-machine/deadlines.ts";
+import type { CommandResult } from "../../server/state/commands/command.ts";
+import { expiredPerEntry } from "../../server/state/keys/deadlines.ts";
 
 const noBytes = new Uint8Array();
 

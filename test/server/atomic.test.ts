@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { valueBytesMax } from "../../server/commands/row.ts";
+import { valueBytesMax } from "../../server/state/commands/row.ts";
 import { client } from "./asker.ts";
 
 test("a counter begins at nothing and tells its value", async () => {

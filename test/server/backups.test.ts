@@ -2,8 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Backups } from "../../server/node-store/backups.ts";
-import type { Node } from "../../server/node/node.ts";
+import { Backups } from "../../server/replica/requests/backups.ts";
+import type { Node } from "../../server/replica/loop/node.ts";
 import type { Room } from "../../server/peer-message.ts";
 import type { BackupMaking } from "../../server/ports.ts";
 import { appOf, gateOf } from "./raw-http.ts";

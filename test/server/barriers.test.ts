@@ -2,8 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { PendingCalls } from "../../server/access/pending-calls.ts";
-import { barrierMs } from "../../server/members/barriers.ts";
+import { PendingCalls } from "../../server/api/access/pending-calls.ts";
+import { barrierMs } from "../../server/replica/members/barriers.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { ObjectAnswer } from "../../server/store/objects.ts";
 import { SimulatedNodes } from "./simulated-nodes.ts";

@@ -2,9 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { keyBytesMax } from "../../server/commands/row.ts";
+import { keyBytesMax } from "../../server/state/commands/row.ts";
 import { defaultLimits } from "../../server/limits.ts";
-import { readRows } from "../../server/node-store/many-rows.ts";
+import { readRows } from "../../server/replica/requests/many-rows.ts";
 import type { Index } from "../../server/raft/entry.ts";
 import { client, type Answered } from "./asker.ts";
 import { exchange, requestText, serveRows, statusOfText } from "./raw-http.ts";

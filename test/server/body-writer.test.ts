@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { BodyWriter } from "../../server/http/body-writer.ts";
+import { BodyWriter } from "../../server/api/http/body-writer.ts";
 
 test("waiting for a slow client leaves nothing on the source, which may live for months", async () => {
   let parts = 100;

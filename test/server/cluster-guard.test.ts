@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { createDirect } from "../../server/routes/app.ts";
+import { createDirect } from "../../server/app/app.ts";
 import { client } from "./asker.ts";
 import { MapStore } from "./map-store.ts";
 import { optionsOf } from "./raw-http.ts";

@@ -4,30 +4,38 @@ import { decode, encode } from "@msgpack/msgpack";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index, nodeId } from "../../server/raft/entry.ts";
-import { decodeCommand, encodeCommand, takesRoom } from "../../server/commands/command-codec.ts";
+import {
+  decodeCommand,
+  encodeCommand,
+  takesRoom,
+} from "../../server/state/commands/command-codec.ts";
 import {
   commandBytes,
   commandHeaderBytes,
   frameCommand,
   readCommandHeader,
-} from "../../server/commands/command-header.ts";
+} from "../../server/state/commands/command-header.ts";
 import {
   fingerprintBytes,
   type Command,
   type CommandResult,
   type PlainCommand,
-} from "../../server/commands/command.ts";
-import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "../../server/commands/row.ts";
-import { afterEveryKey } from "../../server/commands/key-range.ts";
-import { decodeResult, encodeResult } from "../../server/commands/result-codec.ts";
-import { rejectionReasons } from "../../server/commands/rejection.ts";
-import { rowOf } from "../../server/state-machine/rows.ts";
+} from "../../server/state/commands/command.ts";
+import {
+  contentTypeBytesMax,
+  keyBytesMax,
+  valueBytesMax,
+} from "../../server/state/commands/row.ts";
+import { afterEveryKey } from "../../server/state/commands/key-range.ts";
+import { decodeResult, encodeResult } from "../../server/state/commands/result-codec.ts";
+import { rejectionReasons } from "../../server/state/commands/rejection.ts";
+import { rowOf } from "../../server/state/keys/rows.ts";
 import {
   operationsMax,
   type TransactionOperationResult,
   type TransactionCommand,
   transactionOf,
-} from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/transaction.ts";
 import { Random } from "../raft/random.ts";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { compactionTarget, isAheadOfLog } from "../../server/snapshots/compaction.ts";
+import { compactionTarget, isAheadOfLog } from "../../server/replica/snapshots/compaction.ts";
 import type { LogStore } from "../../server/ports.ts";
 import { index } from "../../server/raft/entry.ts";
 

@@ -6,9 +6,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
-import { listen } from "../../server/http/server.ts";
-import { frameHeaderBytes } from "../../server/peers/frame.ts";
-import { PeerEncoder } from "../../server/peers/peer-codec.ts";
+import { listen } from "../../server/api/http/server.ts";
+import { frameHeaderBytes } from "../../server/replica/peers/frame.ts";
+import { PeerEncoder } from "../../server/replica/peers/peer-codec.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { MapStore } from "./map-store.ts";
 import { listenOptions } from "./raw-http.ts";

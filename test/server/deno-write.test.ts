@@ -3,7 +3,11 @@
 import { serialize } from "node:v8";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { decodeCommand, encodeCommand, takesRoom } from "../../server/commands/command-codec.ts";
+import {
+  decodeCommand,
+  encodeCommand,
+  takesRoom,
+} from "../../server/state/commands/command-codec.ts";
 import {
   denoPrefix,
   versionstampText,
@@ -11,12 +15,12 @@ import {
   type DenoValue,
   type DenoWriteCommand,
   type DenoWriteResult,
-} from "../../server/commands/deno-write.ts";
-import { decodeResult, encodeResult } from "../../server/commands/result-codec.ts";
-import type { Row } from "../../server/commands/row.ts";
+} from "../../server/state/commands/deno-write.ts";
+import { decodeResult, encodeResult } from "../../server/state/commands/result-codec.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import { index } from "../../server/raft/entry.ts";
-import { writeDeno } from "../../server/state-machine/deno-execution.ts";
-import { readV8Number, writeV8Number } from "../../server/state-machine/v8-number.ts";
+import { writeDeno } from "../../server/state/keys/deno-execution.ts";
+import { readV8Number, writeV8Number } from "../../server/state/keys/v8-number.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 import { Random } from "../raft/random.ts";
 

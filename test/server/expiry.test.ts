@@ -2,9 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Expiry, type ExpiryOptions } from "../../server/node/expiry.ts";
-import { expiredPerEntry } from "../../server/state-machine/deadlines.ts";
-import type { WriteAnswer } from "../../server/node/pending-writes.ts";
+import { Expiry, type ExpiryOptions } from "../../server/replica/loop/expiry.ts";
+import { expiredPerEntry } from "../../server/state/keys/deadlines.ts";
+import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 
 /** A leader with so many rows that are due; entries are applied when the test says so. */
 class Scene {

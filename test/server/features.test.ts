@@ -2,10 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { featuresByMember } from "../../server/members/features.ts";
-import { isActive, type Feature } from "../../server/state-machine/known-features.ts";
+import { featuresByMember } from "../../server/replica/members/features.ts";
+import { isActive, type Feature } from "../../server/state/keys/known-features.ts";
 import type { PeerIdentity } from "../../server/peer-identity.ts";
-import { changed, promote, settle } from "../../server/members/member-change.ts";
+import { changed, promote, settle } from "../../server/replica/members/member-change.ts";
 import {
   configuration,
   decodeConfiguration,
@@ -15,7 +15,7 @@ import {
   type Member,
 } from "../../server/raft/configuration.ts";
 import { index, nodeId, type NodeId } from "../../server/raft/entry.ts";
-import { NewerEntry } from "../../server/state-machine/newer-entry.ts";
+import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { SimulatedNodes } from "./simulated-nodes.ts";
 
 const member = (id: number, role: Member["role"] = "voter"): Member => ({

@@ -8,11 +8,14 @@ import {
   formedConfiguration,
   judgePeer,
   type Formed,
-} from "../../server/members/formation.ts";
+} from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/peer-identity.ts";
 import { must } from "../../server/raft/assert.ts";
 import { nodeId } from "../../server/raft/entry.ts";
-import { defaultTransportLimits, formationListenMs } from "../../server/peers/transport-limits.ts";
+import {
+  defaultTransportLimits,
+  formationListenMs,
+} from "../../server/replica/peers/transport-limits.ts";
 
 const place = (id: number) => ({ id: nodeId(id), raft: `r${id}:1`, http: `h${id}:1` });
 const incarnationOf = (id: number): string => `${id}`.repeat(32).slice(0, 32);

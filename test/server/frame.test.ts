@@ -7,7 +7,7 @@ import {
   FrameAssembler,
   frameHeader,
   payloadBytesMax,
-} from "../../server/peers/frame.ts";
+} from "../../server/replica/peers/frame.ts";
 
 const payload = (length: number, seed = 1): Uint8Array =>
   Uint8Array.from({ length }, (_, i) => (i * 31 + seed) & 0xff);

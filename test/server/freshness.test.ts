@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../server/limits.ts";
-import { Freshness } from "../../server/node/freshness.ts";
+import { Freshness } from "../../server/replica/loop/freshness.ts";
 import { index } from "../../server/raft/entry.ts";
 
 function clocked(): { freshness: Freshness; pass: (ms: number) => void } {

@@ -3,9 +3,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../server/limits.ts";
-import type { WriteAnswer } from "../../server/node/pending-writes.ts";
+import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
-import { encodeCommand } from "../../server/commands/command-codec.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { SimulatedNodes } from "./simulated-nodes.ts";
 
 type Call = { answer: WriteAnswer | null };

@@ -9,10 +9,10 @@ import {
   type AcceptorOptions,
   type DialerOptions,
   type HandshakeStep,
-} from "../../server/peers/handshake.ts";
-import { nonceBytes } from "../../server/peers/handshake-bytes.ts";
-import type { PeerRejection } from "../../server/members/rejection-reasons.ts";
-import { judgePeer } from "../../server/members/formation.ts";
+} from "../../server/replica/peers/handshake.ts";
+import { nonceBytes } from "../../server/replica/peers/handshake-bytes.ts";
+import type { PeerRejection } from "../../server/replica/members/rejection-reasons.ts";
+import { judgePeer } from "../../server/replica/members/formation.ts";
 import { must } from "../../server/raft/assert.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import { Random } from "../raft/random.ts";

@@ -8,7 +8,7 @@ import {
   type BodyStep,
   ChunkedReader,
   LengthReader,
-} from "../../server/http/body.ts";
+} from "../../server/api/http/body.ts";
 
 const more: BodyStep = { state: "more" };
 

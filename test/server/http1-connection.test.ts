@@ -3,8 +3,8 @@
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Http1Connection, type ConnectionServices } from "../../server/http/connection.ts";
-import { http1Limits, shownHttp1Limits } from "../../server/http/http-limits.ts";
+import { Http1Connection, type ConnectionServices } from "../../server/api/http/connection.ts";
+import { http1Limits, shownHttp1Limits } from "../../server/api/http/http-limits.ts";
 import type { StreamSocket } from "../../server/socket/socket.ts";
 
 const request = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Head, parseHead } from "../../server/http/head.ts";
+import { type Head, parseHead } from "../../server/api/http/head.ts";
 
 function headOf(text: string): Head {
   const parsed = parseHead(text);

@@ -3,12 +3,12 @@
 import { connect, type ClientHttp2Session, type OutgoingHttpHeaders } from "node:http2";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { admissionLimits } from "../../server/http/admission-limit.ts";
-import { Admission } from "../../server/http/admission.ts";
-import { parseHttp2Head } from "../../server/http/http2-head.ts";
-import { Http2Progress } from "../../server/http/http2-progress.ts";
-import type { Http1Limits } from "../../server/http/http-limits.ts";
-import { listen, type Listener } from "../../server/http/server.ts";
+import { admissionLimits } from "../../server/api/http/admission-limit.ts";
+import { Admission } from "../../server/api/http/admission.ts";
+import { parseHttp2Head } from "../../server/api/http/http2-head.ts";
+import { Http2Progress } from "../../server/api/http/http2-progress.ts";
+import type { Http1Limits } from "../../server/api/http/http-limits.ts";
+import { listen, type Listener } from "../../server/api/http/server.ts";
 import { MapStore } from "./map-store.ts";
 import { gateOf, listenOptions } from "./raw-http.ts";
 import { untilHolds } from "./until-holds.ts";

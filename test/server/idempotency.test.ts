@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { requestKeptMs, requestKnownMs } from "../../server/state-machine/once.ts";
+import { requestKeptMs, requestKnownMs } from "../../server/state/keys/once.ts";
 import { client } from "./asker.ts";
 
 const under = (key: string, body?: string): RequestInit => ({

@@ -2,9 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { valueBytesMax } from "../../server/commands/row.ts";
-import { JobIds, JobQueues } from "../../server/jobs/job-queues.ts";
-import { bodyBytesMax } from "../../server/routes/app.ts";
+import { valueBytesMax } from "../../server/state/commands/row.ts";
+import { JobIds, JobQueues } from "../../server/features/jobs/job-queues.ts";
+import { bodyBytesMax } from "../../server/app/app.ts";
 import type { Rights } from "../../server/store/tokens.ts";
 import { MapStore } from "./map-store.ts";
 import { appOf } from "./raw-http.ts";

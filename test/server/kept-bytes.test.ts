@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { keptBytes } from "../../server/commands/msgpack.ts";
+import { keptBytes } from "../../server/state/commands/msgpack.ts";
 
 const isView = (kept: Uint8Array, data: Uint8Array): boolean => kept.buffer === data.buffer;
 const numbered = (length: number): Uint8Array => Uint8Array.from({ length }, (_, i) => i);

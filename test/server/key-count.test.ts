@@ -2,13 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Row } from "../../server/commands/row.ts";
-import { KeyCounting } from "../../server/node-store/key-counting.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { KeyCounting } from "../../server/replica/requests/key-counting.ts";
 import { index } from "../../server/raft/entry.ts";
-import { WatchedRows } from "../../server/state-machine/changes.ts";
-import { count } from "../../server/state-machine/listing.ts";
+import { WatchedRows } from "../../server/state/keys/changes.ts";
+import { count } from "../../server/state/keys/listing.ts";
 import { defaultLimits } from "../../server/limits.ts";
-import { Watches } from "../../server/watch/watches.ts";
+import { Watches } from "../../server/replica/watch/watches.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 import { VirtualTime } from "./simulated-nodes.ts";
 

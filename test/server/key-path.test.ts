@@ -2,7 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { keyOfPath, pathOfKey, pathOf, queryOf, targetOf } from "../../server/format/key-path.ts";
+import {
+  keyOfPath,
+  pathOfKey,
+  pathOf,
+  queryOf,
+  targetOf,
+} from "../../server/store/format/key-path.ts";
 import { exchange, requestText, serveRows, statusOfText } from "./raw-http.ts";
 
 function keyOf(raw: string): string {

@@ -2,13 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { rejectionCode } from "../../server/commands/rejection.ts";
+import { rejectionCode } from "../../server/state/commands/rejection.ts";
 import { index } from "../../server/raft/entry.ts";
-import { WatchedRows, type RowChanged } from "../../server/state-machine/changes.ts";
-import type { Command, CommandResult } from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { execute } from "../../server/state-machine/execute.ts";
-import { list } from "../../server/state-machine/listing.ts";
+import { WatchedRows, type RowChanged } from "../../server/state/keys/changes.ts";
+import type { Command, CommandResult } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { execute } from "../../server/state/keys/execute.ts";
+import { list } from "../../server/state/keys/listing.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import {
   transactionOf,
@@ -16,7 +16,7 @@ import {
   type TransactionOperation,
   type TransactionOperationResult,
   leaseKeysMax,
-} from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/transaction.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 

@@ -4,9 +4,9 @@ import { request as httpRequest } from "node:http";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../server/limits.ts";
-import type { Head } from "../../server/http/head.ts";
-import { listen } from "../../server/http/server.ts";
-import type { Http1Limits } from "../../server/http/http-limits.ts";
+import type { Head } from "../../server/api/http/head.ts";
+import { listen } from "../../server/api/http/server.ts";
+import type { Http1Limits } from "../../server/api/http/http-limits.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { WatchBatches } from "../../server/store/watching.ts";
 import {
@@ -19,7 +19,7 @@ import {
   statusOfText,
 } from "./raw-http.ts";
 import { MapStore } from "./map-store.ts";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import { untilHolds } from "./until-holds.ts";
 
 const head = "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { LogTime } from "../../server/node/log-time.ts";
+import { LogTime } from "../../server/replica/loop/log-time.ts";
 import type { Clock } from "../../server/ports.ts";
 import { index, term, type LogEntry } from "../../server/raft/entry.ts";
 

@@ -13,9 +13,9 @@ import {
 } from "../../server/store/long-poll.ts";
 import { must } from "../../server/raft/assert.ts";
 import { index } from "../../server/raft/entry.ts";
-import type { RowChanged } from "../../server/state-machine/changes.ts";
-import { openWatch } from "../../server/node-store/watching.ts";
-import { Watches } from "../../server/watch/watches.ts";
+import type { RowChanged } from "../../server/state/keys/changes.ts";
+import { openWatch } from "../../server/replica/requests/watching.ts";
+import { Watches } from "../../server/replica/watch/watches.ts";
 import { VirtualTime } from "./simulated-nodes.ts";
 
 /** A key that had a row at revision 10, which has gone by revision 11. */

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Limits } from "../../server/limits.ts";
-import type { ClusterAnswer, ClusterRequest } from "../../server/members/membership.ts";
+import type { ClusterAnswer, ClusterRequest } from "../../server/replica/members/membership.ts";
 import { memberOf, voters } from "../../server/raft/configuration.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
 import { SimulatedNodes } from "./simulated-nodes.ts";

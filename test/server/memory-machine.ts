@@ -3,8 +3,8 @@
 import { assert } from "../../server/raft/assert.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
-import { commandOf } from "../../server/state-machine/newer-entry.ts";
-import type { ChangeSink } from "../../server/state-machine/changes.ts";
+import { commandOf } from "../../server/state/keys/newer-entry.ts";
+import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import type {
   QueryResult,
   Command,
@@ -13,8 +13,8 @@ import type {
   RefusedResult,
   PutResult,
   DeleteResult,
-} from "../../server/commands/command.ts";
-import type { TransactionOperation } from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/command.ts";
+import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
 import type {
   AppliedState,
   RowBatch,
@@ -23,7 +23,7 @@ import type {
   StateMachine,
   StateRecovery,
   StateView,
-} from "../../server/state-machine/port.ts";
+} from "../../server/state/keys/port.ts";
 import { rowChecksum, StateHash } from "../../storage/tables/state-hash.ts";
 
 interface MemoryRow {

@@ -3,11 +3,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Histogram } from "../../server/histogram.ts";
-import { NodeMeasures } from "../../server/node/node-info.ts";
+import { NodeMeasures } from "../../server/replica/loop/node-info.ts";
 import { nodeId } from "../../server/raft/entry.ts";
-import { gauge, histogram, metricsText } from "../../server/metrics/metrics.ts";
-import { paths } from "../../server/openapi/openapi.ts";
-import { RequestCounts, routeOf } from "../../server/metrics/request-counts.ts";
+import { gauge, histogram, metricsText } from "../../server/api/metrics/metrics.ts";
+import { paths } from "../../server/app/openapi/openapi.ts";
+import { RequestCounts, routeOf } from "../../server/api/metrics/request-counts.ts";
 import { client } from "./asker.ts";
 
 const get = (target: string) => ({ method: "GET", target });

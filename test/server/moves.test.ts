@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Moves, type AddressPair } from "../../server/members/moves.ts";
+import { Moves, type AddressPair } from "../../server/replica/members/moves.ts";
 import { configuration, type Configuration } from "../../server/raft/configuration.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 

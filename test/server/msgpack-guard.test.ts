@@ -3,7 +3,7 @@
 import { decode, encode } from "@msgpack/msgpack";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { refuseUnsafe } from "../../server/peers/msgpack-guard.ts";
+import { refuseUnsafe } from "../../server/replica/peers/msgpack-guard.ts";
 import { Random } from "../raft/random.ts";
 
 const limits = { depthMax: 8, valuesMax: 10_000 };

@@ -2,14 +2,14 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { decodeCommand, encodeCommand } from "../../server/commands/command-codec.ts";
-import { frameCommand } from "../../server/commands/command-header.ts";
-import type { PlainCommand } from "../../server/commands/command.ts";
+import { decodeCommand, encodeCommand } from "../../server/state/commands/command-codec.ts";
+import { frameCommand } from "../../server/state/commands/command-header.ts";
+import type { PlainCommand } from "../../server/state/commands/command.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
-import { decodePeerMessage, PeerEncoder } from "../../server/peers/peer-codec.ts";
+import { decodePeerMessage, PeerEncoder } from "../../server/replica/peers/peer-codec.ts";
 import { must } from "../../server/raft/assert.ts";
 import { index, term, type NodeId } from "../../server/raft/entry.ts";
-import { NewerEntry } from "../../server/state-machine/newer-entry.ts";
+import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { SimulatedNodes } from "./simulated-nodes.ts";
 
 /** Command 99 of a later version. */

@@ -7,8 +7,8 @@ import {
   nodesAnswer,
   reportIn,
   type NodeReport,
-} from "../../server/members/node-report.ts";
-import { NodeReports, reportBytesMax } from "../../server/members/node-reports.ts";
+} from "../../server/replica/members/node-report.ts";
+import { NodeReports, reportBytesMax } from "../../server/replica/members/node-reports.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import type { Network } from "../../server/ports.ts";
 import { index, nodeId, type NodeId } from "../../server/raft/entry.ts";

@@ -2,14 +2,14 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { notValid } from "../../server/access/refusals.ts";
-import { KnownToken } from "../../server/access/token-table.ts";
-import { hashOf } from "../../server/access/token-text.ts";
+import { notValid } from "../../server/api/access/refusals.ts";
+import { KnownToken } from "../../server/api/access/token-table.ts";
+import { hashOf } from "../../server/api/access/token-text.ts";
 import { bytesOf } from "../../client/values/bytes.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import type { TransactionCommand } from "../../server/commands/transaction.ts";
+import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import type { WatchBatches } from "../../server/store/watching.ts";
 import { SimulatedNodes } from "./simulated-nodes.ts";
 import { RowsMachine } from "./rows-machine.ts";

@@ -2,14 +2,14 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { encodeCommand } from "../../server/commands/command-codec.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import {
   fingerprintBytes,
   type Command,
   type PlainCommand,
-} from "../../server/commands/command.ts";
-import { transactionOf } from "../../server/commands/transaction.ts";
-import type { WriteAnswer } from "../../server/node/pending-writes.ts";
+} from "../../server/state/commands/command.ts";
+import { transactionOf } from "../../server/state/commands/transaction.ts";
+import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import { index, nodeId, term, type NodeId } from "../../server/raft/entry.ts";
 import { DiskError } from "../../storage/disk/disk.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Outbox, type FramePieces } from "../../server/peers/outbox.ts";
+import { Outbox, type FramePieces } from "../../server/replica/peers/outbox.ts";
 import { Random } from "../raft/random.ts";
 
 const writeBytesMax = 100 << 10;

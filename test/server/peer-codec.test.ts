@@ -3,8 +3,12 @@
 import { encode } from "@msgpack/msgpack";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { entryDataBytesMax } from "../../server/peers/message-fields.ts";
-import { decodePeerMessage, listLengthMax, PeerEncoder } from "../../server/peers/peer-codec.ts";
+import { entryDataBytesMax } from "../../server/replica/peers/message-fields.ts";
+import {
+  decodePeerMessage,
+  listLengthMax,
+  PeerEncoder,
+} from "../../server/replica/peers/peer-codec.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import type { Append } from "../../server/raft/message.ts";
 import { Random } from "../raft/random.ts";

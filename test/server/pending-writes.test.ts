@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Histogram } from "../../server/histogram.ts";
-import { PendingWrites, type WriteAnswer } from "../../server/node/pending-writes.ts";
+import { PendingWrites, type WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import { index, nodeId } from "../../server/raft/entry.ts";
 
 const runId = 7;

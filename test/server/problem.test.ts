@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Failure, badRequest } from "../../server/store/failure.ts";
-import { problemResponse, httpStatusOf } from "../../server/http/problem.ts";
+import { problemResponse, httpStatusOf } from "../../server/api/http/problem.ts";
 
 function failure(code: Failure["code"], more: Partial<Failure> = {}): Failure {
   return { ok: false, code, detail: "why", ...more };

@@ -2,8 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock, systemRandom } from "../../cmd/process/system.ts";
-import { PeerTransport } from "../../server/peers/transport.ts";
+import { systemClock, systemRandom } from "../../node/process/system.ts";
+import { PeerTransport } from "../../server/replica/peers/transport.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import { identityOf } from "./peer-identities.ts";
 import { DeafPeer } from "./raw-peer.ts";

@@ -2,9 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { answerQueue } from "../../server/routes/queue.ts";
+import { answerQueue } from "../../server/features/leases/queue.ts";
 import type { QueueKind } from "../../server/store/sessions.ts";
-import type { HttpAnswer } from "../../server/http/answer.ts";
+import type { HttpAnswer } from "../../server/api/http/answer.ts";
 import { asJson, client } from "./asker.ts";
 import { MapStore } from "./map-store.ts";
 import { VirtualTime } from "./simulated-nodes.ts";

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../server/limits.ts";
-import { RangeReads } from "../../server/node-store/range-reads.ts";
+import { RangeReads } from "../../server/replica/requests/range-reads.ts";
 import { index } from "../../server/raft/entry.ts";
 import { rangeOf } from "../../server/store/options.ts";
 

@@ -2,8 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { keyBytesMax } from "../../server/commands/row.ts";
-import { rangeRowsMax } from "../../server/commands/transaction.ts";
+import { keyBytesMax } from "../../server/state/commands/row.ts";
+import { rangeRowsMax } from "../../server/state/commands/transaction.ts";
 import { client, type Answered } from "./asker.ts";
 
 type Ask = ReturnType<typeof client>["ask"];

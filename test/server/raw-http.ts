@@ -2,25 +2,20 @@
 
 import { connect, type Socket } from "node:net";
 import { brotliCompressSync } from "node:zlib";
-import type { OperationsPort } from "../../server/access/client-port.ts";
-import { DenoDatabases } from "../../server/deno/databases.ts";
-import { Gate, type GateOptions } from "../../server/access/gate.ts";
+import type { OperationsPort } from "../../server/api/access/client-port.ts";
+import { DenoDatabases } from "../../server/features/deno/databases.ts";
+import { Gate, type GateOptions } from "../../server/api/access/gate.ts";
 import { nodeId } from "../../server/raft/entry.ts";
-import type { Admission } from "../../server/http/admission.ts";
-import { Backups } from "../../server/node-store/backups.ts";
-import { StoreSessionLists } from "../../server/node-store/session-lists.ts";
-import {
-  bodyBytesMax,
-  createApp,
-  createDirect,
-  type HttpOptions,
-} from "../../server/routes/app.ts";
-import { listen, type Listener, type ListenOptions } from "../../server/http/server.ts";
-import type { Http1Limits } from "../../server/http/http-limits.ts";
-import { withCorsHeaders } from "../../server/access/web-guard.ts";
-import { Offer } from "../../server/standby/offer.ts";
+import type { Admission } from "../../server/api/http/admission.ts";
+import { Backups } from "../../server/replica/requests/backups.ts";
+import { StoreSessionLists } from "../../server/features/leases/session-lists.ts";
+import { bodyBytesMax, createApp, createDirect, type HttpOptions } from "../../server/app/app.ts";
+import { listen, type Listener, type ListenOptions } from "../../server/api/http/server.ts";
+import type { Http1Limits } from "../../server/api/http/http-limits.ts";
+import { withCorsHeaders } from "../../server/api/access/web-guard.ts";
+import { Offer } from "../../server/features/standby/offer.ts";
 import { notStandby } from "../../server/store/standby.ts";
-import { systemClock, systemRandom } from "../../cmd/process/system.ts";
+import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
 import { MapStore } from "./map-store.ts";
 import { untilHolds } from "./until-holds.ts";

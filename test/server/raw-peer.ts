@@ -5,11 +5,11 @@ import {
   AcceptorHandshake,
   DialerHandshake,
   type HandshakeStep,
-} from "../../server/peers/handshake.ts";
-import { encodeHello, Incoming, Transcript } from "../../server/peers/handshake-bytes.ts";
+} from "../../server/replica/peers/handshake.ts";
+import { encodeHello, Incoming, Transcript } from "../../server/replica/peers/handshake-bytes.ts";
 import { must } from "../../server/raft/assert.ts";
 import { nodeId } from "../../server/raft/entry.ts";
-import { systemRandom } from "../../cmd/process/system.ts";
+import { systemRandom } from "../../node/process/system.ts";
 import { identityOf } from "./peer-identities.ts";
 import { untilHolds } from "./until-holds.ts";
 

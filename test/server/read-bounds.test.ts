@@ -4,11 +4,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ReadOptions } from "../../server/store/options.ts";
-import { parseDuration } from "../../server/format/duration.ts";
+import { parseDuration } from "../../server/store/format/duration.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { index } from "../../server/raft/entry.ts";
-import { whenWithin } from "../../server/node-store/read-bounds.ts";
-import { Watches } from "../../server/watch/watches.ts";
+import { whenWithin } from "../../server/replica/requests/read-bounds.ts";
+import { Watches } from "../../server/replica/watch/watches.ts";
 import { VirtualTime } from "./simulated-nodes.ts";
 
 function scene() {

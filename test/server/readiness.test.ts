@@ -3,9 +3,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../server/limits.ts";
-import { Freshness } from "../../server/node/freshness.ts";
-import { whyNotReady } from "../../server/node-store/readiness.ts";
-import type { ClusterAnswer } from "../../server/members/membership.ts";
+import { Freshness } from "../../server/replica/loop/freshness.ts";
+import { whyNotReady } from "../../server/replica/requests/readiness.ts";
+import type { ClusterAnswer } from "../../server/replica/members/membership.ts";
 import { must } from "../../server/raft/assert.ts";
 import { memberOf } from "../../server/raft/configuration.ts";
 import { index, type NodeId } from "../../server/raft/entry.ts";

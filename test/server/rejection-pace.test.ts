@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RejectionPace } from "../../server/http/admission.ts";
+import { RejectionPace } from "../../server/api/http/admission.ts";
 
 /** The pace of a node that answers 8,000 requests a second. */
 function busy(): RejectionPace {

@@ -3,15 +3,18 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index } from "../../server/raft/entry.ts";
-import { WatchedRows } from "../../server/state-machine/changes.ts";
-import type { Command } from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { execute } from "../../server/state-machine/execute.ts";
-import { transactionOf, type TransactionOperation } from "../../server/commands/transaction.ts";
-import type { HistoryRow, SavedHistory } from "../../server/state-machine/port.ts";
-import { eventJson } from "../../server/format/event-json.ts";
+import { WatchedRows } from "../../server/state/keys/changes.ts";
+import type { Command } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { execute } from "../../server/state/keys/execute.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../server/state/commands/transaction.ts";
+import type { HistoryRow, SavedHistory } from "../../server/state/keys/port.ts";
+import { eventJson } from "../../server/store/format/event-json.ts";
 import type { WatchEvent } from "../../server/store/watching.ts";
-import { Watches } from "../../server/watch/watches.ts";
+import { Watches } from "../../server/replica/watch/watches.ts";
 import { Random } from "../raft/random.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RepeatedWarnings } from "../../server/peers/repeated-warnings.ts";
+import { RepeatedWarnings } from "../../server/replica/peers/repeated-warnings.ts";
 
 const minuteMs = 60_000;
 

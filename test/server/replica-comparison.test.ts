@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Limits } from "../../server/limits.ts";
-import { ReplicaDiffers } from "../../server/node/replica-comparison.ts";
+import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
 import { SimulatedNodes } from "./simulated-nodes.ts";
 

@@ -2,11 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
-import { admissionLimits } from "../../server/http/admission-limit.ts";
-import { Admission } from "../../server/http/admission.ts";
-import { http1Limits } from "../../server/http/http-limits.ts";
-import { listen, type ListenOptions } from "../../server/http/server.ts";
+import { systemClock } from "../../node/process/system.ts";
+import { admissionLimits } from "../../server/api/http/admission-limit.ts";
+import { Admission } from "../../server/api/http/admission.ts";
+import { http1Limits } from "../../server/api/http/http-limits.ts";
+import { listen, type ListenOptions } from "../../server/api/http/server.ts";
 import { CutOff } from "../../server/store/failure.ts";
 import { MapStore } from "./map-store.ts";
 import { listenOptions } from "./raw-http.ts";

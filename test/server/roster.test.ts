@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { nodeId } from "../../server/raft/entry.ts";
-import { Roster } from "../../server/members/roster.ts";
+import { Roster } from "../../server/replica/members/roster.ts";
 
 const member = (id: number, incarnation: string): Member => ({
   id: nodeId(id),

@@ -10,7 +10,7 @@ import {
   putAnswer,
   transactionAnswer,
   type Executed,
-} from "../../server/node-store/command-answers.ts";
+} from "../../server/replica/requests/command-answers.ts";
 import type {
   AtomicAnswer,
   CountAnswer,
@@ -34,39 +34,39 @@ import {
 } from "../../server/store/options.ts";
 import type { Store } from "../../server/store/store.ts";
 import type { TokenPort } from "../../server/store/tokens.ts";
-import { notValid } from "../../server/access/refusals.ts";
-import { TokenTable, type KnownToken } from "../../server/access/token-table.ts";
-import { TokenOwner, OwnedStore } from "../../server/node-store/owned-store.ts";
-import { StoreTokens } from "../../server/node-store/tokens.ts";
+import { notValid } from "../../server/api/access/refusals.ts";
+import { TokenTable, type KnownToken } from "../../server/api/access/token-table.ts";
+import { TokenOwner, OwnedStore } from "../../server/app/owned-store.ts";
+import { StoreTokens } from "../../server/features/tokens/tokens.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import type { Index } from "../../server/raft/entry.ts";
 import type { WatchAnswer, WatchOptions } from "../../server/store/watching.ts";
 import type { SessionPort } from "../../server/store/sessions.ts";
-import { StoreSessions } from "../../server/node-store/sessions.ts";
+import { StoreSessions } from "../../server/features/leases/sessions.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import type { Clock } from "../../server/ports.ts";
-import { WatchedRows } from "../../server/state-machine/changes.ts";
+import { WatchedRows } from "../../server/state/keys/changes.ts";
 import type {
   Command,
   CommandResult,
   PlainCommand,
   Query,
   QueryResult,
-} from "../../server/commands/command.ts";
-import type { DenoWriteCommand } from "../../server/commands/deno-write.ts";
-import type { DenoBase } from "../../server/deno/databases.ts";
-import type { Row } from "../../server/commands/row.ts";
-import type { Rows } from "../../server/state-machine/rows.ts";
-import { QueueWaits } from "../../server/node-store/queue-waits.ts";
-import { openWatch } from "../../server/node-store/watching.ts";
-import { Watches } from "../../server/watch/watches.ts";
-import { count, list } from "../../server/state-machine/listing.ts";
-import { execute } from "../../server/state-machine/execute.ts";
-import { answerQuery } from "../../server/machines/answer-query.ts";
-import { runSeriesCommand } from "../../server/machines/series.ts";
-import { NodeSeries } from "../../server/series/node-series.ts";
+} from "../../server/state/commands/command.ts";
+import type { DenoWriteCommand } from "../../server/state/commands/deno-write.ts";
+import type { DenoBase } from "../../server/features/deno/databases.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import type { Rows } from "../../server/state/keys/rows.ts";
+import { QueueWaits } from "../../server/features/leases/queue-waits.ts";
+import { openWatch } from "../../server/replica/requests/watching.ts";
+import { Watches } from "../../server/replica/watch/watches.ts";
+import { count, list } from "../../server/state/keys/listing.ts";
+import { execute } from "../../server/state/keys/execute.ts";
+import { answerQuery } from "../../server/state/answer-query.ts";
+import { runSeriesCommand } from "../../server/state/series/series.ts";
+import { NodeSeries } from "../../server/features/series/node-series.ts";
 import type { SeriesPort } from "../../server/store/series.ts";
-import { transactionOf, type TransactionCommand } from "../../server/commands/transaction.ts";
+import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 

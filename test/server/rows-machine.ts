@@ -1,13 +1,13 @@
 /** A state machine in memory that executes every command, leases and queues too. For tests of what is built on them. */
 
-import { applyCommand } from "../../server/machines/machines.ts";
-import { answerQuery } from "../../server/machines/answer-query.ts";
+import { applyCommand } from "../../server/state/machines.ts";
+import { answerQuery } from "../../server/state/answer-query.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import type { LogEntry } from "../../server/raft/entry.ts";
-import type { CommandResult, Query, QueryResult } from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { WatchedRows, type ChangeSink } from "../../server/state-machine/changes.ts";
-import { knownFeatures } from "../../server/state-machine/known-features.ts";
+import type { CommandResult, Query, QueryResult } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
+import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 import { MemoryMachine } from "./memory-machine.ts";

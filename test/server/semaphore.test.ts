@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Semaphore } from "../../server/node-store/semaphore.ts";
+import { Semaphore } from "../../server/replica/requests/semaphore.ts";
 
 test("no more than so many are inside, and the line moves in order", async () => {
   const semaphore = new Semaphore({ runningMax: 1, waitingMax: 2 });

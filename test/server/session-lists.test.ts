@@ -2,9 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { closedMark, tokenQueue } from "../../server/access/token-table.ts";
-import { transactionOf } from "../../server/commands/transaction.ts";
-import { StoreSessionLists } from "../../server/node-store/session-lists.ts";
+import { closedMark, tokenQueue } from "../../server/api/access/token-table.ts";
+import { transactionOf } from "../../server/state/commands/transaction.ts";
+import { StoreSessionLists } from "../../server/features/leases/session-lists.ts";
 import { asJson, client } from "./asker.ts";
 import { VirtualTime } from "./simulated-nodes.ts";
 

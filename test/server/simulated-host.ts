@@ -1,8 +1,8 @@
 /** One machine of the simulated nodes: what of it outlives its process, and whom it knows. */
 
-import { Formation, judgePeer, type Formed } from "../../server/members/formation.ts";
+import { Formation, judgePeer, type Formed } from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/peer-identity.ts";
-import type { Node } from "../../server/node/node.ts";
+import type { Node } from "../../server/replica/loop/node.ts";
 import { must } from "../../server/raft/assert.ts";
 import {
   configuration,
@@ -11,7 +11,7 @@ import {
   type Member,
 } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import { Roster } from "../../server/members/roster.ts";
+import { Roster } from "../../server/replica/members/roster.ts";
 import {
   createGroup,
   openGroup,

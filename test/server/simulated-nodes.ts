@@ -1,14 +1,14 @@
 /** A cluster of real nodes over simulated time, network and storage, for tests of the loop. */
 
 import { defaultLimits, type Limits } from "../../server/limits.ts";
-import { Node } from "../../server/node/node.ts";
-import type { WriteAnswer } from "../../server/node/pending-writes.ts";
+import { Node } from "../../server/replica/loop/node.ts";
+import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import type { Clock, Network, Random, Timer } from "../../server/ports.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import { must } from "../../server/raft/assert.ts";
 import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { nodeId, type Index, type NodeId } from "../../server/raft/entry.ts";
-import { encodeCommand } from "../../server/commands/command-codec.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { MemoryMachine } from "./memory-machine.ts";
 import { SimulatedHost, type HostLogSizes } from "./simulated-host.ts";
 

@@ -1,8 +1,8 @@
 /** The store of a simulated node, as its HTTP routes use it. */
 
 import { defaultLimits } from "../../server/limits.ts";
-import { NodeStore } from "../../server/node-store/node-store.ts";
-import { watchesOf } from "../../server/node-store/watching.ts";
+import { NodeStore } from "../../server/app/node-store.ts";
+import { watchesOf } from "../../server/replica/requests/watching.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { SimulatedNodes } from "./simulated-nodes.ts";

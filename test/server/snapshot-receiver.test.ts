@@ -7,7 +7,7 @@ import type { SnapshotProgress } from "../../server/peer-message.ts";
 import type { Clock, SnapshotStore } from "../../server/ports.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import { index, nodeId, term } from "../../server/raft/entry.ts";
-import { SnapshotReceiver } from "../../server/snapshots/receiver.ts";
+import { SnapshotReceiver } from "../../server/replica/snapshots/receiver.ts";
 
 const sender = nodeId(1);
 const members = configuration([

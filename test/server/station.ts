@@ -1,12 +1,15 @@
 /** Transports of nodes that know each other, for tests of the connections between them. */
 
 import type { PeerIdentity } from "../../server/peer-identity.ts";
-import type { PeerRejection, RejectedHandshake } from "../../server/members/rejection-reasons.ts";
+import type {
+  PeerRejection,
+  RejectedHandshake,
+} from "../../server/replica/members/rejection-reasons.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import { must } from "../../server/raft/assert.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
-import { PeerTransport, type TransportOptions } from "../../server/peers/transport.ts";
-import { systemClock, systemRandom } from "../../cmd/process/system.ts";
+import { PeerTransport, type TransportOptions } from "../../server/replica/peers/transport.ts";
+import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { identityOf } from "./peer-identities.ts";
 import { untilHolds } from "./until-holds.ts";
 

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Histogram } from "../../server/histogram.ts";
-import { Ticker } from "../../server/node/ticker.ts";
+import { Ticker } from "../../server/replica/loop/ticker.ts";
 import { VirtualTime } from "./simulated-nodes.ts";
 
 const tickMs = 25;

@@ -4,8 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index, nodeId, term, type NodeId } from "../../server/raft/entry.ts";
 import type { TraceAnswer, WriteTrace } from "../../server/store/trace.ts";
-import { EntryTimes, tracedEntries } from "../../server/trace/entry-times.ts";
-import { mergedTrace } from "../../server/trace/merged-trace.ts";
+import { EntryTimes, tracedEntries } from "../../server/replica/trace/entry-times.ts";
+import { mergedTrace } from "../../server/replica/trace/merged-trace.ts";
 import { client } from "./asker.ts";
 import { SimulatedNodes } from "./simulated-nodes.ts";
 

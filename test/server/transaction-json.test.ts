@@ -2,12 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { keyBytesMax } from "../../server/commands/row.ts";
+import { keyBytesMax } from "../../server/state/commands/row.ts";
 import type {
   TransactionOperation,
   TransactionCommand,
-} from "../../server/commands/transaction.ts";
-import { transactionJson, transactionOfJson } from "../../server/format/transaction-json.ts";
+} from "../../server/state/commands/transaction.ts";
+import { transactionJson, transactionOfJson } from "../../server/store/format/transaction-json.ts";
 import { rangeOf } from "../../server/store/options.ts";
 
 /** The operation after its way through JSON. */

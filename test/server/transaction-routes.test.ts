@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { conditionsMax, operationsMax } from "../../server/commands/transaction.ts";
+import { conditionsMax, operationsMax } from "../../server/state/commands/transaction.ts";
 import { asJson, client } from "./asker.ts";
 
 test("every operation has its result, in order", async () => {

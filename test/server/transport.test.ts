@@ -2,15 +2,15 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { FrameAssembler, frameHeader } from "../../server/peers/frame.ts";
+import { FrameAssembler, frameHeader } from "../../server/replica/peers/frame.ts";
 import type { PeerIdentity } from "../../server/peer-identity.ts";
-import { decodePeerMessage, PeerEncoder } from "../../server/peers/peer-codec.ts";
+import { decodePeerMessage, PeerEncoder } from "../../server/replica/peers/peer-codec.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import { must } from "../../server/raft/assert.ts";
 import { nodeId } from "../../server/raft/entry.ts";
-import { meaningOf } from "../../server/members/rejection-reasons.ts";
-import type { TransportOptions } from "../../server/peers/transport.ts";
-import { systemClock, systemRandom } from "../../cmd/process/system.ts";
+import { meaningOf } from "../../server/replica/members/rejection-reasons.ts";
+import type { TransportOptions } from "../../server/replica/peers/transport.ts";
+import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { identityOf } from "./peer-identities.ts";
 import { appendMessage, entryAt, everyPeerMessage, heartbeat } from "./peer-messages.ts";
 import { DeafPeer, dialAs, RawSocket } from "./raw-peer.ts";

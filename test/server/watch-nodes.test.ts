@@ -4,8 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../server/limits.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import { Watches } from "../../server/watch/watches.ts";
-import type { WatchBatch, Watcher } from "../../server/watch/watcher.ts";
+import { Watches } from "../../server/replica/watch/watches.ts";
+import type { WatchBatch, Watcher } from "../../server/replica/watch/watcher.ts";
 import { SimulatedNodes } from "./simulated-nodes.ts";
 
 /** One client that follows one node, over all of its lives. */

@@ -4,8 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { FailureCode } from "../../server/store/failure.ts";
 import { index } from "../../server/raft/entry.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { eventOfJson } from "../../server/format/event-json.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { eventOfJson } from "../../server/store/format/event-json.ts";
 import type {
   ChangeEvent,
   WatchBatches,

@@ -3,16 +3,19 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index, type Index } from "../../server/raft/entry.ts";
-import { WatchedRows } from "../../server/state-machine/changes.ts";
-import type { Command } from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { execute } from "../../server/state-machine/execute.ts";
-import { prefixRange } from "../../server/commands/key-range.ts";
-import { transactionOf, type TransactionOperation } from "../../server/commands/transaction.ts";
+import { WatchedRows } from "../../server/state/keys/changes.ts";
+import type { Command } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { execute } from "../../server/state/keys/execute.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../server/state/commands/transaction.ts";
 import type { ChangeEvent } from "../../server/store/watching.ts";
-import type { Watched } from "../../server/watch/watch-index.ts";
-import { Watches, type WatchLimits } from "../../server/watch/watches.ts";
-import type { WatchBatch, Watcher } from "../../server/watch/watcher.ts";
+import type { Watched } from "../../server/replica/watch/watch-index.ts";
+import { Watches, type WatchLimits } from "../../server/replica/watch/watches.ts";
+import type { WatchBatch, Watcher } from "../../server/replica/watch/watcher.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 import { VirtualTime } from "./simulated-nodes.ts";

@@ -4,11 +4,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../client/client.ts";
 import type { AnyKind } from "../../client/objects/object-run.ts";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import type { LocalReader } from "../../node/server-options.ts";
-import { localData } from "../../service/local-data.ts";
-import { object } from "../../service/object.ts";
-import { ObjectRegistry } from "../../service/object-registry.ts";
+import { localData } from "../../node/service/local-data.ts";
+import { object } from "../../node/service/object.ts";
+import { ObjectRegistry } from "../../node/service/object-registry.ts";
 
 test("a call is not executed if its token is revoked while it waits", async () => {
   let runs = 0;

@@ -5,11 +5,11 @@ import * as assert from "uvu/assert";
 import { KvError } from "../../client/client.ts";
 import type { AnyKind } from "../../client/objects/object-run.ts";
 import { ObjectsInUse } from "../../client/objects/objects-in-use.ts";
-import type { QueryResult } from "../../server/commands/command.ts";
+import type { QueryResult } from "../../server/state/commands/command.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
-import { changesOf } from "../../service/changes.ts";
-import { localData } from "../../service/local-data.ts";
-import { object } from "../../service/object.ts";
+import { changesOf } from "../../node/service/changes.ts";
+import { localData } from "../../node/service/local-data.ts";
+import { object } from "../../node/service/object.ts";
 
 const shelf = object(
   "shelf",

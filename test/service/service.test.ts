@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, KvError } from "../../client/client.ts";
 import { runCall } from "../../cmd/requests/call.ts";
-import { object, Refusal, serve, type Service } from "../../service/service.ts";
+import { object, Refusal, serve, type Service } from "../../node/service/service.ts";
 import { scenario, shared } from "../e2e/scope.ts";
 import { startMembers } from "../node/embedded-nodes.ts";
 

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../client/client.ts";
 import { counter } from "../../examples/counter.ts";
-import { serve, type EmbeddedNodeOptions } from "../../service/service.ts";
+import { serve, type EmbeddedNodeOptions } from "../../node/service/service.ts";
 import { freePorts } from "../e2e/ports.ts";
 import { scenario } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Client } from "../../client/client.ts";
-import { object, Refusal, type Kind, type Service } from "../../service/service.ts";
+import { object, Refusal, type Kind, type Service } from "../../node/service/service.ts";
 
 const cart = object(
   "cart",

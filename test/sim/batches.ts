@@ -1,8 +1,8 @@
 /** Many plain writes or reads in one request. Each counts by itself in the history of its key. */
 
-import { encodeCommand } from "../../server/commands/command-codec.ts";
-import { fingerprintBytes, type CommandResult } from "../../server/commands/command.ts";
-import type { TransactionOperation } from "../../server/commands/transaction.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
+import { fingerprintBytes, type CommandResult } from "../../server/state/commands/command.ts";
+import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
 import type { CompareAndSetInput, CompareAndSetOutput } from "../linearizability/models.ts";
 import { claim } from "../../lab/world/trace.ts";
 import { rowIn, type WorkloadCall, type Registers } from "./workloads.ts";

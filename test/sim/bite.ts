@@ -59,7 +59,6 @@ function look(bug: PlantedBug): Found {
       "lab",
       "repl",
       "server",
-      "service",
       "storage",
       "test",
       "package.json",

@@ -1,6 +1,6 @@
 /** One client that asks nodes for whatever their client port has, one thing after the other. */
 
-import type { NodeStore } from "../../server/node-store/node-store.ts";
+import type { NodeStore } from "../../server/app/node-store.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { CallSpan } from "./case-judge.ts";
 import type { Life, SimProcess } from "../../lab/process/process.ts";

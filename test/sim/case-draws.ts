@@ -1,11 +1,11 @@
 /** Draws transactions of every kind of condition and operation, such that they hold and fail about as often. */
 
-import type { Row } from "../../server/commands/row.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import type {
   TransactionCondition,
   TransactionOperation,
   TransactionCommand,
-} from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/transaction.ts";
 import type { AtomicOperation } from "../../server/store/options.ts";
 import { caseKeys, caseQueue, numberKeys, plainKeys } from "./case-keys.ts";
 import type { CaseJudge } from "./case-judge.ts";

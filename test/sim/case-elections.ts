@@ -9,7 +9,7 @@ import {
   transactionOf,
   type TransactionCondition,
   type TransactionOperation,
-} from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/transaction.ts";
 import type { WatchOver } from "../../server/store/watching.ts";
 import type { Asking } from "./caller.ts";
 import type { CaseDraws } from "./case-draws.ts";

@@ -3,7 +3,7 @@
  * rows before it, what was refused left nothing behind, and nothing was done twice.
  */
 
-import type { TransactionCommand } from "../../server/commands/transaction.ts";
+import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import {
   leaseIn,
   leaseOfRow,

@@ -4,7 +4,10 @@
  */
 
 import type { Failure } from "../../server/store/failure.ts";
-import { transactionOf, type TransactionOperation } from "../../server/commands/transaction.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../server/state/commands/transaction.ts";
 import type { Asking } from "./caller.ts";
 import type { CaseJudge, CallSpan } from "./case-judge.ts";
 import { leaseIn, ttlOf } from "./case-oracle.ts";

@@ -5,7 +5,7 @@
 
 import type { CountAnswer, ListAnswer } from "../../server/store/store.ts";
 import type { ListRowsOptions, ReadOptions, RowSelection } from "../../server/store/options.ts";
-import type { Row } from "../../server/commands/row.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import type { Asking } from "./caller.ts";
 import { caseKeys } from "./case-keys.ts";
 import type { CaseJudge, CallSpan } from "./case-judge.ts";

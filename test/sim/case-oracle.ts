@@ -5,13 +5,13 @@
 
 import { must, unreachable } from "../../server/raft/assert.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import type { Row } from "../../server/commands/row.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import type {
   TransactionCondition,
   TransactionOperation,
   TransactionOperationResult,
   TransactionCommand,
-} from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/transaction.ts";
 import { byBytes, inOrder, isHiddenKey } from "./case-rows.ts";
 
 /** The rows before the entry, and the entry's own index and time. */

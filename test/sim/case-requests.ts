@@ -5,7 +5,7 @@
 
 import type { Failure } from "../../server/store/failure.ts";
 import type { TransactionAnswer } from "../../server/store/store.ts";
-import type { TransactionCommand } from "../../server/commands/transaction.ts";
+import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import type { Asking } from "./caller.ts";
 import type { CaseDraws } from "./case-draws.ts";
 import { keptMs, knownMs, type CaseJudge, type CallSpan } from "./case-judge.ts";

@@ -1,7 +1,7 @@
 /** Rows as the oracles of the simulator see them: in byte order, and as texts that can be compared. */
 
 import { crc32 } from "node:zlib";
-import type { Row } from "../../server/commands/row.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 
 /** The order of keys. */
 export const byBytes = (a: string, b: string): number =>

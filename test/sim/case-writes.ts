@@ -11,7 +11,7 @@ import {
   transactionOf,
   type TransactionOperation,
   type TransactionCommand,
-} from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/transaction.ts";
 import type { Asking } from "./caller.ts";
 import type { CaseDraws } from "./case-draws.ts";
 import { caseKeys } from "./case-keys.ts";

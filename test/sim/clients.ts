@@ -1,6 +1,6 @@
 /** Clients that put, get and delete a few keys through random nodes, and write down what they were told. */
 
-import type { WriteAnswer } from "../../server/node/pending-writes.ts";
+import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import type { CompareAndSetInput } from "../linearizability/models.ts";
 import { Random } from "../raft/random.ts";
 import { askBatch, type BatchPart } from "./batches.ts";

@@ -3,7 +3,7 @@
  * one before it, and not older than it says it is.
  */
 
-import type { Row } from "../../server/commands/row.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import type { Life, SimProcess } from "../../lab/process/process.ts";
 import { claim } from "../../lab/world/trace.ts";
 

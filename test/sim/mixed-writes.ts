@@ -4,11 +4,14 @@
  * have equal rows after them.
  */
 
-import { encodeCommand } from "../../server/commands/command-codec.ts";
-import type { DenoMutation, DenoWriteCommand } from "../../server/commands/deno-write.ts";
-import { prefixRange } from "../../server/commands/key-range.ts";
-import { transactionOf, type TransactionOperation } from "../../server/commands/transaction.ts";
-import { isActive } from "../../server/state-machine/known-features.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
+import type { DenoMutation, DenoWriteCommand } from "../../server/state/commands/deno-write.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../server/state/commands/transaction.ts";
+import { isActive } from "../../server/state/keys/known-features.ts";
 import { Random } from "../raft/random.ts";
 import { quietLeftMs } from "./quiet.ts";
 import type { SimWorld } from "./world.ts";

@@ -3,7 +3,7 @@
  * others lead, at moments and through nodes that the seed draws; and empties machines that were removed.
  */
 
-import type { ClusterAnswer, ClusterRequest } from "../../server/members/membership.ts";
+import type { ClusterAnswer, ClusterRequest } from "../../server/replica/members/membership.ts";
 import { memberOf, type Configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { memberNamed } from "../../lab/process/directories.ts";

@@ -65,7 +65,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "acknowledged before the sync",
-    file: "server/node/node.ts",
+    file: "server/replica/loop/node.ts",
     find: "    this.#send(ready.messages);\n    if (ready.hardState)",
     replace:
       "    this.#send([...ready.messages, ...ready.messagesAfterSync]);\n    if (ready.hardState)",
@@ -78,7 +78,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "the leader counts itself before its sync",
-    file: "server/node/node.ts",
+    file: "server/replica/loop/node.ts",
     find: "        this.#syncLog(ready.entries);\n        this.#raft.persisted(last.index, last.term);",
     replace:
       "        this.#raft.persisted(last.index, last.term);\n        this.#apply();\n        this.#syncLog(ready.entries);",
@@ -137,39 +137,39 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "a read is answered before its index is applied",
-    file: "server/node/pending-reads.ts",
+    file: "server/replica/loop/pending-reads.ts",
     find: "const due = this.#confirmed.filter(({ readIndex }) => readIndex <= appliedIndex);",
     replace:
       "const due = this.#confirmed.filter(({ readIndex }) => readIndex <= appliedIndex + 1);",
   },
   {
     name: "a repeated batch is applied again",
-    file: "server/state-machine/once.ts",
+    file: "server/state/keys/once.ts",
     find: "const known = requests.find(key);",
     replace:
       'const isBatch = command.op === "transaction" && command.then.length > 1 && command.then.every(({ op }) => op === "put" || op === "delete");\n  const known = isBatch ? null : requests.find(key);',
   },
   {
     name: "a forwarded write that comes twice is written twice",
-    file: "server/node/write-router.ts",
+    file: "server/replica/loop/write-router.ts",
     find: "if (sequence <= newest.sequence) return false;",
     replace: "if (sequence < 0) return false;",
   },
   {
     name: "a write is called refused although it was handed on",
-    file: "server/node/pending-writes.ts",
+    file: "server/replica/loop/pending-writes.ts",
     find: 'this.#settle(oldest, { ok: false, error: "timeout", outcome: "unknown" });',
     replace: 'this.#settle(oldest, { ok: false, error: "timeout", outcome: "not_applied" });',
   },
   {
     name: "a write is tried again although its fate is unknown",
-    file: "server/node/pending-writes.ts",
+    file: "server/replica/loop/pending-writes.ts",
     find: "      write.place = forwarded;\n      write.forwardedMs = nowMs;",
     replace: "      this.returned(write);\n      write.forwardedMs = nowMs;",
   },
   {
     name: "another leader's entry answers a write",
-    file: "server/node/pending-writes.ts",
+    file: "server/replica/loop/pending-writes.ts",
     find: "if (expected && expected !== own && !expected.settled) {",
     replace:
       "if (expected && result) this.#settle(expected, { ok: true, result });\n    if (expected && expected !== own && !expected.settled) {",
@@ -226,7 +226,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "the log is compacted beyond what the state machine has made durable",
-    file: "server/snapshots/maintenance.ts",
+    file: "server/replica/snapshots/maintenance.ts",
     find: "log.compact(index(Math.min(target, this.#syncedIndex)));",
     replace: "log.compact(index(Math.min(target, this.#options.machine.applied.appliedIndex)));",
   },
@@ -257,13 +257,13 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "a condition on a revision is not looked at",
-    file: "server/state-machine/transact.ts",
+    file: "server/state/keys/transact.ts",
     find: "conditions.every((condition) => holds(rows, condition))",
     replace: 'conditions.every((one) => one.kind === "revision" || holds(rows, one))',
   },
   {
     name: "of a transaction only the first change is made",
-    file: "server/state-machine/rows.ts",
+    file: "server/state/keys/rows.ts",
     find: "for (const [key, row] of this.#changes) {\n      if (row",
     replace: "for (const [key, row] of [...this.#changes].slice(0, 1)) {\n      if (row",
   },
@@ -287,7 +287,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "the ticks of a rest count as one",
-    file: "server/node/node.ts",
+    file: "server/replica/loop/node.ts",
     find: "    for (let tick = 0; tick < ticks; tick++) this.#raft.tick();\n",
     replace: "",
   },
@@ -341,13 +341,13 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "a replica that differs from the majority is named and goes on",
-    file: "server/node/replica-comparison.ts",
+    file: "server/replica/loop/replica-comparison.ts",
     find: "    if (own === null || areEqualMarks(own, marks)) return;\n",
     replace: "    if (at > 0) return;\n",
   },
   {
     name: "replicas compare what they were sent, and not what it led to",
-    file: "server/node/replica-comparison.ts",
+    file: "server/replica/loop/replica-comparison.ts",
     find: "a.entryChain === b.entryChain && a.state === b.state;",
     replace: "a.entryChain === b.entryChain;",
   },

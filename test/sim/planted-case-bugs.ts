@@ -5,15 +5,15 @@
 
 import type { PlantedBug } from "./planted-bugs.ts";
 
-const transact = "server/state-machine/transact.ts";
-const rows = "server/state-machine/rows.ts";
-const listing = "server/state-machine/listing.ts";
-const order = "server/commands/key-range.ts";
-const once = "server/state-machine/once.ts";
-const leases = "server/state-machine/lease-operations.ts";
-const sessions = "server/node-store/sessions.ts";
-const answers = "server/node-store/command-answers.ts";
-const ranges = "server/node-store/range-reads.ts";
+const transact = "server/state/keys/transact.ts";
+const rows = "server/state/keys/rows.ts";
+const listing = "server/state/keys/listing.ts";
+const order = "server/state/commands/key-range.ts";
+const once = "server/state/keys/once.ts";
+const leases = "server/state/keys/lease-operations.ts";
+const sessions = "server/features/leases/sessions.ts";
+const answers = "server/replica/requests/command-answers.ts";
+const ranges = "server/replica/requests/range-reads.ts";
 
 export const plantedCaseBugs: readonly PlantedBug[] = [
   {
@@ -228,7 +228,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "elections: whoever waits is let in at once",
-    file: "server/node-store/queue-turn.ts",
+    file: "server/features/leases/queue-turn.ts",
     find: "before: before?.key ?? null, revision };",
     replace: "before: before === undefined ? null : null, revision };",
   },
@@ -270,7 +270,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "once: an answer that is given again has forgotten who created a row",
-    file: "server/commands/result-codec.ts",
+    file: "server/state/commands/result-codec.ts",
     find: "writer.count(row.revision).count(row.createRevision);",
     replace: "writer.count(row.revision).count(row.revision);",
   },

@@ -29,7 +29,7 @@ export const plantedMemberBugs: readonly PlantedBug[] = [
     find: "if (isPending || !hasCommittedInTerm(raft))",
     replace: "if ((isPending && raft.log.commitIndex === 0) || !hasCommittedInTerm(raft))",
     also: {
-      file: "server/members/membership.ts",
+      file: "server/replica/members/membership.ts",
       find: 'if (current !== committed) return { kind: "later" };',
       replace: "",
     },
@@ -42,25 +42,25 @@ export const plantedMemberBugs: readonly PlantedBug[] = [
   },
   {
     name: "members: another leader's change counts as one's own",
-    file: "server/members/cluster-requests.ts",
+    file: "server/replica/members/cluster-requests.ts",
     find: "if (found !== null && found !== place.term) this.#settled(taken, null);",
     replace: "if (found !== null && found < 0) this.#settled(taken, null);",
   },
   {
     name: "members: an entry of a later version is skipped",
-    file: "server/state-machine/newer-entry.ts",
+    file: "server/state/keys/newer-entry.ts",
     find: 'if (command === null || command.op === "newer") throw new NewerEntry(index);',
     replace:
       'if (command === null || command.op === "newer") {\n    return { op: "refused", detail: `entry ${index}` };\n  }',
     also: {
-      file: "server/members/features.ts",
+      file: "server/replica/members/features.ts",
       find: "): string[] => features.filter((name) => !known.includes(name));",
       replace: "): string[] => features.filter((name) => known.length < 0 && name);",
     },
   },
   {
     name: "members: a feature comes into force when most members know it",
-    file: "server/members/features.ts",
+    file: "server/replica/members/features.ts",
     find: "lists.every((list) => list.includes(name))",
     replace: "2 * lists.filter((list) => list.includes(name)).length > lists.length",
   },

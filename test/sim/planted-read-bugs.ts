@@ -2,9 +2,9 @@
 
 import type { PlantedBug } from "./planted-bugs.ts";
 
-const bounds = "server/node-store/read-bounds.ts";
+const bounds = "server/replica/requests/read-bounds.ts";
 const poll = "server/store/long-poll.ts";
-const client = "server/node-store/node-store.ts";
+const client = "server/app/node-store.ts";
 
 export const plantedReadBugs: readonly PlantedBug[] = [
   {
@@ -15,7 +15,7 @@ export const plantedReadBugs: readonly PlantedBug[] = [
   },
   {
     name: "reads: whoever waits for a revision is let go with the next one",
-    file: "server/watch/watches.ts",
+    file: "server/replica/watch/watches.ts",
     find: "      if (waiting.revision > this.#appliedIndex) continue;\n",
     replace: "",
   },

@@ -2,10 +2,10 @@
 
 import type { PlantedBug } from "./planted-bugs.ts";
 
-const hub = "server/watch/watches.ts";
-const watcher = "server/watch/watcher.ts";
-const history = "server/watch/change-history.ts";
-const ends = "server/node-store/watching.ts";
+const hub = "server/replica/watch/watches.ts";
+const watcher = "server/replica/watch/watcher.ts";
+const history = "server/replica/watch/change-history.ts";
+const ends = "server/replica/requests/watching.ts";
 
 export const plantedWatchBugs: readonly PlantedBug[] = [
   {
@@ -82,13 +82,13 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: a history that outlives its process reaches back further than before",
-    file: "server/watch/history-rows.ts",
+    file: "server/replica/watch/history-rows.ts",
     find: "return { appliedIndex, floor: history.floor, rows: rowsOf(history) };",
     replace: "return { appliedIndex, floor: index(0), rows: rowsOf(history) };",
   },
   {
     name: "watch: what went with its time is told as deleted",
-    file: "server/state-machine/execute.ts",
+    file: "server/state/keys/execute.ts",
     find: '      rows.remove(key, "expire");\n',
     replace: "      rows.remove(key);\n",
   },
@@ -106,13 +106,13 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: the end of a range is part of it",
-    file: "server/watch/watch-index.ts",
+    file: "server/replica/watch/watch-index.ts",
     find: "compareKeys(key, start) >= 0 && compareKeys(key, end) < 0;",
     replace: "compareKeys(key, start) >= 0 && compareKeys(key, end) <= 0;",
   },
   {
     name: "watch: who watches everything is told of what is hidden",
-    file: "server/watch/watch-index.ts",
+    file: "server/replica/watch/watch-index.ts",
     find: "      if (length === 0 && isHidden(key)) continue;\n",
     replace: "",
   },
@@ -124,7 +124,7 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: a browser gets the id of a revision with its first change",
-    file: "server/format/event-json.ts",
+    file: "server/store/format/event-json.ts",
     find: 'const isWhole = event.type === "progress" || event.isLast;',
     replace: "const isWhole = event.revision > 0;",
   },
@@ -136,7 +136,7 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: every change is told with one content type",
-    file: "server/format/event-json.ts",
+    file: "server/store/format/event-json.ts",
     find: "contentType: row?.contentType ?? undefined,",
     replace: 'contentType: row === null ? undefined : "text/plain",',
   },

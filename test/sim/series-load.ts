@@ -3,10 +3,10 @@
  * no value that was refused has counted.
  */
 
-import { machineNumbers } from "../../server/commands/command-header.ts";
-import { encodeSeriesCommand } from "../../server/commands/series-codec.ts";
-import { bucketOf, type SeriesCommand } from "../../server/commands/series.ts";
-import { isActive } from "../../server/state-machine/known-features.ts";
+import { machineNumbers } from "../../server/state/commands/command-header.ts";
+import { encodeSeriesCommand } from "../../server/state/commands/series-codec.ts";
+import { bucketOf, type SeriesCommand } from "../../server/state/commands/series.ts";
+import { isActive } from "../../server/state/keys/known-features.ts";
 import type { SimProcess } from "../../lab/process/process.ts";
 import { claim } from "../../lab/world/trace.ts";
 import { Random } from "../raft/random.ts";

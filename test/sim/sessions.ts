@@ -3,25 +3,25 @@
  * and a token that was passed by never writes again.
  */
 
-import { encodeCommand } from "../../server/commands/command-codec.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import {
   fingerprintBytes,
   type Command,
   type CommandResult,
-} from "../../server/commands/command.ts";
+} from "../../server/state/commands/command.ts";
 import {
   leaseKey,
   placeKey,
   queuePrefix,
   tokenOfPlace,
-} from "../../server/state-machine/hidden-rows.ts";
-import { prefixRange } from "../../server/commands/key-range.ts";
-import type { StateMachine } from "../../server/state-machine/port.ts";
+} from "../../server/state/keys/hidden-rows.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
+import type { StateMachine } from "../../server/state/keys/port.ts";
 import {
   transactionOf,
   type TransactionOperation,
   type TransactionOperationResult,
-} from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/transaction.ts";
 import { Holdings, type Holding } from "./holdings.ts";
 import { quietLeftMs } from "./quiet.ts";
 import { claim } from "../../lab/world/trace.ts";

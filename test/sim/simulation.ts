@@ -4,7 +4,7 @@
  */
 
 import { must } from "../../server/raft/assert.ts";
-import { clusterIdOf } from "../../server/members/formation.ts";
+import { clusterIdOf } from "../../server/replica/members/formation.ts";
 import { configuration, memberOf, type Configuration } from "../../server/raft/configuration.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
 import { checkHistory } from "../linearizability/checker.ts";

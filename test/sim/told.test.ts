@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index } from "../../server/raft/entry.ts";
-import type { Row } from "../../server/commands/row.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import { CommittedChanges } from "../../lab/state/changes.ts";
 import { Told } from "./told.ts";
 import type { ToldChange } from "./watch-readers.ts";

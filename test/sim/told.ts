@@ -1,6 +1,6 @@
 /** What one watcher was told, held against what was committed: every change once, in order, as it was. */
 
-import type { Row } from "../../server/commands/row.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import type { CommittedChange, CommittedChanges } from "../../lab/state/changes.ts";
 import { claim } from "../../lab/world/trace.ts";
 import type { ToldBefore, ToldChange } from "./watch-readers.ts";

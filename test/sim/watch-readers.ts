@@ -8,8 +8,8 @@ import { bytesOfJson } from "../../client/values/entry.ts";
 import { WatchPlace } from "../../client/watch/watch-place.ts";
 import { watchReader } from "../../cmd/remote/remote-watch.ts";
 import { unreachable } from "../../server/raft/assert.ts";
-import type { ChangeType } from "../../server/state-machine/changes.ts";
-import { eventLines, serverSentEvents } from "../../server/format/event-json.ts";
+import type { ChangeType } from "../../server/state/keys/changes.ts";
+import { eventLines, serverSentEvents } from "../../server/store/format/event-json.ts";
 import type { WatchEvent } from "../../server/store/watching.ts";
 
 /** A change as its watcher is told of it. */

@@ -2,10 +2,10 @@
 
 import type { Failure } from "../../server/store/failure.ts";
 import { voters } from "../../server/raft/configuration.ts";
-import { queuePrefix } from "../../server/state-machine/hidden-rows.ts";
-import { openWatcher, endFailure, whenKnown } from "../../server/node-store/watching.ts";
+import { queuePrefix } from "../../server/state/keys/hidden-rows.ts";
+import { openWatcher, endFailure, whenKnown } from "../../server/replica/requests/watching.ts";
 import type { WatchEvent } from "../../server/store/watching.ts";
-import type { Watcher, WatchEnd } from "../../server/watch/watcher.ts";
+import type { Watcher, WatchEnd } from "../../server/replica/watch/watcher.ts";
 import { changesIn } from "../../lab/state/changes.ts";
 import type { Life, SimProcess } from "../../lab/process/process.ts";
 import { Told, type KnownBefore, type WatchedKeys } from "./told.ts";

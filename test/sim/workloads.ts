@@ -1,21 +1,21 @@
 /** What clients ask for, as the histories that the checker reads tell it: registers, counters, extremes, twins. */
 
 import { must, unreachable } from "../../server/raft/assert.ts";
-import { encodeCommand } from "../../server/commands/command-codec.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import {
   fingerprintBytes,
   type CommandResult,
   type PlainCommand,
-} from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { integerOfBytes } from "../../server/commands/integer.ts";
-import { afterKey } from "../../server/commands/key-range.ts";
-import type { StateMachine } from "../../server/state-machine/port.ts";
+} from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { integerOfBytes } from "../../server/state/commands/integer.ts";
+import { afterKey } from "../../server/state/commands/key-range.ts";
+import type { StateMachine } from "../../server/state/keys/port.ts";
 import {
   transactionOf,
   type TransactionOperation,
   type TransactionOperationResult,
-} from "../../server/commands/transaction.ts";
+} from "../../server/state/commands/transaction.ts";
 import { HistoryRecorder } from "../linearizability/history.ts";
 import type {
   CompareAndSetInput,

@@ -2,12 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { parseRate } from "../../cmd/command-line/follow-settings.ts";
+import { parseRate } from "../../node/config/follow-settings.ts";
 import type { SnapshotStore } from "../../server/ports.ts";
 import { index } from "../../server/raft/entry.ts";
-import type { FeedSource } from "../../server/standby/feed.ts";
-import { Followers } from "../../server/standby/followers.ts";
-import { answerLog, answerStandby } from "../../server/standby/routes.ts";
+import type { FeedSource } from "../../server/features/standby/feed.ts";
+import { Followers } from "../../server/features/standby/followers.ts";
+import { answerLog, answerStandby } from "../../server/features/standby/routes.ts";
 import { notStandby, type SourcePort, type StandbyPort } from "../../server/store/standby.ts";
 import { VirtualTime } from "../server/simulated-nodes.ts";
 

@@ -3,17 +3,17 @@
 import { defaultLimits } from "../../server/limits.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { Index, NodeId } from "../../server/raft/entry.ts";
-import type { Fed } from "../../server/standby/feed.ts";
-import { Followers, type FollowerStream } from "../../server/standby/followers.ts";
+import type { Fed } from "../../server/features/standby/feed.ts";
+import { Followers, type FollowerStream } from "../../server/features/standby/followers.ts";
 import type {
   OpenedStream,
   Source,
   SourceStream,
   WantedCopy,
-} from "../../server/standby/source.ts";
+} from "../../server/features/standby/source.ts";
 import type { Result } from "../../server/store/failure.ts";
 import type { FollowerChange, FollowerInfo } from "../../server/store/standby.ts";
-import { Watches } from "../../server/watch/watches.ts";
+import { Watches } from "../../server/replica/watch/watches.ts";
 import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
 import type { SimulatedNodes } from "../server/simulated-nodes.ts";
 

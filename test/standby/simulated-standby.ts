@@ -2,11 +2,11 @@
 
 import * as assert from "uvu/assert";
 import { defaultLimits, type Limits } from "../../server/limits.ts";
-import { Node } from "../../server/node/node.ts";
+import { Node } from "../../server/replica/loop/node.ts";
 import { must } from "../../server/raft/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import { nodeId, type LogEntry } from "../../server/raft/entry.ts";
-import { Standby } from "../../server/standby/standby.ts";
+import { Standby } from "../../server/features/standby/standby.ts";
 import type { MemoryMachine } from "../server/memory-machine.ts";
 import { SimulatedHost } from "../server/simulated-host.ts";
 import type { SimulatedNodes } from "../server/simulated-nodes.ts";

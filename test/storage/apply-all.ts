@@ -1,8 +1,8 @@
 /** Several entries, one after the other. */
 
 import type { LogEntry } from "../../server/raft/entry.ts";
-import type { CommandResult } from "../../server/commands/command.ts";
-import type { StateMachine } from "../../server/state-machine/port.ts";
+import type { CommandResult } from "../../server/state/commands/command.ts";
+import type { StateMachine } from "../../server/state/keys/port.ts";
 
 /** One result for each. */
 export const applyAll = (

@@ -2,8 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { prefixRange } from "../../server/commands/key-range.ts";
-import { rangeRowsMax, transactionOf } from "../../server/commands/transaction.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
+import { rangeRowsMax, transactionOf } from "../../server/state/commands/transaction.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { none, type Scene, withScene } from "./store-scene.ts";
 

@@ -4,14 +4,17 @@ import { copyFileSync, statSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { count, list } from "../../server/state-machine/listing.ts";
-import { fingerprintBytes, type PlainCommand } from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { execute } from "../../server/state-machine/execute.ts";
-import { requestKnownMs } from "../../server/state-machine/once.ts";
+import { count, list } from "../../server/state/keys/listing.ts";
+import { fingerprintBytes, type PlainCommand } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { execute } from "../../server/state/keys/execute.ts";
+import { requestKnownMs } from "../../server/state/keys/once.ts";
 import type { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { index } from "../../server/raft/entry.ts";
-import { transactionOf, type TransactionOperation } from "../../server/commands/transaction.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../server/state/commands/transaction.ts";
 import { sharedNumbers } from "../harness/share.ts";
 import { Random } from "../raft/random.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";

@@ -2,14 +2,14 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { systemClock } from "../../cmd/process/system.ts";
+import { systemClock } from "../../node/process/system.ts";
 import { defaultLimits } from "../../server/limits.ts";
-import type { ListQuery } from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import type { KeyRange } from "../../server/commands/key-range.ts";
-import type { Node } from "../../server/node/node.ts";
-import { NodeStore } from "../../server/node-store/node-store.ts";
-import { watchesOf } from "../../server/node-store/watching.ts";
+import type { ListQuery } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import type { KeyRange } from "../../server/state/commands/key-range.ts";
+import type { Node } from "../../server/replica/loop/node.ts";
+import { NodeStore } from "../../server/app/node-store.ts";
+import { watchesOf } from "../../server/replica/requests/watching.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import { sharedNumbers } from "../harness/share.ts";
 import { Random } from "../raft/random.ts";

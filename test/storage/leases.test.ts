@@ -3,8 +3,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeConfiguration } from "../../server/raft/configuration.ts";
-import { prefixRange } from "../../server/commands/key-range.ts";
-import { transactionOf, type TransactionOperation } from "../../server/commands/transaction.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../server/state/commands/transaction.ts";
 import { members, none, roomy, withScene, type Scene } from "./store-scene.ts";
 
 const run = (scene: Scene, operation: TransactionOperation, timeMs = 0) =>

@@ -9,8 +9,8 @@ import {
   type CommandResult,
   type OnceCommand,
   type PlainCommand,
-} from "../../server/commands/command.ts";
-import { valueBytesMax } from "../../server/commands/row.ts";
+} from "../../server/state/commands/command.ts";
+import { valueBytesMax } from "../../server/state/commands/row.ts";
 import {
   executeOnce,
   requestKeptMs,
@@ -18,8 +18,8 @@ import {
   requestsBytesMax,
   requestsMax,
   type RequestRecord,
-} from "../../server/state-machine/once.ts";
-import { transactionOf } from "../../server/commands/transaction.ts";
+} from "../../server/state/keys/once.ts";
+import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { failing, members, roomy, withScene, type Scene } from "./store-scene.ts";
 

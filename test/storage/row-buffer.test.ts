@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { afterEveryKey, compareKeys } from "../../server/commands/key-range.ts";
+import { afterEveryKey, compareKeys } from "../../server/state/commands/key-range.ts";
 import { RowBuffer } from "../../storage/rows/row-buffer.ts";
 import { Random } from "../raft/random.ts";
 

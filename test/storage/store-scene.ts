@@ -14,16 +14,16 @@ import * as assert from "uvu/assert";
 import { must } from "../../server/raft/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import { index, nodeId, term, type LogEntry, type EntryKind } from "../../server/raft/entry.ts";
-import { encodeCommand } from "../../server/commands/command-codec.ts";
-import { frameCommand } from "../../server/commands/command-header.ts";
+import { encodeCommand } from "../../server/state/commands/command-codec.ts";
+import { frameCommand } from "../../server/state/commands/command-header.ts";
 import type {
   Command,
   CommandResult,
   ListResult,
   ListQuery,
-} from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { prefixRange } from "../../server/commands/key-range.ts";
+} from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
 import { KeyValueStore, type OpenResult } from "../../storage/state/key-value-store.ts";
 import { systemSyncs, type FileSyncs } from "../../storage/state/checkpoint.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";

@@ -3,19 +3,19 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index } from "../../server/raft/entry.ts";
-import { fingerprintBytes, type Command } from "../../server/commands/command.ts";
-import type { Row } from "../../server/commands/row.ts";
-import { execute } from "../../server/state-machine/execute.ts";
-import { afterKey, prefixRange } from "../../server/commands/key-range.ts";
-import { count, list } from "../../server/state-machine/listing.ts";
+import { fingerprintBytes, type Command } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import { execute } from "../../server/state/keys/execute.ts";
+import { afterKey, prefixRange } from "../../server/state/commands/key-range.ts";
+import { count, list } from "../../server/state/keys/listing.ts";
 import {
   resultBytesMax,
   transactionOf,
   type TransactionCondition,
   type TransactionOperation,
   type TransactionCommand,
-} from "../../server/commands/transaction.ts";
-import { requestKeptMs } from "../../server/state-machine/once.ts";
+} from "../../server/state/commands/transaction.ts";
+import { requestKeptMs } from "../../server/state/keys/once.ts";
 import { Random } from "../raft/random.ts";
 import { sharedNumbers } from "../harness/share.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";

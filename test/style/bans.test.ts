@@ -21,9 +21,9 @@ interface Ban {
   except?: RegExp;
 }
 
-/** The node's loop and what it calls. `server/node-store/` gives the callers their promises. */
+/** The node's loop and what it calls. `server/replica/requests/` gives the callers their promises. */
 const synchronous =
-  /^(?:server\/(?:raft|commands|state-machine|node)\/|server\/members\/formation|storage\/)/;
+  /^(?:server\/(?:raft|state|replica\/loop)\/|server\/replica\/members\/formation|storage\/)/;
 
 const bans: readonly Ban[] = [
   { what: "reads a clock", pattern: time, where: /^(?:server|storage|repl)\// },
@@ -122,44 +122,50 @@ test("a clock is noticed in every form", () => {
     "const now = new Date;",
     "const now = process.hrtime.bigint();",
   ]) {
-    assertBanned("server/node/node.ts", code);
+    assertBanned("server/replica/loop/node.ts", code);
     assertBanned("storage/log/log.ts", code);
   }
-  assertAllowed("server/node/node.ts", "const then = new Date(wallMs);");
+  assertAllowed("server/replica/loop/node.ts", "const then = new Date(wallMs);");
   assertAllowed("cmd/clock.ts", "const now = Date.now();");
 });
 
 test("randomness is noticed in every form", () => {
-  assertBanned("server/peers/transport.ts", "Math.random()");
-  assertBanned("server/peers/transport.ts", "crypto.getRandomValues(bytes)");
-  assertBanned("server/peers/transport.ts", "crypto.randomUUID()");
+  assertBanned("server/replica/peers/transport.ts", "Math.random()");
+  assertBanned("server/replica/peers/transport.ts", "crypto.getRandomValues(bytes)");
+  assertBanned("server/replica/peers/transport.ts", "crypto.randomUUID()");
   assertBanned("storage/directory/identity.ts", "const id = randomBytes(16);");
 });
 
 test("timers are for the ports and the commands", () => {
   for (const name of ["setTimeout", "setInterval", "setImmediate", "queueMicrotask"]) {
     assertBanned("server/raft/raft.ts", `${name}(run);`);
-    assertBanned("server/peers/transport.ts", `${name}(run);`);
-    assertAllowed("cmd/remote/http-transport.ts", `${name}(run);`);
+    assertBanned("server/replica/peers/transport.ts", `${name}(run);`);
+    assertAllowed("node/outbound/http-transport.ts", `${name}(run);`);
   }
-  assertBanned("server/node/write-router.ts", "fetch(url, { signal: AbortSignal.timeout(10) })");
-  assertAllowed("cmd/remote/http-transport.ts", "fetch(url, { signal: AbortSignal.timeout(10) })");
+  assertBanned(
+    "server/replica/loop/write-router.ts",
+    "fetch(url, { signal: AbortSignal.timeout(10) })",
+  );
+  assertAllowed(
+    "node/outbound/http-transport.ts",
+    "fetch(url, { signal: AbortSignal.timeout(10) })",
+  );
 });
 
 test("nothing waits between a message and its Ready, nor in storage", () => {
   for (const path of [
     "server/raft/raft.ts",
-    "server/node/node.ts",
-    "server/node/pending-reads.ts",
-    "server/members/formation.ts",
-    "server/state-machine/port.ts",
+    "server/replica/loop/node.ts",
+    "server/replica/loop/pending-reads.ts",
+    "server/replica/members/formation.ts",
+    "server/state/keys/port.ts",
     "storage/log/segment.ts",
   ]) {
     assertBanned(path, "await log.sync();");
     assertBanned(path, "const run = async () => 1;");
   }
   assertAllowed("storage/sqlite/open.ts", `await import("./bun.ts");`);
-  assertAllowed("server/routes/app.ts", "await next();");
+  assertAllowed("server/app/app.ts", "await next();");
 });
 
 test("default exports, enums and namespaces are noticed", () => {

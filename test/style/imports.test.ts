@@ -52,15 +52,16 @@ const table: readonly Rule[] = [
   { from: "server/raft/", may: ["server/raft/"] },
   {
     from: "server/",
-    may: ["server/", "hono", "@msgpack/msgpack", "@bufbuild/protobuf", "node:"],
+    may: [
+      ...["server/", "hono", "@msgpack/msgpack", "@bufbuild/protobuf", "node:"],
+      ...["valibot", "@valibot/to-json-schema", "string-width"],
+    ],
   },
   {
     from: "storage/",
     may: [
       "storage/",
-      "server/commands/",
-      "server/state-machine/",
-      "server/machines/",
+      "server/state/",
       "server/raft/assert.ts",
       "server/raft/entry.ts",
       "server/raft/configuration.ts",
@@ -74,27 +75,8 @@ const table: readonly Rule[] = [
   {
     from: "repl/",
     may: [
-      "repl/",
-      "server/store/store.ts",
-      "server/format/member-text.ts",
-      "server/format/rights-text.ts",
-      "server/commands/command.ts",
-      "server/commands/integer.ts",
-      "server/commands/job-rows.ts",
-      "server/commands/key-range.ts",
-      "server/commands/row.ts",
-      "server/commands/series.ts",
-      "server/commands/transaction.ts",
-      "server/format/duration.ts",
-      "server/format/series-json.ts",
-      "server/format/time-point.ts",
-      "server/format/json-row.ts",
-      "server/format/event-json.ts",
-      "server/store/delete-steps.ts",
-      "server/store/long-poll.ts",
-      "server/format/transaction-json.ts",
-      "server/raft/assert.ts",
-      "node:",
+      ...["repl/", "server/store/", "server/state/commands/", "server/raft/assert.ts", "node:"],
+      ...["server/app/operations.ts", "server/api/operations/", "valibot", "string-width"],
     ],
     mayTypes: ["server/"],
   },
@@ -102,141 +84,67 @@ const table: readonly Rule[] = [
     from: "cmd/",
     may: [
       ...["cmd/", "server/", "storage/", "repl/", "client/", "node/"],
-      ...["cac", "csv-parse", "node:", "package.json", "bun:ffi"],
+      ...["cac", "csv-parse", "node:", "package.json"],
     ],
   },
   {
     from: "lab/",
     may: [
-      ...["lab/", "server/", "storage/", "client/", "node:"],
-      ...["service/local-data.ts", "service/object-port.ts", "service/object-registry.ts"],
-      "node/local-fetch.ts",
+      ...["lab/", "server/", "storage/", "client/", "node:", "node/local-fetch.ts"],
+      ...["local-data", "object-port", "object-registry"].map((name) => `node/service/${name}.ts`),
     ],
   },
   { from: "client/", may: ["client/"] },
   {
     from: "node/",
     may: [
-      ...["node/", "server/", "storage/", "client/", "node:", "console/page.js"],
-      ...["cmd/command-line/", "cmd/directory/", "cmd/process/", "cmd/remote/", "repl/render/"],
-    ],
-  },
-  {
-    from: "service/",
-    may: [
-      ...["service/", "node/", "server/", "client/client.ts", "client/objects/", "node:"],
-      ...["client/requests/option-names.ts", "cmd/process/", "cmd/remote/answers.ts"],
+      ...["node/", "server/", "storage/", "client/"],
+      ...["node:", "bun:ffi", "console/page.js", "package.json"],
     ],
   },
   { from: "examples/", may: ["kv/"] },
   // The page runs in browsers. It shares the small parts that need nothing else.
   { from: "console/", may: ["console/", "client/"] },
   { from: "test/", may: [""] },
-  { from: ".ci/", may: [".ci/", "node:"] },
-];
-
-const root = [
-  "server/ports.ts",
-  "server/limits.ts",
-  "server/peer-message.ts",
-  "server/peer-identity.ts",
-  "server/histogram.ts",
+  { from: "scripts/", may: ["scripts/", "node:"] },
 ];
 
 /**
- * Each room (folder), and what it may import from other rooms of its top folder. Rooms are
- * listed from the ground up: a room imports only from the root and from rooms above it.
+ * The layers of the server, from the top down. A layer imports only those below it, and not the one beside it.
+ * The files in `server/` itself are beside `store`.
  */
-const rooms: Readonly<Record<string, readonly string[]>> = {
-  "server/raft/": [],
-  "server/commands/": ["server/raft/"],
-  "server/state-machine/": ["server/raft/", "server/commands/"],
-  "server/machines/": ["server/raft/", "server/commands/", "server/state-machine/"],
-  "server/peer-message.ts": ["server/raft/"],
-  "server/limits.ts": ["server/raft/", "server/commands/", "server/state-machine/"],
-  "server/socket/": [],
-  "server/certificates/": ["server/socket/"],
-  "server/peer-identity.ts": ["server/raft/", "server/socket/"],
-  "server/ports.ts": ["server/raft/", "server/peer-message.ts", "server/peer-identity.ts"],
-  "server/store/": ["server/raft/", "server/commands/"],
-  "server/format/": ["server/raft/", "server/commands/", "server/socket/", "server/store/"],
-  "server/http/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/socket/", "server/store/", "server/format/"],
-  ],
-  "server/metrics/": [...root, "server/format/", "server/http/"],
-  "server/access/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/state-machine/", "server/store/"],
-    ...["server/format/", "server/http/"],
-  ],
-  "server/series/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/machines/", "server/store/", "server/format/"],
-  ],
-  "server/batch/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/store/", "server/format/", "server/http/"],
-  ],
-  "server/jobs/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/store/", "server/format/"],
-  ],
-  "server/openapi/": [...root, "server/commands/", "server/store/"],
-  "server/deno/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/store/", "server/format/", "server/http/"],
-  ],
-  "server/routes/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/socket/", "server/store/", "server/format/"],
-    ...["server/http/", "server/batch/", "server/series/", "server/openapi/", "server/access/"],
-    ...["server/metrics/", "server/jobs/", "server/deno/", "server/standby/routes.ts"],
-  ],
-  "server/members/": [
-    ...root,
-    ...["server/raft/", "server/state-machine/", "server/socket/", "server/store/"],
-  ],
-  "server/peers/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/socket/", "server/certificates/"],
-    "server/members/",
-  ],
-  "server/snapshots/": [...root, "server/raft/", "server/state-machine/"],
-  "server/trace/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/state-machine/", "server/store/"],
-    "server/members/",
-  ],
-  "server/node/": [
-    ...root,
-    "server/trace/",
-    "server/store/",
-    "server/raft/",
-    "server/commands/",
-    "server/state-machine/",
-    "server/machines/",
-    "server/members/",
-    "server/snapshots/",
-  ],
-  "server/watch/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/state-machine/", "server/store/"],
-  ],
-  "server/node-store/": [
-    ...root,
-    ...["server/raft/", "server/commands/", "server/state-machine/", "server/store/"],
-    ...["server/members/", "server/node/", "server/watch/", "server/access/"],
-    ...["server/series/", "server/deno/"],
-  ],
-  "server/standby/": [
-    ...root,
-    ...["server/raft/", "server/state-machine/", "server/store/", "server/format/"],
-    ...["server/http/", "server/peers/", "server/node/", "server/watch/", "server/node-store/"],
-    "server/members/",
-  ],
-};
+const layers = [
+  ["app"],
+  ["features"],
+  ["api", "replica"],
+  ["store", ""],
+  ["state"],
+  ["raft", "socket"],
+];
 
+/** The layer of a file of the server. Each feature counts as a part of its own. */
+function layerOf(path: string): { depth: number; part: string } {
+  const [, layer = "", feature] = posix.dirname(path).split("/");
+  const depth = layers.findIndex((names) => names.includes(layer));
+  return { depth, part: layer === "features" ? `features/${feature}` : layer };
+}
+
+/** Each import of a file of the server that points upwards or sideways, as a line to print. */
+function layerViolations({ path, text }: SourceFile): string[] {
+  if (!path.startsWith("server/")) return [];
+  const own = layerOf(path);
+  if (own.depth < 0) return [`${path}: lies in no layer`];
+  return importsOf(text)
+    .map(({ specifier, line }) => ({ to: target(path, specifier), line }))
+    .filter(({ to }) => to.startsWith("server/"))
+    .filter(({ to }) => layerOf(to).part !== own.part && layerOf(to).depth <= own.depth)
+    .map(({ to, line }) => `${path}:${line}: ${own.part} may not import ${to}`);
+}
+
+/**
+ * Each room (folder), and what it may import from other rooms of its top folder. Rooms are
+ * listed from the ground up: a room imports only from rooms above it.
+ */
 const storageRooms: Readonly<Record<string, readonly string[]>> = {
   "storage/disk/": [],
   "storage/log/": ["storage/disk/"],
@@ -267,11 +175,11 @@ const shellRooms: Readonly<Record<string, readonly string[]>> = {
   "repl/execute/": ["repl/render/", "repl/parse/"],
   "repl/terminal/": ["repl/render/", "repl/parse/"],
   "cmd/process/": [],
-  "cmd/command-line/": ["cmd/process/"],
+  "cmd/command-line/": [],
   "cmd/remote/": [],
   "cmd/certificates/": ["cmd/process/"],
   "cmd/directory/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
-  "cmd/node/": ["cmd/process/", "cmd/command-line/", "cmd/remote/", "cmd/directory/"],
+  "cmd/serve/": ["cmd/process/", "cmd/command-line/", "cmd/remote/", "cmd/directory/"],
   "cmd/requests/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
   "cmd/transfer/": ["cmd/process/", "cmd/remote/"],
   "cmd/bench/": ["cmd/process/", "cmd/remote/"],
@@ -336,7 +244,7 @@ function violations(file: SourceFile): string[] {
 
 /** Each import of `file` from a room that its own room may not use, as a line to print. */
 function roomViolations({ path, text }: SourceFile): string[] {
-  const all = { ...rooms, ...storageRooms, ...shellRooms, ...clientRooms, ...labRooms };
+  const all = { ...storageRooms, ...shellRooms, ...clientRooms, ...labRooms };
   const room = Object.keys(all).find((start) => path.startsWith(start));
   if (room === undefined) return [];
   const may = [room, ...(all[room] ?? [])];
@@ -359,11 +267,27 @@ test("no file imports what the table does not allow it", () => {
   assert.equal(codeFiles().flatMap(violations), []);
 });
 
-test("the rooms of the server import each other in one direction", () => {
+test("the layers of the server import each other in one direction", () => {
+  assert.equal(codeFiles().flatMap(layerViolations), []);
+  for (const [path, specifier] of [
+    ["server/socket/bun.ts", "../api/http/server.ts"],
+    ["server/api/query.ts", "../replica/loop/node.ts"],
+    ["server/replica/loop/node.ts", "../../api/query.ts"],
+    ["server/features/jobs/operations.ts", "../keys/key.ts"],
+    ["server/state/machines.ts", "../limits.ts"],
+  ] as const) {
+    assert.is(layerViolations({ path, text: `import "${specifier}";` }).length, 1, path);
+  }
+});
+
+test("no room imports a room that its row does not name", () => {
   assert.equal(codeFiles().flatMap(roomViolations), []);
-  assertInOrder(rooms, /^server\/./);
-  const upwards = { path: "server/socket/bun.ts", text: `import "../http/server.ts";` };
-  assert.is(roomViolations(upwards).length, 1);
+});
+
+test("a node imports neither the program nor the prompt", () => {
+  assertForbidden("node/peers.ts", `import "../cmd/kv.ts";`);
+  assertForbidden("node/peers.ts", `import type { A } from "../repl/repl.ts";`);
+  assertForbidden("node/peers.ts", `import "../lab/lab.ts";`);
 });
 
 /** Asserts that `rows` lists all folders below `tops`, each after the folders that it imports. */
@@ -383,7 +307,10 @@ function assertInOrder(rows: typeof storageRooms, tops: RegExp): void {
 
 test("the rooms of the command line and of the prompt import each other in one direction", () => {
   assertInOrder(shellRooms, /^(?:cmd|repl)\/./);
-  const circular = { path: "repl/render/text.ts", text: `import "../parse/words.ts";` };
+  const circular = {
+    path: "repl/render/table.ts",
+    text: `import "../parse/words.ts";`,
+  };
   assert.is(roomViolations(circular).length, 1);
 });
 
@@ -450,21 +377,18 @@ test("the core may import nothing but itself", () => {
 });
 
 test("the server may not import storage, repl or cmd", () => {
-  assertAllowed("server/routes/app.ts", `import { cors } from "hono/cors";`);
-  assertForbidden("server/routes/app.ts", `import { Log } from "../../storage/log/raft-log.ts";`);
-  assertForbidden(
-    "server/routes/app.ts",
-    `import type { Log } from "../../storage/log/raft-log.ts";`,
-  );
-  assertForbidden("server/node/node.ts", `import "../../repl/repl.ts";`);
-  assertForbidden("server/node/node.ts", `import x from "../../cmd/kv.ts";`);
-  assertForbidden("server/node/node.ts", `import { cac } from "cac";`);
+  assertAllowed("server/app/app.ts", `import { cors } from "hono/cors";`);
+  assertForbidden("server/app/app.ts", `import { Log } from "../../storage/log/raft-log.ts";`);
+  assertForbidden("server/app/app.ts", `import type { Log } from "../../storage/log/raft-log.ts";`);
+  assertForbidden("server/replica/loop/node.ts", `import "../../../repl/repl.ts";`);
+  assertForbidden("server/replica/loop/node.ts", `import x from "../../../cmd/kv.ts";`);
+  assertForbidden("server/replica/loop/node.ts", `import { cac } from "cac";`);
 });
 
 test("storage may import the core's types and the state machine's port", () => {
   assertAllowed("storage/log.ts", `import type { Message } from "../server/raft/message.ts";`);
   assertAllowed("storage/log.ts", `import { type Raft } from "../server/raft/raft.ts";`);
-  assertAllowed("storage/log.ts", `import { apply } from "../server/state-machine/command.ts";`);
+  assertAllowed("storage/log.ts", `import { apply } from "../server/state/keys/command.ts";`);
   assertForbidden("storage/log.ts", `import { Raft } from "../server/raft/raft.ts";`);
   assertForbidden("storage/log.ts", `import { type A, Raft } from "../server/raft/raft.ts";`);
   assertForbidden("storage/log.ts", `import { Node } from "../server/node.ts";`);
@@ -486,7 +410,10 @@ test("the client may import nothing but itself", () => {
 test("the console may import the client, and nothing that needs a server", () => {
   assertAllowed("console/api.ts", `import { textOf } from "../client/values/bytes.ts";`);
   assertForbidden("console/api.ts", `import { Buffer } from "node:buffer";`);
-  assertForbidden("console/api.ts", `import { Fields } from "../server/format/json-fields.ts";`);
+  assertForbidden(
+    "console/api.ts",
+    `import { Fields } from "../server/store/format/json-fields.ts";`,
+  );
 });
 
 test("commands may import everything but tests", () => {

@@ -76,13 +76,13 @@ test("every source file that the manual names exists", () => {
   }
 });
 
-test("the manual lists every folder of the source", () => {
+test("the manual lists every top folder of the source, and every layer of the server", () => {
   const { text = "" } = pages.find(({ path }) => path === "docs/architecture.md") ?? {};
-  const folders = new Set(codeFiles().map(({ path }) => dirname(path)));
-  const missing = [...folders].filter(
-    (folder) => !/^(?:test|\.ci)/.test(folder) && !text.includes(`| \`${folder}\` `),
+  const parts = codeFiles().map(({ path }) => /^(?:server\/(?=\w+\/))?\w+/.exec(path)?.[0]);
+  assert.equal(
+    [...new Set(parts)].filter((part) => !text.includes(`\`${part}`)),
+    [],
   );
-  assert.equal(missing, []);
 });
 
 test.run();

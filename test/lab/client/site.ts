@@ -6,9 +6,9 @@ import type { SimProcess } from "../../../lab/process/process.ts";
 import { watchingIn } from "../../../lab/process/watching.ts";
 import { SimulatedFetch } from "../../../lab/simulated-fetch.ts";
 import type { CommittedChanges } from "../../../lab/state/changes.ts";
-import { listen } from "../../../server/http/server.ts";
+import { listen } from "../../../server/api/http/server.ts";
 import { must } from "../../../server/raft/assert.ts";
-import { bodyBytesMax, createApp, createDirect } from "../../../server/routes/app.ts";
+import { bodyBytesMax, createApp, createDirect } from "../../../server/app/app.ts";
 import { sockets } from "../../../server/socket/runtime.ts";
 import type { SimConnections } from "./connections.ts";
 

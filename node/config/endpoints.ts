@@ -1,0 +1,63 @@
+/** `--endpoints` and `--output`: the flags of every command that talks to a running cluster. */
+
+import { modes, type Mode } from "../../server/store/format/mode.ts";
+import { formatAddress } from "../../server/socket/address.ts";
+import { UsageError } from "../process/exit.ts";
+import { certificateFlags } from "./client-certificates.ts";
+import { tokenFlags } from "./client-token.ts";
+import { addressOf, builtInCluster, parseCluster } from "./node-config.ts";
+
+/** How a command reaches the nodes. */
+export const connectionFlags = {
+  endpoints: {
+    usage: "--endpoints <LIST>",
+    help: "HTTP addresses of the nodes, separated by commas (or KV_ENDPOINTS)",
+  },
+  ...certificateFlags,
+  ...tokenFlags,
+} as const;
+
+export const clientFlags = {
+  ...connectionFlags,
+  output: {
+    usage: "-o, --output <FORMAT>",
+    help: "Output format: text, json or table (default: text)",
+  },
+} as const;
+
+/** The endpoints of the flag, else of `KV_ENDPOINTS`, else of the built-in cluster. */
+export const endpointsOf = (flag: string | undefined): string[] =>
+  flag === undefined
+    ? parseEndpoints(process.env["KV_ENDPOINTS"], "KV_ENDPOINTS")
+    : parseEndpoints(flag, "--endpoints");
+
+/** Parses a list of `HOST:PORT`, `http://HOST[:PORT]` or `https://HOST[:PORT]`. Returns URLs with a port and no path. */
+export function parseEndpoints(text: string | undefined, from: string): string[] {
+  if (text === undefined) {
+    const plan = parseCluster({ text: builtInCluster, from: "--cluster" });
+    return plan.map(({ http }) => `http://${http}`);
+  }
+  // Messages end up in logs, and these parts may be secret.
+  if (/[@?]/.test(text)) {
+    const detail = "an address has no user, password or query; pass a token in KV_TOKEN";
+    throw new UsageError(`${from}: ${detail}`);
+  }
+  return text.split(",").map((part) => {
+    const [, scheme = "http", inUrl] = /^(https?):\/\/([^/]*)\/?$/.exec(part.trim()) ?? [];
+    const isPortless = inUrl !== undefined && /^(?:[\w.-]+|\[.*\])$/.test(inUrl);
+    const defaultPort = isPortless ? `:${scheme === "https" ? 443 : 80}` : "";
+    const { host, port } = addressOf((inUrl ?? part.trim()) + defaultPort, from);
+    const url = `${scheme}://${formatAddress({ host, port })}`;
+    // Only the URL parser knows all rules for host names.
+    if (URL.canParse(url) && new URL(url).pathname === "/" && !/[#%\\]/.test(host)) return url;
+    throw new UsageError(`${from}: "${part}" is not HOST:PORT or https://HOST:PORT`);
+  });
+}
+
+export function parseMode(output = "text"): Mode {
+  const mode = modes.find((each) => each === output);
+  if (mode === undefined) {
+    throw new UsageError(`--output "${output}" is not one of ${modes.join(", ")}`);
+  }
+  return mode;
+}

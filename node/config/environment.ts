@@ -1,0 +1,80 @@
+/** Environment variables: detects misspelled variables of kv, and ignores proxy settings. */
+
+import { editDistance } from "../../server/store/format/edit-distance.ts";
+import { certificateFlags } from "./client-certificates.ts";
+import { nodeFlags, variableOf } from "./node-config.ts";
+import { lifelineVariable, localTokenVariable } from "../process/input.ts";
+
+/** The environment at the start of the process. Commands that kv runs get it unchanged. */
+export const givenEnvironment: NodeJS.ProcessEnv = { ...process.env };
+// A command that runs while a lock is held needs a token, but never the secret of the nodes.
+delete givenEnvironment["KV_SECRET"];
+
+const proxyVariables = ["HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"];
+
+/**
+ * Makes all connections direct, even if a web proxy is set. The nodes are on this machine or in its
+ * network, where a proxy often cannot reach them, and a proxy would see every value. The runtimes differ:
+ * some use the proxy only for `fetch`, others for all requests. Call this before the first request.
+ */
+export function ignoreProxies(): void {
+  for (const name of proxyVariables) delete process.env[name];
+  // Node.js has read the other variables already.
+  process.env["NO_PROXY"] = "*";
+  process.env["no_proxy"] = "*";
+}
+
+const variables: readonly string[] = [
+  ...Object.keys(nodeFlags).map(variableOf),
+  ...Object.keys(certificateFlags).map(variableOf),
+  ...[
+    "KV_SECRET",
+    "KV_BOOTSTRAP",
+    "KV_OPEN",
+    "KV_NO_REPL",
+    "KV_ENDPOINTS",
+    "KV_TOKEN",
+    "KV_TOKEN_FILE",
+    lifelineVariable,
+    localTokenVariable,
+  ],
+  // kv sets these for a command that runs while a lock is held. The command may run kv.
+  ...["KV_LOCK_TOKEN", "KV_LOCK_LEASE", "KV_ELECTION_TOKEN", "KV_ELECTION_LEASE"],
+];
+
+export const isKnownVariable = (name: string): boolean => variables.includes(name);
+
+/** Kubernetes and Docker set such variables for a service whose name begins with "kv". */
+const serviceVariable =
+  /_(?:SERVICE_(?:HOST|PORT)(?:_\w+)?|PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_\w+)?)?)$/;
+
+export interface UnknownVariable {
+  readonly name: string;
+  /** The line for the log. */
+  readonly warning: string;
+  /** Whether it is similar to a variable of kv. */
+  readonly isMisspelled: boolean;
+}
+
+/** Variables that begin with `KV_` but have no meaning for kv. */
+export function unknownVariables(
+  environment: Readonly<Record<string, string | undefined>>,
+): UnknownVariable[] {
+  const names = Object.keys(environment).filter(
+    (name) => name.startsWith("KV_") && !isKnownVariable(name) && !serviceVariable.test(name),
+  );
+  return names.map((name) => {
+    const meant = nearestTo(name);
+    const advice = meant === null ? "kv --help lists the flags" : `did you mean ${meant}?`;
+    const warning = `unknown variable ${name} has no effect; ${advice}`;
+    return { name, warning, isMisspelled: meant !== null };
+  });
+}
+
+const misspellingsMax = 2;
+
+function nearestTo(name: string): string | null {
+  const distances = variables.map((known) => ({ known, distance: editDistance(name, known) }));
+  const [nearest] = distances.sort((a, b) => a.distance - b.distance);
+  return nearest !== undefined && nearest.distance <= misspellingsMax ? nearest.known : null;
+}

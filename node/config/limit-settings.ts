@@ -1,0 +1,83 @@
+/** Parses `--limits`: limits that concern one node alone, and may therefore differ between the nodes. */
+
+import { UsageError } from "../process/exit.ts";
+import { http1Limits, type Http1Limits } from "../../server/api/http/http-limits.ts";
+import { defaultLimits, type Limits } from "../../server/limits.ts";
+
+interface Bounds {
+  readonly min: number;
+  readonly max: number;
+}
+
+/**
+ * The names are those of `/v1/status`. Limits that all nodes must agree on are not included: all nodes
+ * would have to change them at one entry of the log.
+ */
+const settable = {
+  watchersMax: { min: 1, max: 100_000 },
+  watchChangesMax: { min: 16, max: 1_000_000 },
+  watchBytesMax: { min: 64 << 10, max: 256 << 20 },
+  // Clients reconnect if a watch is silent for three times this long.
+  watchProgressMs: { min: 100, max: 5_000 },
+  listBytesMax: { min: 64 << 10, max: 32 << 20 },
+  pendingWritesMax: { min: 16, max: 1_000_000 },
+  pendingReadsMax: { min: 16, max: 1_000_000 },
+  diskFreeBytesMin: { min: 1 << 20, max: 2 ** 50 },
+} as const satisfies Partial<Record<keyof Limits, Bounds>>;
+
+interface HttpSetting extends Bounds {
+  as(value: number): Partial<Http1Limits>;
+}
+
+const settableHttp: Readonly<Record<string, HttpSetting>> = {
+  httpConnectionsMax: { min: 16, max: 1_000_000, as: (connectionsMax) => ({ connectionsMax }) },
+  // Rounded up to whole sweeps. `/v1/status` shows the rounded value.
+  httpIdleTimeoutMs: {
+    min: 1_000,
+    max: 86_400_000,
+    as: (ms) => ({ idleSweeps: Math.ceil(ms / http1Limits.sweepMs) }),
+  },
+};
+
+const names = [...Object.keys(settable), ...Object.keys(settableHttp)].join(", ");
+
+export interface LimitSettings {
+  readonly limits: Partial<Limits>;
+  readonly http: Partial<Http1Limits>;
+}
+
+export const limitsHelp =
+  `Limits of this node as NAME=N,…, such as watchersMax=${2 * defaultLimits.watchersMax}; ` +
+  "GET /v1/status shows all";
+
+/** `from` is the flag or variable that contains `text`, for error messages. */
+export function parseLimits(text: string, from: string): LimitSettings {
+  const limits: Partial<Record<keyof Limits, number>> = {};
+  let http: Partial<Http1Limits> = {};
+  const seen = new Set<string>();
+  for (const part of text.split(",")) {
+    const [, name = "", digits = ""] = /^([a-zA-Z]+)=(\d{1,16})$/.exec(part.trim()) ?? [];
+    const ofHttp = Object.hasOwn(settableHttp, name) ? settableHttp[name] : undefined;
+    const bounds = ofHttp ?? boundsOf(name);
+    if (bounds === null) {
+      throw new UsageError(`${from}: "${part}" is not NAME=NUMBER with one of ${names}`);
+    }
+    if (seen.has(name)) throw new UsageError(`${from}: ${name} is given twice; use it once`);
+    seen.add(name);
+    const value = Number(digits);
+    if (value < bounds.min || value > bounds.max) {
+      throw new UsageError(`${from}: ${name} must be a number from ${bounds.min} to ${bounds.max}`);
+    }
+    if (ofHttp !== undefined) http = { ...http, ...ofHttp.as(value) };
+    else limits[name as keyof typeof settable] = value;
+  }
+  return { limits, http };
+}
+
+const boundsOf = (name: string): Bounds | null =>
+  Object.hasOwn(settable, name) ? settable[name as keyof typeof settable] : null;
+
+export const withHttpLimits = (http: Partial<Http1Limits>): Http1Limits => ({
+  ...http1Limits,
+  ...http,
+});

@@ -1,0 +1,72 @@
+/** Translates the results and errors of the client into those of the interface `Store`. */
+
+import { KvError, type Reply } from "../../client/client.ts";
+import { jsonOf, notOfNode, revisionOf } from "../../client/requests/reply.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import {
+  isFailureCode,
+  type Failure,
+  type FailureCode,
+  type Result,
+} from "../../server/store/failure.ts";
+import type { ReadMeta } from "../../server/store/options.ts";
+import { index } from "../../server/raft/entry.ts";
+
+const tokenAdvice = "use --token-file, or KV_TOKEN_FILE or KV_TOKEN";
+
+/** The result of `ask`, or the failure that its `KvError` stands for. */
+export async function answered<T extends object>(ask: () => Promise<T>): Promise<Result<T>> {
+  try {
+    return { ok: true, ...(await ask()) };
+  } catch (error) {
+    if (KvError.is(error)) return failureOf(error);
+    throw error;
+  }
+}
+
+export function failureOf(error: KvError): Failure {
+  const { outcome, field, revision, oldestRevision, leader, retryAfterSeconds } = error;
+  const more = { outcome, field, revision, oldestRevision, leader, retryAfterSeconds };
+  const given = Object.entries(more).filter(([, value]) => value !== undefined);
+  // The node knows only programs that send headers.
+  const detail = error.message.replace("send `Authorization: Bearer TOKEN`", tokenAdvice);
+  return { ok: false, code: codeOf(error), detail, ...Object.fromEntries(given) };
+}
+
+function codeOf({ code, status, outcome }: KvError): FailureCode {
+  // A write that may have arrived somewhere has reached a node, so the node is not unreachable.
+  if (code === "aborted" || (code === "unreachable" && outcome === "unknown")) return "timeout";
+  if (isFailureCode(code)) return code;
+  return status !== null && status >= 400 && status < 500 ? "bad_request" : "internal";
+}
+
+/** How recent the answer to a read is. */
+export function recencyOf({ headers }: Reply): ReadMeta {
+  if (headers.get("x-kv-level") !== "local") return { level: "linearizable" };
+  const age = headers.get("x-kv-age");
+  return { level: "local", ageMs: age === null ? null : Number(age) };
+}
+
+/** The revision in the headers. Undefined if there is none. */
+export function revisionIn(
+  { headers }: Reply,
+  name = "x-kv-revision",
+): Row["revision"] | undefined {
+  const text = headers.get(name) ?? "";
+  return /^\d{1,16}$/.test(text) ? index(Number(text)) : undefined;
+}
+
+/** The revision in the headers of an answer that always has one. `outcome` is that of a write. */
+export const mustRevisionIn = (reply: Reply, outcome?: "unknown"): Row["revision"] =>
+  index(revisionOf(reply, outcome));
+
+/** The numbers with these names in the JSON of an answer. */
+export function numbersIn<Name extends string>(
+  reply: Reply,
+  names: readonly Name[],
+  outcome?: "unknown",
+): Readonly<Record<Name, number>> {
+  const json = jsonOf(reply);
+  if (names.some((name) => typeof json[name] !== "number")) throw notOfNode(outcome);
+  return json as Readonly<Record<Name, number>>;
+}

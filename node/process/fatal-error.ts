@@ -1,0 +1,90 @@
+/** The last line and the exit code of a process that cannot continue. */
+
+import { renderLine } from "../../server/store/format/terminal-text.ts";
+import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
+import { UsageError, exitCodes, StartError, type ExitCode } from "./exit.ts";
+import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
+import { withoutTokens } from "../../server/store/failure.ts";
+import { StateDamaged } from "../../storage/state/key-value-store.ts";
+import { StateMoved } from "../../storage/state/state-files.ts";
+import { LogDamaged } from "../../storage/log/damage.ts";
+import { SqliteMissing } from "../../storage/sqlite/open.ts";
+import { SqliteError } from "../../storage/sqlite/port.ts";
+import { type LogFormat, printMessage } from "./log.ts";
+import { OutputError } from "./output.ts";
+import { whyNotWritable } from "./permission.ts";
+
+/**
+ * Returns one line for an error that the user can correct. Only a bug of kv prints a stack. Control
+ * characters are escaped, and tokens are left out, because the message may contain words of the command line.
+ */
+export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
+  if (error instanceof UsageError || error instanceof StartError) {
+    const code = error instanceof UsageError ? exitCodes.usage : error.exitCode;
+    return { line: `kv: ${renderLine(withoutTokens(error.message))}`, code };
+  }
+  if (error instanceof SqliteMissing) {
+    return { line: `kv: ${error.message}`, code: exitCodes.refused };
+  }
+  if (error instanceof OutputError) {
+    return { line: `kv: ${error.message}`, code: exitCodes.unreachable };
+  }
+  if (isFull(error)) {
+    const line = `kv: the disk is full: ${oneLine(error.message)}; free some space and try again`;
+    return { line, code: exitCodes.refused };
+  }
+  if (error instanceof StateMoved) {
+    const advice =
+      "start the node again, and do not open its files with other programs while it runs";
+    return { line: `kv: ${oneLine(error.message)}; ${advice}`, code: exitCodes.refused };
+  }
+  const trouble = diskErrorIn(error);
+  if (trouble) {
+    const { path, what, code } = trouble;
+    const reason = whyNotWritable(path, code);
+    const said =
+      reason === null
+        ? `the disk failed, so kv stops: ${path}: ${what}`
+        : `${path} cannot be used (${what}), so kv stops; ${reason}`;
+    return { line: `kv: ${oneLine(said)}`, code: exitCodes.refused };
+  }
+  if (error instanceof LogDamaged || error instanceof StateDamaged) {
+    const line = `kv: ${oneLine(error.message)}; the node stops, so that it does not serve wrong data`;
+    return { line, code: exitCodes.damaged };
+  }
+  if (error instanceof NewerEntry) {
+    const line = `kv: ${error.message}; start it with the version that the other nodes run`;
+    return { line, code: exitCodes.outdated };
+  }
+  const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  return { line: `kv: this is a bug, please report it: ${stack}`, code: exitCodes.refused };
+}
+
+/** Prints why the process ends, and returns its exit code. */
+export function reportFatal(error: unknown, format: LogFormat): ExitCode {
+  const { line, code } = fatalMessage(error);
+  printMessage({ line, level: "error", format });
+  return code;
+}
+
+const isFull = (error: unknown): error is DiskError | SqliteError =>
+  (error instanceof SqliteError && error.isFull) || isFullDisk(error);
+
+/** The failed file operation; null if the error does not come from the disk. */
+export function diskErrorIn(
+  error: unknown,
+): { readonly path: string; readonly what: string; readonly code: string } | null {
+  if (error instanceof DiskError) {
+    const { path, operation, code } = error;
+    return { path, what: `${operation}: ${code}`, code };
+  }
+  if (error instanceof SqliteError)
+    return { path: error.path, what: error.detail, code: error.code };
+  // Some files of the database are accessed without SQLite, and throw errors of the system.
+  if (!(error instanceof Error)) return null;
+  const { code, syscall, path } = error as NodeJS.ErrnoException;
+  if (code === undefined || syscall === undefined || !/^E[A-Z]+$/.test(code)) return null;
+  return { path: path ?? "a file", what: `${syscall}: ${code}`, code };
+}
+
+const oneLine = (text: string): string => renderLine(text.replaceAll(/\s+/g, " "));

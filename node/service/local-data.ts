@@ -1,0 +1,82 @@
+/** The data of objects on this node, read without waiting. */
+
+import { Buffer } from "node:buffer";
+import type { Client } from "../../client/client.ts";
+import { callError } from "../../client/objects/call-error.ts";
+import type { ObjectData, RowRange, StoredRow } from "../../client/objects/object-data.ts";
+import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
+import { rangeOf } from "../../server/store/options.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import type { LocalReader } from "../server-options.ts";
+
+const listBytesMax = 32 << 20;
+const minuteMs = 60_000;
+
+/** `reader` returns null while this node has no data that it can vouch for. */
+export const localData =
+  (kv: Pick<Client, "get">, reader: () => LocalReader | null) =>
+  (): ObjectData | Promise<ObjectData> => {
+    const read = reader();
+    return read === null ? laterData(kv, reader) : new LocalData(read);
+  };
+
+async function laterData(
+  kv: Pick<Client, "get">,
+  reader: () => LocalReader | null,
+): Promise<ObjectData> {
+  // Waits until the node serves, or rejects with the reason why it does not.
+  await kv.get("any");
+  const read = reader();
+  if (read === null) throw callError("stale", "this node is repairing its data; ask another one");
+  return new LocalData(read);
+}
+
+/**
+ * How long the result of a call is remembered. The cluster has room for a limited number of keys that expire, and
+ * programs need them too. So with very many calls, the results expire earlier.
+ */
+function resultTtlMsOf(deadlineCount: number): number {
+  const used = deadlineCount / deadlinesMax;
+  if (used < 0.3) return 24 * 60 * minuteMs;
+  if (used < 0.6) return 60 * minuteMs;
+  return used < 0.8 ? 5 * minuteMs : minuteMs;
+}
+
+class LocalData implements ObjectData {
+  readonly nowMs: number;
+  readonly resultTtlMs: number;
+  readonly #reader: LocalReader;
+
+  constructor(reader: LocalReader) {
+    this.nowMs = Math.max(reader.wallMs, reader.appliedTimeMs);
+    this.resultTtlMs = resultTtlMsOf(reader.deadlineCount);
+    this.#reader = reader;
+  }
+
+  get(key: string): StoredRow | null {
+    const found = this.#reader.lookup({ type: "get", key });
+    return found.type !== "get" || found.row === null ? null : stored(found.row);
+  }
+
+  list({ limit, reverse, prefix, start, end }: RowRange): readonly StoredRow[] {
+    const found: StoredRow[] = [];
+    const range = rangeOf({ prefix, start, ...(end === undefined ? {} : { end }) });
+    for (let after: string | null = null; found.length < limit;) {
+      const page = this.#reader.lookup({
+        ...{ type: "list", range, after, reverse, limit: limit - found.length },
+        ...{ keysOnly: false, bytesMax: listBytesMax, groups: null },
+      });
+      if (page.type !== "list") break;
+      for (const row of page.rows) found.push(stored(row));
+      after = page.last;
+      if (!page.more || after === null) break;
+    }
+    return found;
+  }
+}
+
+const stored = ({ key, value, revision }: Row): StoredRow => ({
+  key,
+  json: Buffer.from(value).toString(),
+  revision,
+});

@@ -1,0 +1,46 @@
+/** The objects of this node for clients over HTTP, who must not see the errors of the methods. */
+
+import { Buffer } from "node:buffer";
+import { KvError } from "../../client/client.ts";
+import { failureOf } from "../outbound/answers.ts";
+import type { Failure } from "../../server/store/failure.ts";
+import { noSuchKind, type AskedCall, type ObjectPort } from "../../server/store/objects.ts";
+import { Refusal } from "../../client/objects/refusal.ts";
+import type { ObjectRegistry } from "./object-registry.ts";
+
+/** `report` gets the errors that a client does not see. */
+export const objectPort = (
+  registry: ObjectRegistry,
+  report: (text: string) => void,
+): ObjectPort => ({
+  async call(asked) {
+    const kind = registry.kind(asked.kind);
+    if (kind === undefined) return noSuchKind(asked.kind);
+    const { id, method, args, ended } = asked;
+    try {
+      const answer = await registry.objects.call(kind, id, {
+        method,
+        args,
+        once: onceOf(asked),
+        ended,
+      });
+      return { ok: true, result: answer.result ?? "null", revision: answer.revision };
+    } catch (error) {
+      return failureFor(error, `${asked.kind}.${method}`, report);
+    }
+  },
+});
+
+const onceOf = ({ idempotencyKey: key, fingerprint = new Uint8Array() }: AskedCall) =>
+  key === undefined ? undefined : { key, fingerprint: Buffer.from(fingerprint).toString("hex") };
+
+function failureFor(error: unknown, label: string, report: (text: string) => void): Failure {
+  const outcome = "not_applied";
+  if (error instanceof Refusal)
+    return { ok: false, code: "refused", detail: error.message, outcome };
+  if (KvError.is(error)) return failureOf(error);
+  const said = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  report(`${label} has thrown an error: ${said}`);
+  const detail = `${label} failed because of a bug in the service; see the log of the node`;
+  return { ok: false, code: "internal", detail, outcome };
+}

@@ -1,0 +1,55 @@
+/** The kinds of objects that this node serves, and the times that their methods take. */
+
+import { histogramSamples, type Sample } from "../../server/api/metrics/metrics.ts";
+import { Histogram } from "../../server/histogram.ts";
+import type { ObjectHost } from "../../client/objects/object-calls.ts";
+import type { AnyKind } from "../../client/objects/object-run.ts";
+import { ObjectsInUse } from "../../client/objects/objects-in-use.ts";
+
+/** A method that takes longer is a problem for the whole node. */
+const slowMs = 100;
+
+export interface RegistryOptions {
+  readonly kinds: readonly AnyKind[];
+  readonly host: Omit<ObjectHost, "ran" | "warn">;
+  readonly warn: (text: string) => void;
+}
+
+export class ObjectRegistry {
+  readonly objects: ObjectsInUse;
+  readonly #kinds: ReadonlyMap<string, AnyKind>;
+  readonly #warn: (text: string) => void;
+  /** By method, such as `cart.pay`. */
+  readonly #durations = new Map<string, Histogram>();
+
+  constructor({ kinds, host, warn }: RegistryOptions) {
+    this.#kinds = new Map(kinds.map((kind) => [kind.name, kind]));
+    this.#warn = warn;
+    const ran = (kind: string, method: string, ms: number): void =>
+      this.#ran(`${kind}.${method}`, ms);
+    this.objects = new ObjectsInUse({ ...host, ran, warn });
+    if (this.#kinds.size === kinds.length) return;
+    const names = kinds.map(({ name }) => name).join(", ");
+    throw new TypeError(`two kinds have the same name; the names are ${names}`);
+  }
+
+  /** Times of the methods, for `/metrics`. */
+  get durations(): readonly Sample[] {
+    return [...this.#durations].flatMap(([method, each]) => histogramSamples(each, { method }));
+  }
+
+  kind(name: string): AnyKind | undefined {
+    return this.#kinds.get(name);
+  }
+
+  #ran(method: string, ms: number): void {
+    let histogram = this.#durations.get(method);
+    if (histogram === undefined) {
+      histogram = new Histogram();
+      this.#durations.set(method, histogram);
+    }
+    histogram.add(ms);
+    if (ms < slowMs) return;
+    this.#warn(`${method} took ${Math.round(ms)} ms; this node did nothing else meanwhile`);
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Objects: a state with methods, which all nodes keep. The definition of a kind:
+ *
+ *   export const counter = object("counter", { value: 0 }, {
+ *     add: (self, by: number = 1) => (self.state.value += by),
+ *     get: (self) => self.state.value,
+ *   });
+ *
+ * A method runs on one node, and what it has changed goes into the log. So a method may use the clock, random numbers
+ * and any library. It has to return at once: it cannot wait for the network or a file.
+ */
+
+import { copyOf } from "../../client/objects/argument-copy.ts";
+import type { AtOnce, Kind, ObjectMethods } from "../../client/objects/kind.ts";
+import { NoJson, storedJson } from "../../client/objects/stored-json.ts";
+
+const kindForm = /^[a-z][a-z0-9-]{0,62}$/;
+const methodForm = /^[A-Za-z]\w{0,62}$/;
+
+/**
+ * Defines a kind of objects. An object that does not exist yet has the state `initial`. Throws a `TypeError` if the
+ * definition cannot work.
+ */
+function defineObject<S extends object, M extends ObjectMethods<S>>(
+  name: string,
+  initial: S,
+  methods: M & AtOnce<M>,
+): Kind<S, M> {
+  if (!kindForm.test(name)) {
+    const form = "lower-case letters, digits and hyphens, such as shopping-cart";
+    throw new TypeError(`"${name}" cannot be the name of a kind; use ${form}`);
+  }
+  if (typeof initial !== "object" || initial === null || Array.isArray(initial)) {
+    throw new TypeError(`the state of ${name} is not an object; use one, such as { value: 0 }`);
+  }
+  checkInitial(name, initial);
+  for (const [method, run] of Object.entries(methods)) {
+    // A promise that resolves to an object calls its `then`.
+    if (typeof run === "function" && methodForm.test(method) && method !== "then") continue;
+    throw new TypeError(`${name}.${method} cannot be a method; use a function with another name`);
+  }
+  return { name, initial: copyOf(initial), methods };
+}
+
+/** The first state is stored as JSON, like every later one. */
+function checkInitial(name: string, initial: object): void {
+  for (const [field, value] of Object.entries(initial) as [string, unknown][]) {
+    const problem = problemOf(value);
+    if (problem === null) continue;
+    const advice = "use text, numbers, arrays and plain objects";
+    throw new TypeError(
+      `\`${field}\` of ${name} contains ${problem}, which JSON cannot hold; ${advice}`,
+    );
+  }
+}
+
+function problemOf(value: unknown): string | null {
+  if (typeof value === "function") return "a function";
+  try {
+    // An object of a class is stored as a plain one.
+    const copy: unknown = structuredClone(value);
+    storedJson(copy);
+    JSON.stringify(copy, refuseDates);
+    return null;
+  } catch (error) {
+    return error instanceof NoJson ? error.message : "a function";
+  }
+}
+
+/** JSON makes text of a date, so methods would get another type than the compiler knows. */
+function refuseDates(
+  this: Readonly<Record<string, unknown>>,
+  key: string,
+  value: unknown,
+): unknown {
+  if (this[key] instanceof Date) throw new NoJson("a Date");
+  return value;
+}
+
+export { defineObject as object };
+export { Refusal } from "../../client/objects/refusal.ts";

@@ -1,0 +1,101 @@
+/**
+ * A service on a cluster of its own: objects with methods, whose state survives the loss of a machine.
+ *
+ *   import { object, serve } from "kv/service";
+ *
+ *   export const counter = object("counter", { value: 0 }, {
+ *     add: (self, by: number = 1) => (self.state.value += by),
+ *     get: (self) => self.state.value,
+ *   });
+ *
+ *   const service = await serve([counter]);
+ *   await service.get(counter, "visits").add();
+ *
+ * Each process is a node of the cluster. The way of a call:
+ *
+ *   get(…).add() ─► object-calls.ts ─► object-run.ts: the method runs
+ *                         │
+ *                         └─► client ─► a transaction in the log ─► every node
+ *
+ * Both files are in `client/objects/`, because a client can call objects without a node, too.
+ */
+
+import type { Client } from "../../client/client.ts";
+import { checkOptions } from "../../client/requests/option-names.ts";
+import { setupOf, setupOfCommandLine } from "../flags.ts";
+import { prepareNode } from "../prepare-node.ts";
+import type { EmbeddedNode, EmbeddedNodeOptions } from "../options.ts";
+import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts";
+import { objectPort } from "./object-port.ts";
+import { ObjectRegistry } from "./object-registry.ts";
+import type { AnyKind } from "../../client/objects/object-run.ts";
+import type { Kind, Stub } from "../../client/objects/kind.ts";
+import { localData } from "./local-data.ts";
+
+export { object, Refusal } from "./object.ts";
+export type { Kind, ObjectMethod, ObjectMethods, ObjectRows } from "../../client/objects/kind.ts";
+export type { RowsOptions, Self, Stub } from "../../client/objects/kind.ts";
+export type { ChangesOptions, ObjectChange } from "./changes.ts";
+export type { EmbeddedNodeOptions } from "../options.ts";
+
+export interface Service extends AsyncDisposable {
+  readonly id: number;
+  /** The client of `kv/client`, without a connection. It has all rights. */
+  readonly kv: Client;
+  /** Rejects if the node cannot continue. */
+  readonly failed: Promise<never>;
+  /**
+   * An object. Its methods reject with a `Refusal` or another error that the method has thrown, and otherwise with a
+   * `KvError`.
+   */
+  get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
+  /** Yields the state of each object of a kind whenever it changes, on any node. */
+  changes<S extends object, M>(
+    kind: Kind<S, M>,
+    options?: ChangesOptions,
+  ): AsyncGenerator<ObjectChange<S>, void>;
+  /** Answers a request of the HTTP interface. Use it behind a server of your own. */
+  fetch(request: Request): Promise<Response>;
+  /** Transfers the leadership, finishes pending requests and closes the files. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts a node that serves these objects. Resolves when it is ready, which needs a majority of the nodes. Without
+ * `options`, the program takes the flags and environment variables of `kv --nodeid`, and ends if the node fails and
+ * nothing handles `failed`.
+ */
+export async function serve(
+  kinds: readonly Kind[],
+  options?: EmbeddedNodeOptions,
+): Promise<Service> {
+  const { node, server, start } = prepareNode(
+    options === undefined ? setupOfCommandLine() : setupOf(options),
+  );
+  const warn = (text: string): void => server.log.warn(text);
+  const registry = new ObjectRegistry({
+    kinds: kinds as readonly AnyKind[],
+    host: { kv: node.kv, data: localData(node.kv, () => server.reader()), clock: server.clock },
+    warn,
+  });
+  const port = objectPort(registry, (text) => server.log.error(text));
+  server.host({ port, durations: () => registry.durations });
+  await start();
+  if (options === undefined) void endWithNode(node);
+  await node.ready();
+  const { id, kv, failed } = node;
+  return {
+    ...{ id, kv, failed },
+    get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
+    changes(kind, asked = {}) {
+      checkOptions("changes", asked, warn);
+      return changesOf(kv, kind, asked);
+    },
+    fetch: (request) => node.fetch(request),
+    stop: () => node.stop(),
+    [Symbol.asyncDispose]: () => node.stop(),
+  };
+}
+
+/** Nothing handles this rejection, so the runtime ends the program. */
+const endWithNode = async ({ failed }: EmbeddedNode): Promise<void> => failed;

@@ -1,0 +1,39 @@
+/**
+ * Prepares a checkout for every other script: installs the tools if the lock file has changed, and builds the console.
+ * This is JavaScript, because any version of Node.js may run it, in any shell.
+ */
+
+import { spawnSync } from "node:child_process";
+import { existsSync, statSync, writeFileSync } from "node:fs";
+
+const isWindows = process.platform === "win32";
+/** Its time is that of the last install. */
+const mark = "node_modules/.ready";
+
+/** @param {import("node:child_process").SpawnSyncReturns<unknown>} result */
+function requireSuccess({ status, error }) {
+  if (error !== undefined) console.error(`kv: ${error.message}`);
+  if (status !== 0) process.exit(status ?? 1);
+}
+
+/** On Windows, npm is a batch file, which needs a shell. @param {string} words */
+const npm = (words) =>
+  requireSuccess(spawnSync(`npm ${words} --loglevel=error`, { shell: true, stdio: "inherit" }));
+
+if (isWindows && process.env["npm_lifecycle_event"] === "start") {
+  console.error("kv: nodes do not run on Windows itself; run `npm start` in WSL");
+  process.exit(1);
+}
+
+if (!existsSync(mark) || statSync(mark).mtimeMs <= statSync("package-lock.json").mtimeMs) {
+  npm("ci --ignore-scripts --no-audit --no-fund");
+  npm("rebuild bun deno node");
+  writeFileSync(mark, "");
+}
+
+// The image of `deploy/Dockerfile` installs the tools before it has the source.
+if (existsSync("console")) {
+  requireSuccess(
+    spawnSync("node_modules/bun/bin/bun.exe", ["scripts/console.ts"], { stdio: "inherit" }),
+  );
+}

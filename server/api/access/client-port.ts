@@ -1,0 +1,26 @@
+/** Everything that a request over HTTP can reach. The gate gives each request its own view of it (`gate.ts`). */
+
+import type { DenoPort } from "../../store/deno.ts";
+import type { Result } from "../../store/failure.ts";
+import type { SourcePort, StandbyPort } from "../../store/standby.ts";
+import type { ObjectPort } from "../../store/objects.ts";
+import type { SessionLists } from "../../store/sessions.ts";
+import type { Store } from "../../store/store.ts";
+
+export interface ClientPort {
+  readonly store: Store;
+  readonly objects: ObjectPort;
+  readonly deno: DenoPort;
+  readonly lists: SessionLists;
+  readonly operations: OperationsPort;
+}
+
+/** What operators and their tools ask a node for, besides the store. */
+export interface OperationsPort extends SourcePort, StandbyPort {
+  /** The text of `/metrics`. */
+  metrics(): Promise<Result<{ readonly text: string }>>;
+  /** Role, load, disk and memory of the nodes: the answer to `/v1/nodes`. */
+  nodes(): Promise<Result<{ readonly answer: object }>>;
+  /** Makes a backup file. The body must be read or canceled, because the file exists until then. */
+  backup(): Promise<Result<{ readonly bytes: number; readonly body: ReadableStream<Uint8Array> }>>;
+}

@@ -1,0 +1,151 @@
+/**
+ * What goes on after its answer has begun, such as a watch, ends with the access that began it. For the programs with a
+ * token, `node-store/owned-store.ts` does that for the store.
+ */
+
+import type { MemberChange, MembersAnswer } from "../../store/cluster.ts";
+import type { DenoPort } from "../../store/deno.ts";
+import type { Store } from "../../store/store.ts";
+import type { ClientPort, OperationsPort } from "./client-port.ts";
+import type { Failure } from "../../store/failure.ts";
+import { forwarded, type AnyMethod } from "./forward.ts";
+import {
+  listNeeds,
+  seriesNeeds,
+  sessionNeeds,
+  storeNeeds,
+  tokenNeeds,
+  type MethodName,
+  type NeedsOf,
+} from "./needs.ts";
+import { isRead, mayChange } from "./reads.ts";
+
+/**
+ * The port of requests without a token. `ended` aborts when the cluster is closed. Some requests take several calls, such
+ * as a long listing, and those that follow get `failure`.
+ */
+export function portUntil(port: ClientPort, ended: AbortSignal, failure: Failure): ClientPort {
+  const { store, operations, objects } = port;
+  const { sessions } = store;
+  // Reading `ended.aborted` for each call would cost more.
+  let isOver = ended.aborted;
+  ended.addEventListener("abort", () => (isOver = true));
+  const until = <T extends { readonly signal?: AbortSignal }>(options: T): T => {
+    const { signal } = options;
+    return { ...options, signal: signal ? AbortSignal.any([signal, ended]) : ended };
+  };
+  /** The methods as an object of their own. The table of needs has all their names. */
+  const methodsOf = <Port extends object>(
+    of: Port,
+    needs: NeedsOf<Port>,
+  ): Pick<Port, MethodName<Port>> => {
+    const methods = Object.keys(needs).map((name) => {
+      const forward = forwarded(of, name);
+      const method: AnyMethod = (a, b, c) => (isOver ? Promise.resolve(failure) : forward(a, b, c));
+      const read: AnyMethod = (a, b, c) =>
+        method(a, b, c).then((answer) => (isOver ? failure : answer));
+      return [name, isRead(name) ? read : method];
+    });
+    return Object.fromEntries(methods) as Pick<Port, MethodName<Port>>;
+  };
+  return {
+    ...port,
+    store: {
+      ...methodsOf(store, storeNeeds),
+      changeMembers: (change, revision) =>
+        changeMembersOf(store, change, { revision, endFailure: () => (isOver ? failure : null) }),
+      transact: async (transaction, options) => {
+        const answer = isOver ? failure : await store.transact(transaction, options);
+        return isOver && !mayChange(storeNeeds.transact(transaction)) ? failure : answer;
+      },
+      watch: async (options) => (isOver ? failure : store.watch(until(options))),
+      sessions: {
+        ...methodsOf(sessions, sessionNeeds),
+        enter: async (queue, asked, options = {}) => {
+          const answer = isOver ? failure : await sessions.enter(queue, asked, until(options));
+          return isOver ? failure : answer;
+        },
+        watchLeaders: async (name, options) =>
+          isOver ? failure : sessions.watchLeaders(name, until(options)),
+      },
+      tokens: {
+        ...methodsOf(store.tokens, tokenNeeds),
+        create: async (asked) =>
+          unlessEnded(await store.tokens.create(asked, { signal: ended }), ended, failure),
+        revoke: async (id) =>
+          unlessEnded(await store.tokens.revoke(id, { signal: ended }), ended, failure),
+      },
+      series: {
+        ...methodsOf(store.series, seriesNeeds),
+        add: async (values, options) =>
+          unlessEnded(
+            await store.series.add(values, { ...options, signal: ended }),
+            ended,
+            failure,
+          ),
+        remove: async (selection) =>
+          unlessEnded(await store.series.remove(selection, { signal: ended }), ended, failure),
+        lengthen: async (levels) =>
+          unlessEnded(await store.series.lengthen(levels, { signal: ended }), ended, failure),
+      },
+    },
+    objects: { call: (asked) => objects.call({ ...asked, ended }) },
+    lists: methodsOf(port.lists, listNeeds),
+    deno: denoUntil(port.deno, ended, failure),
+    operations: operationsUntil(operations, ended),
+  };
+}
+
+/** After `ended` aborts, every request gets `failure`, also if it waits for a leader. */
+export const denoUntil = (deno: DenoPort, ended: AbortSignal, failure: Failure): DenoPort => ({
+  write: async (database, write, options) =>
+    unlessEnded(await deno.write(database, write, { ...options, signal: ended }), ended, failure),
+  read: async (database, ranges) => {
+    const answer = await deno.read(database, ranges);
+    return ended.aborted ? failure : answer;
+  },
+  watch: async (database, keys, signal) => {
+    const answer = await deno.watch(database, keys, AbortSignal.any([signal, ended]));
+    return ended.aborted ? failure : answer;
+  },
+});
+
+/** Without a revision, the members are read first. `endFailure` returns null while the caller has its access. */
+export async function changeMembersOf(
+  store: Pick<Store, "members" | "changeMembers">,
+  change: MemberChange,
+  asked: { readonly revision: number | undefined; readonly endFailure: () => Failure | null },
+): Promise<MembersAnswer> {
+  const now = asked.revision === undefined ? await store.members() : null;
+  if (now?.ok === false) return { ...now, outcome: "not_applied" };
+  return asked.endFailure() ?? store.changeMembers(change, now?.revision ?? asked.revision);
+}
+
+/** The answer to a write. If it was not executed because its access has ended, it says so. */
+export const unlessEnded = <T extends { readonly ok: true }>(
+  answer: T | Failure,
+  ended: AbortSignal,
+  failure: Failure,
+): T | Failure => (ended.aborted && !answer.ok && answer.outcome !== "unknown" ? failure : answer);
+
+/** The stream to a standby, and the download of a backup, break off when `ended` aborts. */
+export const operationsUntil = (
+  operations: OperationsPort,
+  ended: AbortSignal,
+): OperationsPort => ({
+  ...operations,
+  follow: async (asked) => {
+    const answer = await operations.follow(asked);
+    return answer.ok ? { ...answer, body: bodyUntil(answer.body, ended) } : answer;
+  },
+  backup: async () => {
+    const answer = await operations.backup();
+    return answer.ok ? { ...answer, body: bodyUntil(answer.body, ended) } : answer;
+  },
+});
+
+const bodyUntil = (
+  body: ReadableStream<Uint8Array>,
+  signal: AbortSignal,
+): ReadableStream<Uint8Array> =>
+  body.pipeThrough(new TransformStream<Uint8Array, Uint8Array>(), { signal });

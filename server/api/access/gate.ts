@@ -1,0 +1,414 @@
+/**
+ * The only way from an HTTP request to the store. It decides by the token of the request what the request can reach:
+ *
+ *     Authorization header --> token --> the port of that token, with a check before every method (`guard.ts`)
+ *
+ * A cluster without tokens is open: every request reaches everything. The first token closes it. A cluster that was
+ * formed on a network is closed from the beginning. Then the shared secret makes the first token (`masterTokenOf`).
+ *
+ * A token is looked up in the table of this node (`token-table.ts`), which may be behind. So before a token is rejected
+ * as unknown, and before the first request without a token is let in, the node reads the newest state.
+ */
+
+import type { Requester, RequestHead } from "../http/answer.ts";
+import type { Clock } from "../../ports.ts";
+import type { Failure } from "../../store/failure.ts";
+import type { Store } from "../../store/store.ts";
+import type { Rights } from "../../store/tokens.ts";
+import type { ClientPort } from "./client-port.ts";
+import { nameOf, type Audit } from "./audit.ts";
+import { denoUntil, operationsUntil, portUntil } from "./ending.ts";
+import { guardedPort, type Guard, type GuardedCall } from "./guard.ts";
+import { denoOf, objectsOf } from "./key-scope.ts";
+import { mayChange } from "./reads.ts";
+import {
+  forbidden,
+  noFirstToken,
+  noToken,
+  notValid,
+  tokenLease,
+  tooManyUnknown,
+  tooManyWrong,
+  tooPowerful,
+} from "./refusals.ts";
+import { allows, type Need } from "./rights.ts";
+import { hashOf, hasHash, idIn } from "./token-text.ts";
+import { sourceFor } from "./source-view.ts";
+import { KnownToken, type TokenTable } from "./token-table.ts";
+import { WrongTokens } from "./wrong-tokens.ts";
+
+export interface GateOptions {
+  readonly table: TokenTable;
+  /** The port of a request that needs no token. */
+  readonly open: ClientPort;
+  /** The store as the programs with this token see it: with their own leases and idempotency keys. */
+  readonly storeOf: (token: KnownToken) => Store;
+  /** Reads the newest state, so that the table has every token that exists now. Or why that failed. */
+  readonly refresh: () => Promise<Failure | null>;
+  /**
+   * Whether this node cannot decide without `refresh`: it knows a leader, or does not know its own data or tokens yet.
+   * Default: it can.
+   */
+  readonly mayRefresh?: () => boolean;
+  /** Why a token may have been revoked without this node's knowledge. Null if the node has reached a leader lately. */
+  readonly doubt?: () => Failure | null;
+  /** Whether this node follows another cluster. Then watches need no leader. Default: it does not. */
+  readonly isStandby?: () => boolean;
+  /** Whether this node may lack a change of the tokens, though others have it. Default: it does not. */
+  readonly isBehind?: () => boolean;
+  /** Whether another member rejects requests without a token. Resolves soon. Default: none does. */
+  readonly othersAskForTokens?: () => Promise<boolean>;
+  readonly clock: Pick<Clock, "wallMs" | "monotonicMs" | "after">;
+  readonly audit?: Audit;
+  /** Tokens with all rights that are not in the table. */
+  readonly masterTokens?: () => readonly string[];
+  /** A request without a token may do everything, even if there are tokens. */
+  readonly isOpen?: boolean;
+  /** Whether the cluster asks for tokens before there is one. */
+  readonly isClosed?: () => boolean;
+}
+
+export type GateAnswer =
+  | {
+      readonly ok: true;
+      readonly port: ClientPort;
+      /** No foreign web page can send a valid token, so such a request may name any host. */
+      readonly hasToken: boolean;
+    }
+  | Failure;
+
+type Admitted = Extract<GateAnswer, { readonly ok: true }>;
+
+interface OpenAccess {
+  /** Aborts when the cluster is closed, which ends all watches of this access. */
+  readonly closed: AbortSignal;
+  readonly decided: Admitted;
+  /** For the time until the table has been compared with the newest state once. */
+  readonly undecided: Admitted;
+}
+
+/** Remembered texts of `Authorization` that were right. */
+const rememberedMax = 1_024;
+/** Maximum number of unknown tokens in a second for which this node asks the leader. */
+const refreshesMax = 20;
+
+/** Time between two attempts to read the newest state after a start. */
+const refreshEveryMs = 500;
+
+export class Gate {
+  readonly wrongTokens = new WrongTokens();
+  readonly #options: GateOptions;
+  #openAccess: OpenAccess;
+  /** By their texts. */
+  readonly #masters = new Map<string, KnownToken>();
+  #isCurrent = false;
+  readonly #known = new Map<string, { readonly token: KnownToken; readonly admitted: Admitted }>();
+  readonly #ports = new WeakMap<KnownToken, Admitted>();
+  #refreshes = { second: 0, count: 0 };
+
+  constructor(options: GateOptions) {
+    this.#options = options;
+    this.#openAccess = this.#openUntil(options.table.closed);
+  }
+
+  #openUntil(closed: AbortSignal): OpenAccess {
+    const { open, isOpen = false } = this.#options;
+    const port = isOpen ? open : portUntil(open, closed, noToken);
+    const check = (call: GuardedCall) => this.#decide(call);
+    const undecided = guardedPort(port, { check, checkAgain: check });
+    return {
+      closed,
+      decided: { ok: true, port, hasToken: false },
+      undecided: { ok: true, port: undecided, hasToken: false },
+    };
+  }
+
+  /** The access of requests without a token while the cluster is open. */
+  get #open(): Admitted {
+    const { closed } = this.#options.table;
+    // The cluster was closed and is open again.
+    if (this.#openAccess.closed !== closed) this.#openAccess = this.#openUntil(closed);
+    const { decided, undecided } = this.#openAccess;
+    const { isOpen, isBehind } = this.#options;
+    return isOpen === true || (this.#isCurrent && isBehind?.() !== true) ? decided : undecided;
+  }
+
+  /** The table belongs to another state from now on, which may be behind. */
+  restarted(): void {
+    this.#isCurrent = false;
+    void this.#becomeCurrent();
+  }
+
+  async #becomeCurrent(): Promise<void> {
+    const { refresh, clock } = this.#options;
+    while (!this.#isCurrent) {
+      if ((await refresh()) === null) this.#noteCurrent();
+      else await new Promise<void>((resolve) => void clock.after(refreshEveryMs, resolve));
+    }
+  }
+
+  /** Call it when the shared secrets have changed. What was begun with the token of a former secret ends. */
+  secretsChanged(): void {
+    const valid = this.#options.masterTokens?.() ?? [];
+    for (const [text, token] of this.#masters) {
+      if (valid.includes(text)) continue;
+      this.#masters.delete(text);
+      token.end();
+    }
+  }
+
+  #noteCurrent(): void {
+    this.#isCurrent = true;
+    this.#known.clear();
+  }
+
+  /** Whether requests without a token are let in. */
+  get isOpen(): boolean {
+    const { isOpen = false, isClosed = () => false, table } = this.#options;
+    return isOpen || (table.count === 0 && !isClosed());
+  }
+
+  /** Whether the request has access, as far as this node knows without a question to others. */
+  hasAccess({ headers }: RequestHead): boolean {
+    const given = headers.get("authorization") ?? "";
+    if (this.isOpen || this.#known.get(given)?.token.isOver === false) return true;
+    return this.#find(bearerIn(given) ?? "") !== null;
+  }
+
+  /** Decides what the request can reach. `target` is its path and query. */
+  admit(
+    { headers }: RequestHead,
+    target: string,
+    requester?: Requester,
+  ): GateAnswer | Promise<GateAnswer> {
+    const given = headers.get("authorization");
+    if (given !== null) {
+      const known = this.#known.get(given);
+      if (known !== undefined && !known.token.isOver) {
+        known.token.used(requester);
+        return known.admitted;
+      }
+    }
+    // Without any token, nothing depends on the headers of a request.
+    if (this.#isCurrent && this.isOpen && !this.#options.isOpen) return this.#open;
+    const text = given === null ? null : bearerIn(given);
+    if (given === null && target.startsWith(watchStart)) {
+      const inUrl = new URLSearchParams(target.slice(watchStart.length)).get("token");
+      if (inUrl !== null) return this.#admitWatch(inUrl, requester);
+    }
+    if (given === null || text === null) return this.#withoutToken(requester);
+    const token = this.#find(text);
+    if (token !== null) return this.#admitted(given, token, requester);
+    return this.#unknown(given, text, requester);
+  }
+
+  #withoutToken(requester: Requester | undefined): GateAnswer {
+    if (this.isOpen) return this.#open;
+    const from = addressOf(requester);
+    this.#options.audit?.refused(from, "request", { from, needs: "token" });
+    return this.#noToken;
+  }
+
+  get #noToken(): Failure {
+    return this.#options.table.hasKnown ? noToken : noFirstToken;
+  }
+
+  /** The token may have been made on another node a moment ago. */
+  #unknown(
+    given: string,
+    text: string,
+    requester: Requester | undefined,
+  ): GateAnswer | Promise<GateAnswer> {
+    const nowMs = this.#options.clock.monotonicMs();
+    const waitSeconds = this.wrongTokens.blockedSeconds(addressOf(requester), nowMs);
+    if (waitSeconds !== null) return tooManyWrong(waitSeconds);
+    if (idIn(text) === null) return this.#wrong(requester);
+    if (!this.#mayRefresh(nowMs)) return tooManyUnknown;
+    const { refresh, othersAskForTokens, isOpen } = this.#options;
+    return refresh().then(async (failure) => {
+      const late = this.#find(text);
+      if (late !== null) return this.#admitted(given, late, requester);
+      // The token may be valid, though this node has no tokens yet.
+      if (failure !== null && (await othersAskForTokens?.()) === true) return failure;
+      if (this.isOpen && !isOpen) return this.#withoutToken(requester);
+      return failure ?? this.#wrong(requester);
+    });
+  }
+
+  #wrong(requester: Requester | undefined): Failure {
+    const from = addressOf(requester);
+    this.#options.audit?.refused(from, "request", { from, needs: "valid token" });
+    const waitSeconds = this.wrongTokens.add(from, this.#options.clock.monotonicMs());
+    return waitSeconds === null ? notValid : tooManyWrong(waitSeconds);
+  }
+
+  #mayRefresh(nowMs: number): boolean {
+    const second = Math.floor(nowMs / 1_000);
+    if (this.#refreshes.second !== second) this.#refreshes = { second, count: 0 };
+    return this.#refreshes.count++ < refreshesMax;
+  }
+
+  /** An `EventSource` of a browser cannot send headers, so its token is in the URL, which ends up in logs. */
+  #admitWatch(text: string, requester: Requester | undefined): GateAnswer | Promise<GateAnswer> {
+    // The class `Headers` throws for a text that no header can have.
+    const header = `Bearer ${text}`;
+    const head = { method: "GET", headers: { get: () => header, has: () => true } };
+    const admission = this.admit(head, "", requester);
+    const judged = (given: GateAnswer): GateAnswer => {
+      const token = this.#find(bearerIn(header) ?? "");
+      if (!given.ok || token === null) return given;
+      const { rights, expiresMs } = token.stored;
+      const isWatchOnly = Object.keys(rights).every((right) => right === "watch");
+      const isShort = expiresMs - this.#options.clock.wallMs() <= urlTokenMsMax;
+      return isWatchOnly && isShort ? given : tooPowerful;
+    };
+    return admission instanceof Promise ? admission.then(judged) : judged(admission);
+  }
+
+  #find(text: string): KnownToken | null {
+    const id = idIn(text);
+    if (id === null) return this.#findMaster(text);
+    const token = this.#options.table.find(id);
+    return token !== null && hasHash(text, token.stored.hash) ? token : null;
+  }
+
+  #findMaster(text: string): KnownToken | null {
+    for (const valid of this.#options.masterTokens?.() ?? []) {
+      if (!hasHash(text, hashOf(valid))) continue;
+      const known = this.#masters.get(valid) ?? masterOf(valid);
+      this.#masters.set(valid, known);
+      return known;
+    }
+    return null;
+  }
+
+  #admitted(given: string, token: KnownToken, requester: Requester | undefined): Admitted {
+    const { open, storeOf, clock, audit } = this.#options;
+    // In an open cluster, a request can do the same without a token, so its use tells nothing.
+    const isLogged = token.usedMs === null || token.id === masterId;
+    if (isLogged && !this.isOpen) audit?.used(token, addressOf(requester));
+    let admitted = this.#ports.get(token);
+    if (admitted === undefined) {
+      const { rights } = token.stored;
+      const operations = operationsUntil(sourceFor(open.operations, rights), token.ended);
+      const objects = objectsOf(open.objects, token);
+      const deno = denoUntil(denoOf(open.deno, token.stored.name), token.ended, notValid);
+      const port = { ...open, store: storeOf(token), objects, deno, operations };
+      admitted = {
+        ok: true,
+        port: guardedPort(port, guardOf(token, this.#options)),
+        hasToken: true,
+      };
+      this.#ports.set(token, admitted);
+    }
+    if (this.#known.size >= rememberedMax) this.#known.clear();
+    // The shared secret may change, so its token is compared each time.
+    if (token.id !== masterId) this.#known.set(given, { token, admitted });
+    token.firstUsed({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
+    token.used(requester);
+    return admitted;
+  }
+
+  /**
+   * After a start, the cluster may have tokens that this node does not know yet. So a request without a token waits
+   * for the newest state. If this node knows no leader, some requests are decided without it: reads of the local state,
+   * and changes of this node alone. The status and the metrics never wait for it, because they show what is wrong. So they
+   * are decided as on the connected members. On a node that was disconnected, only changes wait.
+   */
+  #decide(call: GuardedCall): Failure | null | Promise<Failure | null> {
+    const { method, needs, given } = call;
+    const decided = (): Failure | null => (this.isOpen ? null : this.#noToken);
+    const isPublic = "kind" in needs && (needs.kind === "nothing" || needs.kind === "monitor");
+    const isLocal = given.some(
+      (options) => (options as { level?: unknown } | null)?.level === "local",
+    );
+    const { refresh, mayRefresh, isBehind, othersAskForTokens } = this.#options;
+    const isAlone = mayRefresh?.() !== true;
+    const isDoubted = !this.#isCurrent || (isChange(call) && isBehind?.() === true);
+    if (!isDoubted) return decided();
+    if (isPublic) {
+      const asked = othersAskForTokens?.();
+      return asked?.then((isWanted) => (isWanted ? noToken : decided())) ?? decided();
+    }
+    if (isAlone && (isLocal || ofThisNode.has(method))) return decided();
+    return refresh().then((failure) => {
+      if (failure !== null) return failure;
+      this.#noteCurrent();
+      return decided();
+    });
+  }
+}
+
+/** A standby whose source is lost has the newest state that there is, and an operator has to promote it. */
+const ofThisNode: ReadonlySet<string> = new Set([
+  ...["compact", "promote", "changeStandby", "changeFollower"],
+]);
+
+/** Whether the call may change the data. Writes to Deno KV read the newest state themselves, if that is needed. */
+const isChange = ({ method, needs }: GuardedCall): boolean =>
+  method !== "deno.write" && mayChange(needs);
+
+const watches: ReadonlySet<string> = new Set(["watch", "sessions.watchLeaders"]);
+
+const watchStart = "/v1/watch?";
+const urlTokenMsMax = 86_400_000;
+
+const bearerIn = (header: string): string | null => /^Bearer +(\S+) *$/i.exec(header)?.[1] ?? null;
+
+const addressOf = (requester: Requester | undefined): string => requester?.address ?? "unknown";
+
+/** The end of the year 9999, because a date has to be shown. */
+const neverMs = 253_402_300_799_000;
+
+const masterId = "secret";
+
+function masterOf(text: string): KnownToken {
+  const rights = { admin: true } as const;
+  const stored = { name: "master-key", hash: hashOf(text), rights, madeMs: 0, expiresMs: neverMs };
+  return new KnownToken(masterId, 0, stored);
+}
+
+function guardOf(
+  token: KnownToken,
+  { audit, doubt, isBehind, isStandby, refresh, table }: GateOptions,
+): Guard {
+  const { stored } = token;
+  const by = nameOf(token);
+  const isAdmin = stored.rights.admin === true;
+  const checkAgain = (): Failure | null => (token.isOver ? notValid : null);
+  return {
+    check: (call) => {
+      const { method, needs, given } = call;
+      if (token.isOver) return notValid;
+      // Admins can use all leases, and would see a token go on after the end that its list names.
+      if (isAdmin && method === "sessions.keepLeaseAlive" && table.hasLease(Number(given[0])))
+        return tokenLease;
+      const missing = missingIn(stored.rights, needs);
+      // Other methods need a leader, or know the age of what they have read.
+      const isOfOldState =
+        method === "follow" ||
+        method === "trace" ||
+        (watches.has(method) && isStandby?.() === true);
+      if (missing === undefined) {
+        if (isOfOldState) return doubt?.() ?? null;
+        // The token may have been revoked while this node was stopped or disconnected.
+        const isDoubted = isChange(call) && !ofThisNode.has(method) && isBehind?.() === true;
+        return isDoubted ? refresh().then((failure) => failure ?? checkAgain()) : null;
+      }
+      const about = missing.kind === "key" ? { key: missing.key } : {};
+      const needed = "action" in missing ? missing.action : missing.kind;
+      audit?.refused(by, method, { by, from: token.address, ...about, needs: needed });
+      return forbidden(stored.name, missing);
+    },
+    checkAgain,
+    hears: (call) => audit?.logs(call) === true,
+    answered: (call, answer) => audit?.answered(token, call, answer),
+  };
+}
+
+/** Returns the first need that the rights do not cover, otherwise undefined. */
+function missingIn(rights: Rights, needs: Need | readonly Need[]): Need | undefined {
+  if (rights.admin === true) return undefined;
+  if (!("kind" in needs)) return needs.find((need) => !allows(rights, need));
+  return allows(rights, needs) ? undefined : needs;
+}

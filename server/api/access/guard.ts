@@ -1,0 +1,95 @@
+/** Puts a check of rights before every method of a port. */
+
+import type { Failure } from "../../store/failure.ts";
+import type { AuditedAnswer } from "./audit.ts";
+import { forwarded, type AnyMethod } from "./forward.ts";
+import type { ClientPort } from "./client-port.ts";
+import {
+  denoNeeds,
+  objectNeeds,
+  listNeeds,
+  operationsNeeds,
+  seriesNeeds,
+  sessionNeeds,
+  storeNeeds,
+  tokenNeeds,
+  type MethodName,
+  type NeedsOf,
+} from "./needs.ts";
+import { onlyShows } from "./reads.ts";
+import type { Need } from "./rights.ts";
+
+/** A call that has not been made yet. */
+export interface GuardedCall {
+  /** Such as `put` or `tokens.create`. */
+  readonly method: string;
+  readonly needs: Need | readonly Need[];
+  readonly given: readonly unknown[];
+}
+
+type Check = (call: GuardedCall) => Failure | null | Promise<Failure | null>;
+
+export interface Guard {
+  /** Returns null if the call may be made, otherwise the failure. */
+  readonly check: Check;
+  /** Returns null if the answer to a read may still be shown, otherwise the failure. */
+  readonly checkAgain: Check;
+  /** Which answers `answered` gets. Most calls are reads and writes of keys, which must not pay for a promise more. */
+  readonly hears?: (call: GuardedCall) => boolean;
+  readonly answered?: (call: GuardedCall, answer: AuditedAnswer) => void;
+}
+
+/** The methods of `port`, each behind `guard`. Its table of needs makes sure that none is left out. */
+function guarded<Port extends object>(
+  port: Port,
+  needs: NeedsOf<Port>,
+  { guard, group = "" }: { readonly guard: Guard; readonly group?: string },
+): Pick<Port, MethodName<Port>> {
+  const methods = Object.entries(needs).map(([name, needOf]) => {
+    const method = group + name;
+    const find = needOf as (a?: unknown, b?: unknown, c?: unknown) => Need | readonly Need[];
+    const forward = forwarded(port, name);
+    const runAny = ({ given: [a, b, c] }: GuardedCall): Promise<unknown> => forward(a, b, c);
+    const read = (call: GuardedCall): Promise<unknown> =>
+      runAny(call).then((answer) => {
+        const failure = guard.checkAgain(call);
+        return failure instanceof Promise
+          ? failure.then((late) => late ?? answer)
+          : (failure ?? answer);
+      });
+    const run = (call: GuardedCall): Promise<unknown> =>
+      onlyShows(name, call.needs) ? read(call) : runAny(call);
+    const audited = async (call: GuardedCall): Promise<unknown> => {
+      const answer = await run(call);
+      guard.answered?.(call, answer as AuditedAnswer);
+      return answer;
+    };
+    const admitted = (call: GuardedCall): Promise<unknown> =>
+      guard.hears?.(call) === true ? audited(call) : run(call);
+    const guardedMethod: AnyMethod = (a, b, c) => {
+      const call = { method, needs: find(a, b, c), given: [a, b, c] };
+      const failure = guard.check(call);
+      if (failure === null) return admitted(call);
+      if (!(failure instanceof Promise)) return Promise.resolve(failure);
+      return failure.then((late) => late ?? admitted(call));
+    };
+    return [name, guardedMethod];
+  });
+  return Object.fromEntries(methods) as Pick<Port, MethodName<Port>>;
+}
+
+export const guardedPort = (
+  { store, objects, deno, lists, operations }: ClientPort,
+  guard: Guard,
+): ClientPort => ({
+  store: {
+    ...guarded(store, storeNeeds, { guard }),
+    sessions: guarded(store.sessions, sessionNeeds, { guard, group: "sessions." }),
+    tokens: guarded(store.tokens, tokenNeeds, { guard, group: "tokens." }),
+    series: guarded(store.series, seriesNeeds, { guard, group: "series." }),
+  },
+  objects: guarded(objects, objectNeeds, { guard, group: "objects." }),
+  deno: guarded(deno, denoNeeds, { guard, group: "deno." }),
+  operations: guarded(operations, operationsNeeds, { guard }),
+  lists: guarded(lists, listNeeds, { guard }),
+});

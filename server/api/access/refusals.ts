@@ -1,0 +1,61 @@
+/** Why requests are rejected, as clients see it. */
+
+import type { Failure } from "../../store/failure.ts";
+import type { Need } from "./rights.ts";
+
+const unauthorized = (detail: string): Failure => ({ ok: false, code: "unauthorized", detail });
+
+export const noToken = unauthorized(
+  "this cluster asks for a token; send `Authorization: Bearer TOKEN`",
+);
+export const noFirstToken = unauthorized(
+  "this cluster asks for a token, and has none yet; make the first one on a node's machine: " +
+    "kv token create NAME --admin --secret-file FILE",
+);
+
+export const tooPowerful = unauthorized(
+  "a token in a URL may have only `watch` rights and at most 24 hours left; send this one in `Authorization`",
+);
+
+/** One answer for all three reasons, because the difference would help to guess ids. */
+export const notValid = unauthorized(
+  "this token is not valid: it was revoked, has expired, or never existed",
+);
+
+export const tokenLease: Failure = {
+  ok: false,
+  code: "forbidden",
+  detail: "an access token ends with this lease, so it cannot be renewed; make a new token",
+};
+
+export const tooManyWrong = (retryAfterSeconds: number): Failure => ({
+  ok: false,
+  code: "overloaded",
+  detail: "this address has sent too many wrong tokens; wait, and send a valid one",
+  retryAfterSeconds,
+});
+
+export const tooManyUnknown: Failure = {
+  ok: false,
+  code: "overloaded",
+  detail: "this node is asked with too many unknown tokens; try again later",
+  retryAfterSeconds: 1,
+};
+
+export function forbidden(name: string, need: Need): Failure {
+  const detail = `token "${name}" may not ${textOf(need)}`;
+  return { ok: false, code: "forbidden", detail };
+}
+
+function textOf(need: Need): string {
+  switch (need.kind) {
+    case "key":
+      return `${need.action} ${JSON.stringify(need.key)}; it needs \`${need.action}\` on a prefix of that key`;
+    case "range":
+      return `${need.action} all of these keys; it needs \`${need.action}\` on a prefix that they share`;
+    case "anyWrite":
+      return "use leases; it needs `write` on some prefix";
+    default:
+      return `do this; it needs \`${need.kind}\``;
+  }
+}

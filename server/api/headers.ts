@@ -1,0 +1,163 @@
+/**
+ * Request headers with which a client controls what happens: `If-Match` and `If-None-Match` (RFC 9110 §13.1),
+ * `Idempotency-Key`, `Accept`; and the headers in which an answer says how recent it is.
+ */
+
+import { createHash } from "node:crypto";
+import type { RequestHead } from "./http/answer.ts";
+import { parseEntityTags, type TagComparison } from "./http/entity-tags.ts";
+import { type Failure, type Result, badRequest, notImplemented } from "../store/failure.ts";
+import type { RowMatch, WriteOptions, ReadMeta, ReadOptions } from "../store/options.ts";
+import { conditionsMax } from "../state/commands/transaction.ts";
+import { requestKeyBytesMax } from "../state/commands/command.ts";
+
+// ------------------------------------------------------------------ conditions
+
+export type Conditions = Pick<WriteOptions, "ifMatch" | "ifNoneMatch">;
+
+const unconditional: Conditions = {};
+
+/** The conditions of a write. The store checks them when it executes the write. */
+export function conditionsOf({ headers }: RequestHead): Result<{ conditions: Conditions }> {
+  const match = headers.get("if-match");
+  const noneMatch = headers.get("if-none-match");
+  if (match === null && noneMatch === null) return { ok: true, conditions: unconditional };
+  const ifMatch = match === null ? undefined : matchOf(match, "strong");
+  const ifNoneMatch = noneMatch === null ? undefined : matchOf(noneMatch, "weak");
+  if (ifMatch === null) return invalidTags("if-match");
+  if (ifNoneMatch === null) return invalidTags("if-none-match");
+  const conditions = {
+    ...(ifMatch === undefined ? {} : { ifMatch }),
+    ...(ifNoneMatch === undefined ? {} : { ifNoneMatch }),
+  };
+  return { ok: true, conditions };
+}
+
+/** The condition that the row at revision `found` did not meet. Undefined if there was no condition. */
+export function failedCondition(
+  { ifMatch, ifNoneMatch }: Conditions,
+  found: number | undefined,
+): string | undefined {
+  if (ifMatch !== undefined && !isMatched(ifMatch, found)) return "if-match";
+  return ifNoneMatch === undefined ? undefined : "if-none-match";
+}
+
+/**
+ * What the conditions of a read say about a resource at `revision`: null if the read is answered as
+ * usual, "unchanged" if the client already has this revision.
+ */
+export function readCondition(
+  { headers }: RequestHead,
+  revision: number,
+): Failure | "unchanged" | null {
+  const match = headers.get("if-match");
+  if (match !== null) {
+    const wanted = matchOf(match, "strong");
+    if (wanted === null) return invalidTags("if-match");
+    if (!isMatched(wanted, revision)) return revisionMismatch(revision);
+  }
+  const known = headers.get("if-none-match");
+  const seen = known === null ? null : matchOf(known, "weak");
+  return seen !== null && isMatched(seen, revision) ? "unchanged" : null;
+}
+
+/** The failure if `If-Match` does not name the current revision. */
+export const revisionMismatch = (revision: number): Failure => ({
+  ok: false,
+  code: "condition_failed",
+  detail: `\`If-Match\` does not hold: the current ETag is "${revision}"; read it again and decide anew`,
+  field: "if-match",
+  revision,
+});
+
+/** `found` is undefined if there is no row. */
+export function isMatched(match: RowMatch, found: number | undefined): boolean {
+  if (found === undefined) return false;
+  return match === "*" || match === found || (typeof match === "object" && match.includes(found));
+}
+
+/** Returns null if the header is malformed or has too many ETags. ETags that are not revisions match no row. */
+export function matchOf(text: string, comparison: TagComparison): RowMatch | null {
+  const tags = parseEntityTags(text, comparison);
+  if (tags === null || tags === "*") return tags;
+  const isRevision = (tag: string): boolean =>
+    /^(?:0|[1-9]\d{0,15})$/.test(tag) && Number.isSafeInteger(Number(tag));
+  const revisions = [...new Set(tags.filter(isRevision).map(Number))];
+  if (revisions.length > conditionsMax) return null;
+  return revisions.length === 1 ? (revisions[0] ?? null) : revisions;
+}
+
+export const invalidTags = (name: string): Failure =>
+  badRequest(
+    `\`${name}\` is not a list of ETags; use *, or at most ${conditionsMax} ETags such as "12", with quotes`,
+    name,
+  );
+
+/** Rejects conditions on a route that does not change a single resource. Null if the request has none. */
+export function refusedConditions({ headers }: RequestHead, advice: string): Failure | null {
+  const name = ["if-match", "if-none-match"].find((each) => headers.has(each));
+  return name === undefined
+    ? null
+    : badRequest(`this request takes no \`${name}\`; ${advice}`, name);
+}
+
+// ------------------------------------------------------------------ `Idempotency-Key`
+
+export type Idempotency = Pick<WriteOptions, "idempotencyKey" | "fingerprint">;
+
+const keyHeader = "idempotency-key";
+const repeatable: Idempotency = {};
+
+/**
+ * The options with which the store executes a write at most once. The fingerprint tells two requests with
+ * the same key apart: they are equal if their methods, targets and bodies are equal.
+ */
+export function idempotencyOf(
+  { method, headers }: RequestHead,
+  { target, body }: { readonly target: string; readonly body: Uint8Array },
+): Result<{ readonly idempotency: Idempotency }> {
+  const idempotencyKey = headers.get(keyHeader);
+  if (idempotencyKey === null) return { ok: true, idempotency: repeatable };
+  if (idempotencyKey.length > requestKeyBytesMax || !/^[ -~]+$/.test(idempotencyKey)) {
+    const form = `1 to ${requestKeyBytesMax} printable ASCII characters`;
+    return badRequest(`the \`${keyHeader}\` is invalid; use ${form}`, keyHeader);
+  }
+  const hash = createHash("sha256").update(`${method} ${target}\n`).update(body);
+  const fingerprint = new Uint8Array(hash.digest());
+  return { ok: true, idempotency: { idempotencyKey, fingerprint } };
+}
+
+// ------------------------------------------------------------------ others
+
+/**
+ * Headers that other servers support and this one does not, with what to use instead. A write that ignored
+ * them would not do what its client wants. RFC 9110 §13.1.3 and §13.1.4 tell a server without modification
+ * dates to ignore `If-Modified-Since` and `If-Unmodified-Since`, so they are not here.
+ */
+const unsupported = [
+  ["if", "use `If-Match` or `If-None-Match`"],
+  ["ttl", "use `X-TTL`"],
+  ["lease", "use `X-Lease`"],
+] as const;
+
+export function unsupportedHeader({ headers }: RequestHead): Failure | null {
+  for (const [name, advice] of unsupported) {
+    if (!headers.has(name)) continue;
+    return notImplemented(`the header \`${name}\` is not supported; ${advice}`, name);
+  }
+  return null;
+}
+
+/** Whether `Accept` names `mediaType`, which is in lower case. */
+export const accepts = ({ headers }: RequestHead, mediaType: string): boolean =>
+  headers.get("accept")?.toLowerCase().includes(mediaType) === true;
+
+/** The headers that say how a read was answered, with the bound that the client asked for. */
+export function readHeaders(answer: ReadMeta, asked: ReadOptions): Record<string, string> {
+  const headers: Record<string, string> = { "X-KV-Level": answer.level };
+  if (answer.level === "local" && typeof answer.ageMs === "number") {
+    headers["X-KV-Age"] = String(Math.round(answer.ageMs));
+  }
+  if (asked.minRevision !== undefined) headers["X-KV-Min-Revision"] = String(asked.minRevision);
+  return headers;
+}

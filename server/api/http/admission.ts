@@ -1,0 +1,165 @@
+/**
+ * Rejects requests on data when the node is overloaded, and tells their clients when to retry.
+ *
+ *   1. `laneOf` selects a lane: reads and writes have limits of their own, because a slow disk delays only
+ *      writes. Requests that keep the cluster and its clients alive have no lane and are always admitted.
+ *   2. The lane's `AdmissionLimit` decides, as soon as the head of the request is there.
+ *   3. `RejectionPace` decides how long the client of a rejected request has to rest.
+ */
+
+import { isWrite, type HttpAnswer } from "./answer.ts";
+import { AdmissionLimit, type AdmissionLimits } from "./admission-limit.ts";
+import type { Failure } from "../../store/failure.ts";
+import { problemAnswer } from "./problem.ts";
+
+export type Lane = "read" | "write";
+
+/** The paths of requests on data, the most frequent first. */
+const dataPaths = ["/v1/kv", "/v1/batch", "/v1/txn", "/v1/unstorage/"];
+const denoDataPath = /^(?:\/deno\/[^/]+)?\/v2\/(?:snapshot_read|atomic_write)$/;
+
+/** Parameters with which the client itself says how long the request may wait. */
+const waits = /[?&](?:wait|min_revision|max_stale)=/;
+
+const failure: Failure = {
+  ok: false,
+  code: "overloaded",
+  detail:
+    "this node is overloaded and did not execute the request; retry after the time in Retry-After",
+};
+
+/**
+ * The longest time in which the server reads nothing from a rejected client, even if `Retry-After` is longer:
+ * the client may use the connection for requests that are always admitted, such as keeping a lease alive.
+ */
+const restMsMax = 500;
+
+export interface OverloadRejection {
+  readonly answer: HttpAnswer;
+  /** The server reads nothing from this client until then. */
+  readonly untilMs: number;
+}
+
+type Asked = { readonly method: string; readonly target: string };
+
+/**
+ * The lane of a request, or null if it is always admitted. Health, status, metrics, members, leases, locks and
+ * watches must work under load, or the load would cost clients their leases. They have limits of their own.
+ */
+export function laneOf({ method, target }: Asked): Lane | null {
+  // If a browser's preflight request is rejected, the page learns nothing, not even when to retry.
+  if (method === "OPTIONS") return null;
+  const isData = dataPaths.some((path) => target.startsWith(path)) || denoDataPath.test(target);
+  if (!isData) return null;
+  if (target.includes("?") && waits.test(target)) return null;
+  return isWrite(method, target) ? "write" : "read";
+}
+
+/**
+ * Whether the delay of a request says how long the queue is. Local reads do not wait in the queue, and
+ * listings are slow without one, so reads with parameters are not measured.
+ */
+function isMeasured({ target }: Asked, lane: Lane, status: number): boolean {
+  if (lane === "write") return status < 300;
+  return (status < 400 || status === 404) && !target.includes("?");
+}
+
+export class Admission {
+  readonly #lanes: Readonly<Record<Lane, AdmissionLimit>>;
+  readonly #pace: RejectionPace;
+  /** Made once for each number of seconds, because an overloaded node must reject cheaply. */
+  readonly #answers = new Map<string, HttpAnswer>();
+
+  constructor(limits: AdmissionLimits, nowMs: number) {
+    this.#lanes = {
+      read: new AdmissionLimit(limits, nowMs),
+      write: new AdmissionLimit(limits, nowMs),
+    };
+    this.#pace = new RejectionPace(nowMs);
+  }
+
+  get lanes(): Readonly<Record<Lane, AdmissionLimit>> {
+    return this.#lanes;
+  }
+
+  /** Decides by the head alone, before the body arrives. */
+  rejects(lane: Lane): boolean {
+    return this.#lanes[lane].rejects();
+  }
+
+  rejection(lane: Lane, { target }: Asked, nowMs: number): OverloadRejection {
+    const untilMs = this.#pace.rejected(nowMs);
+    const seconds = Math.max(1, Math.ceil((untilMs - nowMs) / 1_000));
+    // The clients of Deno KV repeat a request after 503, and fail after 429.
+    const status = denoDataPath.test(target) ? 503 : 429;
+    const kind = `${lane} ${status} ${seconds}`;
+    let answer = this.#answers.get(kind);
+    if (answer === undefined) {
+      answer = problemAnswer(
+        { ...failure, retryAfterSeconds: seconds },
+        { write: lane === "write", status },
+      );
+      this.#answers.set(kind, answer);
+    }
+    return { answer, untilMs: Math.min(untilMs, nowMs + restMsMax) };
+  }
+
+  /** The store executes a request. `ended` must follow. */
+  began(lane: Lane): void {
+    this.#lanes[lane].began();
+  }
+
+  ended(
+    lane: Lane,
+    asked: Asked,
+    { status, nowMs, ms }: { status: number; nowMs: number; ms: number },
+  ) {
+    this.#pace.answered(nowMs);
+    this.#lanes[lane].ended(nowMs, isMeasured(asked, lane, status) ? ms : null);
+  }
+}
+
+/** Rejections for each answer. Limits the share of the node's work that rejections take. */
+const rejectionsPerAnswer = 1 / 8;
+/** Rejections a second that are allowed even if the node answers little. */
+const rejectionsPerSecondMin = 100;
+const paceMsMax = 10_000;
+/** Minimum time over which the rate of answers is measured. */
+const rateMs = 250;
+
+/**
+ * How long the client of a rejected request rests. A rejection costs a good part of what the execution would
+ * cost, so clients that retry at once could occupy the node with rejections alone.
+ *
+ * Each rejected client gets the next free slot in a sequence of slots. The distance between two slots follows
+ * from the rate of answers. So a few clients may retry at once, and many wait long. A client that waits as
+ * long as `Retry-After` says does not notice its rest.
+ */
+export class RejectionPace {
+  #answers = 0;
+  #sinceMs: number;
+  #gapMs = 1_000 / rejectionsPerSecondMin;
+  #lastMs = -Infinity;
+
+  constructor(nowMs: number) {
+    this.#sinceMs = nowMs;
+  }
+
+  /** A request was executed. */
+  answered(nowMs: number): void {
+    this.#answers++;
+    const elapsedMs = nowMs - this.#sinceMs;
+    if (elapsedMs < rateMs) return;
+    const perSecond = (1_000 * this.#answers * rejectionsPerAnswer) / elapsedMs;
+    this.#gapMs = 1_000 / Math.max(rejectionsPerSecondMin, perSecond);
+    this.#answers = 0;
+    this.#sinceMs = nowMs;
+  }
+
+  /** Returns when the rest of a rejected client ends: never before those of earlier rejections. */
+  rejected(nowMs: number): number {
+    const dueMs = Math.max(nowMs, this.#lastMs + this.#gapMs);
+    this.#lastMs = Math.min(dueMs, nowMs + paceMsMax);
+    return this.#lastMs;
+  }
+}

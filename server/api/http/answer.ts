@@ -1,0 +1,53 @@
+/**
+ * Requests and answers as plain objects. For a small request, the standard classes `Request` and `Response`
+ * cost more than all other work, so requests on a single key do without them.
+ */
+
+import { pathOf } from "../../store/format/key-path.ts";
+
+/** The part of a request that a route reads. A standard `Request` has this form too. */
+export interface RequestHead {
+  readonly method: string;
+  /** Only a standard `Request` has a URL. */
+  readonly url?: string;
+  readonly headers: {
+    /** Names are case-insensitive. The values of a repeated header are joined by commas. */
+    get(name: string): string | null;
+    has(name: string): boolean;
+  };
+}
+
+/** The client of one request. */
+export interface Requester {
+  /** Aborts when the client closes the connection, or its direction of the connection. */
+  disconnectSignal(): AbortSignal;
+  /** The IP address of the other side of the connection. */
+  readonly address?: string;
+  /** When the request was complete, by the monotonic clock. */
+  readonly receivedMs?: number;
+}
+
+/** The path of a batch of reads. */
+export const batchReadPath = "/v1/batch/read";
+
+/** Requests that are a POST only because what they read is in the body: a batch of reads, and reads of Deno KV. */
+const readPaths = /^\/v1\/batch\/read$|\/v2\/(?:snapshot_read|watch)$/;
+
+/** Whether a request can change something. */
+export function isWrite(method: string, target: string): boolean {
+  if (method === "POST") return !readPaths.test(pathOf(target));
+  return method !== "GET" && method !== "HEAD" && method !== "OPTIONS";
+}
+
+export interface HttpAnswer {
+  readonly status: number;
+  readonly headers: Record<string, string>;
+  readonly body: string | Uint8Array | null;
+}
+
+/** Headers of an answer that arrives over time. Proxies such as nginx would otherwise collect it in a buffer. */
+export const unbuffered = { "Cache-Control": "no-store", "X-Accel-Buffering": "no" } as const;
+
+export function responseOf({ status, headers, body }: HttpAnswer): Response {
+  return new Response(body as BodyInit | null, { status, headers });
+}

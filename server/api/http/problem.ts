@@ -1,0 +1,105 @@
+/**
+ * Failures as problem documents (RFC 9457). Programs read `code`, and people read `detail`. The HTTP status
+ * follows from the code, and the title is the standard phrase of the status.
+ */
+
+import { type HttpAnswer, responseOf } from "./answer.ts";
+import { reasonPhrase } from "./encode-answer.ts";
+import { withoutTokens, type Failure, type FailureCode } from "../../store/failure.ts";
+
+const statuses: Readonly<Record<FailureCode, number>> = {
+  bad_request: 400,
+  unauthorized: 401,
+  forbidden: 403,
+  not_found: 404,
+  method_not_allowed: 405,
+  conflict: 409,
+  refused: 409,
+  compacted: 410,
+  condition_failed: 412,
+  too_large: 413,
+  key_too_long: 414,
+  unsupported_media_type: 415,
+  wrong_host: 421,
+  idempotency_mismatch: 422,
+  condition_required: 428,
+  overloaded: 429,
+  internal: 500,
+  not_implemented: 501,
+  no_leader: 503,
+  stale: 503,
+  unreachable: 503,
+  timeout: 504,
+  no_space: 507,
+};
+
+/** `Retry-After` for failures that do not name a time. */
+const retryAfterSecondsDefault = 1;
+
+export interface ProblemOptions {
+  /** The request would have changed something. Then the document always has an `outcome`. */
+  readonly write?: boolean;
+  /** Replaces the status of the code. For failures that HTTP has a more precise status for. */
+  readonly status?: number;
+  /** Additional headers, such as `Allow` with status 405. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Additional fields of the document. */
+  readonly fields?: Readonly<Record<string, unknown>>;
+}
+
+export function httpStatusOf(code: FailureCode): number {
+  return statuses[code];
+}
+
+function outcomeOf(failure: Failure, write: boolean): string | undefined {
+  if (failure.outcome !== undefined || !write) return failure.outcome;
+  // All other codes are reported before the write is proposed.
+  return failure.code === "timeout" || failure.code === "internal" ? "unknown" : "not_applied";
+}
+
+/** The answer for `failure`. It has a `Retry-After`, in whole seconds, with status 429 and 503. */
+export function problemAnswer(failure: Failure, options: ProblemOptions = {}): HttpAnswer {
+  const status = options.status ?? httpStatusOf(failure.code);
+  const headers: Record<string, string> = {
+    "Content-Type": "application/problem+json",
+    "X-Content-Type-Options": "nosniff",
+    "Cache-Control": "no-store",
+    ...(failure.revision === undefined ? {} : { ETag: `"${failure.revision}"` }),
+    ...options.headers,
+  };
+  if (status === 401) headers["WWW-Authenticate"] = "Bearer";
+  if (status === 503 || status === 429) {
+    const seconds = failure.retryAfterSeconds ?? retryAfterSecondsDefault;
+    headers["Retry-After"] = String(Math.max(1, Math.ceil(seconds)));
+  }
+  const body = JSON.stringify({
+    type: "about:blank",
+    title: reasonPhrase(status),
+    status,
+    code: failure.code,
+    detail: withoutTokens(failure.detail),
+    outcome: outcomeOf(failure, options.write ?? false),
+    field: failure.field,
+    revision: failure.revision,
+    oldestRevision: failure.oldestRevision,
+    leader: failure.leader,
+    ...options.fields,
+  });
+  return { status, headers, body };
+}
+
+/** The answer for `failure` as a standard `Response`. */
+export function problemResponse(failure: Failure, options: ProblemOptions = {}): Response {
+  return responseOf(problemAnswer(failure, options));
+}
+
+/** The answer if a path does not support `method`. `OPTIONS` asks which methods it supports. */
+export function methodNotAllowed(method: string, allowed: string): HttpAnswer {
+  if (method === "OPTIONS") return { status: 204, headers: { Allow: allowed }, body: null };
+  const detail = `this path does not support ${method}; use ${allowed}`;
+  const write = method !== "GET" && method !== "HEAD";
+  return problemAnswer(
+    { ok: false, code: "method_not_allowed", detail },
+    { write, headers: { Allow: allowed } },
+  );
+}

@@ -1,0 +1,459 @@
+/**
+ * The life cycle of one request, for HTTP/1.1 and HTTP/2. A `Channel` reads and writes the bytes of its protocol. Every
+ * decision about the request is made here:
+ *
+ *            head          body complete,             the routes           the answer is sent,
+ *            complete      or not wanted              have answered        or the client has left
+ *     new -----------> body -------------> executing -------------> sending -----------------> over
+ *                        |                 resting, after an overload  ^
+ *                        +---------------------------------------------+
+ *                          malformed, late, or rejected for overload
+ *
+ * A request holds memory for its body, a place in its lane (`admission.ts`), and the source of a streamed answer. It
+ * returns each of them once, however it ends. A request that the routes execute holds them until the routes have answered,
+ * even if its client has left.
+ *
+ * No method throws. An exception is a bug, and ends only this request: the client gets status 500 with a true outcome, or
+ * the answer is truncated if it has begun.
+ */
+
+import { Buffer } from "node:buffer";
+import { laneOf, type Admission, type Lane } from "./admission.ts";
+import { isWrite, type HttpAnswer, type Requester } from "./answer.ts";
+import type { BodyReader, BodyStep } from "./body.ts";
+import type { BodyWriter } from "./body-writer.ts";
+import type { Head } from "./head.ts";
+import type { Http1Limits, SharedRoom } from "./http-limits.ts";
+import { problemAnswer } from "./problem.ts";
+import {
+  bodyTooLarge,
+  lateRequest,
+  malformedRequest,
+  overloadedByBodies,
+  unreadAnswers,
+} from "./rejections.ts";
+import { must } from "../../raft/assert.ts";
+import { bugFailure, isCutOff, type Failure } from "../../store/failure.ts";
+
+/** The part of the server that a request uses. */
+export interface RequestServices {
+  readonly limits: Http1Limits;
+  /** Null if the server admits every request. */
+  readonly admission: Admission | null;
+  /** For large bodies. */
+  readonly bodyMemory: Pick<SharedRoom, "reserve" | "release">;
+  /** Number of requests that are not over. */
+  openRequests: number;
+  bodyBytesMax(head: Head): number;
+  /** Whether the client has no access, as far as this node knows. */
+  isStranger(head: Head): boolean;
+  /** Milliseconds on a clock that never goes back. */
+  nowMs(): number;
+  /** Executes a request. `body` is the bytes, or why they were not read. */
+  answer(
+    head: Head,
+    body: Uint8Array | Failure,
+    requester: Requester,
+  ): AnyAnswer | Promise<AnyAnswer>;
+  /** Adds the headers without which a web page could not read the rejection. */
+  readable(head: Head, rejection: HttpAnswer): HttpAnswer;
+  /** An answer begins. `head` is null if the request was malformed or incomplete. */
+  answered(head: Head | null, status: number, receivedMs: number): void;
+  /** The client rests. The server calls `wake` after `untilMs`, or earlier if `lane` has capacity. */
+  rests(client: RestingClient, rest: Rest): void;
+  /** Reports an exception, which is a bug. */
+  failed(error: unknown): void;
+}
+
+export type AnyAnswer = HttpAnswer | Response;
+
+export interface RestingClient {
+  /** Ends the rest. */
+  wake(): void;
+}
+
+export interface Rest {
+  readonly lane: Lane;
+  readonly untilMs: number;
+}
+
+/** The way of a request to its client: a connection of HTTP/1.1, or a stream of HTTP/2. */
+export interface Channel {
+  /** Address and port of the client. */
+  readonly remote: string;
+  /** Other requests use the connection at the same time. */
+  readonly isShared: boolean;
+  /** Bytes of the answer that the client has not taken. */
+  readonly waitingBytes: number;
+  /** Too many answers wait on the connection, and no read may add one. */
+  readonly isCrowded?: boolean;
+  /** Prepares for the body of `head`, and sends `100 Continue` if the client waits for it. */
+  expectBody(head: Head, bytesMax: number): BodyReader;
+  /** Begins the answer. Returns the writer of its body if that is streamed, or null if the answer is complete. */
+  send(request: HttpRequest, answer: AnyAnswer): BodyWriter | null;
+  /** The whole answer is written. The channel calls `finished` or `closed` when the client has it. */
+  written(request: HttpRequest): void;
+  /** Ends the channel so that the client notices that its answer is incomplete. */
+  cutOff(): void;
+  /** The request holds nothing any more. Called once. */
+  over?(): void;
+}
+
+type Phase = "new" | "body" | "resting" | "executing" | "sending" | "over";
+
+const nothing = Buffer.alloc(0);
+const emptyBody = new Uint8Array(0);
+
+export class HttpRequest implements Requester, RestingClient {
+  readonly #services: RequestServices;
+  readonly #channel: Channel;
+  /** Null if the head is malformed or did not arrive in time. */
+  readonly head: Head | null;
+  /** No request can follow on a connection of HTTP/1.1, for example because a part of this one is unread. */
+  isLast: boolean;
+  /** Time at which the request was complete. */
+  receivedMs = 0;
+  /** Set if the request was rejected for overload, and its channel has to rest after the answer. */
+  rest: Rest | null = null;
+  #phase: Phase = "new";
+  /** The limit that the request counts against. Null if it is always admitted. */
+  #lane: Lane | null = null;
+  /** The node is overloaded and rejects the request. Its body is read only to find the next request. */
+  #isShed = false;
+  /** The request counts as in flight in its lane. */
+  #isInFlight = false;
+  #reader: BodyReader | null = null;
+  #writer: BodyWriter | null = null;
+  #reservedBytes = 0;
+  #isStranger: boolean | null = null;
+  /** Sweeps since the phase began, or since the client last read something. */
+  #sweeps = 0;
+  #lastWaitingBytes = 0;
+  #isDisconnected = false;
+  #isClosed = false;
+  /** Made when it is needed: most requests are answered before. */
+  #disconnection: AbortController | null = null;
+
+  /** `begin` or `reject` must follow. */
+  constructor(head: Head | null, services: RequestServices, channel: Channel) {
+    this.#services = services;
+    this.#channel = channel;
+    this.head = head;
+    this.isLast = head === null || !head.isKeepAlive;
+    services.openRequests++;
+  }
+
+  /** Whether the request waits for the rest of its body. */
+  get isReceiving(): boolean {
+    return this.#phase === "body";
+  }
+
+  /** For how many sweeps a client without access has not finished its body. Null for other requests. */
+  get strangerSweeps(): number | null {
+    return this.#phase === "body" && this.#lacksAccess ? this.#sweeps : null;
+  }
+
+  /** As far as this node knew when it was asked first. */
+  get #lacksAccess(): boolean {
+    this.#isStranger ??= this.head !== null && this.#services.isStranger(this.head);
+    return this.#isStranger;
+  }
+
+  get #knownHead(): Head {
+    return must(this.head, "only a request with a head has a body, or is executed");
+  }
+
+  // ------------------------------------------------------------------ receiving
+
+  /** `body` is the whole body if it has arrived with the head. */
+  begin(body: Uint8Array | null): void {
+    try {
+      const head = this.#knownHead;
+      const { admission } = this.#services;
+      if (admission !== null) {
+        this.#lane = laneOf(head);
+        this.#isShed = this.#lane !== null && admission.rejects(this.#lane);
+      }
+      if (head.body === 0) return this.#execute(emptyBody);
+      const bytesMax = this.#services.bodyBytesMax(head);
+      const isTooLarge = head.body !== "chunked" && head.body > bytesMax;
+      if (isTooLarge) this.#execute(bodyTooLarge(bytesMax, head.target));
+      else if (body !== null) this.#execute(body);
+      else this.#awaitBody(head, bytesMax);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #awaitBody(head: Head, bytesMax: number): void {
+    const declared = head.body === "chunked" ? null : head.body;
+    const mayBeLarge = (declared ?? bytesMax) > this.#services.limits.smallBodyBytesMax;
+    const isUnwanted = this.#isShed && (mayBeLarge || head.awaitsContinue);
+    if (isUnwanted || !this.#reserve(declared ?? 0)) return this.#execute(overloadedByBodies);
+    this.#phase = "body";
+    this.#reader = this.#channel.expectBody(head, declared ?? bytesMax);
+  }
+
+  /** Takes input of the body, or null for its end. Returns the input that follows the body. */
+  receive(chunk: Buffer | null): Buffer {
+    const reader = this.#reader;
+    if (reader === null) return nothing;
+    try {
+      const step = chunk === null ? reader.end() : reader.push(chunk);
+      this.#advance(step, reader);
+      return step.state === "complete" ? step.rest : nothing;
+    } catch (error) {
+      this.#fail(error);
+      return nothing;
+    }
+  }
+
+  #advance(step: BodyStep, { length }: BodyReader): void {
+    if (step.state === "malformed") return this.reject(malformedRequest(step.detail));
+    if (step.state === "tooLarge") {
+      const head = this.#knownHead;
+      return this.#execute(bodyTooLarge(this.#services.bodyBytesMax(head), head.target));
+    }
+    // A body without a declared length takes its memory as it arrives.
+    if (!this.#reserve(length)) this.#execute(overloadedByBodies);
+    else if (step.state === "complete") this.#execute(step.body);
+  }
+
+  /** Raises the memory of the body to `bytes`, unless it is small. Returns false if there is not enough left. */
+  #reserve(bytes: number): boolean {
+    const { limits, bodyMemory } = this.#services;
+    const { smallBodyBytesMax, smallStreamBytesMax } = limits;
+    const smallBytesMax = this.#channel.isShared ? smallStreamBytesMax : smallBodyBytesMax;
+    if (bytes <= smallBytesMax || bytes <= this.#reservedBytes) return true;
+    if (!bodyMemory.reserve(bytes - this.#reservedBytes, this.#lacksAccess)) return false;
+    this.#reservedBytes = bytes;
+    return true;
+  }
+
+  #release(keptBytes: number): void {
+    this.#reader = null;
+    if (this.#reservedBytes <= keptBytes) return;
+    this.#services.bodyMemory.release(this.#reservedBytes - keptBytes, this.#lacksAccess);
+    this.#reservedBytes = keptBytes;
+  }
+
+  // ------------------------------------------------------------------ executing
+
+  /** Answers without executing the request. Its end is unknown, so it is the last one. */
+  reject(answer: HttpAnswer): void {
+    try {
+      this.isLast = true;
+      this.receivedMs = this.#services.nowMs();
+      this.#answer(this.head === null ? answer : this.#services.readable(this.head, answer));
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #execute(body: Uint8Array | Failure): void {
+    const services = this.#services;
+    const isRead = body instanceof Uint8Array;
+    if (!isRead) this.isLast = true;
+    // A body that is larger than any value stays reserved: the store may keep it in memory until the answer.
+    const isKept = isRead && body.byteLength > services.limits.valueBodyBytesMax;
+    this.#release(isKept ? body.byteLength : 0);
+    this.receivedMs = services.nowMs();
+    if (this.#isShed) return this.#shed();
+    if (this.#lane !== null) {
+      services.admission?.began(this.#lane);
+      this.#isInFlight = true;
+    }
+    this.#phase = "executing";
+    const answer = services.answer(this.#knownHead, body, this);
+    if (!(answer instanceof Promise)) return this.#answer(answer);
+    answer.then(
+      (late) => this.#answerLate(late),
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  /** The other requests of a shared connection continue. So their client rests by getting its rejection later. */
+  #shed(): void {
+    const { answer, untilMs } = this.#rejection();
+    const rest = { lane: must(this.#lane, "a lane has rejected the request"), untilMs };
+    if (this.#channel.isShared) {
+      this.#phase = "resting";
+      this.#services.rests(this, rest);
+      return;
+    }
+    this.rest = rest;
+    this.#answer(answer);
+  }
+
+  wake(): void {
+    try {
+      if (this.#phase === "resting") this.#answer(this.#rejection().answer);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #rejection(): { readonly answer: HttpAnswer; readonly untilMs: number } {
+    const services = this.#services;
+    const admission = must(services.admission, "admission has rejected the request");
+    const lane = must(this.#lane, "a lane has rejected the request");
+    const { answer, untilMs } = admission.rejection(lane, this.#knownHead, services.nowMs());
+    return { answer: services.readable(this.#knownHead, answer), untilMs };
+  }
+
+  // ------------------------------------------------------------------ answering
+
+  #answerLate(answer: AnyAnswer): void {
+    try {
+      const head = this.#knownHead;
+      const isDropped = this.#channel.isCrowded === true && !isWrite(head.method, head.target);
+      if (isDropped && answer instanceof Response) this.#cancel(answer.body);
+      this.#answer(isDropped ? this.#services.readable(head, unreadAnswers) : answer);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #answer(answer: AnyAnswer): void {
+    let writer: BodyWriter | null = null;
+    try {
+      this.#settle(answer.status);
+      if (!this.#isClosed) {
+        this.#services.answered(this.head, answer.status, this.receivedMs);
+        writer = this.#channel.send(this, answer);
+      }
+    } finally {
+      // The source of an answer that is not streamed may hold a watcher or a file.
+      if (writer === null && answer instanceof Response) this.#cancel(answer.body);
+    }
+    if (this.#isClosed) {
+      this.#cancel(writer);
+      return this.finished();
+    }
+    this.#phase = "sending";
+    this.#sweeps = 0;
+    if (writer === null) this.#channel.written(this);
+    else void this.#stream(writer);
+  }
+
+  /** Returns the memory of the body, and the place in the lane. */
+  #settle(status: number): void {
+    this.#release(0);
+    if (!this.#isInFlight || this.#lane === null) return;
+    this.#isInFlight = false;
+    const nowMs = this.#services.nowMs();
+    const ms = nowMs - this.receivedMs;
+    this.#services.admission?.ended(this.#lane, this.#knownHead, { status, nowMs, ms });
+  }
+
+  async #stream(writer: BodyWriter): Promise<void> {
+    this.#writer = writer;
+    try {
+      await writer.write(this.#services.limits.streamWaitingBytesMax);
+      this.#writer = null;
+      if (!this.#isClosed) this.#channel.written(this);
+    } catch (error) {
+      this.#writer = null;
+      this.#report(error);
+      this.#cutOff();
+    }
+  }
+
+  #cancel(source: { cancel(): Promise<void> } | null): void {
+    source?.cancel().catch((error: unknown) => this.#report(error));
+  }
+
+  /** The client has taken everything that was written. */
+  drained(): void {
+    if (this.#phase === "sending") this.#sweeps = 0;
+    this.#writer?.drained();
+  }
+
+  // ------------------------------------------------------------------ time limits and the end
+
+  /** Called every `sweepMs`. `isRead`: the client takes its answer, even if `waitingBytes` does not show it. */
+  sweep(isRead = false): void {
+    const { limits } = this.#services;
+    this.#sweeps++;
+    if (this.#phase === "body" && this.#sweeps > limits.bodySweeps) {
+      this.reject(lateRequest(limits.bodySweeps * limits.sweepMs));
+    } else if (this.#phase === "sending") {
+      const { waitingBytes } = this.#channel;
+      if (isRead || waitingBytes === 0 || waitingBytes < this.#lastWaitingBytes) this.#sweeps = 0;
+      this.#lastWaitingBytes = waitingBytes;
+      if (this.#sweeps > limits.stuckSweeps) this.#cutOff();
+    }
+  }
+
+  #report(error: unknown): void {
+    if (!isCutOff(error)) this.#services.failed(error);
+  }
+
+  #fail(error: unknown): void {
+    this.#services.failed(error);
+    if (this.#phase === "sending" || this.#phase === "over") return this.#cutOff();
+    const { head } = this;
+    const write = head === null || isWrite(head.method, head.target);
+    const wasExecuted = this.#phase === "executing";
+    const outcome = write && !wasExecuted ? ({ outcome: "not_applied" } as const) : {};
+    const answer = problemAnswer({ ...bugFailure, ...outcome }, { write });
+    if (!wasExecuted) this.isLast = true;
+    try {
+      this.#answer(head === null ? answer : this.#services.readable(head, answer));
+    } catch {
+      // The bug prevents this answer too.
+      this.#cutOff();
+    }
+  }
+
+  #cutOff(): void {
+    this.closed();
+    this.finished();
+    try {
+      this.#channel.cutOff();
+    } catch (error) {
+      this.#services.failed(error);
+    }
+  }
+
+  /** The client sends nothing more. It may still read the answer. */
+  disconnected(): void {
+    this.#isDisconnected = true;
+    this.#disconnection?.abort();
+  }
+
+  /** The channel is closed. */
+  closed(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.disconnected();
+    this.#cancel(this.#writer);
+    if (this.#phase !== "executing") this.finished();
+  }
+
+  /** The client has the whole answer, or will get none. */
+  finished(): void {
+    if (this.#phase === "over") return;
+    this.#phase = "over";
+    this.#services.openRequests--;
+    try {
+      this.#channel.over?.();
+      this.#settle(500);
+    } catch (error) {
+      this.#services.failed(error);
+    }
+  }
+
+  // ------------------------------------------------------------------ for the routes: `Requester`
+
+  get address(): string {
+    const { remote } = this.#channel;
+    return remote.slice(0, remote.lastIndexOf(":"));
+  }
+
+  disconnectSignal(): AbortSignal {
+    this.#disconnection ??= new AbortController();
+    if (this.#isDisconnected) this.#disconnection.abort();
+    return this.#disconnection.signal;
+  }
+}

@@ -1,0 +1,82 @@
+/** Shared by the routes whose requests have a body that is not a value, mostly a JSON object. */
+
+import type { HttpAnswer, RequestHead } from "./http/answer.ts";
+import { type Failure, type Result, badRequest } from "../store/failure.ts";
+import { idempotencyOf, unsupportedHeader, type Idempotency } from "./headers.ts";
+import { parseJson } from "../store/format/json-fields.ts";
+import { queryOf } from "../store/format/key-path.ts";
+import { parseQuery, type Parameters } from "./query.ts";
+
+export interface JsonCall {
+  readonly head: RequestHead;
+  readonly target: string;
+  readonly body: Uint8Array | Failure;
+}
+
+interface Write {
+  readonly parameters: Parameters;
+  readonly idempotency: Idempotency;
+}
+
+const notJson: Failure = {
+  ok: false,
+  code: "unsupported_media_type",
+  detail: "the body is not declared as JSON; send JSON with `Content-Type: application/json`",
+  field: "content-type",
+};
+
+/** Reads the parts that all writes have: parameters, of which only `names` are allowed, and perhaps an idempotency key. */
+export function writeIn(
+  { head, target, body }: JsonCall,
+  names: readonly string[] = [],
+): Result<Write & { readonly bytes: Uint8Array }> {
+  const parsed = parseQuery(queryOf(target), names);
+  if (!parsed.ok) return parsed;
+  const unsupported = unsupportedHeader(head);
+  if (unsupported !== null) return unsupported;
+  if (!(body instanceof Uint8Array)) return body;
+  const repeated = idempotencyOf(head, { target, body });
+  return repeated.ok ? { ...parsed, ...repeated, bytes: body } : repeated;
+}
+
+/** Reads a write with a JSON body. */
+export function jsonIn(
+  call: JsonCall,
+  names: readonly string[] = [],
+): Result<Write & { readonly value: unknown }> {
+  const write = writeIn(call, names);
+  if (!write.ok) return write;
+  const type = call.head.headers.get("content-type") ?? "";
+  if (!/^application\/json\s*(;|$)/i.test(type)) return notJson;
+  const json = parseJson(write.bytes);
+  return json.ok ? { ...write, value: json.value } : json;
+}
+
+/** Reads a write without a body. */
+export function bareIn(call: JsonCall, names: readonly string[] = []): Result<Write> {
+  const write = writeIn(call, names);
+  if (!write.ok || write.bytes.byteLength === 0) return write;
+  return badRequest("this request takes no body; use only the path and the parameters", "body");
+}
+
+/** The answer to a linearizable read. */
+export const readAnswer = (value: object, revision: number): HttpAnswer =>
+  jsonAnswer(200, value, { "X-KV-Revision": String(revision), "X-KV-Level": "linearizable" });
+
+export function jsonAnswer(
+  status: number,
+  value: object,
+  headers: Readonly<Record<string, string>> = {},
+): HttpAnswer {
+  return {
+    status,
+    headers: {
+      "Content-Type": "application/json",
+      "X-Content-Type-Options": "nosniff",
+      "Cross-Origin-Resource-Policy": "same-origin",
+      "Cache-Control": "no-store",
+      ...headers,
+    },
+    body: JSON.stringify(value),
+  };
+}

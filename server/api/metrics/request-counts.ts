@@ -1,0 +1,152 @@
+/**
+ * Counts answered requests for `/metrics`, by route, method and status, and measures how long they took. Unknown
+ * paths and methods count as `other`, so that clients cannot make the counters use more and more memory.
+ */
+
+import {
+  basePathPrefix,
+  isFolderPath,
+  jobPathPrefix,
+  keyPathPrefix,
+  objectPathPrefix,
+  pathOf,
+} from "../../store/format/key-path.ts";
+import { laneOf } from "../http/admission.ts";
+import { bucketBounds, Histogram, type DataRequests } from "../../histogram.ts";
+import { histogramSamples, type Sample } from "./metrics.ts";
+
+const methods: ReadonlySet<string> = new Set([
+  "GET",
+  "HEAD",
+  "PUT",
+  "POST",
+  "PATCH",
+  "DELETE",
+  "OPTIONS",
+]);
+
+/** Routes without a variable part. */
+const routes: ReadonlySet<string> = new Set([
+  "/",
+  "/v2/snapshot_read",
+  "/v2/atomic_write",
+  "/v2/watch",
+  "/v1/kv",
+  "/v1/txn",
+  "/v1/batch",
+  "/v1/batch/read",
+  "/v1/leases",
+  "/v1/locks",
+  "/v1/elections",
+  "/v1/series",
+  "/v1/series/levels",
+  "/v1/status",
+  "/v1/nodes",
+  "/v1/members",
+  "/v1/transfer",
+  "/v1/compact",
+  "/v1/tokens",
+  "/v1/tokens/self",
+  "/v1/backup",
+  "/v1/log",
+  "/v1/log/copy",
+  "/v1/followers",
+  "/v1/standby",
+  "/v1/standby/rate",
+  "/v1/standby/promote",
+  "/v1/watch",
+  "/livez",
+  "/readyz",
+  "/version",
+  "/openapi.json",
+  "/metrics",
+]);
+
+const prefixes = [
+  [keyPathPrefix, "/v1/kv/{key}"],
+  [basePathPrefix, "/v1/unstorage/{base}/{key}"],
+  [objectPathPrefix, "/v1/objects/{kind}/{id}/{method}"],
+  ["/deno/", "/deno/{id}"],
+  ["/v1/members/", "/v1/members/{id}"],
+  ["/v1/trace/", "/v1/trace/{revision}"],
+  ["/v1/leases/", "/v1/leases/{id}"],
+  ["/v1/followers/", "/v1/followers/{standby}/{action}"],
+  ["/v1/standby/", "/v1/standby/{action}"],
+  ["/v1/tokens/", "/v1/tokens/{id}"],
+  ["/v1/locks/", "/v1/locks/{name}"],
+  ["/v1/elections/", "/v1/elections/{name}"],
+] as const;
+
+/** Requests for a job may wait long, so they have a name of their own. */
+function routeOfJob(path: string): string {
+  const [, token, ...action] = path.slice(jobPathPrefix.length).split("/");
+  const known = ["renew", "back"].includes(action.join("/")) ? `/${action[0]}` : "";
+  if (token === undefined) return "/v1/jobs/{queue}";
+  if (token === "take" || token === "due") return `/v1/jobs/{queue}/${token}`;
+  return `/v1/jobs/{queue}/{token}${known}`;
+}
+
+/** The name of the route of `target` in the metrics. */
+export function routeOf(target: string): string {
+  const path = pathOf(target);
+  if (path.startsWith(keyPathPrefix) && isFolderPath(path)) return "/v1/kv/{folder}/:";
+  if (path.startsWith(basePathPrefix) && isFolderPath(path)) return "/v1/unstorage/{base}/:";
+  if (path.startsWith(jobPathPrefix)) return routeOfJob(path);
+  if (routes.has(path)) return path;
+  return prefixes.find(([prefix]) => path.startsWith(prefix))?.[1] ?? "other";
+}
+
+interface Route {
+  /** By method and status, such as `GET 200`. */
+  readonly counts: Map<string, number>;
+  readonly durations: Histogram;
+}
+
+export class RequestCounts {
+  readonly #routes = new Map<string, Route>();
+  readonly #data = { read: 0, write: 0, failed: 0 };
+  readonly #dataDurations = new Histogram();
+
+  /** `ms` is the time from the complete request to the beginning of its answer. */
+  answered(
+    asked: { readonly method: string; readonly target: string },
+    status: number,
+    ms: number,
+  ) {
+    const name = routeOf(asked.target);
+    let route = this.#routes.get(name);
+    if (route === undefined) {
+      route = { counts: new Map(), durations: new Histogram() };
+      this.#routes.set(name, route);
+    }
+    const method = methods.has(asked.method) ? asked.method : "other";
+    const label = `${method} ${status}`;
+    route.counts.set(label, (route.counts.get(label) ?? 0) + 1);
+    route.durations.add(ms);
+    const lane = laneOf(asked);
+    if (lane === null) return;
+    this.#data[lane]++;
+    if (status >= 500) this.#data.failed++;
+    this.#dataDurations.add(ms);
+  }
+
+  get data(): DataRequests {
+    const counts = [...this.#dataDurations.counts];
+    return { requests: { ...this.#data }, latency: { le: bucketBounds, counts } };
+  }
+
+  get totals(): Sample[] {
+    return [...this.#routes].flatMap(([route, { counts }]) =>
+      [...counts].map(([label, value]) => {
+        const [method = "", status = ""] = label.split(" ");
+        return { labels: { method, route, status }, value };
+      }),
+    );
+  }
+
+  get durations(): Sample[] {
+    return [...this.#routes].flatMap(([route, { durations }]) =>
+      histogramSamples(durations, { route }),
+    );
+  }
+}

@@ -1,0 +1,624 @@
+/**
+ * The HTTP interface of a node. This file says which path is answered by which file:
+ *
+ *     /v1/kv/KEY                     key.ts          one row: GET, HEAD, PUT, DELETE
+ *                                    atomic.ts       POST ?op=…: changes the value in place
+ *     /v1/kv/FOLDER/:                folder.ts       the keys below a path
+ *     /v1/kv                         range.ts        many rows, by prefix or range
+ *     /v1/txn                        transaction.ts
+ *     /v1/batch, /v1/batch/read      ../batch/       many plain writes or reads in one request
+ *     /v1/watch                      watch.ts
+ *     /v1/leases                     lease.ts
+ *     /v1/locks, /v1/elections       queue.ts
+ *     /v1/jobs/QUEUE                 jobs.ts
+ *     /v1/series                     series.ts       values over time
+ *     /v1/objects/KIND/ID/METHOD     objects.ts      calls a method of a replicated object
+ *     /v1/members, /v1/transfer, /v1/compact         cluster.ts
+ *     /v1/tokens                     tokens.ts
+ *     /v1/log, /v1/followers, /v1/standby            ../standby/routes.ts
+ *     /, /deno/NAME, …/v2            ../deno/        databases of Deno KV, for its clients (`POST`)
+ *     /v1/unstorage                  unstorage.ts    the same rows, for the `http` driver of unstorage
+ *     /metrics                       ../metrics/
+ *     /                              the console (`console/main.ts`), a web page
+ *     /v1/status, /v1/nodes, /v1/backup, /livez, /readyz, /version, /openapi.json    here
+ *
+ * Before the routes, `server/api/access/` decides whether a request is answered. `gate.ts` checks its token, and gives it a
+ * `ClientPort` that allows what the token does: a route has no other way to the store. `web-guard.ts` rejects requests
+ * of foreign web pages, and `cluster-guard.ts` rejects requests for another cluster.
+ *
+ * A route reads the request (`query.ts`, `headers.ts`, `json-request.ts`), calls the `Store`, and turns the
+ * result into an answer. `server/app/openapi/` describes all routes to clients.
+ */
+
+import type { HttpEnv } from "../api/http/server.ts";
+import { type Context, Hono } from "hono";
+import {
+  batchReadPath,
+  isWrite,
+  responseOf,
+  type HttpAnswer,
+  type Requester,
+  type RequestHead,
+} from "../api/http/answer.ts";
+import type { ClientPort, OperationsPort } from "../api/access/client-port.ts";
+import type { GateAnswer, Gate } from "../api/access/gate.ts";
+import type { NodeId } from "../raft/entry.ts";
+import type { Store } from "../store/store.ts";
+import { type Failure, badRequest, bugFailure } from "../store/failure.ts";
+import {
+  type ClusterGuardOptions,
+  namesCluster,
+  otherCluster,
+  withClusterId,
+} from "../api/access/cluster-guard.ts";
+import {
+  answerCompact,
+  answerMember,
+  answerMembers,
+  answerTrace,
+  answerTransfer,
+  tracePathPrefix,
+} from "../features/cluster/operations.ts";
+import { answerReads, answerWrites } from "../features/keys/batches.ts";
+import { writeIn, type JsonCall } from "../api/json-request.ts";
+import { answerKey, type KeyRequest } from "../features/keys/key.ts";
+import { answerToken, answerTokens } from "../features/tokens/operations.ts";
+import { methodNotAllowed, problemResponse, problemAnswer } from "../api/http/problem.ts";
+import { answerWebPage, type WebPage } from "../api/http/web-page.ts";
+import { answerFolder } from "../features/keys/folder.ts";
+import {
+  isFolderPath,
+  jobPathPrefix,
+  keyPathPrefix,
+  pathOf,
+  queryOf,
+  queuePaths,
+  targetOf,
+} from "../store/format/key-path.ts";
+import { answerLease, answerLeases } from "../features/leases/lease.ts";
+import { defaultLimits } from "../limits.ts";
+import { answerJobs } from "../features/jobs/operations.ts";
+import { JobIds, JobQueues, type JobQueuesOptions } from "../features/jobs/job-queues.ts";
+import { metricsContentType } from "../api/metrics/metrics.ts";
+import { openApi } from "./openapi/openapi.ts";
+import { answerObject } from "../features/objects/operations.ts";
+import {
+  answerData,
+  answerDenoWatch,
+  answerMetadata,
+  denoFailure,
+  denoPathOf,
+  type DenoCall,
+  type DenoPath,
+} from "../features/deno/routes.ts";
+import { idempotencyOf } from "../api/headers.ts";
+import { answerQueue, answerQueues } from "../features/leases/queue.ts";
+import { answerRange } from "../features/keys/range.ts";
+import { answerSeries, answerSeriesLevels } from "../features/series/operations.ts";
+import { answerWatch } from "../features/keys/watch.ts";
+import {
+  answerFollowers,
+  answerLog,
+  answerStandby,
+  type StandbyCall,
+} from "../features/standby/routes.ts";
+import { answerTransaction } from "../features/keys/transaction.ts";
+import { itemMethods, targetOfBase } from "../features/keys/unstorage.ts";
+import {
+  addCorsHeaders,
+  preflight,
+  foreignRequest,
+  type WebGuardOptions,
+} from "../api/access/web-guard.ts";
+
+export interface HttpOptions extends WebGuardOptions, ClusterGuardOptions {
+  readonly gate: Pick<Gate, "admit" | "isOpen">;
+  /** The id of this node. */
+  readonly nodeId: NodeId;
+  /** Whether the process works. If not, it should be restarted. */
+  live(): boolean;
+  /** Why the node cannot answer requests without a delay. Null if it can. */
+  notReady(): Failure | null;
+  readonly version: string;
+  /** Whether the addresses of the members are for HTTPS. Default: they are not. */
+  usesHttps?(): boolean;
+  /** Milliseconds since 1970. */
+  wallMs(): number;
+  /** The time by which jobs are due, and random numbers for their ids. */
+  readonly jobs: JobQueuesOptions;
+  /** Loads the web page at `/`. Null if it was not built. Default: there is none. */
+  page?(): Promise<WebPage | null>;
+  /** Called with each error that a route throws. Each is a bug. */
+  onBug?(error: unknown): void;
+}
+
+export type HttpApp = Hono<{ Bindings: HttpEnv }>;
+
+/** `port` allows what the token of the request does. */
+type Handler = (
+  request: Request,
+  env: RequestEnv,
+  port: ClientPort,
+) => Response | Promise<Response>;
+
+/** Answers a request that needs no token. */
+type FreeHandler = (request: Request) => Response | Promise<Response>;
+
+/** The environment of a request, always with its target. */
+type RequestEnv = Required<Pick<HttpEnv, "target">> & Pick<HttpEnv, "body" | "requester">;
+
+const noLeader: Failure = {
+  ok: false,
+  code: "no_leader",
+  detail: "this node knows no leader; a majority of the voters must be running and connected",
+};
+const notLive: Failure = {
+  ok: false,
+  code: "internal",
+  detail: "this node has stopped working; restart it",
+};
+const noSuchPath: Failure = {
+  ok: false,
+  code: "not_found",
+  detail: "no such path; keys are under /v1/kv/, and GET /openapi.json describes every path",
+};
+const noDatabase: Failure = {
+  ok: false,
+  code: "not_found",
+  detail:
+    "no such path; use /deno/NAME, with a name of 1 to 64 letters, digits, hyphens, underscores and dots",
+};
+const noPage: Failure = {
+  ok: false,
+  code: "not_found",
+  detail: "this checkout has no console, because it was not built; run `npm run ready`",
+};
+const allMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
+const notOriginForm = badRequest("the request target is not a path; it must begin with `/`");
+
+function json(value: unknown): Response {
+  const headers = { "Content-Type": "application/json", "Cache-Control": "no-store" };
+  return new Response(JSON.stringify(value), { headers });
+}
+
+/** `/v1/backup`: all rows as an SQLite database. */
+async function answerBackup(method: string, { operations }: ClientPort): Promise<Response> {
+  // A HEAD would have to make the whole backup.
+  if (method !== "GET") return responseOf(methodNotAllowed(method, "GET"));
+  const made = await operations.backup();
+  if (!made.ok) return problemResponse(made);
+  const headers = {
+    "Content-Type": "application/vnd.sqlite3",
+    "Content-Length": String(made.bytes),
+    "Cache-Control": "no-store",
+  };
+  return new Response(made.body, { headers });
+}
+
+function readOnly(answer: Handler): Handler {
+  return (request, env, port) => {
+    const { method } = request;
+    const isRead = method === "GET" || method === "HEAD";
+    return isRead ? answer(request, env, port) : responseOf(methodNotAllowed(method, "GET, HEAD"));
+  };
+}
+
+/**
+ * No foreign page has a valid token. A token that is not valid is refused in any case, and the answer has to say so: a
+ * program behind a proxy sends its next token then.
+ */
+const mayNameAnyHost = ({ headers }: RequestHead, admission: GateAnswer): boolean =>
+  admission.ok ? admission.hasToken : headers.has("authorization");
+
+/** Returns the failure if a request is rejected before its path is looked at, otherwise null. */
+function rejectionOf(
+  head: RequestHead,
+  target: string,
+  { options, isTrusted }: { readonly options: HttpOptions; readonly isTrusted: boolean },
+): Failure | null {
+  const isPath = target.startsWith("/") || (target === "*" && head.method === "OPTIONS");
+  return foreignRequest(head, options, isTrusted) ?? (isPath ? null : notOriginForm);
+}
+
+/**
+ * The answer to a request without the right token. A client that has learned the address of this node from another one
+ * does not send its token before the node has named its cluster.
+ */
+function unauthorized(
+  failure: Failure,
+  { method }: Request,
+  env: RequestEnv,
+  options: HttpOptions,
+) {
+  const isStatus = failure.code === "unauthorized" && pathOf(env.target) === "/v1/status";
+  const { nodeId, clusterId } = options;
+  const identity = { nodeId, clusterId: clusterId?.() ?? null, checksCluster: true };
+  return problemResponse(failure, {
+    write: isWrite(method, env.target),
+    ...(isStatus && clusterId !== undefined ? { fields: identity } : {}),
+  });
+}
+
+/** Puts the gate and both guards before a route, and answers the preflight requests of browsers. */
+function guarded(options: HttpOptions, handler: Handler) {
+  const enter = (request: Request, env: RequestEnv, admission: GateAnswer) => {
+    const isTrusted = mayNameAnyHost(request, admission);
+    const answer: FreeHandler = () => {
+      if (!admission.ok) return unauthorized(admission, request, env, options);
+      const rejection = otherCluster(request, options);
+      if (rejection === null) return handler(request, env, admission.port);
+      return problemResponse(rejection, { write: isWrite(request.method, env.target) });
+    };
+    const named: FreeHandler = async () => withClusterId(await answer(request), options);
+    return unlessForeign(request, env, {
+      options,
+      isTrusted,
+      answer: namesCluster(env.target) ? named : answer,
+    });
+  };
+  return (request: Request, env: RequestEnv): Response | Promise<Response> => {
+    const admission = options.gate.admit(request, env.target, env.requester);
+    if (!(admission instanceof Promise)) return enter(request, env, admission);
+    return admission.then((late) => enter(request, env, late));
+  };
+}
+
+function unlessForeign(
+  request: Request,
+  env: RequestEnv,
+  about: {
+    readonly options: HttpOptions;
+    readonly isTrusted: boolean;
+    readonly answer: FreeHandler;
+  },
+): Response | Promise<Response> {
+  const rejection = rejectionOf(request, env.target, about);
+  if (rejection !== null)
+    return problemResponse(rejection, { write: isWrite(request.method, env.target) });
+  return request.headers.has("origin") ? answerPage(request, about) : about.answer(request);
+}
+
+async function answerPage(
+  request: Request,
+  { options, answer }: { readonly options: HttpOptions; readonly answer: FreeHandler },
+): Promise<Response> {
+  const asks = request.method === "OPTIONS" && request.headers.has("access-control-request-method");
+  const response = asks ? preflight(allMethods) : await answer(request);
+  addCorsHeaders(request, response, options);
+  return response;
+}
+
+/** Hono has no environment if the caller of `fetch` passed none. */
+function envOf(c: Context<{ Bindings: HttpEnv }>): RequestEnv {
+  const env = c.env as HttpEnv | undefined;
+  return { ...env, target: targetOf(c.req.raw, env?.target) };
+}
+
+async function answerKeyResponse(
+  request: Request,
+  { target, body, requester = unknownRequester }: RequestEnv,
+  store: Store,
+): Promise<Response> {
+  const bytes = body ?? new Uint8Array(await request.arrayBuffer());
+  return responseOf(await answerKey({ head: request, target, body: bytes, requester }, store));
+}
+
+function withBody(
+  answer: (call: JsonCall, store: Store, port: ClientPort) => HttpAnswer | Promise<HttpAnswer>,
+): Handler {
+  return async (request, { target, body }, port) => {
+    const bytes = body ?? new Uint8Array(await request.arrayBuffer());
+    return responseOf(await answer({ head: request, target, body: bytes }, port.store, port));
+  };
+}
+
+function withQueue(kind: "lock" | "election"): Handler {
+  return async (request, { target, body, requester = unknownRequester }, { store }) => {
+    const bytes = body ?? new Uint8Array(await request.arrayBuffer());
+    const call = { head: request, target, body: bytes, disconnected: requester.disconnectSignal() };
+    const answer = await answerQueue(call, kind, store);
+    return answer instanceof Response ? answer : responseOf(answer);
+  };
+}
+
+const { signal: never } = new AbortController();
+/** The client of a request that did not arrive over a connection. It never disconnects. */
+const unknownRequester: Requester = { disconnectSignal: () => never };
+
+/** The maximum length of a body. Most bodies are a value, or shorter. In JSON, a value takes up to six times its size. */
+export function bodyBytesMax(target: string): number {
+  const path = pathOf(target);
+  const hasValueInJson = path.startsWith(jobPathPrefix) || path.startsWith(queuePaths.election);
+  if (path === transactionPath || hasValueInJson) return defaultLimits.transactionBytesMax;
+  return isBatch(path) ? defaultLimits.batchBytesMax : defaultLimits.valueBytesMax;
+}
+
+const transactionPath = "/v1/txn";
+const batchPath = "/v1/batch";
+const isBatch = (path: string): boolean => path === batchPath || path === batchReadPath;
+
+function answerBatch(call: JsonCall, store: Store): HttpAnswer | Promise<HttpAnswer> {
+  const { method } = call.head;
+  if (method !== "POST") return methodNotAllowed(method, "POST");
+  const read = writeIn(call);
+  if (!read.ok) return problemAnswer(read, { write: isWrite(method, call.target) });
+  if (pathOf(call.target) === batchReadPath) return answerReads(read.bytes, store);
+  return answerWrites(read.bytes, read.idempotency, store);
+}
+
+/**
+ * Answers the clients of Deno KV. They understand only a status and a text, so failures have another form than elsewhere.
+ */
+async function answerDeno(
+  call: DenoCall,
+  path: DenoPath,
+  options: HttpOptions,
+): Promise<HttpAnswer | Response> {
+  const { head, target, body } = call;
+  if (head.method !== "POST") return methodNotAllowed(head.method, "POST");
+  const admission = await admitDeno(call, options.gate);
+  const isTrusted = mayNameAnyHost(head, admission);
+  const foreign = rejectionOf(head, target, { options, isTrusted }) ?? otherCluster(head, options);
+  if (foreign !== null) return denoFailure(foreign);
+  if (path.action === "metadata") {
+    // Without this answer the clients fail. So they get it even if the token cannot be checked now.
+    const isRefused = !admission.ok && admission.code === "unauthorized";
+    return isRefused ? denoFailure(admission) : answerMetadata(call, path, options.wallMs());
+  }
+  if (!admission.ok) return denoFailure(admission);
+  try {
+    const { deno } = admission.port;
+    if (path.action === "watch") return await answerDenoWatch(call, path, deno);
+    if (!(body instanceof Uint8Array)) return denoFailure(body);
+    const repeated = idempotencyOf(head, { target, body });
+    if (!repeated.ok) return denoFailure(repeated);
+    const { idempotency } = repeated;
+    return await answerData(call, path, { port: deno, idempotency, random: options.jobs.random });
+  } catch (error) {
+    options.onBug?.(error);
+    // The clients would repeat a write after status 500.
+    return denoFailure({ ...bugFailure, outcome: "unknown" }, path.action === "atomic_write");
+  }
+}
+
+/** Deno's client always sends a token. While the cluster asks for none, any text will do. */
+function admitDeno(
+  { head, target, requester }: DenoCall,
+  gate: HttpOptions["gate"],
+): GateAnswer | Promise<GateAnswer> {
+  const isOwnToken = /^Bearer +kv_/i.test(head.headers.get("authorization") ?? "");
+  const admitted = gate.isOpen && !isOwnToken ? { ...head, headers: noHeaders } : head;
+  return gate.admit(admitted, target, requester);
+}
+
+const noHeaders = { get: () => null, has: () => false };
+
+export type DirectHandler = (
+  head: RequestHead & { readonly target: string },
+  body: Uint8Array | Failure,
+  requester: Requester,
+) => HttpAnswer | Promise<HttpAnswer> | null;
+
+/**
+ * Answers the most frequent requests, those on a single key, batches and transactions, without routing and without the
+ * standard classes `Request` and `Response`. The answers are equal to those of `createApp`. Returns null for
+ * all other requests, and for requests of web pages.
+ */
+export function createDirect(options: HttpOptions): DirectHandler {
+  const failed = (error: unknown, method: string, target: string): HttpAnswer => {
+    options.onBug?.(error);
+    return problemAnswer(bugFailure, { write: isWrite(method, target) });
+  };
+  const answered = (
+    request: KeyRequest,
+    admission: GateAnswer,
+  ): HttpAnswer | Promise<HttpAnswer> => {
+    const { head, target } = request;
+    const isTrusted = mayNameAnyHost(head, admission);
+    const foreign = rejectionOf(head, target, { options, isTrusted });
+    const rejection = foreign ?? (admission.ok ? otherCluster(head, options) : admission);
+    if (rejection !== null || !admission.ok) {
+      return problemAnswer(rejection ?? noLeader, { write: isWrite(head.method, target) });
+    }
+    const { store } = admission.port;
+    try {
+      const answer =
+        target === transactionPath
+          ? answerTransaction(request, store)
+          : isBatch(target)
+            ? answerBatch(request, store)
+            : answerKey(request, store);
+      if (!(answer instanceof Promise)) return answer;
+      return answer.catch((error) => failed(error, head.method, target));
+    } catch (error) {
+      return failed(error, head.method, target);
+    }
+  };
+  return (head, body, requester) => {
+    const { target } = head;
+    // The answer to a watch has no end, so it needs the standard classes.
+    const path =
+      target.startsWith("/v2/") || target.startsWith("/deno/") ? denoPathOf(target) : null;
+    if (path !== null && path.action !== "watch" && !head.headers.has("origin")) {
+      return answerDeno({ head, target, body, requester }, path, options) as Promise<HttpAnswer>;
+    }
+    const isOfKey =
+      target.startsWith(keyPathPrefix) && !isFolderPath(pathOf(target)) && !namesCluster(target);
+    const isDirect = isOfKey || isBatch(target) || target === transactionPath;
+    if (!isDirect || head.headers.has("origin")) return null;
+    const request = { head, target, body, requester };
+    const admission = options.gate.admit(head, target, requester);
+    if (!(admission instanceof Promise)) return answered(request, admission);
+    return admission.then((late) => answered(request, late));
+  };
+}
+
+/** Answers all requests. Needs only a standard `Request`. */
+export function createApp(options: HttpOptions): HttpApp {
+  // The path for routing is taken from the target, because a URL parser may change it.
+  const app: HttpApp = new Hono<{ Bindings: HttpEnv }>({
+    getPath: (request, context) => pathOf(targetOf(request, context?.env?.target)),
+  });
+  const route = (path: string, handler: Handler) => {
+    const answer = guarded(options, handler);
+    app.all(path, (c) => answer(c.req.raw, envOf(c)));
+  };
+  /** Health checks and the console's page need neither a token nor a known host. They say nothing about data. */
+  const freeRoute = (path: string, answer: FreeHandler, allowed = "GET, HEAD") =>
+    app.all(path, (c) => {
+      const request = c.req.raw;
+      const isRead = request.method === "GET" || request.method === "HEAD";
+      const refused = () => responseOf(methodNotAllowed(request.method, allowed));
+      const about = { options, isTrusted: true, answer: isRead ? answer : refused };
+      return unlessForeign(request, envOf(c), about);
+    });
+  route("/v1/kv", (request, { target }, { store }) => answerRange(request, target, store));
+  route("/v1/kv/*", (request, env, { store }) =>
+    isFolderPath(pathOf(env.target))
+      ? answerFolder(request, { target: env.target, base: "" }, store)
+      : answerKeyResponse(request, env, store),
+  );
+  route("/v1/unstorage/*", (request, env, { store }) => {
+    const { method } = request;
+    const below = targetOfBase(env.target);
+    if (!below.ok) return problemResponse(below, { write: isWrite(method, env.target) });
+    const { path } = below;
+    if (isFolderPath(pathOf(path.target))) return answerFolder(request, path, store);
+    if (!itemMethods.split(", ").includes(method)) {
+      return responseOf(methodNotAllowed(method, itemMethods));
+    }
+    return answerKeyResponse(request, { ...env, target: path.target }, store);
+  });
+  route(
+    "/v1/status",
+    readOnly(async (_request, _env, { store }) => {
+      const answer = await store.status();
+      if (!answer.ok) return problemResponse(answer);
+      // Clients send `X-KV-Cluster` only to nodes that check it.
+      const access = options.gate.isOpen ? "open" : "tokens";
+      const checksCluster = options.clusterId !== undefined;
+      const https = options.usesHttps?.() ?? false;
+      return json({ ...answer.status, access, checksCluster, https });
+    }),
+  );
+  route(
+    "/v1/nodes",
+    readOnly(async (_request, _env, { operations }) => {
+      const found = await operations.nodes();
+      return found.ok ? json(found.answer) : problemResponse(found);
+    }),
+  );
+  route("/v1/watch", (request, { target }, { store }) =>
+    answerWatch(request, queryOf(target), store),
+  );
+  route(transactionPath, withBody(answerTransaction));
+  route(batchPath, withBody(answerBatch));
+  route(batchReadPath, withBody(answerBatch));
+  route("/v1/leases", withBody(answerLeases));
+  route("/v1/leases/*", withBody(answerLease));
+  route(
+    "/v1/locks",
+    withBody((call, _store, { lists }) => answerQueues(call, "lock", lists)),
+  );
+  route(
+    "/v1/elections",
+    withBody((call, _store, { lists }) => answerQueues(call, "election", lists)),
+  );
+  route("/v1/locks/*", withQueue("lock"));
+  route("/v1/elections/*", withQueue("election"));
+  const ids = new JobIds(options.jobs.random);
+  /** Each token has its own view of the store. */
+  const queues = new WeakMap<Store, JobQueues>();
+  route("/v1/jobs/*", async (request, { target, body, requester = unknownRequester }, port) => {
+    const { store } = port;
+    const known = queues.get(store) ?? new JobQueues(store, ids, options.jobs);
+    queues.set(store, known);
+    const bytes = body ?? new Uint8Array(await request.arrayBuffer());
+    const disconnected = requester.disconnectSignal();
+    return responseOf(
+      await answerJobs({ head: request, target, body: bytes, disconnected }, known),
+    );
+  });
+  route("/v1/objects/*", async (request, { target, body }, { objects }) => {
+    const bytes = body ?? new Uint8Array(await request.arrayBuffer());
+    return responseOf(await answerObject({ head: request, target, body: bytes }, objects));
+  });
+  route("/v1/series", withBody(answerSeries));
+  route("/v1/series/levels", withBody(answerSeriesLevels));
+  route("/v1/members", withBody(answerMembers));
+  route("/v1/members/*", withBody(answerMember));
+  route("/v1/transfer", withBody(answerTransfer));
+  route("/v1/compact", withBody(answerCompact));
+  route(`${tracePathPrefix}*`, withBody(answerTrace));
+  route("/v1/tokens", withBody(answerTokens));
+  route("/v1/tokens/*", withBody(answerToken));
+  const denoRoute = (method: "ALL" | "POST", path: string) =>
+    app.on(method, path, async (c, next) => {
+      const request = c.req.raw;
+      const { target, body, requester = unknownRequester } = envOf(c);
+      const database = denoPathOf(target);
+      if (database === null) {
+        return target.startsWith("/deno/") ? problemResponse(noDatabase) : next();
+      }
+      const bytes = body ?? new Uint8Array(await request.arrayBuffer());
+      const call = { head: request, target, body: bytes, requester };
+      const answer = await answerDeno(call, database, options);
+      return answer instanceof Response ? answer : responseOf(answer);
+    });
+  denoRoute("POST", "/");
+  denoRoute("ALL", "/deno/*");
+  denoRoute("ALL", "/v2/*");
+  freeRoute(
+    "/",
+    async (request) => {
+      const page = (await options.page?.()) ?? null;
+      return page === null ? problemResponse(noPage) : responseOf(answerWebPage(request, page));
+    },
+    "GET, HEAD, POST",
+  );
+  freeRoute("/livez", () => (options.live() ? json({ live: true }) : problemResponse(notLive)));
+  freeRoute("/readyz", () => {
+    const failure = options.notReady();
+    return failure === null ? json({ ready: true }) : problemResponse(failure);
+  });
+  freeRoute("/version", () => json({ version: options.version }));
+  route(
+    "/metrics",
+    readOnly(async (_request, _env, { operations }) => {
+      const answer = await operations.metrics();
+      if (!answer.ok) return problemResponse(answer);
+      const headers = { "Content-Type": metricsContentType, "Cache-Control": "no-store" };
+      return new Response(answer.text, { headers });
+    }),
+  );
+  route(
+    "/openapi.json",
+    readOnly(() => json(openApi(options.version))),
+  );
+  const ofStandby =
+    (answer: (call: StandbyCall, port: OperationsPort) => Promise<Response>): Handler =>
+    async (request, { target, body, requester }, { operations }) => {
+      const bytes = body ?? new Uint8Array(await request.arrayBuffer());
+      const { address } = requester ?? {};
+      return answer({ head: request, target, body: bytes, address }, operations);
+    };
+  route("/v1/log", ofStandby(answerLog));
+  route("/v1/log/copy", ofStandby(answerLog));
+  route("/v1/followers", ofStandby(answerFollowers));
+  route("/v1/followers/*", ofStandby(answerFollowers));
+  route("/v1/standby", ofStandby(answerStandby));
+  route("/v1/standby/*", ofStandby(answerStandby));
+  route("/v1/backup", (request, _env, port) => answerBackup(request.method, port));
+  const otherwise = guarded(options, ({ method }, { target }) =>
+    // RFC 9110 §9.3.7: `OPTIONS *` asks about the whole server.
+    target === "*"
+      ? responseOf(methodNotAllowed(method, allMethods))
+      : problemResponse(noSuchPath, { write: isWrite(method, target) }),
+  );
+  app.notFound((c) => otherwise(c.req.raw, envOf(c)));
+  app.onError((error, c) => {
+    options.onBug?.(error);
+    return problemResponse(bugFailure, { write: isWrite(c.req.method, envOf(c).target) });
+  });
+  return app;
+}

@@ -1,0 +1,601 @@
+/**
+ * The store contract (`store/store.ts`), implemented by the node in this process. The prompt of the node and its HTTP
+ * routes use it.
+ *
+ *     write   command-answers.ts   options -> command     node.write   result -> answer
+ *     read    linearizable         node.read, then the state machine answers the query
+ *             local                the state machine answers at once, or when the state is recent enough
+ *                                  (`read-bounds.ts`)
+ *     list    range-reads.ts       reads in steps
+ *     watch   watching.ts          the change history of this node
+ *     locks   sessions.ts          transactions and watches of this store
+ *     tokens  tokens.ts            transactions of this store, and `owned-store.ts` for the holder of a token
+ *
+ * The store exists before the node does. Until the cluster has formed, requests wait for as long as they would for a
+ * leader, and then fail.
+ */
+
+import { TokenTable, type KnownToken } from "../api/access/token-table.ts";
+import type { DenoWriteCommand } from "../state/commands/deno-write.ts";
+import type { DenoBase } from "../features/deno/databases.ts";
+import { encodeCommand } from "../state/commands/command-codec.ts";
+import { machineNumbers, type MachineNumber } from "../state/commands/command-header.ts";
+import type {
+  DeleteCommand,
+  PlainCommand,
+  PutCommand,
+  Query,
+  QueryResult,
+} from "../state/commands/command.ts";
+import { encodeSeriesCommand } from "../state/commands/series-codec.ts";
+import type { SeriesCommand, SeriesResult } from "../state/commands/series.ts";
+import {
+  readsOnly,
+  transactionOf,
+  type TransactionCommand,
+} from "../state/commands/transaction.ts";
+import type { Failure, Result } from "../store/failure.ts";
+import type { MemberChange, CompactAnswer, MembersAnswer } from "../store/cluster.ts";
+import { barrierMs } from "../replica/members/barriers.ts";
+import type { ClusterAnswer, ClusterRequest } from "../replica/members/membership.ts";
+import type { Node } from "../replica/loop/node.ts";
+import type { ReadAnswer } from "../replica/loop/pending-reads.ts";
+import type { Random } from "../ports.ts";
+import { assert } from "../raft/assert.ts";
+import { index, type NodeId } from "../raft/entry.ts";
+import {
+  rangeOf,
+  type AtomicOperation,
+  type DeleteRowsOptions,
+  type ListRowsOptions,
+  type QueryAnswer,
+  type ReadMeta,
+  type ReadOptions,
+  type RowSelection,
+  type WriteOptions,
+  isConditional,
+} from "../store/options.ts";
+import type { SeriesWrite } from "../store/series.ts";
+import type { SessionPort } from "../store/sessions.ts";
+import type {
+  AtomicAnswer,
+  CountAnswer,
+  DeleteAnswer,
+  DeleteRangeAnswer,
+  GetAnswer,
+  GetManyAnswer,
+  ListAnswer,
+  PutAnswer,
+  Status,
+  Store,
+  TransactionAnswer,
+} from "../store/store.ts";
+import type { TraceAnswer } from "../store/trace.ts";
+import type { WatchAnswer, WatchOptions } from "../store/watching.ts";
+import { NodeSeries } from "../features/series/node-series.ts";
+import { isActive, type Feature } from "../state/keys/known-features.ts";
+import type { Watches } from "../replica/watch/watches.ts";
+import {
+  atomicAnswer,
+  commandForLog,
+  conditionally,
+  deleteAnswer,
+  deleteRangeAnswer,
+  putAnswer,
+  seriesCommandForLog,
+  tooLarge,
+  transactionAnswer,
+} from "../replica/requests/command-answers.ts";
+import { noLeader, notYet, readFailure, stoppingFailure } from "../replica/requests/failures.ts";
+import { KeyCounting } from "../replica/requests/key-counting.ts";
+import { readRows } from "../replica/requests/many-rows.ts";
+import { whenCurrent, whenWritten, type ExecutedWrite } from "../replica/requests/node-calls.ts";
+import { QueueWaits } from "../features/leases/queue-waits.ts";
+import { RangeReads } from "../replica/requests/range-reads.ts";
+import { whenWithin } from "../replica/requests/read-bounds.ts";
+import { StoreSessions } from "../features/leases/sessions.ts";
+import {
+  membersAnswer,
+  statusOf,
+  type FormedNode,
+  type StatusOptions,
+} from "../replica/requests/status.ts";
+import { whyNotReady } from "../replica/requests/readiness.ts";
+import { doubtAt, TokenOwner, OwnedStore } from "./owned-store.ts";
+import { StoreTokens } from "../features/tokens/tokens.ts";
+import { openWatch, whenKnown } from "../replica/requests/watching.ts";
+
+export interface NodeStoreOptions extends StatusOptions {
+  /** Called when reading the state has failed: the state is damaged, and must not be read any more. */
+  readonly failed: (error: unknown) => void;
+  /** Gets exceptions that no request is left for. Default: `failed`. */
+  readonly onBug?: (error: unknown) => void;
+  readonly random: Pick<Random, "bytes">;
+  /** On a standby: the failure of every write, and of every read that is not local. Otherwise null. Default: null. */
+  readonly standbyFailure?: () => Failure | null;
+}
+
+/** Maximum requests that wait until the cluster has formed. Each may hold a value in memory. */
+const unformedRequestsMax = 64;
+
+const newest: ReadMeta = { level: "linearizable" };
+
+const notApplied = (failure: Failure): Promise<Failure> =>
+  Promise.resolve({ ...failure, outcome: "not_applied" });
+
+interface EncodedWrite {
+  readonly encode: () => Uint8Array;
+  readonly signal: AbortSignal | undefined;
+  readonly machine: MachineNumber | undefined;
+}
+
+const answerOfPut = (written: ExecutedWrite): PutAnswer =>
+  written.ok ? putAnswer(written.result) : written;
+
+export class NodeStore implements Store, DenoBase {
+  readonly sessions: SessionPort;
+  readonly waits: QueueWaits;
+  readonly tokens: StoreTokens;
+  readonly series: NodeSeries;
+  /** The tokens in the state of this node. Pass it to `watchesOf`, which keeps it up to date. */
+  readonly tokenTable = new TokenTable();
+  readonly #options: NodeStoreOptions;
+  readonly #startMs: number;
+  readonly #ranges: RangeReads;
+  #formed: FormedNode | null = null;
+  /** Continues the requests that wait until the cluster has formed. */
+  readonly #whenFormed = new Set<() => void>();
+  /** The watches on the node of `#formed`. */
+  #watches: Watches | null = null;
+  #keys: KeyCounting | null = null;
+
+  constructor(options: NodeStoreOptions) {
+    const { clock, limits } = options;
+    this.#options = options;
+    this.#startMs = clock.monotonicMs();
+    this.waits = new QueueWaits({ clock, onBug: options.onBug ?? options.failed });
+    this.sessions = new StoreSessions(this, this.waits);
+    this.tokens = new StoreTokens(this, {
+      ...{ table: this.tokenTable, clock, random: options.random },
+      refresh: () => this.refresh(),
+      barrier: async (revision) => {
+        const node = await this.#node();
+        if (!node) return [];
+        return new Promise((resolve) => node.barrier(revision, resolve));
+      },
+      obstacle: () => this.#obstacleOf("tokens", "check tokens"),
+    });
+    this.series = new NodeSeries({
+      clock,
+      write: (command, asked) => this.#writeSeries(command, asked),
+      read: (query, read) => this.#read(query, read),
+      obstacle: () => this.#obstacleOf("series", "have series"),
+    });
+    this.#ranges = new RangeReads({
+      clock,
+      limits,
+      // A listing may have waited while the node has closed its files.
+      read: async (query, read) =>
+        this.#watches?.isClosed ? stoppingFailure : this.#read(query, read),
+    });
+  }
+
+  /** Called when the cluster has formed. Called again with a new node after damaged files were replaced. */
+  formed(node: Node, clusterId: string, watches: Watches): void {
+    this.#watches?.close();
+    this.#watches = watches;
+    this.#formed = { node, clusterId };
+    this.#keys = new KeyCounting({
+      clock: this.#options.clock,
+      keys: watches.keys,
+      look: (query) => {
+        const found = watches.isClosed ? null : this.#lookUp(node, query, newest);
+        return found?.ok && found.answer.type === "count" ? found.answer : null;
+      },
+    });
+    for (const run of [...this.#whenFormed]) run();
+  }
+
+  put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
+    const { contentType = null, ttlMs, lease } = options;
+    const plain: PutCommand = { op: "put", key, value, contentType };
+    const put: PutCommand = ttlMs === undefined ? plain : { ...plain, ttlMs };
+    const leased = lease === undefined ? put : { ...plain, lease };
+    const isMore = isConditional(options) || lease !== undefined;
+    const command = isMore ? conditionally(leased, options) : put;
+    return this.#write(command, options).then(answerOfPut);
+  }
+
+  async delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {
+    const remove: DeleteCommand = { op: "delete", key };
+    const command = isConditional(options) ? conditionally(remove, options) : remove;
+    const answer = await this.#write(command, options);
+    return answer.ok ? deleteAnswer(answer.result) : answer;
+  }
+
+  async atomic(operation: AtomicOperation, options: WriteOptions = {}): Promise<AtomicAnswer> {
+    const answer = await this.#write(transactionOf([], operation), options);
+    return answer.ok ? atomicAnswer(answer.result) : answer;
+  }
+
+  async transact(
+    transaction: TransactionCommand,
+    options: WriteOptions = {},
+  ): Promise<TransactionAnswer> {
+    // A repeated request gets the answer that is stored for its key, so it needs an entry in the log.
+    if (options.idempotencyKey === undefined && readsOnly(transaction)) {
+      const found = await this.#read({ type: "transaction", reads: transaction }, {});
+      if (!found.ok) return { ...found, outcome: "not_applied" };
+      assert(found.answer.type === "transaction", "the result is that of a transaction");
+      return transactionAnswer(found.answer.result);
+    }
+    const answer = await this.#write(transaction, options);
+    return answer.ok ? transactionAnswer(answer.result) : answer;
+  }
+
+  async deleteRange(
+    selection: RowSelection,
+    options: DeleteRowsOptions = {},
+  ): Promise<DeleteRangeAnswer> {
+    const { limit = null } = options;
+    const range = rangeOf(selection);
+    const answer = await this.#write(
+      transactionOf([], { op: "deleteRange", range, limit }),
+      options,
+    );
+    return answer.ok ? deleteRangeAnswer(answer.result) : answer;
+  }
+
+  get(key: string, options: ReadOptions = {}): Promise<GetAnswer> {
+    return this.#read({ type: "get", key }, options).then((answer) => this.#getAnswer(answer));
+  }
+
+  async getMany(keys: readonly string[]): Promise<GetManyAnswer> {
+    const node = await this.#node();
+    if (!node) return this.#noLeader();
+    if (this.#standbyFailure !== null) return this.#standbyFailure;
+    const { batchReadBytesMax } = this.#options.limits;
+    const look = (key: string): QueryAnswer => this.#lookUp(node, { type: "get", key }, newest);
+    return new Promise((resolve) => {
+      node.read((answer) => {
+        resolve(answer.ok ? readRows(keys, look, batchReadBytesMax) : readFailure(answer, node));
+      });
+    });
+  }
+
+  #getAnswer(answer: QueryAnswer): GetAnswer {
+    if (!answer.ok) return answer;
+    assert(answer.answer.type === "get", "the result is that of a get");
+    const { row } = answer.answer;
+    const { level } = answer.meta;
+    const { revision } = answer;
+    if (level !== "local") return { ok: true, level, row, revision };
+    if (row === null && this.#formed?.node.info.mayLackAcknowledged) {
+      const detail =
+        "this node has just started, and its log has entries that may be committed; " +
+        "the key may be in one of them: try again, or ask another node";
+      return { ok: false, code: "stale", detail, retryAfterSeconds: 1 };
+    }
+    return { ok: true, ...answer.meta, row, revision };
+  }
+
+  async watch(options: WatchOptions): Promise<WatchAnswer> {
+    const node = await this.#node();
+    const watches = this.#watches;
+    if (!node || !watches) return this.#noLeader();
+    // Changes reach a standby late in any case, so its watchers do not wait for the newest state.
+    if (this.#standbyFailure === null) {
+      const answer = await new Promise<ReadAnswer>((resolve) =>
+        whenKnown({ watches, node }, options.since, resolve),
+      );
+      if (!answer.ok) return readFailure(answer, node);
+    }
+    return openWatch({ watches, clock: this.#options.clock }, options);
+  }
+
+  /** Waits until this node has applied every write that was acknowledged before. Or returns why it has not. */
+  async refresh(): Promise<Failure | null> {
+    const node = await this.#node();
+    if (!node) return this.#noLeader();
+    // A standby serves what it has, even if its source is gone.
+    if (this.#standbyFailure !== null) return null;
+    const answer = await whenCurrent(node);
+    return answer.ok ? null : readFailure(answer, node);
+  }
+
+  /** Whether the tokens of this node count only after `refresh`. Without a leader, a node with its data cannot do that. */
+  get mayRefresh(): boolean {
+    const node = this.#formed?.node;
+    return node?.leadership.leaderId !== null || this.tokenTable.isAwaited(node.appliedIndex);
+  }
+
+  /** Whether the tokens may have changed without this node. The answer to a change waits `barrierMs` for it. */
+  get isBehind(): boolean {
+    return this.#formed?.node.info.isOlderThan(barrierMs) !== false;
+  }
+
+  /** Why a token may have been revoked without this node's knowledge. Null if the node has reached a leader lately. */
+  get tokenDoubt(): Failure | null {
+    return doubtAt(this.#formed?.node.info.ageMs);
+  }
+
+  /** Whether this node follows another cluster. */
+  get isStandby(): boolean {
+    return this.#standbyFailure !== null;
+  }
+
+  /** The store as the programs with this token see it. */
+  ownedBy(token: KnownToken, endFailure: Failure): Store {
+    const owner = new TokenOwner(token, endFailure);
+    const sessions = new StoreSessions(this, this.waits, token.stored.name);
+    return new OwnedStore(this, owner, { sessions, self: () => token.info });
+  }
+
+  /** Number of watchers, including long polls. */
+  get watcherCount(): number {
+    return this.#watches?.count ?? 0;
+  }
+
+  /** Number of keys in this node's data. Null while they are being counted. */
+  get keyCount(): number | null {
+    return this.#keys?.total ?? null;
+  }
+
+  /** Ends all watches, because the node stops. The clients continue on other nodes. */
+  endWatches(): void {
+    this.#watches?.close();
+  }
+
+  list(options: ListRowsOptions): Promise<ListAnswer> {
+    return this.#ranges.list(options);
+  }
+
+  count(options: RowSelection & ReadOptions): Promise<CountAnswer> {
+    return this.#ranges.count(options);
+  }
+
+  async status(): Promise<Result<{ readonly status: Status }>> {
+    return { ok: true, status: statusOf(this.#formed, this.#options, this.#startMs) };
+  }
+
+  async trace(revision: number): Promise<TraceAnswer> {
+    const node = await this.#node();
+    if (!node) return this.#noLeader();
+    if (revision > node.appliedIndex) {
+      // Another node may have answered the write already. Then a linearizable read waits for it here.
+      const answer = await whenCurrent(node);
+      if (!answer.ok) return readFailure(answer, node);
+      if (revision > node.appliedIndex) return notYet(revision, node.appliedIndex);
+    }
+    return new Promise((resolve) => node.trace(index(revision), resolve));
+  }
+
+  async members(): Promise<MembersAnswer> {
+    const node = await this.#node();
+    if (!node) return this.#noLeader();
+    const answer = await whenCurrent(node);
+    return answer.ok ? membersAnswer(node.configurations.committed) : readFailure(answer, node);
+  }
+
+  async changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
+    const based = revision ?? (await this.#revision());
+    if (typeof based !== "number") return { ...based, outcome: "not_applied" };
+    const answer = await this.#askLeader({ kind: "change", change, revision: based });
+    return answer.ok ? membersAnswer(answer.configuration) : answer;
+  }
+
+  async transferLeadership(to: NodeId): Promise<Result<{ readonly leader: NodeId }>> {
+    const answer = await this.#askLeader({ kind: "transfer", to });
+    return answer.ok ? { ok: true, leader: to } : answer;
+  }
+
+  async compact(revision?: number): Promise<CompactAnswer> {
+    const node = await this.#node();
+    const watches = this.#watches;
+    if (!node || !watches) return { ...this.#noLeader(), outcome: "not_applied" };
+    const through = index(revision ?? node.appliedIndex);
+    const { lastLogIndex } = node.info;
+    if (through > lastLogIndex) return notYet(through, lastLogIndex);
+    // The revision is in the log. Wait until it is applied.
+    const late = await this.#whenWithin(node, { minRevision: through });
+    if (late !== null) return { ...late, outcome: "not_applied" };
+    watches.compact(through);
+    await new Promise<void>((resolve) => node.compactLog(through, resolve));
+    const { firstLogIndex, checkpointIndex: snapshotIndex } = node.info;
+    const reached = { oldestRevision: watches.oldestRevision, firstLogIndex, snapshotIndex };
+    return { ok: true, compacted: { nodeId: this.#options.self, revision: through, ...reached } };
+  }
+
+  /** Why this node should get no requests, and no other node should be stopped. Null if it is ready. */
+  get notReady(): Failure | null {
+    const { self } = this.#options;
+    return whyNotReady(this.#formed?.node ?? null, { self, isStandby: this.isStandby });
+  }
+
+  /** The time by which keys expire and jobs are due. */
+  get logTime(): { readonly ms: number; readonly isRecent: boolean } {
+    return this.#formed?.node.logTime ?? { ms: 0, isRecent: false };
+  }
+
+  // ------------------------------------------------------------------ databases of Deno KV: `DenoBase`
+
+  denoObstacle(): Failure | null {
+    return this.#obstacleOf("deno-kv", "know Deno KV");
+  }
+
+  async writeDeno(command: DenoWriteCommand, options: WriteOptions): Promise<ExecutedWrite> {
+    // The access of the caller may have ended without this node's knowledge. Then `signal` aborts now.
+    const failure = this.isBehind ? await this.refresh() : null;
+    return failure ? { ...failure, outcome: "not_applied" } : this.#write(command, options);
+  }
+
+  async becomeNewest(): Promise<Failure | null> {
+    return this.#standbyFailure ?? this.refresh();
+  }
+
+  lookUpNow(query: Query): Result<{ readonly answer: QueryResult }> {
+    const node = this.#formed?.node;
+    return node === undefined ? this.#noLeader() : this.#lookUp(node, query, newest);
+  }
+
+  async watchKeys(keys: readonly string[], signal: AbortSignal): Promise<WatchAnswer> {
+    const at = this.#watches && { watches: this.#watches, clock: this.#options.clock };
+    return at === null
+      ? this.#noLeader()
+      : // The rights of the program are not known here.
+        openWatch(at, { signal, mayOnlyWatch: true }, { kind: "keys", keys: new Set(keys) });
+  }
+
+  // ------------------------------------------------------------------ inside
+
+  /**
+   * Why a feature is not in force. A member with an older version would let requests without a token in, and could not
+   * apply an entry with series. `what` follows "a version that does not".
+   */
+  #obstacleOf(feature: Feature, what: string): Failure | null {
+    const configuration = this.#formed?.node.configurations.committed ?? null;
+    if (isActive(configuration, feature)) return null;
+    const { members } = statusOf(this.#formed, this.#options, this.#startMs);
+    const old = members.filter(({ features }) => features?.includes(feature) !== true);
+    const nodes = old.map(({ id }) => id).join(", ");
+    const detail =
+      nodes === ""
+        ? "the cluster has just formed or been upgraded; try again in a moment"
+        : `these nodes do not run, or run a version that does not ${what}: ${nodes}; start or update them first`;
+    return { ok: false, code: "conflict", detail, retryAfterSeconds: 1 };
+  }
+
+  async #revision(): Promise<number | Failure> {
+    const answer = await this.members();
+    return answer.ok ? answer.revision : answer;
+  }
+
+  async #askLeader(request: ClusterRequest): Promise<ClusterAnswer> {
+    const node = await this.#node();
+    if (!node) return { ...this.#noLeader(), outcome: "not_applied" };
+    if (this.#standbyFailure !== null) return { ...this.#standbyFailure, outcome: "not_applied" };
+    return new Promise((resolve) => node.changeCluster(request, resolve));
+  }
+
+  /** The node. Until the cluster has formed, waits for `leaderlessHoldMs`. Null after that, or if too many wait. */
+  #node(): Promise<Node | null> | Node {
+    if (this.#formed) return this.#formed.node;
+    if (this.#whenFormed.size >= unformedRequestsMax) return Promise.resolve(null);
+    return new Promise((resolve) => {
+      const { clock, limits } = this.#options;
+      const finish = (): void => {
+        timer.cancel();
+        this.#whenFormed.delete(finish);
+        resolve(this.#formed?.node ?? null);
+      };
+      const timer = clock.after(limits.leaderlessHoldMs, finish);
+      this.#whenFormed.add(finish);
+    });
+  }
+
+  #write(command: PlainCommand, options: WriteOptions): Promise<ExecutedWrite> {
+    return this.#writeBytes(() => encodeCommand(commandForLog(command, options)), options);
+  }
+
+  async #writeSeries(
+    command: SeriesCommand,
+    options: SeriesWrite,
+  ): Promise<Result<{ readonly result: SeriesResult }>> {
+    const encode = (): Uint8Array => encodeSeriesCommand(seriesCommandForLog(command, options));
+    const written = await this.#writeBytes(encode, options, machineNumbers.series);
+    if (!written.ok) return written;
+    assert(written.result.op === "series", "the result is that of a command for series");
+    return { ok: true, result: written.result };
+  }
+
+  /** Every write passes here, so it creates one promise only. */
+  #writeBytes(
+    encode: () => Uint8Array,
+    { signal }: Pick<WriteOptions, "signal">,
+    machine?: MachineNumber,
+  ): Promise<ExecutedWrite> {
+    const waiting = this.#node();
+    const write = (node: Node | null): Promise<ExecutedWrite> =>
+      this.#writeAt(node, { encode, signal, machine });
+    return waiting instanceof Promise ? waiting.then(write) : write(waiting);
+  }
+
+  #writeAt(node: Node | null, { encode, signal, machine }: EncodedWrite): Promise<ExecutedWrite> {
+    // If the client has disconnected before its write was sent, the write is dropped.
+    if (!node || signal?.aborted) return notApplied(this.#noLeader());
+    if (this.#standbyFailure !== null) return notApplied(this.#standbyFailure);
+    const bytes = encode();
+    const { commandBytesMax } = this.#options.limits;
+    if (bytes.byteLength <= commandBytesMax) return whenWritten(node, bytes, machine);
+    const detail = `the transaction has ${bytes.byteLength} bytes; the maximum is ${commandBytesMax}`;
+    return Promise.resolve(tooLarge(detail));
+  }
+
+  #read(query: Query, options: ReadOptions): Promise<QueryAnswer> {
+    const waiting = this.#node();
+    const { level = "linearizable", minRevision, maxStaleMs } = options;
+    const isPlain =
+      level === "linearizable" && minRevision === undefined && maxStaleMs === undefined;
+    if (isPlain && waiting !== null && !(waiting instanceof Promise)) {
+      return this.#readNewest(waiting, query);
+    }
+    return this.#readAsAsked(waiting, query, options);
+  }
+
+  async #readAsAsked(
+    waiting: Promise<Node | null> | Node,
+    query: Query,
+    options: ReadOptions,
+  ): Promise<QueryAnswer> {
+    const node = waiting instanceof Promise ? await waiting : waiting;
+    if (!node) return this.#noLeader();
+    const { level = "linearizable", minRevision, maxStaleMs } = options;
+    if (minRevision !== undefined || maxStaleMs !== undefined) {
+      const late = await this.#whenWithin(node, options);
+      if (late !== null) return late;
+    }
+    if (level === "local" && node.info.repairs?.state) {
+      const detail = "this node's data was damaged and is being repaired; ask another node";
+      return { ok: false, code: "stale", detail, retryAfterSeconds: 1 };
+    }
+    if (level === "local" && node.info.isDoubted)
+      return readFailure({ ok: false, error: "doubted" }, node);
+    if (level === "local") return this.#lookUp(node, query, { level, ageMs: node.info.ageMs });
+    return this.#readNewest(node, query);
+  }
+
+  #readNewest(node: Node, query: Query): Promise<QueryAnswer> {
+    if (this.#standbyFailure !== null) return Promise.resolve(this.#standbyFailure);
+    return new Promise((resolve) => {
+      node.read((answer) => {
+        resolve(answer.ok ? this.#lookUp(node, query, newest) : readFailure(answer, node));
+      });
+    });
+  }
+
+  async #whenWithin(node: Node, options: ReadOptions): Promise<Failure | null> {
+    const { clock, limits } = this.#options;
+    const watches = this.#watches;
+    if (!watches) return this.#noLeader();
+    const timeoutMsDefault = limits.requestDeadlineMs;
+    return whenWithin({ clock, watches, ageMs: () => node.info.ageMs, timeoutMsDefault }, options);
+  }
+
+  #lookUp(node: Node, query: Query, meta: ReadMeta): QueryAnswer {
+    try {
+      return { ok: true, answer: node.machine.lookup(query), meta, revision: node.appliedIndex };
+    } catch (error) {
+      this.#options.failed(error);
+      const detail = "this node has found damage in its data; ask another node";
+      return { ok: false, code: "stale", detail, retryAfterSeconds: 1 };
+    }
+  }
+
+  get #standbyFailure(): Failure | null {
+    return this.#options.standbyFailure?.() ?? null;
+  }
+
+  #noLeader(): Failure {
+    return noLeader(this.#formed?.node ?? null);
+  }
+}

@@ -1,0 +1,490 @@
+/** The JSON of requests and answers, as JSON Schema 2020-12. */
+
+import { failureCodes } from "../../store/failure.ts";
+import { traceStepKinds } from "../../store/trace.ts";
+import { conditionsMax, operationsMax, rangeRowsMax } from "../../state/commands/transaction.ts";
+import { contentTypeBytesMax } from "../../state/commands/row.ts";
+
+export const ref = (name: string) => ({ $ref: `#/components/schemas/${name}` });
+export const textSchema = { type: "string" } as const;
+export const flag = { type: "boolean" } as const;
+export const indexSchema = {
+  type: "integer",
+  minimum: 0,
+  maximum: Number.MAX_SAFE_INTEGER,
+} as const;
+/** The id of a lease or a token. Both are revisions of a write. */
+export const positive = { ...indexSchema, minimum: 1 } as const;
+
+export const duration = {
+  type: "string",
+  pattern: "^[0-9]+(\\.[0-9]+)?(ms|s|m|h|d)?$",
+  examples: ["500ms", "30s"],
+};
+
+interface ObjectOptions {
+  /** Names of properties that may be missing. */
+  readonly optional?: readonly string[];
+  /** Whether unknown properties are allowed. */
+  readonly open?: boolean;
+}
+
+export function object(properties: Readonly<Record<string, object>>, options: ObjectOptions = {}) {
+  const { optional = [], open = false } = options;
+  const required = Object.keys(properties).filter((name) => !optional.includes(name));
+  return { type: "object", required, properties, additionalProperties: open } as const;
+}
+
+const list = (items: object, more: object = {}) => ({ type: "array", items, ...more });
+
+const integer = {
+  description: "An integer of 64 bits. It is a string if a double cannot represent it exactly.",
+  oneOf: [{ type: "integer" }, { type: "string", pattern: "^-?[0-9]{1,19}$" }],
+} as const;
+
+const base64 = { type: "string", contentEncoding: "base64" } as const;
+
+const keyFields = { key: textSchema, keyBase64: base64 };
+const valueFields = { value: textSchema, valueBase64: base64 };
+const boundFields = {
+  prefix: textSchema,
+  prefixBase64: base64,
+  start: textSchema,
+  startBase64: base64,
+  end: textSchema,
+  endBase64: base64,
+};
+
+function operation(op: string | readonly string[], fields: Readonly<Record<string, object>>) {
+  const names = typeof op === "string" ? { const: op } : { enum: op };
+  return object({ op: names, ...fields }, { optional: Object.keys(fields) });
+}
+
+const limit = { type: "integer", minimum: 1, maximum: rangeRowsMax } as const;
+
+const ttl = { oneOf: [duration, { type: "number" }] };
+
+const operations = [
+  operation("put", {
+    ...keyFields,
+    ...valueFields,
+    contentType: { type: "string", maxLength: contentTypeBytesMax },
+    ttl,
+    lease: positive,
+  }),
+  operation(["get", "delete"], keyFields),
+  operation(["range", "deleteRange"], { ...boundFields, limit }),
+  operation("incr", { ...keyFields, by: integer, min: integer, max: integer, ttl }),
+  operation("touch", { ...keyFields, ttl }),
+  operation(["max", "min"], { ...keyFields, value: integer }),
+  operation("append", { ...keyFields, ...valueFields }),
+];
+
+const condition = object(
+  {
+    ...keyFields,
+    not: flag,
+    revision: indexSchema,
+    createRevision: indexSchema,
+    exists: flag,
+    ...valueFields,
+    lock: {
+      ...textSchema,
+      description: "With `token`: the holder has that token. 0: there is no holder.",
+    },
+    election: {
+      ...textSchema,
+      description: "With `token`: the leader has that token. 0: there is no leader.",
+    },
+    token: indexSchema,
+  },
+  {
+    optional: [
+      "lock",
+      "election",
+      "token",
+      "key",
+      "keyBase64",
+      "not",
+      "revision",
+      "createRevision",
+      "exists",
+      "value",
+      "valueBase64",
+    ],
+  },
+);
+
+const member = {
+  id: { type: "integer", minimum: 1 },
+  role: { enum: ["voter", "learner"] },
+  raft: textSchema,
+  http: textSchema,
+};
+
+/** Fields with which a client joins the queue of a lock or an election. */
+const entering = { ttl, wait: ttl, lease: positive, keepPlace: flag };
+
+const optionalRow = ["value", "valueBase64", "contentType", "createRevision", "ttlMs", "lease"];
+const nullableText = { type: ["string", "null"] };
+const side = list(ref("Operation"), { maxItems: operationsMax });
+
+const prefixes = { type: "array", items: textSchema, description: "The beginnings of keys." };
+const tokenFields = {
+  id: textSchema,
+  name: textSchema,
+  rights: ref("Rights"),
+  madeMs: indexSchema,
+  expiresMs: indexSchema,
+  usedMs: { ...indexSchema, description: "When this node last accepted the token." },
+};
+const waitingFor = {
+  type: "array",
+  items: indexSchema,
+  description: "Nodes that have not confirmed the change.",
+};
+
+const role = { enum: ["leader", "follower", "candidate", "learner"] } as const;
+
+const waiting = {
+  ...indexSchema,
+  description: "Number of clients that wait behind the first one.",
+};
+
+/** What a node tells about itself. */
+const figures = {
+  appliedIndex: indexSchema,
+  version: textSchema,
+  uptimeSeconds: { type: "number" },
+  disk: object({ freeBytes: { type: "number" }, state: { enum: ["ok", "low"] } }),
+};
+/** Figures of `/v1/nodes` that are missing if a node has not told them. */
+const ownFigures = ["behind", "ageMs", "repairing", "residentBytes", "requests", "latency"];
+
+export const schemas = {
+  Integer: integer,
+  Row: object(
+    {
+      key: textSchema,
+      ...valueFields,
+      contentType: textSchema,
+      revision: indexSchema,
+      createRevision: indexSchema,
+      ttlMs: { ...indexSchema, description: "The remaining TTL." },
+      lease: { ...indexSchema, description: "The lease with which the key expires." },
+    },
+    { optional: optionalRow },
+  ),
+  Listing: object(
+    {
+      rows: list(ref("Row")),
+      prefixes: list(textSchema),
+      cursor: textSchema,
+      revision: indexSchema,
+    },
+    { optional: ["prefixes", "cursor"] },
+  ),
+  Change: object(
+    {
+      type: { enum: ["put", "delete", "expire", "progress"] },
+      key: textSchema,
+      ...valueFields,
+      revision: indexSchema,
+      contentType: textSchema,
+      prev: ref("Row"),
+      last: { const: true, description: "This is the last change of its revision." },
+    },
+    { optional: ["key", "value", "valueBase64", "contentType", "prev", "last"] },
+  ),
+  Count: object({ count: indexSchema, revision: indexSchema }),
+  Written: object({ key: textSchema, revision: indexSchema }),
+  Deleted: object({ deleted: indexSchema, revision: indexSchema }),
+  Changed: object(
+    {
+      key: textSchema,
+      value: { oneOf: [integer, textSchema] },
+      valueBase64: base64,
+      revision: indexSchema,
+    },
+    { optional: ["value", "valueBase64"] },
+  ),
+  Condition: condition,
+  Operation: { oneOf: operations },
+  Transaction: object(
+    { if: list(ref("Condition"), { maxItems: conditionsMax }), then: side, else: side },
+    { optional: ["if", "then", "else"] },
+  ),
+  TransactionResult: object({
+    succeeded: flag,
+    results: {
+      type: "array",
+      description: "The results of the executed side, in the order of its operations.",
+      items: { type: ["object", "null"] },
+    },
+    revision: indexSchema,
+  }),
+  NewJob: object(
+    {
+      ...{ ...valueFields, contentType: { type: "string", maxLength: contentTypeBytesMax } },
+      ...{ delay: ttl, retry: list(ttl), keysIfFailed: list(textSchema) },
+    },
+    { optional: ["value", "valueBase64", "contentType", "delay", "retry", "keysIfFailed"] },
+  ),
+  MovedJob: object({ token: { type: ["string", "null"] }, revision: indexSchema }),
+  Take: object({ ttl, wait: ttl }, { optional: ["ttl", "wait"] }),
+  TakenJob: object({
+    job: {
+      oneOf: [
+        { type: "null" },
+        object(
+          {
+            token: textSchema,
+            attempt: { ...positive, description: "1 for the first taker." },
+            ...{ ...valueFields, contentType: textSchema },
+          },
+          { optional: ["value", "valueBase64", "contentType"] },
+        ),
+      ],
+    },
+  }),
+  FinishedJob: object({ finished: { const: true }, revision: indexSchema }),
+  Renew: object({ ttl }, { optional: ["ttl"] }),
+  Back: object(
+    {
+      delay: ttl,
+      tried: {
+        type: "boolean",
+        description: "If false, this try does not count, and the job is due first.",
+      },
+    },
+    { optional: ["delay", "tried"] },
+  ),
+  DueJob: object({ isDue: { type: "boolean" } }),
+  JobCounts: object({
+    queue: textSchema,
+    due: { ...indexSchema, description: "Jobs that can be taken now." },
+    later: { ...indexSchema, description: "Jobs that are taken, or wait for their time." },
+    timeMs: { ...indexSchema, description: "The time of the cluster, by which jobs are due." },
+  }),
+  NewLease: object({ ttl }),
+  Lease: object({ id: indexSchema, ttlMs: indexSchema }),
+  LeaseLeft: object({ id: indexSchema, ttlMs: indexSchema, remainingMs: indexSchema }),
+  Acquire: object(entering, { optional: ["ttl", "wait", "lease", "keepPlace"] }),
+  Campaign: object(
+    { ...entering, ...valueFields },
+    { optional: ["ttl", "wait", "lease", "keepPlace", "value", "valueBase64"] },
+  ),
+  NewValue: object(valueFields, { optional: ["value", "valueBase64"] }),
+  Held: object({
+    name: textSchema,
+    token: {
+      ...indexSchema,
+      description: "Identifies this holder. Greater than the tokens of all earlier holders.",
+    },
+    lease: indexSchema,
+  }),
+  Locks: object(
+    {
+      locks: list(object({ name: textSchema, token: indexSchema, lease: indexSchema, waiting })),
+      cursor: textSchema,
+      revision: indexSchema,
+    },
+    { optional: ["cursor"] },
+  ),
+  Elections: object(
+    {
+      elections: list(
+        object(
+          { name: textSchema, ...valueFields, token: indexSchema, lease: indexSchema, waiting },
+          { optional: ["value", "valueBase64"] },
+        ),
+      ),
+      cursor: textSchema,
+      revision: indexSchema,
+    },
+    { optional: ["cursor"] },
+  ),
+  Leases: object(
+    {
+      leases: list(
+        object(
+          {
+            id: indexSchema,
+            ttlMs: indexSchema,
+            remainingMs: indexSchema,
+            keys: indexSchema,
+            accessToken: textSchema,
+          },
+          { optional: ["accessToken"] },
+        ),
+      ),
+      cursor: textSchema,
+      revision: indexSchema,
+    },
+    { optional: ["cursor"] },
+  ),
+  Released: object({ released: { const: true }, revision: indexSchema }),
+  Proclaimed: object({ name: textSchema, token: indexSchema, revision: indexSchema }),
+  Lock: object({
+    name: textSchema,
+    holder: { oneOf: [{ type: "null" }, object({ token: indexSchema, lease: indexSchema })] },
+    waiting,
+  }),
+  Leader: object(
+    {
+      leader: {
+        oneOf: [
+          { type: "null" },
+          object({ ...valueFields, token: indexSchema }, { optional: ["value", "valueBase64"] }),
+        ],
+      },
+      type: { enum: ["leader", "progress"], description: "Only in a stream of lines." },
+      revision: indexSchema,
+    },
+    { optional: ["type", "revision", "leader"] },
+  ),
+  Members: object({ members: list(ref("Member")), revision: indexSchema }),
+  Member: object(
+    { ...member, incarnation: nullableText },
+    { open: true, optional: ["incarnation"] },
+  ),
+  Place: object({ raft: textSchema, http: textSchema }),
+  NewMember: object({ id: member.id, raft: textSchema, http: textSchema }),
+  Transfer: object({ to: member.id }),
+  Transferred: object({ leader: member.id }),
+  Compact: object({ revision: positive }, { optional: ["revision"] }),
+  Compacted: object({
+    nodeId: member.id,
+    revision: indexSchema,
+    oldestRevision: indexSchema,
+    firstLogIndex: indexSchema,
+    snapshotIndex: indexSchema,
+  }),
+  Trace: object({
+    revision: indexSchema,
+    term: indexSchema,
+    leader: member.id,
+    operation: nullableText,
+    keys: list(textSchema),
+    tookMs: { type: ["number", "null"] },
+    steps: list(
+      object(
+        {
+          atMs: { type: "number" },
+          node: member.id,
+          step: { enum: traceStepKinds },
+          to: member.id,
+          errorMs: { type: "number" },
+        },
+        { optional: ["to", "errorMs"] },
+      ),
+    ),
+    missing: list(member.id),
+  }),
+  Nodes: object({
+    nodeId: member.id,
+    leaderId: { type: ["integer", "null"] },
+    commitIndex: indexSchema,
+    nodes: list(
+      object(
+        {
+          ...{ id: member.id, http: textSchema, reachable: flag, role, ...figures },
+          behind: { ...indexSchema, description: "Committed changes that the node lacks." },
+          ageMs: { ...indexSchema, description: "The age of the figures of this node." },
+          repairing: { ...flag, description: "Whether the node repairs damaged data." },
+          residentBytes: indexSchema,
+          requests: object({ read: indexSchema, write: indexSchema, failed: indexSchema }),
+          latency: object({
+            le: list({ type: "number" }, { description: "Upper bounds in seconds." }),
+            counts: list(indexSchema, {
+              description: "Requests in each bucket; the last has no bound.",
+            }),
+          }),
+        },
+        { open: true, optional: [...Object.keys(figures), ...ownFigures] },
+      ),
+    ),
+  }),
+  Status: object(
+    {
+      nodeId: member.id,
+      clusterId: nullableText,
+      role,
+      term: indexSchema,
+      leaderId: { type: ["integer", "null"] },
+      commitIndex: indexSchema,
+      firstLogIndex: indexSchema,
+      lastLogIndex: indexSchema,
+      snapshotIndex: indexSchema,
+      stateHash: {
+        type: "string",
+        description: "A hash over all data. Zeros for a token that may not read all keys.",
+      },
+      mending: { oneOf: [{ type: "null" }, object({ log: nullableText, state: nullableText })] },
+      differing: list(member.id),
+      access: { enum: ["open", "tokens"] },
+      members: list(
+        object(
+          {
+            ...{ ...member, match: indexSchema, reachable: flag },
+            features: list(textSchema, {
+              description:
+                "Features that the member's version knows, if the asked node is connected to it.",
+            }),
+            holdsBack: list(textSchema, {
+              description:
+                "Features that other members know, and that wait for this member's upgrade.",
+            }),
+          },
+          { optional: ["match", "reachable", "features", "holdsBack"] },
+        ),
+      ),
+      features: list(textSchema, { description: "Features in force for the whole cluster." }),
+      ...figures,
+      limits: { type: "object", additionalProperties: { type: "number" } },
+      checksCluster: { type: "boolean", description: "Whether the node checks `X-KV-Cluster`." },
+      https: {
+        type: "boolean",
+        description: "Whether the members' HTTP addresses are for HTTPS.",
+      },
+    },
+    { open: true, optional: ["checksCluster", "features", "https"] },
+  ),
+  Rights: object(
+    { watch: prefixes, read: prefixes, write: prefixes, monitor: flag, admin: flag },
+    { optional: ["watch", "read", "write", "monitor", "admin"] },
+  ),
+  NewToken: object(
+    { name: textSchema, rights: ref("Rights"), ttl, id: textSchema, sha256: textSchema },
+    { optional: ["ttl", "id", "sha256"] },
+  ),
+  Token: object(tokenFields, { optional: ["usedMs"] }),
+  CreatedToken: object(
+    { ...tokenFields, token: textSchema, waitingFor },
+    { optional: ["usedMs", "token"] },
+  ),
+  Tokens: object({ tokens: { type: "array", items: ref("Token") } }),
+  OwnToken: object({ token: { oneOf: [ref("Token"), { type: "null" }] } }),
+  RevokedToken: object({ revoked: ref("Token"), waitingFor }),
+  Problem: object(
+    {
+      type: textSchema,
+      title: textSchema,
+      status: { type: "integer", minimum: 400, maximum: 599 },
+      code: { enum: failureCodes },
+      detail: {
+        type: "string",
+        description: "The error, and how to correct it, for people to read.",
+      },
+      outcome: {
+        enum: ["not_applied", "unknown"],
+        description: "In every failed write: it was not executed, or it is unknown whether it was.",
+      },
+      field: { type: "string", description: "The field, parameter or header that is wrong." },
+      revision: indexSchema,
+      oldestRevision: indexSchema,
+      leader: member.id,
+    },
+    { optional: ["outcome", "field", "revision", "oldestRevision", "leader"], open: true },
+  ),
+};

@@ -1,0 +1,239 @@
+/**
+ * The store as the programs with one token see it. Rights are checked before (`server/api/access/`). Here a token gets what
+ * belongs to its name alone: leases (`owned-sessions.ts`) and idempotency keys. And what waits ends with the token.
+ */
+
+import { scopedTo } from "../api/access/key-scope.ts";
+import { changeMembersOf, unlessEnded } from "../api/access/ending.ts";
+import { everyKey } from "../api/access/needs.ts";
+import { allows } from "../api/access/rights.ts";
+import type { KnownToken } from "../api/access/token-table.ts";
+import type { TransactionCommand } from "../state/commands/transaction.ts";
+import type { MemberChange, MembersAnswer } from "../store/cluster.ts";
+import type { Failure } from "../store/failure.ts";
+import type {
+  AtomicOperation,
+  DeleteRowsOptions,
+  ListRowsOptions,
+  ReadMeta,
+  ReadOptions,
+  RowSelection,
+  WriteOptions,
+} from "../store/options.ts";
+import type { PutAnswer, Store, TransactionAnswer } from "../store/store.ts";
+import type { SeriesPort } from "../store/series.ts";
+import type { TokenInfo, TokenPort } from "../store/tokens.ts";
+import type { WatchAnswer, WatchOptions, WatchOver } from "../store/watching.ts";
+import type { NodeId } from "../raft/entry.ts";
+import { OwnedSessions } from "./owned-sessions.ts";
+import type { StoreSessions } from "../features/leases/sessions.ts";
+import { noStateHash } from "../replica/requests/status.ts";
+
+/** The holder of a token. */
+export class TokenOwner {
+  /** May use the leases of all owners. */
+  readonly isAdmin: boolean;
+  readonly maySeeAllKeys: boolean;
+  /** Aborts when the token is revoked or expires. */
+  readonly ended: AbortSignal;
+  readonly #name: string;
+  readonly #mayWrite: boolean;
+  readonly #mayOnlyWatch: boolean;
+  readonly #endFailure: Failure;
+
+  /** `endFailure` is the answer when the token has ended. */
+  constructor({ stored: { name, rights }, ended }: KnownToken, endFailure: Failure) {
+    this.isAdmin = rights.admin === true;
+    this.maySeeAllKeys = allows(rights, everyKey);
+    this.ended = ended;
+    this.#name = name;
+    this.#mayWrite = allows(rights, { kind: "anyWrite" });
+    this.#mayOnlyWatch = Object.keys(rights).every((right) => right === "watch");
+    this.#endFailure = endFailure;
+  }
+
+  /** Null while the token is valid. */
+  endFailure(): Failure | null {
+    return this.ended.aborted ? this.#endFailure : null;
+  }
+
+  /**
+   * Replaces the idempotency key by one that only this name can have. A token that may not write gets none. It can only
+   * read, which may be repeated, and the number of remembered requests is limited for all programs together.
+   */
+  scoped<T extends Pick<WriteOptions, "idempotencyKey">>(options: T = {} as T): T {
+    if (this.#mayWrite) return scopedTo(this.#name, options);
+    const { idempotencyKey: _, ...others } = options;
+    return others as T;
+  }
+
+  /** The options of a watch that ends with the token. */
+  untilEnd<T extends { readonly signal?: AbortSignal }>(options: T): T {
+    const signal = options.signal ? AbortSignal.any([options.signal, this.ended]) : this.ended;
+    return { ...options, signal, mayOnlyWatch: this.#mayOnlyWatch };
+  }
+
+  /** The answer to a request of several steps, which takes no further step after the end of the token. */
+  async untilOver<T extends { readonly ok: true }>(
+    run: (until: { readonly signal: AbortSignal }) => Promise<T | Failure>,
+  ): Promise<T | Failure> {
+    return unlessEnded(await run({ signal: this.ended }), this.ended, this.#endFailure);
+  }
+
+  /** Yields what `source` does. If the token has ended, the last item says so. */
+  async *endingWith<T>(source: AsyncIterable<T>, last: (over: WatchOver) => T): AsyncGenerator<T> {
+    yield* source;
+    const failure = this.endFailure();
+    if (failure !== null) yield last({ type: "over", failure });
+  }
+}
+
+/**
+ * A node without a leader cannot learn that a token was revoked. After this time without one, it shows its state to no
+ * token any more.
+ */
+const tokenStaleMs = 600_000;
+
+const staleTokens = (since: string): Failure => ({
+  ok: false,
+  code: "stale",
+  detail:
+    `this node has not caught up with a leader ${since}, so it cannot tell whether the token is still valid; ` +
+    "ask another node, or connect a standby to its source",
+  retryAfterSeconds: 1,
+});
+
+/** Returns why a token may have been revoked without this node's knowledge. `ageMs` is the age of the node's state. */
+export function doubtAt(ageMs: number | null | undefined): Failure | null {
+  if (ageMs === null || ageMs === undefined) return staleTokens("since its start");
+  return ageMs > tokenStaleMs ? staleTokens(`for ${tokenStaleMs / 60_000} minutes`) : null;
+}
+
+export class OwnedStore implements Store {
+  readonly sessions: OwnedSessions;
+  readonly tokens: TokenPort;
+  readonly series: SeriesPort;
+  readonly #store: Store;
+  readonly #owner: TokenOwner;
+
+  /** `sessions` makes leases for the owner. `self` is the token of the owner. */
+  constructor(
+    store: Store,
+    owner: TokenOwner,
+    { sessions, self }: { readonly sessions: StoreSessions; readonly self: () => TokenInfo },
+  ) {
+    const { tokens } = store;
+    this.#store = store;
+    this.#owner = owner;
+    this.sessions = new OwnedSessions(sessions, owner);
+    this.tokens = {
+      create: (asked) => owner.untilOver((until) => tokens.create(asked, until)),
+      list: () => tokens.list(),
+      self: async () => ({ ok: true, token: self() }),
+      revoke: (id) => owner.untilOver((until) => tokens.revoke(id, until)),
+    };
+    const { series } = store;
+    this.series = {
+      add: (values, options) =>
+        owner.untilOver((until) => series.add(values, { ...owner.scoped(options), ...until })),
+      read: (asked) => whileKnown(asked, series.read(asked)),
+      names: (part) => whileKnown(part, series.names(part)),
+      remove: (selection) => owner.untilOver((until) => series.remove(selection, until)),
+      levels: (options = {}) => whileKnown(options, series.levels(options)),
+      lengthen: (levels) => owner.untilOver((until) => series.lengthen(levels, until)),
+    };
+  }
+
+  async put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
+    const { lease } = options;
+    const refused = lease === undefined ? null : await this.sessions.refused(lease);
+    return refused ?? this.#store.put(key, value, this.#owner.scoped(options));
+  }
+
+  async transact(
+    transaction: TransactionCommand,
+    options?: WriteOptions,
+  ): Promise<TransactionAnswer> {
+    for (const operation of [...transaction.then, ...transaction.otherwise]) {
+      const lease = operation.op === "put" ? operation.lease : undefined;
+      const refused = lease === undefined ? null : await this.sessions.refused(lease);
+      if (refused !== null) return refused;
+    }
+    return this.#store.transact(transaction, this.#owner.scoped(options));
+  }
+
+  delete(key: string, options?: WriteOptions) {
+    return this.#store.delete(key, this.#owner.scoped(options));
+  }
+
+  atomic(operation: AtomicOperation, options?: WriteOptions) {
+    return this.#store.atomic(operation, this.#owner.scoped(options));
+  }
+
+  deleteRange(selection: RowSelection, options?: DeleteRowsOptions) {
+    return this.#store.deleteRange(selection, this.#owner.scoped(options));
+  }
+
+  get(key: string, options: ReadOptions = {}) {
+    return whileKnown(options, this.#store.get(key, options));
+  }
+
+  getMany(keys: readonly string[]) {
+    return this.#store.getMany(keys);
+  }
+
+  list(options: ListRowsOptions) {
+    return whileKnown(options, this.#store.list(options));
+  }
+
+  count(options: RowSelection & ReadOptions) {
+    return whileKnown(options, this.#store.count(options));
+  }
+
+  async watch(options: WatchOptions): Promise<WatchAnswer> {
+    const watch = await this.#store.watch(this.#owner.untilEnd(options));
+    if (!watch.ok) return watch;
+    return { ok: true, batches: this.#owner.endingWith(watch.batches, (over) => [over]) };
+  }
+
+  /** The hash is a sum over all rows, so its change with a write tells a short value. */
+  async status() {
+    const answer = await this.#store.status();
+    if (!answer.ok || this.#owner.maySeeAllKeys) return answer;
+    return { ok: true as const, status: { ...answer.status, stateHash: noStateHash } };
+  }
+
+  trace(revision: number) {
+    return this.#store.trace(revision);
+  }
+
+  members() {
+    return this.#store.members();
+  }
+
+  changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
+    const endFailure = (): Failure | null => this.#owner.endFailure();
+    return changeMembersOf(this.#store, change, { revision, endFailure });
+  }
+
+  transferLeadership(to: NodeId) {
+    return this.#store.transferLeadership(to);
+  }
+
+  compact(revision?: number) {
+    return this.#store.compact(revision);
+  }
+}
+
+/** The answer to a read. It fails if the node cannot tell any more whether the token is valid. */
+const whileKnown = <T extends Failure | (ReadMeta & { readonly ok: true })>(
+  { level }: ReadOptions,
+  answer: Promise<T>,
+): Promise<T | Failure> => (level === "local" ? answer.then(unlessStale) : answer);
+
+function unlessStale<T extends Failure | (ReadMeta & { readonly ok: true })>(
+  answer: T,
+): T | Failure {
+  if (!answer.ok || answer.level !== "local") return answer;
+  return doubtAt(answer.ageMs) ?? answer;
+}

@@ -1,0 +1,309 @@
+/**
+ * Deno KV databases on a node: turns the messages of clients into a command or queries, and rows into answers.
+ *
+ *     atomic write   AtomicWrite --> DenoWriteCommand --> log --> DenoWriteResult
+ *     read           all ranges in one turn, after one linearizable read
+ *     watch          the rows as they are now, whenever one of the keys has changed; no history is needed
+ *
+ * The clients print a line for each request that fails for want of a leader, and some stop after ten. So a node holds
+ * requests until there is a leader again, much longer than other requests (`holdMs`).
+ */
+
+import {
+  byteText,
+  denoChecksMax,
+  denoKeyBytesMax,
+  denoMutationsMax,
+  denoPrefix,
+  denoValueBytesMax,
+  type DenoCheck,
+  type DenoMutation,
+  type DenoValue,
+  type DenoWriteCommand,
+  type DenoWriteResult,
+} from "../../state/commands/deno-write.ts";
+import { ttlMsMax, type Query, type QueryResult } from "../../state/commands/command.ts";
+import type { Row } from "../../state/commands/row.ts";
+import { assert } from "../../raft/assert.ts";
+import type { Clock } from "../../ports.ts";
+import type {
+  AtomicWrite,
+  DenoPort,
+  Mutation,
+  ReadRange,
+  WatchedStates,
+} from "../../store/deno.ts";
+import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import type { WriteOptions } from "../../store/options.ts";
+import type { WatchAnswer } from "../../store/watching.ts";
+
+import { readMessage } from "./messages.ts";
+
+/** What a node does for the databases. */
+export interface DenoBase {
+  /** Why the cluster cannot write to databases yet. Null if it can. */
+  denoObstacle(): Failure | null;
+  /** The result is that of the command. */
+  writeDeno(
+    command: DenoWriteCommand,
+    options: WriteOptions,
+  ): Promise<Result<{ readonly result: { readonly op: string } }>>;
+  /** Waits until this node has applied every write that was acknowledged before. Or returns why it has not. */
+  becomeNewest(): Promise<Failure | null>;
+  /** Answers from the rows of this node as they are now. */
+  lookUpNow(query: Query): Result<{ readonly answer: QueryResult }>;
+  /** Reports changes of these keys, even hidden ones. */
+  watchKeys(keys: readonly string[], signal: AbortSignal): Promise<WatchAnswer>;
+}
+
+/** An election takes a second or two. After a start, a node also waits until all members know the feature. */
+const holdMs = 15_000;
+const retryMs = 100;
+
+const writeBytesMax = 819_200;
+const rangesMax = 10;
+const rowsMax = 1_000;
+const watchedKeysMax = 10;
+const versionstampBytes = 10;
+
+/** A revision that no row has. */
+const noRevision = Number.MAX_SAFE_INTEGER;
+
+const rejected = (detail: string): Failure => ({ ...badRequest(detail), outcome: "not_applied" });
+
+const tooMany = (what: string, count: number, max: number): Failure =>
+  badRequest(`there are ${count} ${what}; the maximum is ${max}`);
+
+export type DenoClock = Pick<Clock, "wallMs" | "monotonicMs" | "after">;
+
+export class DenoDatabases implements DenoPort {
+  readonly #base: DenoBase;
+  readonly #clock: DenoClock;
+
+  constructor(base: DenoBase, clock: DenoClock) {
+    this.#base = base;
+    this.#clock = clock;
+  }
+
+  async write(
+    database: string,
+    write: AtomicWrite,
+    options: WriteOptions = {},
+  ): Promise<Result<{ readonly result: DenoWriteResult }>> {
+    const command = commandOf(database, write, this.#clock.wallMs());
+    if ("ok" in command) return command;
+    return this.#held(async () => {
+      const written = this.#base.denoObstacle() ?? (await this.#base.writeDeno(command, options));
+      return written.ok ? { ok: true, result: written.result as DenoWriteResult } : written;
+    }, options.signal);
+  }
+
+  /** Repeats `run` until it succeeds, or fails for another reason than a missing leader, or until `signal` aborts. */
+  async #held<T>(run: () => Promise<Result<T>>, signal?: AbortSignal): Promise<Result<T>> {
+    const untilMs = this.#clock.monotonicMs() + holdMs;
+    for (;;) {
+      const answer = await run();
+      if (answer.ok || !isPassing(answer) || this.#clock.monotonicMs() >= untilMs) return answer;
+      await new Promise<void>((resolve) => void this.#clock.after(retryMs, resolve));
+      if (signal?.aborted) return answer;
+    }
+  }
+
+  async read(
+    database: string,
+    ranges: readonly ReadRange[],
+  ): Promise<Result<{ readonly ranges: readonly (readonly Row[])[] }>> {
+    const rows = ranges.reduce((sum, { limit }) => sum + limit, 0);
+    if (ranges.length > rangesMax) return tooMany("ranges", ranges.length, rangesMax);
+    if (rows > rowsMax) return tooMany("rows", rows, rowsMax);
+    if (ranges.some(({ limit }) => limit < 1)) return badRequest("a limit is less than 1");
+    for (const { start, end } of ranges) {
+      const wrong =
+        lengthProblem(start, denoKeyBytesMax + 1) ?? lengthProblem(end, denoKeyBytesMax + 1);
+      if (wrong !== null) return wrong;
+    }
+    const prefix = denoPrefix(database);
+    const queries = ranges.map((range) => queryOf(prefix, range));
+    return this.#held(async () => {
+      const failure = await this.#base.becomeNewest();
+      if (failure !== null) return failure;
+      // Nothing is applied between these queries, because none of them waits.
+      const found: (readonly Row[])[] = [];
+      for (const query of queries) {
+        const answer = this.#base.lookUpNow(query);
+        if (!answer.ok) return answer;
+        found.push(rowsIn(answer.answer));
+      }
+      return { ok: true, ranges: found };
+    });
+  }
+
+  async watch(
+    database: string,
+    keys: readonly Uint8Array[],
+    signal: AbortSignal,
+  ): Promise<Result<{ readonly states: WatchedStates }>> {
+    if (keys.length > watchedKeysMax) return tooMany("keys", keys.length, watchedKeysMax);
+    for (const key of keys) {
+      const wrong = keyProblem(key);
+      if (wrong !== null) return wrong;
+    }
+    const prefix = denoPrefix(database);
+    const watched = keys.map((key) => prefix + byteText(key));
+    const opened = await this.#held(
+      async () => (await this.#base.becomeNewest()) ?? this.#base.watchKeys(watched, signal),
+      signal,
+    );
+    if (!opened.ok) return opened;
+    const states = async function* (base: DenoBase): WatchedStates {
+      const rowOf = (key: string): Row | null => {
+        const found = base.lookUpNow({ type: "get", key });
+        return found.ok ? (rowsIn(found.answer)[0] ?? null) : null;
+      };
+      const rows = (): (Row | null)[] => watched.map(rowOf);
+      if (signal.aborted) return;
+      yield rows();
+      for await (const batch of opened.batches) {
+        if (batch.some(({ type }) => type === "over")) return;
+        yield batch.every(({ type }) => type === "progress") ? null : rows();
+      }
+    };
+    return { ok: true, states: states(this.#base) };
+  }
+}
+
+/** Whether the request was not executed, and a retry on this node may soon succeed. */
+const isPassing = ({ code, outcome, retryAfterSeconds }: Failure): boolean =>
+  outcome !== "unknown" &&
+  (code === "no_leader" || (code === "conflict" && retryAfterSeconds !== undefined));
+
+// ------------------------------------------------------------------ reads
+
+/** Reading one key is much cheaper than reading a range. */
+function queryOf(prefix: string, { start, end, limit, reverse }: ReadRange): Query {
+  const first = prefix + byteText(start);
+  const last = prefix + byteText(end);
+  if (last === `${first}\0`) return { type: "get", key: first };
+  const range = { start: first, end: last };
+  const all = { after: null, keysOnly: false, bytesMax: Infinity, groups: null };
+  return { type: "list", range, limit, reverse, ...all };
+}
+
+function rowsIn(answer: QueryResult): readonly Row[] {
+  if (answer.type === "list") return answer.rows;
+  assert(answer.type === "get", "rows were asked for");
+  return answer.row === null ? [] : [answer.row];
+}
+
+// ------------------------------------------------------------------ writes
+
+function commandOf(
+  database: string,
+  { checks, mutations, enqueues }: AtomicWrite,
+  wallMs: number,
+): DenoWriteCommand | Failure {
+  if (checks.length > denoChecksMax) return tooMany("checks", checks.length, denoChecksMax);
+  const mutationCount = mutations.length + enqueues.length;
+  if (mutationCount > denoMutationsMax) {
+    return tooMany("mutations", mutationCount, denoMutationsMax);
+  }
+  const command = { checks: [] as DenoCheck[], mutations: [] as DenoMutation[] };
+  let bytes = 0;
+  for (const { key, versionstamp } of checks) {
+    const wrong = keyProblem(key) ?? versionstampProblem(versionstamp);
+    if (wrong !== null) return wrong;
+    bytes += key.byteLength;
+    command.checks.push({ key: byteText(key), revision: revisionOf(versionstamp) });
+  }
+  for (const mutation of mutations) {
+    const wrong = keyProblem(mutation.key);
+    if (wrong !== null) return wrong;
+    bytes += mutation.key.byteLength + (mutation.value?.data.byteLength ?? 0);
+    const made = mutationOf(mutation, wallMs);
+    if ("ok" in made) return made;
+    command.mutations.push(made);
+  }
+  for (const message of enqueues) {
+    bytes += message.byteLength;
+    const made = enqueueOf(message, wallMs);
+    if ("ok" in made) return made;
+    command.mutations.push(made);
+  }
+  if (bytes <= writeBytesMax) return { op: "deno", database, ...command };
+  return rejected(`the atomic write has ${bytes} bytes; the maximum is ${writeBytesMax}`);
+}
+
+const keyProblem = (key: Uint8Array): Failure | null =>
+  key.byteLength === 0 ? rejected("a key is empty") : lengthProblem(key, denoKeyBytesMax);
+
+function lengthProblem({ byteLength }: Uint8Array, max: number): Failure | null {
+  if (byteLength <= max) return null;
+  return rejected(`a key has ${byteLength} bytes; the maximum is ${max}`);
+}
+
+/** An empty versionstamp says that the key is missing. */
+function versionstampProblem({ byteLength }: Uint8Array): Failure | null {
+  if (byteLength === 0 || byteLength === versionstampBytes) return null;
+  return rejected(`a versionstamp has ${byteLength} bytes; it must have ${versionstampBytes}`);
+}
+
+/** A versionstamp of another server is one that no row has. */
+function revisionOf(versionstamp: Uint8Array): number {
+  if (versionstamp.byteLength === 0) return 0;
+  let revision = 0;
+  for (const byte of versionstamp.subarray(0, 8)) revision = revision * 256 + byte;
+  const isOwn = versionstamp[8] === 0 && versionstamp[9] === 0 && revision > 0;
+  return isOwn && Number.isSafeInteger(revision) ? revision : noRevision;
+}
+
+/** The position is the number in the message. */
+const kinds = [null, "set", "delete", "sum", "max", "min", null, null, null, "setStamped"] as const;
+/** The position is the number in the message. */
+const encodings = [undefined, null, "u64", "bytes"] as const;
+
+export const encodingNumber = (row: Pick<Row, "contentType">): number =>
+  encodings.indexOf(row.contentType as (typeof encodings)[number]);
+
+function mutationOf(given: Mutation, wallMs: number): DenoMutation | Failure {
+  const op = kinds[given.mutationType] ?? null;
+  const key = byteText(given.key);
+  if (op === null) return rejected(`there is no mutation of type ${given.mutationType}`);
+  if (op === "delete") return { op, key };
+  const value = valueOf(given.value);
+  if ("ok" in value) return value;
+  const ttlMs =
+    given.expireAtMs <= 0n
+      ? null
+      : Math.min(ttlMsMax, Math.max(1, Number(given.expireAtMs) - Math.floor(wallMs)));
+  if (op !== "sum") return { op, key, value, ttlMs };
+  return {
+    ...{ op, key, value, ttlMs },
+    ...{ min: given.sumMin, max: given.sumMax, clamps: given.sumClamp },
+  };
+}
+
+function enqueueOf(message: Uint8Array, wallMs: number): DenoMutation | Failure {
+  const enqueue = readMessage("Enqueue", message);
+  if (enqueue === null) return rejected("a value for the queue is not a message Enqueue");
+  const { payload, deadlineMs } = enqueue;
+  if (payload.byteLength > denoValueBytesMax) {
+    const detail = `a value for the queue has ${payload.byteLength} bytes`;
+    return rejected(`${detail}; the maximum is ${denoValueBytesMax}`);
+  }
+  const delayMs = Math.min(ttlMsMax, Number(deadlineMs) - Math.floor(wallMs));
+  const ttlMs = delayMs > 0 ? delayMs : null;
+  return { op: "enqueue", key: "", value: { encoding: "bytes", data: message }, ttlMs };
+}
+
+function valueOf(given: Mutation["value"]): DenoValue | Failure {
+  const encoding = encodings[given?.encoding ?? 0];
+  if (given === undefined || encoding === undefined) {
+    return rejected("a mutation has no value with a known encoding");
+  }
+  const { data } = given;
+  if (encoding === "u64" && data.byteLength !== 8) {
+    return rejected("an unsigned integer does not have 8 bytes");
+  }
+  if (data.byteLength <= denoValueBytesMax) return { encoding, data };
+  return rejected(`a value has ${data.byteLength} bytes; the maximum is ${denoValueBytesMax}`);
+}

@@ -1,0 +1,347 @@
+/**
+ * Queues of jobs. A program adds a job, another one takes it, works on it, and finishes it. Every job is done at least
+ * once: a job that is not finished in time is given to another taker. So the work has to bear a repetition.
+ *
+ *     add ──► due ──► taken ──┬─► finished
+ *              ▲              │
+ *              │              ▼
+ *              └── given back, or the lease has ended ──► failed, if no try is left
+ *
+ * A job is two ordinary rows (`commands/job-rows.ts`), and each arrow is one transaction on them (`job-moves.ts`). So
+ * jobs need nothing new in the log, and the rights on keys are those on jobs.
+ *
+ * A job is due by the time of the log, not by a wall clock. Each node knows that time to some milliseconds.
+ */
+
+import { Buffer } from "node:buffer";
+import {
+  dueKey,
+  duePrefix,
+  jobToken,
+  jobValueKey,
+  partsOfToken,
+  tokenOfDueKey,
+  type JobState,
+} from "../../state/commands/job-rows.ts";
+import type { Row } from "../../state/commands/row.ts";
+import type { TransactionCommand } from "../../state/commands/transaction.ts";
+import type { Random } from "../../ports.ts";
+import type { Failure, Result } from "../../store/failure.ts";
+import type {
+  JobCountAnswer,
+  JobAccess,
+  JobWrite,
+  MovedAnswer,
+  NewJob,
+  TakenJob,
+  Taking,
+} from "../../store/jobs.ts";
+import type { ListAnswer, Store } from "../../store/store.ts";
+import { additionOf, claimOf, lastMoveOf, finishOf, moveOf } from "./job-moves.ts";
+import { jobStateIn } from "./job-state.ts";
+import { untilDue } from "./until-due.ts";
+
+export interface JobQueuesOptions {
+  /** The time of the log. If it is not `isRecent`, this node may be behind. */
+  readonly time: () => { readonly ms: number; readonly isRecent: boolean };
+  readonly random: Pick<Random, "bytes">;
+}
+
+/** Makes ids. Jobs that one node adds in the same millisecond are taken in the order of their ids. */
+export class JobIds {
+  /** Different for each start of a node, so that ids are unique. */
+  readonly #run: string;
+  #count = 0;
+
+  constructor(random: Pick<Random, "bytes">) {
+    this.#run = Buffer.from(random.bytes(runBytes)).toString("hex");
+  }
+
+  next(): string {
+    this.#count++;
+    return this.#count.toString(16).padStart(countDigits, "0") + this.#run;
+  }
+}
+
+type Waiting = Pick<Taking, "waitMs" | "gone">;
+
+interface GivingBack {
+  readonly delayMs: number | undefined;
+  /** False if the taker has not begun the job. Default: true. */
+  readonly wasTried?: boolean;
+  readonly once: JobWrite;
+}
+
+/** The pause of a job that never fails for good. */
+const pauseMsDefault = 60_000;
+/** Takers choose among this number of jobs that no other taker of this node is claiming. */
+const seenMax = 64;
+/** If other takers are claiming all due jobs, the next look is at most this much later. */
+const againMs = 1_000;
+/** Takers that wake up in so many turns of the loop share a listing. */
+const sharedTurns = 8;
+const runBytes = 6;
+const countDigits = 8;
+
+const lost: Failure = {
+  ok: false,
+  code: "conflict",
+  detail:
+    "no job has this token now: it was finished, its lease has ended and another client has it, or it was renewed",
+  field: "token",
+  outcome: "not_applied",
+};
+
+const unapplied = (failure: Failure): Failure => ({ ...failure, outcome: "not_applied" });
+
+export class JobQueues implements JobAccess {
+  readonly #store: Store;
+  readonly #options: JobQueuesOptions;
+  readonly #ids: JobIds;
+  /** The keys of jobs that this node is claiming for a taker. */
+  readonly #claiming = new Set<string>();
+  /** Listings that have not begun, by queue. */
+  readonly #looks = new Map<string, Promise<ListAnswer>>();
+
+  constructor(store: Store, ids: JobIds, options: JobQueuesOptions) {
+    this.#store = store;
+    this.#ids = ids;
+    this.#options = options;
+  }
+
+  async add(queue: string, job: NewJob, once: JobWrite): Promise<MovedAnswer> {
+    const { value, contentType, delayMs, retryMs, keysIfFailed } = job;
+    const nowMs = await this.#now();
+    if (typeof nowMs !== "number") return nowMs;
+    const token = jobToken(nowMs + delayMs, this.#ids.next());
+    const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
+    const addition = additionOf(queue, { token, state, value: { value, contentType } });
+    return this.#moved(queue, addition, once);
+  }
+
+  /**
+   * The time of the log, or why it is unknown. After a start or a pause, this node may be behind the others. Then it writes
+   * an entry without operations, because the leader stamps every entry with the time.
+   */
+  async #now(): Promise<number | Failure> {
+    if (!this.#options.time().isRecent) {
+      const nothing = { conditions: [], then: [], otherwise: [] };
+      const answer = await this.#store.transact({ op: "transaction", ...nothing });
+      if (!answer.ok) return unapplied(answer);
+    }
+    return this.#options.time().ms;
+  }
+
+  /** Resolves to null if no job is due within `waitMs`. */
+  async take(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>> {
+    const taken = await this.#search(queue, asked, (due) => this.#claim(queue, due, asked));
+    return taken ?? { ok: true, job: null };
+  }
+
+  /** Waits as `take` does, but changes no job. So the client can disconnect at any moment. */
+  async awaitDue(queue: string, asked: Waiting): Promise<Result<{ readonly isDue: boolean }>> {
+    const found = await this.#search(queue, asked, async () => ({ ok: true, isDue: true }));
+    return found ?? { ok: true, isDue: false };
+  }
+
+  /** Calls `use` with jobs that are due, until it returns something other than null. Null if the wait ends before. */
+  async #search<T>(
+    queue: string,
+    { waitMs, gone }: Waiting,
+    use: (due: Row) => Promise<Result<T> | null>,
+  ): Promise<Result<T> | null> {
+    let endMs: number | null = null;
+    let wasSlower = false;
+    for (;;) {
+      const listed = await this.#look(queue);
+      if (!listed.ok) return unapplied(listed);
+      const nowMs = await this.#now();
+      if (typeof nowMs !== "number") return nowMs;
+      if (gone.aborted) return null;
+      endMs ??= nowMs + waitMs;
+      const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
+      const free = listed.rows.filter(
+        ({ key }, at) => (times[at] ?? Infinity) <= nowMs && !this.#claiming.has(key),
+      );
+      // Takers on other nodes begin with the oldest job too.
+      const due = free[wasSlower ? this.#below(free.length) : 0];
+      if (due !== undefined) {
+        const answer = await use(due);
+        if (answer !== null) return answer;
+        wasSlower = true;
+        continue;
+      }
+      const areAllDue = times.every((dueMs) => dueMs <= nowMs);
+      // Other takers of this node are claiming all listed jobs. The next listing is longer.
+      if (areAllDue && listed.more) continue;
+      if (nowMs >= endMs) return null;
+      const next = times.map((dueMs) => (dueMs <= nowMs ? nowMs + againMs : dueMs));
+      const failure = await untilDue(this.#store, () => this.#options.time().ms, {
+        ...{ queue, since: listed.revision, signal: gone },
+        untilMs: Math.min(endMs, ...next),
+      });
+      if (failure !== null) return unapplied(failure);
+    }
+  }
+
+  #below(count: number): number {
+    return (this.#options.random.bytes(1)[0] ?? 0) % count;
+  }
+
+  /** The jobs that are due first. Takers that ask at the same time share one listing. */
+  #look(queue: string): Promise<ListAnswer> {
+    const known = this.#looks.get(queue);
+    if (known !== undefined) return known;
+    const look = this.#lookSoon(queue);
+    this.#looks.set(queue, look);
+    return look;
+  }
+
+  async #lookSoon(queue: string): Promise<ListAnswer> {
+    for (let turn = 0; turn < sharedTurns; turn++) await Promise.resolve();
+    this.#looks.delete(queue);
+    return this.#store.list({ prefix: duePrefix(queue), limit: seenMax + this.#claiming.size });
+  }
+
+  /** Returns null if there is nothing to take after all. */
+  async #claim(
+    queue: string,
+    due: Row,
+    { leaseMs, gone }: Pick<Taking, "leaseMs" | "gone">,
+  ): Promise<Result<{ readonly job: TakenJob | null }> | null> {
+    const from = tokenOfDueKey(queue, due.key);
+    const before = jobStateIn(due.value);
+    this.#claiming.add(due.key);
+    try {
+      if (isUsedUp(before)) {
+        const failed = await this.#fail(queue, from, before, {});
+        return failed.ok || failed.code === "conflict" ? null : failed;
+      }
+      const to = this.#tokenAfter(from, leaseMs);
+      const attempt = before.attempt + 1;
+      const state = { ...before, attempt };
+      const answer = await this.#store.transact(claimOf(queue, { from, to, state }));
+      if (!answer.ok) return answer;
+      if (!answer.succeeded) return null;
+      const last = answer.results.at(-1);
+      const row = last?.op === "get" ? last.row : null;
+      if (row === null) {
+        // A program has deleted the value.
+        await this.#store.transact(finishOf(queue, to));
+        return null;
+      }
+      if (!gone.aborted) return { ok: true, job: { token: to, attempt, value: row } };
+      // The client does not learn that it has the job, so the job gets its place again.
+      await this.#store.transact(moveOf(queue, { from: to, to: from, state: before }));
+      return { ok: true, job: null };
+    } finally {
+      this.#claiming.delete(due.key);
+    }
+  }
+
+  /** The token of the same job, due after `ms`. It differs from `token`. */
+  #tokenAfter(token: string, ms: number): string {
+    const { dueMs, id } = partsOfToken(token) ?? { dueMs: 0, id: "" };
+    const at = this.#options.time().ms + ms;
+    return jobToken(at === dueMs ? at + 1 : at, id);
+  }
+
+  // ------------------------------------------------------------------ what a taker does with its job
+
+  /** Gives the lease its whole time again. The job gets another token. */
+  async renew(queue: string, token: string, leaseMs: number, once: JobWrite): Promise<MovedAnswer> {
+    const state = await this.#stateOf(queue, token);
+    if ("ok" in state) return state;
+    const to = this.#tokenAfter(token, leaseMs);
+    return this.#moved(queue, moveOf(queue, { from: token, to, state }), once);
+  }
+
+  /** Gives the job to another taker, after a pause. Without `delayMs` the job says how long. */
+  async giveBack(
+    queue: string,
+    token: string,
+    { delayMs, wasTried = true, once }: GivingBack,
+  ): Promise<MovedAnswer> {
+    const state = await this.#stateOf(queue, token);
+    if ("ok" in state) return state;
+    if (!wasTried) {
+      const to = delayMs ? this.#tokenAfter(token, delayMs) : await this.#firstToken(queue, token);
+      if (typeof to !== "string") return to;
+      const before = { ...state, attempt: Math.max(0, state.attempt - 1) };
+      return this.#moved(queue, moveOf(queue, { from: token, to, state: before }), once);
+    }
+    if (isUsedUp(state)) return this.#fail(queue, token, state, once);
+    const pauseMs = delayMs ?? state.retryMs?.[state.attempt - 1] ?? pauseMsDefault;
+    const to = this.#tokenAfter(token, pauseMs);
+    return this.#moved(queue, moveOf(queue, { from: token, to, state }), once);
+  }
+
+  /** The token of the same job, due now and before all others. A job was the first when it was taken. */
+  async #firstToken(queue: string, token: string): Promise<string | Failure> {
+    const listed = await this.#store.list({ prefix: duePrefix(queue), limit: 1 });
+    if (!listed.ok) return unapplied(listed);
+    const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
+    const firstMs = Math.min(this.#options.time().ms, ...times);
+    return jobToken(Math.max(0, firstMs - 1), partsOfToken(token)?.id ?? "");
+  }
+
+  /** Deletes the job. Without a taker, this cancels it. */
+  async finish(queue: string, token: string, once: JobWrite): Promise<MovedAnswer> {
+    return this.#moved(queue, finishOf(queue, token), once);
+  }
+
+  /**
+   * If no job has this token, the transaction says so. A repeated request must get as far as that, because its first
+   * try may have moved the job.
+   */
+  async #stateOf(queue: string, token: string): Promise<JobState | Failure> {
+    const nowMs = await this.#now();
+    if (typeof nowMs !== "number") return nowMs;
+    const answer = await this.#store.get(dueKey(queue, token));
+    if (!answer.ok) return unapplied(answer);
+    return answer.row === null ? { attempt: 0 } : jobStateIn(answer.row.value);
+  }
+
+  async #fail(queue: string, token: string, state: JobState, once: JobWrite): Promise<MovedAnswer> {
+    const value = await this.#store.get(jobValueKey(queue, partsOfToken(token)?.id ?? ""));
+    if (!value.ok) return unapplied(value);
+    const about = { token, state, found: value.row, nowMs: this.#options.time().ms };
+    return this.#moved(queue, lastMoveOf(queue, about), once);
+  }
+
+  async #moved(
+    queue: string,
+    transaction: TransactionCommand,
+    once: JobWrite,
+  ): Promise<MovedAnswer> {
+    const answer = await this.#store.transact(transaction, once);
+    if (!answer.ok) return answer;
+    if (!answer.succeeded) return lost;
+    const last = answer.results.at(-1);
+    const key = last?.op === "get" ? (last.row?.key ?? null) : null;
+    const token = key === null ? null : tokenOfDueKey(queue, key);
+    return { ok: true, token, revision: answer.revision };
+  }
+
+  // ------------------------------------------------------------------ counting
+
+  /** How many jobs may be taken now, and how many are taken or wait for their time. */
+  async count(queue: string): Promise<JobCountAnswer> {
+    const prefix = duePrefix(queue);
+    const timeMs = this.#options.time().ms;
+    const now = dueKey(queue, jobToken(timeMs + 1, ""));
+    const due = await this.#store.count({ prefix, end: now });
+    if (!due.ok) return due;
+    const later = await this.#store.count({ prefix, start: now });
+    if (!later.ok) return later;
+    return { ok: true, due: due.count, later: later.count, timeMs, revision: due.revision };
+  }
+}
+
+/** Whether the job has failed for good if its taker does not finish it. */
+const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>
+  retryMs !== undefined && attempt > retryMs.length;
+
+/** Infinity for keys that are not those of jobs. */
+const dueMsOf = (queue: string, key: string): number =>
+  partsOfToken(tokenOfDueKey(queue, key))?.dueMs ?? Infinity;

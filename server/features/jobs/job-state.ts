@@ -1,0 +1,28 @@
+/** Reads the state of a job. Its row is an ordinary key, so a program may have written anything there. */
+
+import type { JobState } from "../../state/commands/job-rows.ts";
+import { parseJson } from "../../store/format/json-fields.ts";
+
+const isCount = (value: unknown): value is number =>
+  Number.isSafeInteger(value) && Number(value) >= 0;
+const isKey = (value: unknown): value is string =>
+  typeof value === "string" && value !== "" && value.isWellFormed() && !value.includes("\0");
+
+const listOf = <T>(
+  value: unknown,
+  isItem: (item: unknown) => item is T,
+): readonly T[] | undefined => (Array.isArray(value) && value.every(isItem) ? value : undefined);
+
+/** Fields that are missing or invalid are left out. */
+export function jobStateIn(bytes: Uint8Array): JobState {
+  const json = parseJson(bytes);
+  if (!json.ok || typeof json.value !== "object" || json.value === null) return { attempt: 0 };
+  const fields = json.value as Readonly<Record<string, unknown>>;
+  const retryMs = listOf(fields["retryMs"], isCount);
+  const keysIfFailed = listOf(fields["keysIfFailed"], isKey);
+  return {
+    attempt: isCount(fields["attempt"]) ? fields["attempt"] : 0,
+    ...(retryMs === undefined ? {} : { retryMs }),
+    ...(keysIfFailed === undefined ? {} : { keysIfFailed }),
+  };
+}

@@ -1,0 +1,160 @@
+/**
+ * # Batches
+ *
+ * A program with many calls under way would pay more for HTTP than for the store. So its client sends many
+ * plain operations in one request: either writes (`POST /v1/batch`) or reads (`POST /v1/batch/read`).
+ *
+ * Every body is one line of JSON, and then the bytes of all values, one after the other. The line has the
+ * length of each value:
+ *
+ *     writes    [["put","a",5],["put","b",3],["delete","c"]]⏎helloyes
+ *     answer    [[12],[12],[12,1]]⏎                                        [revision, deleted?]
+ *
+ *     reads     ["a","missing"]⏎
+ *     answer    [[12,0,5],null]⏎hello         [revision, createRevision, bytes, contentType?, ttlMs?]
+ *
+ * - A batch has only operations that cannot fail by themselves, each on another key. So either all of them are
+ *   executed, or none, and an error concerns the whole batch.
+ * - In an answer, `createRevision` is 0 if it is equal to `revision`. A missing row is `null`. A row that has
+ *   no room in the answer is `0`: the client has to read it again.
+ *
+ * `batches.ts` answers the requests.
+ */
+
+import { Buffer } from "node:buffer";
+import { isKey } from "../../state/commands/msgpack.ts";
+import { keyBytesMax, type Row } from "../../state/commands/row.ts";
+import type {
+  TransactionOperation,
+  TransactionOperationResult,
+} from "../../state/commands/transaction.ts";
+import { Fields, parseJson, reading } from "../../store/format/json-fields.ts";
+import { defaultLimits } from "../../limits.ts";
+import { badRequest, invalidValue, type Result } from "../../store/failure.ts";
+
+const lineFeed = "\n".charCodeAt(0);
+const { batchOperationsMax } = defaultLimits;
+
+type PutItem = readonly [op: "put", key: unknown, bytes: number];
+type DeleteItem = readonly [op: "delete", key: unknown];
+
+function isWriteItem(item: unknown): item is PutItem | DeleteItem {
+  if (!Array.isArray(item)) return false;
+  const [op, , bytes] = item as readonly unknown[];
+  if (op === "delete") return item.length === 2;
+  return op === "put" && item.length === 3 && Number.isSafeInteger(bytes) && Number(bytes) >= 0;
+}
+
+/** Reads a batch of writes. The values are views of `body`. */
+export function operationsIn(
+  body: Uint8Array,
+): Result<{ readonly operations: readonly TransactionOperation[] }> {
+  const line = lineOf(body);
+  if (!line.ok) return line;
+  const keys = new Set<string>();
+  const operations: TransactionOperation[] = [];
+  let end = line.end;
+  for (const item of line.items) {
+    const at = operations.length;
+    if (!isWriteItem(item)) {
+      return invalidValue(`[${at}]`, item, '`["put", KEY, BYTES]` or `["delete", KEY]`');
+    }
+    const [op, given, bytes = 0] = item;
+    const found = keyOf(given, at, keys);
+    if (!found.ok) return found;
+    const { key } = found;
+    const value = body.subarray(end, end + bytes);
+    end += bytes;
+    operations.push(op === "delete" ? { op, key } : { op, key, value, contentType: null });
+  }
+  if (end === body.byteLength) return { ok: true, operations };
+  const [named, sent] = [end - line.end, body.byteLength - line.end];
+  return badRequest(`the first line names ${named} bytes of values, but ${sent} follow it`, "body");
+}
+
+/** Reads a batch of reads. */
+export function keysIn(body: Uint8Array): Result<{ readonly keys: readonly string[] }> {
+  const line = lineOf(body);
+  if (!line.ok) return line;
+  if (line.end < body.byteLength) {
+    return badRequest("there are bytes after the first line; a read has no values", "body");
+  }
+  const keys = new Set<string>();
+  for (const item of line.items) {
+    const found = keyOf(item, keys.size, keys);
+    if (!found.ok) return found;
+  }
+  return { ok: true, keys: [...keys] };
+}
+
+/** The first line of a body, and the offset after it. */
+function lineOf(
+  body: Uint8Array,
+): Result<{ readonly items: readonly unknown[]; readonly end: number }> {
+  const end = body.indexOf(lineFeed);
+  if (end < 0) {
+    return badRequest(
+      "the body has no line feed; send a line of JSON, and then the values",
+      "body",
+    );
+  }
+  const json = parseJson(body.subarray(0, end));
+  if (!json.ok) return json;
+  const items = json.value;
+  if (!Array.isArray(items) || items.length === 0) {
+    return badRequest("the first line is not a JSON array with at least one item", "body");
+  }
+  if (items.length <= batchOperationsMax) return { ok: true, items, end: end + 1 };
+  const detail = `the batch has ${items.length} items; send at most ${batchOperationsMax}`;
+  return { ok: false, code: "too_large", detail, field: "body" };
+}
+
+/** Checks the key of the item at `at`, and adds it to `keys`, which has those of the items before. */
+function keyOf(given: unknown, at: number, keys: Set<string>): Result<{ readonly key: string }> {
+  const name = `[${at}]`;
+  // A UTF-16 code unit takes at most three bytes in UTF-8. So most keys need no exact count.
+  const isPlain =
+    typeof given === "string" &&
+    3 * given.length <= keyBytesMax &&
+    isKey(given) &&
+    given.isWellFormed();
+  let key = "";
+  if (isPlain) {
+    key = given;
+  } else {
+    const read = reading(() => new Fields({ [name]: given }, "").key(name));
+    if (!read.ok) return read;
+    key = read.value;
+  }
+  if (keys.has(key)) {
+    const detail = `\`${name}\` has the key of an earlier item; send it in a batch of its own`;
+    return badRequest(detail, name);
+  }
+  keys.add(key);
+  return { ok: true, key };
+}
+
+/** The answer to a batch of writes. */
+export const writtenBody = (
+  results: readonly TransactionOperationResult[],
+  revision: number,
+): string =>
+  `${JSON.stringify(
+    results.map((result) => (result.op === "delete" ? [revision, result.deleted] : [revision])),
+  )}\n`;
+
+/** The answer to a batch of `count` reads. `rows` are those of the first keys. */
+export function rowsBody(rows: readonly (Row | null)[], count: number): Uint8Array {
+  const items: unknown[] = rows.map((row) => row && rowItem(row));
+  while (items.length < count) items.push(0);
+  const parts: Uint8Array[] = [Buffer.from(`${JSON.stringify(items)}\n`)];
+  for (const row of rows) if (row !== null) parts.push(row.value);
+  return Buffer.concat(parts);
+}
+
+function rowItem({ revision, createRevision, value, contentType, ttlMs }: Row): unknown[] {
+  const created = createRevision === revision ? 0 : createRevision;
+  const item = [revision, created, value.byteLength];
+  if (ttlMs !== undefined) return [...item, contentType, ttlMs];
+  return contentType === null ? item : [...item, contentType];
+}

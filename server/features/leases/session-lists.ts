@@ -1,0 +1,105 @@
+/**
+ * Lists of locks, elections and leases. They are hidden rows (`state-machine/hidden-rows.ts`). A list of queues takes one read
+ * for the names, and two for each queue: its first place, and the number of places. So a queue with many waiting clients costs
+ * no more than a short one. The queues are read one after the other, at or after the revision of the names.
+ */
+
+import type { Result } from "../../store/failure.ts";
+import type {
+  LeaseState,
+  ListedPart,
+  QueueKind,
+  QueueState,
+  SessionLists,
+} from "../../store/sessions.ts";
+import type { Store } from "../../store/store.ts";
+import { integerOfBytes } from "../../state/commands/integer.ts";
+import type { Index } from "../../raft/entry.ts";
+import { closedMark, tokenOfKey } from "../../api/access/token-table.ts";
+import {
+  isHidden,
+  leaseKey,
+  leaseOfKey,
+  queueNameOf,
+  queuePrefix,
+} from "../../state/keys/hidden-rows.ts";
+
+export class StoreSessionLists implements SessionLists {
+  readonly #store: Pick<Store, "list" | "count">;
+
+  readonly #keysOf: (lease: number) => Iterable<string>;
+
+  /** `keysOf` gives the keys that are attached to a lease, places in queues included. */
+  constructor(store: Pick<Store, "list" | "count">, keysOf: (lease: number) => Iterable<string>) {
+    this.#store = store;
+    this.#keysOf = keysOf;
+  }
+
+  async queues(kind: QueueKind, { prefix, after, limit }: ListedPart) {
+    const listed = await this.#store.list({
+      // Without its end, because names that begin with `prefix` continue.
+      prefix: queuePrefix(`${kind}/${prefix}`).slice(0, -1),
+      delimiter: "\0",
+      after: after === null ? null : queuePrefix(`${kind}/${after}`),
+      limit,
+    });
+    if (!listed.ok) return listed;
+    const { prefixes, revision, more } = listed;
+    const queues: QueueState[] = [];
+    for (const queue of prefixes) {
+      const state = await this.#stateOf(queue, revision);
+      if (!state.ok) return state;
+      // The last client may have left since the names were read.
+      if (state.queue !== null) queues.push(state.queue);
+    }
+    return {
+      ok: true,
+      queues,
+      more: more ? queueNameOf(prefixes.at(-1) ?? "") : null,
+      revision,
+    } as const;
+  }
+
+  async #stateOf(
+    prefix: string,
+    minRevision: Index,
+  ): Promise<Result<{ readonly queue: QueueState | null }>> {
+    const read = { prefix, level: "local", minRevision } as const;
+    const places = await this.#store.list({ ...read, limit: 1 });
+    if (!places.ok) return places;
+    const counted = await this.#store.count(read);
+    if (!counted.ok) return counted;
+    const [first] = places.rows;
+    if (first === undefined) return { ok: true, queue: null };
+    const { createRevision: token, lease, value } = first;
+    const waiting = Math.max(0, counted.count - 1);
+    return { ok: true, queue: { name: queueNameOf(prefix), token, lease, value, waiting } };
+  }
+
+  async leases({ after, limit }: Omit<ListedPart, "prefix">) {
+    const prefix = leaseKey("");
+    const from = after === null ? null : leaseKey(after);
+    const listed = await this.#store.list({ prefix, after: from, limit });
+    if (!listed.ok) return listed;
+    const { rows, more, revision } = listed;
+    const all = rows.map(({ key, value, ttlMs = 0 }): LeaseState => {
+      const id = leaseOfKey(key) ?? 0;
+      const attached = this.#attachedTo(id);
+      return { id, ttlMs: Number(integerOfBytes(value)), remainingMs: ttlMs, ...attached };
+    });
+    // Without this lease, a cluster that has no token would be open.
+    const leases = all.filter(({ accessToken }) => accessToken !== closedMark);
+    return { ok: true, leases, more: more ? String(all.at(-1)?.id) : null, revision } as const;
+  }
+
+  #attachedTo(lease: number): Pick<LeaseState, "keys" | "accessToken"> {
+    let keys = 0;
+    for (const key of this.#keysOf(lease)) {
+      const accessToken = tokenOfKey(key);
+      // A token has a lease of its own.
+      if (accessToken !== null) return { keys, accessToken };
+      if (!isHidden(key)) keys++;
+    }
+    return { keys };
+  }
+}

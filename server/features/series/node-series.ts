@@ -1,0 +1,201 @@
+/**
+ * The series of the node in this process. `add` checks the values and makes one log entry of them, and the state
+ * machine counts them on every node (`server/state/series/series.ts`). `read` asks for one series after the other, so
+ * that the node does its other work between them.
+ */
+
+import type { Query } from "../../state/commands/command.ts";
+import { prefixRange } from "../../state/commands/key-range.ts";
+import type {
+  SeriesCommand,
+  SeriesLevel,
+  SeriesPlan,
+  SeriesPoint,
+  SeriesResult,
+  SeriesValue,
+} from "../../state/commands/series.ts";
+import {
+  keptLevelsIn,
+  levels,
+  levelsKey,
+  type KeptLevel,
+} from "../../state/series/series-levels.ts";
+import { seriesKey, seriesNameOf } from "../../state/series/series-rows.ts";
+import type { Clock } from "../../ports.ts";
+import { assert } from "../../raft/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import type { QueryAnswer, ReadMeta, ReadOptions } from "../../store/options.ts";
+import {
+  seriesPointsDefault,
+  seriesReadMax,
+  type SeriesAnswer,
+  type SeriesNamesAnswer,
+  type SeriesPart,
+  type SeriesPort,
+  type SeriesReading,
+  type SeriesSelection,
+  type SeriesWrite,
+} from "../../store/series.ts";
+import {
+  wrongLevels,
+  wrongName,
+  wrongNames,
+  wrongPrefix,
+  wrongRange,
+  wrongSize,
+  wrongValues,
+} from "./checks.ts";
+import { planOf } from "./plan.ts";
+
+export interface NodeSeriesOptions {
+  readonly clock: Pick<Clock, "wallMs" | "after">;
+  readonly write: (
+    command: SeriesCommand,
+    options: SeriesWrite,
+  ) => Promise<Result<{ readonly result: SeriesResult }>>;
+  readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
+  /** Why the cluster cannot have series yet. Null if it can. */
+  readonly obstacle: () => Failure | null;
+}
+
+const hourMs = 3_600_000;
+/** Every cluster keeps values for at least this time. */
+const keptMsMin = Math.max(...levels.map((level) => level.keptMsMin));
+
+type KeptLevels = Result<
+  ReadMeta & { readonly levels: readonly KeptLevel[]; readonly revision: Index }
+>;
+
+export class NodeSeries implements SeriesPort {
+  readonly #options: NodeSeriesOptions;
+
+  constructor(options: NodeSeriesOptions) {
+    this.#options = options;
+  }
+
+  async add(given: readonly SeriesValue[], options: SeriesWrite = {}) {
+    const nowMs = this.#options.clock.wallMs();
+    const values = given.some(isRelative) ? given.map((value) => withTime(value, nowMs)) : given;
+    const isOld = values.some(({ timeMs }) => timeMs !== null && timeMs <= nowMs - keptMsMin);
+    const kept = isOld ? await this.levels() : null;
+    if (kept?.ok === false) return { ...kept, outcome: "not_applied" } as const;
+    const keptMs = Math.max(keptMsMin, ...(kept?.levels ?? []).map((level) => level.keptMs));
+    const clock = { nowMs, oldestMs: nowMs - keptMs };
+    const failure = wrongValues(values, clock) ?? this.#options.obstacle();
+    if (failure !== null) return { ...failure, outcome: "not_applied" } as const;
+    const answer = await this.#options.write({ op: "add", nowMs, values }, options);
+    if (!answer.ok) return answer;
+    return { ok: true, added: values.length, revision: answer.result.revision } as const;
+  }
+
+  async remove(selection: SeriesSelection, options: Pick<SeriesWrite, "signal"> = {}) {
+    const isPrefix = "prefix" in selection;
+    const name = isPrefix ? selection.prefix : selection.name;
+    const wrong = isPrefix ? wrongPrefix(name) : wrongName(name, "name");
+    const failure = wrong ?? this.#options.obstacle();
+    if (failure !== null) return { ...failure, outcome: "not_applied" } as const;
+    for (let deleted = 0; ;) {
+      const answer = await this.#options.write({ op: "delete", name, isPrefix }, options);
+      if (!answer.ok) return deleted === 0 ? answer : { ...answer, outcome: "unknown" as const };
+      const { more, revision, deleted: count } = answer.result;
+      deleted += count;
+      if (!more) return { ok: true, deleted, revision } as const;
+    }
+  }
+
+  async levels(options: ReadOptions = {}): Promise<KeptLevels> {
+    const found = await this.#options.read({ type: "get", key: levelsKey }, options);
+    if (!found.ok) return found;
+    const { answer, meta, revision } = found;
+    assert(answer.type === "get", "the result is that of a get");
+    return { ok: true, ...meta, levels: keptLevelsIn(answer.row), revision };
+  }
+
+  async lengthen(asked: readonly SeriesLevel[], options: Pick<SeriesWrite, "signal"> = {}) {
+    const kept = await this.levels();
+    const failure = kept.ok ? (wrongLevels(asked, kept.levels) ?? this.#options.obstacle()) : kept;
+    if (failure !== null) return { ...failure, outcome: "not_applied" } as const;
+    const answer = await this.#options.write({ op: "lengthen", levels: asked }, options);
+    return answer.ok ? ({ ok: true, revision: answer.result.revision } as const) : answer;
+  }
+
+  async names({ prefix, after, limit, ...options }: SeriesPart): Promise<SeriesNamesAnswer> {
+    const wrong = wrongPrefix(prefix);
+    if (wrong !== null) return wrong;
+    const query = {
+      type: "list",
+      range: prefixRange(seriesKey(prefix)),
+      after: after === null ? null : seriesKey(after),
+      ...{ reverse: false, limit, keysOnly: true, bytesMax: Infinity, groups: null },
+    } as const;
+    const found = await this.#options.read(query, options);
+    if (!found.ok) return found;
+    const { answer, meta, revision } = found;
+    assert(answer.type === "list", "the result is that of a list");
+    const names = answer.rows.map(({ key }) => seriesNameOf(key));
+    return { ok: true, ...meta, names, more: answer.more, revision };
+  }
+
+  async read({ names, prefix = "", ...asked }: SeriesReading): Promise<SeriesAnswer> {
+    const nowMs = this.#options.clock.wallMs();
+    const { from = -hourMs, to = 0, points = seriesPointsDefault, ...options } = asked;
+    const [fromMs, endMs] = [timeOf(from, nowMs), timeOf(to, nowMs)];
+    // "Up to now" includes this millisecond, and so does a question about one moment.
+    const toMs = to === 0 || endMs === fromMs ? endMs + 1 : endMs;
+    const range = { fromMs, toMs, nowMs, points };
+    const wrong = wrongRange(range) ?? (names === undefined ? null : wrongNames(names));
+    if (wrong !== null) return wrong;
+    const seen = await this.levels(options);
+    if (!seen.ok) return seen;
+    const plan = planOf(range, seen.levels);
+    if (names !== undefined) return this.#readAll({ names, points, seen }, plan);
+    const part = { prefix, after: null, limit: seriesReadMax, ...afterFirst };
+    const found = await this.names(part);
+    if (!found.ok) return found;
+    const detail = `more than ${seriesReadMax} series begin with it; use a longer prefix`;
+    if (found.more) return badRequest(detail, "prefix");
+    return this.#readAll({ names: found.names, points, seen }, plan);
+  }
+
+  async #readAll({ names, points, seen }: AskedSeries, plan: SeriesPlan) {
+    const wrong = wrongSize(names.length, points);
+    if (wrong !== null) return wrong;
+    const series: [string, readonly SeriesPoint[] | null][] = [];
+    const events: string[] = [];
+    for (const name of names) {
+      if (series.length > 0) await this.#yield();
+      const found = await this.#options.read({ type: "series", name, ...plan }, afterFirst);
+      if (!found.ok) return found;
+      assert(found.answer.type === "series", "the result is that of a series");
+      const { points: buckets, isCount } = found.answer;
+      series.push([name, buckets]);
+      if (isCount) events.push(name);
+    }
+    const { level, ageMs, revision } = seen;
+    const { fromMs, toMs, stepMs } = plan;
+    const meta = ageMs === undefined ? { level } : { level, ageMs };
+    return { ok: true, ...meta, fromMs, toMs, stepMs, series, events, revision } as const;
+  }
+
+  #yield(): Promise<void> {
+    return new Promise((resolve) => this.#options.clock.after(0, resolve));
+  }
+}
+
+interface AskedSeries {
+  readonly names: readonly string[];
+  readonly points: number;
+  /** The answer to the first read, which says how recent all of them are. */
+  readonly seen: ReadMeta & { readonly revision: Index };
+}
+
+/** After the first read of a request, this node is recent enough for the others. */
+const afterFirst = { level: "local" } as const;
+
+const timeOf = (time: number, nowMs: number): number => (time > 0 ? time : nowMs + time);
+
+const isRelative = ({ timeMs }: SeriesValue): boolean => timeMs !== null && timeMs <= 0;
+
+const withTime = (value: SeriesValue, nowMs: number): SeriesValue =>
+  value.timeMs === null ? value : { ...value, timeMs: timeOf(value.timeMs, nowMs) };

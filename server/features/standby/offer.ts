@@ -1,0 +1,122 @@
+/** What a running node offers to its standbys, as the contract describes it (`store/standby.ts`). */
+
+import type { Clock, SnapshotStore } from "../../ports.ts";
+import type { Node } from "../../replica/loop/node.ts";
+import { memberInfos } from "../../replica/requests/status.ts";
+import { index, type Index } from "../../raft/entry.ts";
+import type { LogReader } from "../../raft/log-view.ts";
+import type { Failure, Result } from "../../store/failure.ts";
+import type {
+  FollowerChange,
+  FollowRequest,
+  FollowerInfo,
+  SourceInfo,
+  SourcePort,
+} from "../../store/standby.ts";
+import type { Watches } from "../../replica/watch/watches.ts";
+import { Followers } from "./followers.ts";
+import { streamBodyOf } from "./stream-body.ts";
+
+/** The running node, and the files that its standbys get. */
+export interface OfferedNode {
+  readonly node: Node;
+  readonly watches: Pick<Watches, "whenApplied">;
+  readonly log: LogReader;
+  /** Snapshots for standbys alone. Snapshots for members are in another place. */
+  readonly copies: SnapshotStore;
+}
+
+export interface OfferOptions {
+  readonly clock: Clock;
+  /** Null before the cluster has formed. */
+  readonly running: () => OfferedNode | null;
+  /** Called when reading the log has failed. */
+  readonly failed?: (error: unknown) => void;
+  readonly clusterId: () => string | null;
+  readonly asksForTokens: () => boolean;
+  readonly usesHttps: () => boolean;
+  /** The data directories through which the entries come: that of this node, and those that it follows. */
+  readonly directories: () => readonly string[];
+  readonly origin: () => SourceInfo["origin"];
+}
+
+const noLeader: Failure = {
+  ok: false,
+  code: "no_leader",
+  detail: "there is no leader, so this node cannot tell what the newest entry is; try again",
+};
+
+export class Offer implements SourcePort {
+  readonly #options: OfferOptions;
+  readonly #followers: Followers;
+
+  constructor(options: OfferOptions) {
+    const { clock, running } = options;
+    this.#options = options;
+    this.#followers = new Followers({
+      clock,
+      source: () => {
+        const offered = running();
+        if (offered === null) return null;
+        const { node, watches, log, copies } = offered;
+        const whenApplied = watches.whenApplied.bind(watches);
+        return { machine: node.machine, log, copies, whenApplied, failed: options.failed };
+      },
+    });
+  }
+
+  async source(isNewest: boolean): Promise<Result<{ readonly source: SourceInfo }>> {
+    const { running, clusterId, directories, origin, asksForTokens, usesHttps } = this.#options;
+    const node = running()?.node;
+    const isLeader = node?.leadership.role === "leader";
+    const common = {
+      ...{ clusterId: clusterId(), directories: directories(), origin: origin() },
+      ...{ asksForTokens: asksForTokens(), https: usesHttps(), isLeader },
+    };
+    // A node that was told to follow itself has to learn it from this answer.
+    if (!node) return { ok: true, source: { ...common, revision: index(0), members: [] } };
+    if (isNewest && !(await new Promise((resolve) => node.read(({ ok }) => resolve(ok)))))
+      return noLeader;
+    const members = memberInfos(node.configurations.committed);
+    return { ok: true, source: { ...common, revision: node.appliedIndex, members } };
+  }
+
+  async follow(
+    asked: FollowRequest,
+  ): Promise<Result<{ readonly body: ReadableStream<Uint8Array> }>> {
+    const started =
+      asked.kind === "entries"
+        ? this.#followers.entries({ index: asked.after, term: asked.term }, asked)
+        : this.#followers.copy(asked.part, asked);
+    return started.ok ? { ok: true, body: streamBodyOf(started.stream) } : started;
+  }
+
+  async followers(): Promise<Result<{ readonly followers: readonly FollowerInfo[] }>> {
+    return { ok: true, followers: this.list };
+  }
+
+  async changeFollower(
+    change: FollowerChange,
+  ): Promise<Result<{ readonly followers: readonly FollowerInfo[] }>> {
+    return this.#followers.change(change);
+  }
+
+  get list(): readonly FollowerInfo[] {
+    return this.#followers.list;
+  }
+
+  /** Bytes of entries and copies that standbys were sent since the start. */
+  get sentBytes(): number {
+    return this.#followers.sentBytes;
+  }
+
+  /** The last entry that every standby has. The log should keep later ones. Null without standbys. */
+  get keptIndex(): Index | null {
+    return this.#followers.keptIndex;
+  }
+
+  /** Ends all streams, because the node stops or replaces its files. */
+  end(): void {
+    this.#followers.endAll("the node stops, or replaces its files");
+  }
+}

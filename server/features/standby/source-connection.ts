@@ -1,0 +1,41 @@
+/** The state of the connection of a standby to its source. */
+
+import type { SnapshotOffer } from "../../peer-message.ts";
+import type { SourceStream } from "./source.ts";
+
+export interface SourceConnection {
+  readonly kind: "entries" | "copy";
+  readonly address: string;
+  /** Null while it is being opened. */
+  stream: SourceStream | null;
+  isReading: boolean;
+  /** Time from which the silence of the source is counted. */
+  waitsSinceMs: number;
+  /** The offer of the copy; null before it has arrived. */
+  offer: SnapshotOffer | null;
+  /** The node has said from where it needs the copy. */
+  isTaken: boolean;
+  /** Position in the file of the copy up to which it has arrived. */
+  offset: number;
+}
+
+/** The source sends something in each second. */
+const silenceMs = 10_000;
+/** A node of the source that has lost the others continues to send, but gets no new entries. */
+const unansweredMsMax = 30_000;
+
+/** Returns why this connection is of no use any longer. Otherwise null. */
+export function connectionFailure(
+  { address, isReading, kind, waitsSinceMs }: SourceConnection,
+  { nowMs, unansweredMs }: { readonly nowMs: number; readonly unansweredMs: number },
+): string | null {
+  if (isReading && nowMs - waitsSinceMs >= silenceMs)
+    return `${address} has sent nothing for ${silenceMs / 1000} s`;
+  if (kind === "entries" && unansweredMs >= unansweredMsMax)
+    return `${address} has not known the newest entry of its cluster for ${unansweredMsMax / 1000} s`;
+  return null;
+}
+
+/** Whether the node has to answer before more of a copy is read, or everything has arrived. */
+export const isWaiting = ({ offer, isTaken, offset }: SourceConnection): boolean =>
+  offer !== null && (!isTaken || offset === offer.bytes);

@@ -1,0 +1,44 @@
+/** What a standby needs from the program around it, and what it tells about itself. */
+
+import type { PeerMessage } from "../../peer-message.ts";
+import type { Clock } from "../../ports.ts";
+import type { Index, NodeId } from "../../raft/entry.ts";
+import type { LogReader } from "../../raft/log-view.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
+import type { StandbyState } from "../../store/standby.ts";
+import type { Source } from "./source.ts";
+
+/** The node that follows, and its files. */
+export interface FollowingNode {
+  receive(from: NodeId, message: PeerMessage, incarnation: string): void;
+  readonly leadership: { readonly term: number };
+  readonly info: { readonly commitIndex: Index };
+  readonly machine: Pick<StateMachine, "applied" | "entryChainMark" | "stateMark">;
+}
+
+export interface StandbyOptions {
+  readonly clock: Clock;
+  readonly source: Source;
+  /** The addresses of the source, at least one. The members that this node learns from the log are among them. */
+  readonly addresses: () => readonly string[];
+  /** Null while damaged files are replaced. */
+  readonly node: () => { readonly node: FollowingNode; readonly log: LogReader } | null;
+  /** The state of this node differs from that of the source. */
+  readonly differs: (detail: string) => void;
+  /** The features that this version knows. Default: `knownFeatures`. */
+  readonly features?: readonly string[];
+  readonly log: { info(text: string): void; warn(text: string): void };
+}
+
+export interface StandbyStatus {
+  readonly state: StandbyState;
+  /** The address of the source that is used, or that is tried next. */
+  readonly source: string;
+  /** Why the last connection ended; null while there is one. */
+  readonly problem: string | null;
+  /** The newest entry of the source that this node has heard of. */
+  readonly sourceIndex: Index;
+  readonly appliedIndex: Index;
+  readonly receivedBytes: number;
+  readonly copies: number;
+}

@@ -1,0 +1,238 @@
+/**
+ * Applies committed entries to the state machine, and brings the state to disk:
+ *
+ *   1. apply        changes rows in memory; reads see them at once
+ *   2. flush        writes the changed rows to SQLite, in one transaction
+ *   3. checkpoint   makes what was flushed survive a power loss, so that the log can be compacted
+ *
+ * Flushes are rare, because a key that is written often is then stored once. Flushes and checkpoints run in
+ * small parts between other work. If the disk is full, applied rows stay in memory, up to a limit; beyond the
+ * limit no more entries are applied until the disk has space.
+ */
+
+import type { DiskMonitor } from "./disk-monitor.ts";
+import type { AppliedMarks } from "./replica-comparison.ts";
+import type { Limits } from "../../limits.ts";
+import { must } from "../../raft/assert.ts";
+import type { LogEntry, Index } from "../../raft/entry.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { CommandResult } from "../../state/commands/command.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
+
+export interface ApplierOptions {
+  readonly machine: StateMachine;
+  readonly raft: Raft;
+  readonly limits: Limits;
+  readonly disk: DiskMonitor;
+  readonly marks: AppliedMarks;
+  readonly answer: (
+    entries: readonly LogEntry[],
+    results: readonly (CommandResult | null)[],
+  ) => void;
+  /** Called after a checkpoint: the state on disk includes every entry up to `index`. */
+  readonly synced: (index: Index) => void;
+}
+
+/** Maximum batches in one turn, so that other work does not wait for all entries after a restart. */
+const batchesMax = 4;
+
+/**
+ * Maximum rows changed in one turn; a single entry may change more. A limit in bytes would not do, because an entry of
+ * a few bytes may expire 400 rows.
+ */
+const turnRowsMax = 1_000;
+
+/** While the disk is nearly full, checkpoints are this part of their usual size. */
+const shortCheckpointPart = 1 / 8;
+
+/**
+ * A follower stops applying when this many times `checkpointBytes` are unsynced. Otherwise a checkpoint would
+ * never end on a node that applies faster than its disk syncs.
+ */
+const unsyncedFactorMax = 8;
+
+/** While the disk is full, at most this many times `flushBytes` of applied entries stay in memory. */
+const heldFactorMax = 2;
+
+/** Parts of a flush in one tick: few while entries are applied, more while the node is quiet. */
+const tickPartsMax = 16;
+const quietPartsMax = 64;
+
+export class Applier {
+  readonly #options: ApplierOptions;
+  /** The disk is full: neither flushes nor checkpoints run until `resume`. */
+  #isPaused = false;
+  /** No entry was applied since the last tick. */
+  #isQuiet = true;
+  /** Entries that were read from the log and are not applied yet. */
+  #left: readonly LogEntry[] = [];
+  /** The last flush found the disk full, so it must be repeated. */
+  #owesFlush = false;
+  /** A checkpoint was requested, or the last one found the disk full. */
+  #owesCheckpoint = false;
+  /** A checkpoint is under way. */
+  #isSyncing = false;
+  /** Bytes that the state's file no longer uses. The next checkpoint truncates the file by them. */
+  #shrunkBytes = 0;
+  #nowMs = 0;
+  /** End of the last flush, by the monotonic clock. */
+  #flushedMs = -Infinity;
+
+  constructor(options: ApplierOptions) {
+    this.#options = options;
+  }
+
+  /** The disk is full, and so is the memory for applied entries. */
+  get #isHeldUp(): boolean {
+    const { machine, limits } = this.#options;
+    return this.#isPaused && machine.unflushedBytes >= heldFactorMax * limits.flushBytes;
+  }
+
+  /** Called when the disk may have space again. */
+  resume(): void {
+    this.#isPaused = false;
+  }
+
+  /** Requests a checkpoint soon, even if little has changed. */
+  wantCheckpoint(): void {
+    this.#owesCheckpoint = true;
+  }
+
+  /** Applies committed entries. Returns "more" if some are left for the next turn. */
+  run(): "more" | "done" {
+    const { raft, limits } = this.#options;
+    let rows = 0;
+    for (let batch = 0; batch < batchesMax && rows < turnRowsMax && !this.#isHeldUp; batch++) {
+      if (this.#isFarAhead) return "done";
+      const entries = this.#nextEntries();
+      if (entries.length === 0) break;
+      const applied = this.#apply(entries, turnRowsMax - rows);
+      rows += applied.rows;
+      this.#left = entries.slice(applied.count);
+      // Flush more rows than were changed. Otherwise the flush would never end.
+      this.#flush(Math.max(limits.flushRows, 2 * applied.rows));
+    }
+    if (this.#isHeldUp) return "done";
+    const { appliedIndex, commitIndex, stableIndex } = raft.log;
+    return appliedIndex < Math.min(commitIndex, stableIndex) ? "more" : "done";
+  }
+
+  #nextEntries(): readonly LogEntry[] {
+    const { raft, limits } = this.#options;
+    const { appliedIndex, pendingSnapshot } = raft.log;
+    const isNext = pendingSnapshot === null && this.#left[0]?.index === appliedIndex + 1;
+    return isNext ? this.#left : raft.toApply(limits.applyBytesMax);
+  }
+
+  /** Applies at least one entry, and more until about `rowsMax` rows are changed. */
+  #apply(entries: readonly LogEntry[], rowsMax: number): { count: number; rows: number } {
+    const { machine, marks, raft, answer } = this.#options;
+    const results: (CommandResult | null)[] = [];
+    let rows = 0;
+    while (results.length < entries.length && rows < rowsMax) {
+      const result = machine.apply(must(entries[results.length], "an entry is left"));
+      marks.note(machine);
+      results.push(result);
+      rows += rowsOf(result);
+    }
+    this.#isQuiet = false;
+    const count = results.length;
+    raft.applied(must(entries[count - 1], "an entry was applied").index);
+    answer(entries.slice(0, count), results);
+    return { count, rows };
+  }
+
+  tick(nowMs: number): void {
+    const { limits, machine } = this.#options;
+    this.#nowMs = nowMs;
+    if (this.#isSyncing && !this.#isPaused) this.#checkpoint();
+    const partsMax = this.#isQuiet ? quietPartsMax : tickPartsMax;
+    this.#isQuiet = true;
+    for (let part = 0; part < partsMax; part++) {
+      this.#flush(limits.flushRows);
+      if (!machine.isFlushing) break;
+    }
+    this.#shrink();
+  }
+
+  /** Returns the space of deleted rows to the disk, in small steps. A checkpoint then truncates the file. */
+  #shrink(): void {
+    const { machine, limits } = this.#options;
+    if (this.#isPaused || this.#isSyncing || machine.isFlushing) return;
+    const bytes = machine.shrinkSome(limits.shrinkTickBytes);
+    this.#shrunkBytes += bytes;
+    const isDue = bytes === 0 ? this.#shrunkBytes > 0 : this.#shrunkBytes >= limits.shrinkBytes;
+    if (!isDue) return;
+    this.#shrunkBytes = 0;
+    this.#owesCheckpoint = true;
+  }
+
+  /** Continues the flush that is under way, or starts one if it is due. */
+  #flush(rowsMax: number): void {
+    const { machine, disk, limits } = this.#options;
+    if (this.#isPaused || this.#isSyncing) return;
+    if (!machine.isFlushing) {
+      // Scattered rows share no pages, so one checkpoint for several flushes would save nothing.
+      const isScattered = machine.scatteredPages(limits.flushBytes) >= limits.flushPages;
+      if (isScattered) this.#owesCheckpoint = true;
+      if (!this.#isFlushDue()) return;
+    }
+    let outcome = machine.flushSome(rowsMax);
+    while (outcome === "full" && disk.foundFull("state")) outcome = machine.flushSome(rowsMax);
+    this.#owesFlush = outcome === "full";
+    this.#isPaused = outcome === "full";
+    if (outcome !== "done") return;
+    disk.foundRoom("state");
+    this.#flushedMs = this.#nowMs;
+    // At half of the limit, because the next flush would exceed it by far.
+    if (this.#owesCheckpoint || machine.unsyncedBytes >= this.#checkpointBytes / 2)
+      this.#checkpoint();
+  }
+
+  #isFlushDue(): boolean {
+    const { machine, limits } = this.#options;
+    return (
+      this.#owesFlush ||
+      this.#owesCheckpoint ||
+      machine.unflushedBytes >= limits.flushBytes ||
+      machine.unsyncedBytes >= this.#checkpointBytes ||
+      this.#nowMs - this.#flushedMs >= limits.flushMs
+    );
+  }
+
+  /** On a follower: too much is unsynced, so the checkpoint goes first. A leader's clients would have to wait. */
+  get #isFarAhead(): boolean {
+    const { machine, limits, raft } = this.#options;
+    if (!this.#isSyncing || raft.role.kind === "leader") return false;
+    if (machine.unflushedBytes < limits.flushBytes) return false;
+    return machine.unsyncedBytes >= unsyncedFactorMax * limits.checkpointBytes;
+  }
+
+  get #checkpointBytes(): number {
+    const { disk, limits } = this.#options;
+    return limits.checkpointBytes * (disk.own === "ok" ? 1 : shortCheckpointPart);
+  }
+
+  /** Continues the checkpoint that is under way, or starts one. */
+  #checkpoint(): void {
+    const { machine, disk, synced } = this.#options;
+    let outcome = machine.syncSome(disk.own === "ok");
+    while (outcome === "full" && disk.foundFull("checkpoint")) outcome = machine.syncSome(false);
+    this.#isSyncing = outcome === "more";
+    if (outcome === "more") return;
+    // After "full" no flush may run: it would only make the next checkpoint larger.
+    this.#owesCheckpoint = outcome === "full";
+    this.#isPaused = outcome === "full";
+    if (outcome === "full") return;
+    disk.foundRoom("checkpoint");
+    synced(outcome);
+  }
+}
+
+function rowsOf(result: CommandResult | null): number {
+  if (result?.op === "expired") return 1 + result.keys.length;
+  if (result?.op !== "transaction") return 1;
+  let rows = 1 + result.results.length;
+  for (const each of result.results) if ("deleted" in each) rows += each.deleted;
+  return rows;
+}

@@ -1,0 +1,41 @@
+/** Starts the Raft core from what is on this node's disk. */
+
+import { raftLimits } from "../../limits.ts";
+import { featureSurvey, withAgreedFeatures } from "../members/features.ts";
+import { Raft, type RaftOptions } from "../../raft/raft.ts";
+import type { NodeOptions } from "./node-options.ts";
+
+export function createRaft(options: NodeOptions): Raft {
+  const { self, incarnation, limits, log, hardState, machine, random, repairs, warn } = options;
+  const configuration = machine.applied.configuration ?? options.formed;
+  return new Raft({
+    self,
+    incarnation,
+    configuration,
+    // Asked only while the log is empty, so `configuration` is still the newest one.
+    firstConfiguration: () => withAgreedFeatures(configuration, featureSurvey(options)),
+    hardState: hardState.current,
+    reader: log,
+    appliedIndex: machine.applied.appliedIndex,
+    random: () => random.fraction(),
+    ...raftLimits(limits),
+    appliedTimeMs: () => machine.applied.appliedTimeMs,
+    onImpossibleMessage: warnOfConflicts(warn),
+    startId: Math.floor(random.fraction() * 2 ** 48),
+    isRecovering: repairs.current.log !== null,
+  });
+}
+
+/** Warns when a message contradicts what this node knows to be true. Each warning is logged once. */
+function warnOfConflicts(
+  warn: (text: string) => void,
+): Required<RaftOptions>["onImpossibleMessage"] {
+  // The members, the types of messages and the possible claims limit how many texts there are.
+  const warned = new Set<string>();
+  return (from, { type }, claim) => {
+    const text = `rejected a message of node ${from}: its ${type} contradicts that ${claim}`;
+    if (warned.has(text)) return;
+    warned.add(text);
+    warn(text);
+  };
+}

@@ -1,0 +1,206 @@
+/**
+ * Watches the free space on this node's disk and, on the leader, on the disks of the other voters. The leader
+ * rejects writes while any voter has too little space, because every voter has to store what is committed.
+ *
+ *   - ok     writes are accepted
+ *   - low    less is free than the watermark: only commands that free space are accepted, such as deletes
+ *   - full   something could not be written: every command is rejected
+ *
+ * A part of the disk is reserved. It is released when the disk is full, so that the node can still write what
+ * frees space: a delete, a checkpoint.
+ */
+
+import type { Limits } from "../../limits.ts";
+import type { Room } from "../../peer-message.ts";
+import type { DiskSpace } from "../../ports.ts";
+import { assert, unreachable } from "../../raft/assert.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
+import type { MachineNumber } from "../../state/commands/command-header.ts";
+import { machines } from "../../state/machines.ts";
+
+export interface DiskMonitorOptions {
+  readonly self: NodeId;
+  readonly space: DiskSpace;
+  readonly limits: Limits;
+  readonly machine: Pick<StateMachine, "stateBytes" | "unsyncedBytes" | "reusableBytes">;
+  readonly warn: (text: string) => void;
+}
+
+/**
+ * What the node writes. After a write that found the disk full, only a successful write of the same kind shows that
+ * the disk has space for it.
+ */
+export type DiskUse = "log" | "state" | "checkpoint" | "note";
+
+/** The watermark and the reserve are at most these parts of the whole disk. */
+const watermarkPart = 1 / 8;
+const reservePart = 1 / 32;
+/** To end `low`, this many times the watermark must be free. Otherwise the node would switch back and forth. */
+const easedFactor = 1.25;
+
+/** The free space is measured again after this many written bytes. */
+const measureBytes = 256 << 10;
+
+const worse = (a: Room, b: Room): Room => (rank(a) < rank(b) ? b : a);
+
+function rank(room: Room): number {
+  switch (room) {
+    case "ok":
+      return 0;
+    case "low":
+      return 1;
+    case "full":
+      return 2;
+    default:
+      return unreachable(room);
+  }
+}
+
+export class DiskMonitor {
+  readonly #options: DiskMonitorOptions;
+  /** The last report of each member, with the monotonic time of its arrival. */
+  readonly #reports = new Map<NodeId, { readonly room: Room; readonly atMs: number }>();
+  #freeBytes = 0;
+  #neededBytes = 0;
+  /** Bytes written since the last measurement. */
+  #wroteBytes = 0;
+  #isLow = false;
+  /** The kinds that found the disk full and have not been written since. */
+  readonly #full = new Set<DiskUse>();
+  #checkedMs = -Infinity;
+
+  constructor(options: DiskMonitorOptions) {
+    this.#options = options;
+    this.#measure();
+  }
+
+  get freeBytes(): number {
+    return this.#freeBytes;
+  }
+
+  /** Free space below which writes are rejected. */
+  get neededBytes(): number {
+    return this.#neededBytes;
+  }
+
+  /** The space on this node's own disk. */
+  get own(): Room {
+    if (this.#full.size > 0) return "full";
+    return this.#isLow ? "low" : "ok";
+  }
+
+  /** Measures the free space every `diskCheckMs`. Returns whether it did. */
+  tick(nowMs: number): boolean {
+    if (nowMs - this.#checkedMs < this.#options.limits.diskCheckMs) return false;
+    this.#checkedMs = nowMs;
+    const before = this.own;
+    this.#measure();
+    this.#logChange(before);
+    return true;
+  }
+
+  /** Counts written bytes. Many in a short time may fill the disk before the next tick measures it. */
+  wrote(bytes: number): void {
+    this.#wroteBytes += bytes;
+    if (this.#wroteBytes < measureBytes) return;
+    const before = this.own;
+    this.#measure();
+    this.#logChange(before);
+  }
+
+  /** Called when a write found the disk full. Returns true if the reserve was released: retry at once. */
+  foundFull(use: DiskUse): boolean {
+    if (this.#options.space.release()) return true;
+    const before = this.own;
+    this.#full.add(use);
+    this.#measure();
+    this.#logChange(before);
+    return false;
+  }
+
+  /** Called after a successful write. */
+  foundRoom(use: DiskUse): void {
+    const before = this.own;
+    if (this.#full.delete(use)) this.#logChange(before);
+  }
+
+  /** Called on the leader with the report of another member. */
+  report(from: NodeId, room: Room, nowMs: number): void {
+    this.#reports.set(from, { room, atMs: nowMs });
+  }
+
+  /**
+   * Returns a function that tells whether a command must be rejected because a voter has too little space.
+   * Null if every command is accepted.
+   */
+  rejectionRule(
+    voters: readonly NodeId[],
+    nowMs: number,
+  ): ((command: Uint8Array, machine: MachineNumber) => boolean) | null {
+    const room = this.#worstAmong(voters, nowMs);
+    switch (room) {
+      case "ok":
+        return null;
+      case "low":
+        return (command, machine) => machines[machine].takesRoom(command);
+      case "full":
+        return () => true;
+      default:
+        return unreachable(room);
+    }
+  }
+
+  /** The least space that this node or one of `voters` has reported. Old reports do not count. */
+  #worstAmong(voters: readonly NodeId[], nowMs: number): Room {
+    const oldestMs = nowMs - this.#options.limits.leaderlessHoldMs;
+    let room = this.own;
+    for (const [id, report] of this.#reports) {
+      if (report.atMs < oldestMs) this.#reports.delete(id);
+      else if (voters.includes(id)) room = worse(room, report.room);
+    }
+    return room;
+  }
+
+  #measure(): void {
+    const { space, limits, machine } = this.#options;
+    this.#wroteBytes = 0;
+    const { freeBytes, totalBytes } = space.measure();
+    assert(freeBytes >= 0 && totalBytes >= 0, "a disk has a size");
+    this.#freeBytes = freeBytes;
+    const kept = Math.max(limits.diskFreeBytesMin, machine.stateBytes);
+    const watermark = Math.min(kept, totalBytes * watermarkPart);
+    this.#neededBytes = watermark;
+    const needed = this.#isLow ? watermark * easedFactor : watermark;
+    // The next checkpoint writes `unsyncedBytes` to the state's file. That file reuses the space of deleted
+    // rows, but the Raft log and the checkpoint need free space outside of it.
+    const left = freeBytes - machine.unsyncedBytes;
+    this.#isLow = left + machine.reusableBytes < needed || left < needed / 2;
+    const reserve = Math.min(limits.diskReserveBytes, totalBytes * reservePart);
+    if (this.#full.size === 0 && freeBytes >= 2 * reserve) space.reserve(Math.floor(reserve));
+  }
+
+  #logChange(before: Room): void {
+    const { own } = this;
+    if (own === before) return;
+    const free = `${Math.floor(this.#freeBytes / 1024)} KiB free`;
+    const { warn } = this.#options;
+    switch (own) {
+      case "ok":
+        warn(`the disk has space again (${free}): the node accepts writes`);
+        break;
+      case "low":
+        warn(
+          `the disk is nearly full (${free}): the node rejects writes, but not deletes and reads`,
+        );
+        break;
+      case "full":
+        warn(
+          `the disk is full (${free}): the node writes nothing until there is space; delete other files`,
+        );
+        break;
+      default:
+        unreachable(own);
+    }
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * Expires keys. A key expires at a time of the log, not of a clock, so that all replicas remove it at the same
+ * entry. When a key is due, the leader proposes an `expire` command: its time stamp makes the state machine
+ * remove what is due, at most `expiredPerEntry` rows.
+ *
+ * While many keys are due, several such entries are under way together and share disk syncs and messages. Other
+ * requests wait for such a round, so the number of its entries adapts to keep it short. The next round starts
+ * with a tick, which gives slow followers time to catch up.
+ */
+
+import type { LogTime } from "./log-time.ts";
+import type { PendingWrites } from "./pending-writes.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { encodeCommand } from "../../state/commands/command-codec.ts";
+import { expiredPerEntry } from "../../state/keys/deadlines.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
+
+/** While any key has a TTL, the log gets a time stamp this often. The next leader continues from it. */
+const stampEveryMs = 1_000;
+
+const command = encodeCommand({ op: "expire" });
+
+export interface ExpiryOptions {
+  readonly machine: StateMachine;
+  readonly raft: Raft;
+  readonly writes: PendingWrites;
+  readonly logTime: LogTime;
+  readonly nowMs: () => number;
+  /** Called when a command was added to `writes`. */
+  readonly added: () => void;
+}
+
+/** Maximum entries in one round. */
+const roundMax = 5;
+/** A faster round gets one more entry next time. */
+const fastRoundMs = 25;
+/** A slower round gets one entry less next time. */
+const slowRoundMs = 40;
+
+export class Expiry {
+  readonly #options: ExpiryOptions;
+  #underWay = 0;
+  /** Current maximum of entries in a round. It starts again at one when a round has removed everything that was due. */
+  #roundMax = 1;
+  #roundBeganMs = 0;
+  /** Every entry of the round that is applied has removed as many rows as it may. So more are due. */
+  #isFull = false;
+
+  constructor(options: ExpiryOptions) {
+    this.#options = options;
+  }
+
+  tick(): void {
+    if (this.#underWay > 0) return;
+    if (!this.#isFull) this.#roundMax = 1;
+    this.#isFull = true;
+    this.#roundBeganMs = this.#options.nowMs();
+    while (this.#underWay < this.#roundMax && this.#isDue() && this.#propose());
+    if (this.#underWay === 0) this.#isFull = false;
+  }
+
+  #isDue(): boolean {
+    const { machine, raft, logTime } = this.#options;
+    const { nextDeadlineMs } = machine;
+    const { role } = raft;
+    if (nextDeadlineMs === null) return false;
+    if (role.kind !== "leader" || role.transfer !== null) return false;
+    const timeMs = logTime.nowMs(role.logTimeMs);
+    // Times are whole milliseconds. A key expires after its last millisecond, not during it.
+    return nextDeadlineMs < timeMs || timeMs - machine.applied.appliedTimeMs >= stampEveryMs;
+  }
+
+  #propose(): boolean {
+    const { writes, nowMs, added } = this.#options;
+    const isAdded = writes.add(command, nowMs(), (answer) => {
+      this.#underWay--;
+      const keys = answer.ok && answer.result.op === "expired" ? answer.result.keys : [];
+      this.#isFull &&= keys.length >= expiredPerEntry;
+      if (this.#underWay === 0 && this.#isFull) this.#adapt();
+    });
+    if (!isAdded) return false;
+    this.#underWay++;
+    added();
+    return true;
+  }
+
+  #adapt(): void {
+    const tookMs = this.#options.nowMs() - this.#roundBeganMs;
+    if (tookMs < fastRoundMs) this.#roundMax = Math.min(roundMax, this.#roundMax + 1);
+    else if (tookMs > slowRoundMs) this.#roundMax = Math.max(1, this.#roundMax - 1);
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * What a node reports about itself. `NodeInfo` shows its present state: positions in the log, the age of the
+ * state, the disk, damage. `NodeMeasures` collects durations and counts while the node runs, for `/metrics`.
+ */
+
+import { Histogram } from "../../histogram.ts";
+import type { Room } from "../../peer-message.ts";
+import type { Repairs, RepairStore } from "../../ports.ts";
+import type { Index, NodeId } from "../../raft/entry.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Maintenance } from "../snapshots/maintenance.ts";
+import type { DiskMonitor } from "./disk-monitor.ts";
+import type { Freshness } from "./freshness.ts";
+import type { RoleStatus } from "./leadership.ts";
+import type { ReplicaComparison } from "./replica-comparison.ts";
+
+export interface NodeInfoOptions {
+  readonly raft: Raft;
+  readonly repairs: RepairStore;
+  readonly disk: DiskMonitor;
+  readonly maintenance: Maintenance;
+  readonly freshness: Freshness;
+  readonly comparison: ReplicaComparison;
+}
+
+export class NodeInfo {
+  readonly #options: NodeInfoOptions;
+  /** Entries up to here were in the log when the process started, so they may have been acknowledged. */
+  readonly #lastIndexAtStart: Index;
+
+  constructor(options: NodeInfoOptions) {
+    this.#options = options;
+    this.#lastIndexAtStart = options.raft.log.lastIndex;
+  }
+
+  get commitIndex(): Index {
+    return this.#options.raft.log.commitIndex;
+  }
+
+  get firstLogIndex(): Index {
+    return this.#options.raft.log.firstIndex;
+  }
+
+  get lastLogIndex(): Index {
+    return this.#options.raft.log.lastIndex;
+  }
+
+  /** Entries after this one are in memory only, or are being written. */
+  get stableLogIndex(): Index {
+    return this.#options.raft.log.stableIndex;
+  }
+
+  /** The state on disk includes every entry up to here, so the log may be compacted up to here. */
+  get checkpointIndex(): Index {
+    return this.#options.maintenance.syncedIndex;
+  }
+
+  /** On the leader: `peer`'s log equals the leader's up to this index. Null on other nodes. */
+  matchIndex(peer: NodeId): Index | null {
+    const { role } = this.#options.raft;
+    return role.kind === "leader" ? (role.progress.get(peer)?.match ?? null) : null;
+  }
+
+  /** Milliseconds since this node last knew that its applied state was the newest; null: never. */
+  get ageMs(): number | null {
+    return this.#options.freshness.ageMs;
+  }
+
+  /** Whether it is longer ago than `ms` that this node knew its applied state to be the newest. */
+  isOlderThan(ms: number): boolean {
+    return this.#options.freshness.isOlderThan(ms);
+  }
+
+  /** Whether this node applies writes about as soon as the leader commits them. */
+  get isCaughtUp(): boolean {
+    return this.#options.freshness.isCaughtUp;
+  }
+
+  /**
+   * Whether the log holds entries from before the start that are not applied yet. They may have been
+   * acknowledged. Only a leader can tell, so a key that the state lacks may exist.
+   */
+  get mayLackAcknowledged(): boolean {
+    const { appliedIndex, lastIndex } = this.#options.raft.log;
+    return appliedIndex < Math.min(this.#lastIndexAtStart, lastIndex);
+  }
+
+  /** The disk of this node, not of others. */
+  get disk(): { readonly freeBytes: number; readonly neededBytes: number; readonly room: Room } {
+    const { disk } = this.#options;
+    return { freeBytes: disk.freeBytes, neededBytes: disk.neededBytes, room: disk.own };
+  }
+
+  /** Damaged parts that are still being repaired; null if there are none. */
+  get repairs(): Repairs | null {
+    const { current } = this.#options.repairs;
+    return current.log === null && current.state === null ? null : current;
+  }
+
+  /** Whether this node's state may be wrong while no majority can tell. It rejects requests then. */
+  get isDoubted(): boolean {
+    return this.#options.comparison.isDoubted;
+  }
+
+  /** Members whose state differs from the majority's. */
+  get differing(): readonly NodeId[] {
+    return this.#options.comparison.differing;
+  }
+}
+
+export class NodeMeasures {
+  /** Time to make new log entries durable. */
+  readonly logSync = new Histogram();
+  /** Time from a client's write on this node to its result, when its entry is committed and applied. */
+  readonly commit = new Histogram();
+  /** Delays of timers, because the event loop was busy. */
+  readonly eventLoopLag = new Histogram();
+  /** Elections that gave this node another leader, or the same leader in a new term. */
+  leaderChanges = 0;
+  #leaderTerm: number | null = null;
+
+  /** The first leader after the start is no change. Otherwise each restart would look like an election. */
+  noteLeader({ leaderId, term }: RoleStatus): void {
+    if (leaderId === null || term === this.#leaderTerm) return;
+    if (this.#leaderTerm !== null) this.leaderChanges++;
+    this.#leaderTerm = term;
+  }
+}

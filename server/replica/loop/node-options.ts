@@ -1,0 +1,54 @@
+/** The options of a node: its identity, its limits, and ports to everything outside it. */
+
+import type { Limits } from "../../limits.ts";
+import type {
+  Clock,
+  DiskSpace,
+  HardStateStore,
+  LogStore,
+  Network,
+  Random,
+  RepairStore,
+  SnapshotStore,
+} from "../../ports.ts";
+import type { Configuration, Configurations } from "../../raft/configuration.ts";
+import type { Index, NodeId } from "../../raft/entry.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
+import type { Hooks } from "../trace/hooks.ts";
+import type { RoleStatus } from "./leadership.ts";
+
+export interface NodeOptions {
+  readonly self: NodeId;
+  /** Names this life of the node's data directory. A wiped directory gets a new incarnation. */
+  readonly incarnation: string;
+  /** Features that this version knows. Default: `knownFeatures`. */
+  readonly features?: readonly string[];
+  /** The members that the cluster was formed with. A later configuration in the state or the log wins. */
+  readonly formed: Configuration;
+  readonly limits: Limits;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly network: Network;
+  readonly log: LogStore;
+  readonly hardState: HardStateStore;
+  readonly machine: StateMachine;
+  readonly space: DiskSpace;
+  readonly snapshots: SnapshotStore;
+  readonly repairs: RepairStore;
+  /** The last entry that every standby of this node has. Null without standbys. Default: null. */
+  readonly followedIndex?: () => Index | null;
+  /** When the oldest call of an object that has no answer yet began, by the monotonic clock. Default: there is none. */
+  readonly oldestCallMs?: () => number | null;
+  /** The report of this node for the other members (`members/node-reports.ts`). Default: empty. */
+  readonly report?: () => Promise<Uint8Array>;
+  /** Called when the disk fails or an assertion does. The process must end; the node answers nothing more. */
+  readonly fatal: (error: unknown) => void;
+  /** Called when this node's role, its term or the leader has changed. */
+  readonly leadershipChanged: (now: RoleStatus) => void;
+  /** Called when the log gets a configuration, and again when that configuration is committed. */
+  readonly configurationChanged: (now: Configurations) => void;
+  /** Functions of the program around the node that hear of each step. */
+  readonly hooks?: Hooks;
+  /** Logs a sentence. A warning about a peer is given once, however often its reason recurs. */
+  readonly warn: (text: string) => void;
+}

@@ -1,0 +1,553 @@
+/**
+ * One member of the cluster. It connects the Raft core, which does no I/O, with the disk, the other
+ * members and the clients. Peer messages, client commands and ticks are queued; one turn handles all:
+ *
+ *   1. Raft core                  decides; nothing is written or sent yet
+ *   2. send `messages`            appends may leave before this node has written its own copy
+ *   3. write vote and entries     one log sync for the whole turn
+ *   4. send `messagesAfterSync`   votes and acknowledgements: promises about what is on disk
+ *   5. apply committed entries    and answer the clients that wait for them
+ *
+ * A turn runs without `await`, so no other code sees the node between two steps. If a step throws, the disk
+ * has failed or the program has a bug: the node stops, and `fatal` ends the process.
+ *
+ * While the node is idle, several ticks pass as one (`ticker.ts`), because each wake-up costs more than the
+ * work that an idle node does.
+ */
+
+import { Barriers } from "../members/barriers.ts";
+import { ClusterRequests } from "../members/cluster-requests.ts";
+import type { MachineNumber } from "../../state/commands/command-header.ts";
+import { refuseNewerFeatures } from "../members/features.ts";
+import type { Newcomer } from "../members/member-change.ts";
+import { NodeReports } from "../members/node-reports.ts";
+import { Membership, type ClusterAnswer, type ClusterRequest } from "../members/membership.ts";
+import type { PeerMessage } from "../../peer-message.ts";
+import type { Configuration, Configurations } from "../../raft/configuration.ts";
+import type { Index, LogEntry, NodeId } from "../../raft/entry.ts";
+import type { Envelope } from "../../raft/message.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Ready } from "../../raft/ready.ts";
+import type { TraceAnswer } from "../../store/trace.ts";
+import { Tracer } from "../trace/tracer.ts";
+import { Maintenance } from "../snapshots/maintenance.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
+import { Applier } from "./applier.ts";
+import { createRaft } from "./create-raft.ts";
+import { DamageMarker } from "./damage-marker.ts";
+import { DiskMonitor } from "./disk-monitor.ts";
+import { Expiry } from "./expiry.ts";
+import { Freshness } from "./freshness.ts";
+import { Dispatcher, Inbox } from "./inbox.ts";
+import { bestSuccessor, isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
+import { LogTime, newestLogTime } from "./log-time.ts";
+import { LogWriter } from "./log-writer.ts";
+import { NodeInfo, NodeMeasures } from "./node-info.ts";
+import type { NodeOptions } from "./node-options.ts";
+import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
+import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
+import { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
+import { Ticker } from "./ticker.ts";
+import { WriteRouter } from "./write-router.ts";
+
+export class Node {
+  readonly info: NodeInfo;
+  /** The reports of the other members. */
+  readonly reports: NodeReports;
+  readonly measures = new NodeMeasures();
+  readonly #options: NodeOptions;
+  readonly #raft: Raft;
+  readonly #inbox: Inbox;
+  readonly #dispatcher: Dispatcher;
+  readonly #ticker: Ticker;
+  readonly #writes: PendingWrites;
+  readonly #router: WriteRouter;
+  readonly #reads: PendingReads;
+  readonly #freshness: Freshness;
+  readonly #disk: DiskMonitor;
+  readonly #logTime: LogTime;
+  readonly #logWriter: LogWriter;
+  readonly #applier: Applier;
+  readonly #marks = new AppliedMarks();
+  readonly #comparison: ReplicaComparison;
+  readonly #expiry: Expiry;
+  readonly #maintenance: Maintenance;
+  readonly #damageMarker: DamageMarker;
+  readonly #tracer: Tracer;
+  readonly #membership: Membership;
+  readonly #clusterRequests: ClusterRequests;
+  readonly #barriers: Barriers;
+  #leadership: RoleStatus;
+  #configurations: Configurations;
+  #isScheduled = false;
+  /** The loop has ended: after `stop`, or after an error. */
+  #isStopped = false;
+  #isClosed = false;
+  #isRejecting = false;
+
+  constructor(given: NodeOptions) {
+    const tracer = new Tracer(given);
+    const options: NodeOptions = { ...given, network: tracer };
+    const { clock, limits, machine, random } = options;
+    this.#tracer = tracer;
+    const raft = createRaft(options);
+    this.#options = options;
+    this.#raft = raft;
+    this.#leadership = leadershipOf(raft);
+    this.#configurations = raft.configurations.newest;
+    refuseNewerFeatures(this.#configurations.committed, options.features);
+
+    this.#inbox = new Inbox(limits.inboxMessagesMax);
+    this.#ticker = new Ticker({
+      ...{ clock, tickMs: limits.tickMs },
+      tick: (count) => this.#tick(count),
+      restTicks: () => this.#restTicks,
+      lag: this.measures.eventLoopLag,
+    });
+    const firstRequestId = (): number => Math.floor(random.fraction() * 2 ** 31) * 2 ** 20;
+    this.#writes = new PendingWrites({
+      self: options.self,
+      runId: Math.floor(random.fraction() * 2 ** 32),
+      writesMax: limits.pendingWritesMax,
+      bytesMax: limits.pendingWriteBytesMax,
+      durations: this.measures.commit,
+      answered: (at, write, nowMs) => tracer.answered(at, write, nowMs),
+    });
+    this.#reads = new PendingReads({
+      readsMax: limits.pendingReadsMax,
+      firstRequestId: firstRequestId(),
+    });
+    this.#freshness = new Freshness(clock, limits);
+    this.#disk = new DiskMonitor(options);
+    this.#logTime = new LogTime(clock, newestLogTime(options));
+    this.#marks.note(machine);
+
+    // Each of the following parts takes what it needs from this object.
+    const parts = {
+      ...options,
+      raft,
+      tracer,
+      disk: this.#disk,
+      freshness: this.#freshness,
+      logTime: this.#logTime,
+      marks: this.#marks,
+      writes: this.#writes,
+      nowMs: () => this.#nowMs(),
+      answeredMs: (id: NodeId) => this.#freshness.answeredMs(id),
+    };
+    this.#logWriter = new LogWriter(parts);
+    this.#router = new WriteRouter(parts);
+    this.#damageMarker = new DamageMarker(parts);
+    this.#comparison = new ReplicaComparison({
+      ...parts,
+      isWiped: (id) => this.#membership.isWiped(id),
+    });
+    this.#expiry = new Expiry({ ...parts, added: () => this.#schedule() });
+    this.#applier = new Applier({
+      ...parts,
+      answer: (entries, results) => {
+        const nowMs = this.#nowMs();
+        tracer.applied(entries, nowMs);
+        if (this.#router.answer({ entries, results, nowMs })) this.#schedule();
+      },
+      synced: (durable) => this.#maintenance.synced(durable),
+    });
+    this.#maintenance = new Maintenance({
+      ...parts,
+      wantCheckpoint: () => this.#applier.wantCheckpoint(),
+      isCompared: (snapshot) => this.#comparison.isCompared(snapshot),
+    });
+    this.#membership = new Membership({
+      ...parts,
+      transferLeadership: () => this.transferLeadership(),
+      isDoubted: () => this.#comparison.isDoubted,
+    });
+    const clusterRequestId = firstRequestId();
+    this.#clusterRequests = new ClusterRequests({
+      ...parts,
+      membership: this.#membership,
+      firstRequestId: clusterRequestId,
+    });
+    // Far from the ids of cluster requests, because the answers of both arrive together.
+    this.#barriers = new Barriers({
+      ...parts,
+      clusterRequests: this.#clusterRequests,
+      firstRequestId: clusterRequestId + 2 ** 19,
+    });
+    this.reports = new NodeReports(parts);
+    const others = {
+      reports: this.reports,
+      router: this.#router,
+      comparison: this.#comparison,
+      clusterRequests: this.#clusterRequests,
+      barriers: this.#barriers,
+      maintenance: this.#maintenance,
+    };
+    this.#dispatcher = new Dispatcher({ ...parts, ...others });
+    this.info = new NodeInfo({ ...parts, ...others });
+  }
+
+  start(): void {
+    this.#ticker.start();
+    this.#schedule();
+  }
+
+  /** Takes a message of an authenticated peer. `incarnation` names the data directory of the peer. */
+  receive(from: NodeId, message: PeerMessage, incarnation: string): void {
+    if (this.#isStopped) {
+      if (message.type === "forward") this.#router.reject(from, "notLeader", message.commands);
+      return;
+    }
+    this.#tracer.received(from, message);
+    if (this.#inbox.add({ from, message, incarnation })) this.#schedule();
+  }
+
+  /** Called when the connection to `peer` breaks. */
+  unreachable(peer: NodeId): void {
+    this.#raft.unreachable(peer);
+    this.#schedule();
+  }
+
+  /** Sends a command through the log. `done` is called exactly once, never before this call returns. */
+  write(command: Uint8Array, done: (answer: WriteAnswer) => void, machine?: MachineNumber): void {
+    const reject = (error: "stopping" | "overloaded" | "doubted"): void =>
+      this.#options.clock.soon(() => done({ ok: false, error, outcome: "not_applied" }));
+    if (this.#isStopped || this.#isRejecting) reject("stopping");
+    else if (this.#comparison.isDoubted) reject("doubted");
+    else if (this.#writes.add(command, this.#nowMs(), done, machine)) this.#schedule();
+    else reject("overloaded");
+  }
+
+  /**
+   * Calls `done` once, never before this call returns. If the answer is `ok`, the state machine includes every
+   * write that was acknowledged before this call. Read it in `done`, without `await`.
+   */
+  read(done: (answer: ReadAnswer) => void): void {
+    const reject = (error: "stopping" | "overloaded" | "doubted"): void =>
+      this.#options.clock.soon(() => done({ ok: false, error }));
+    if (this.#isStopped || this.#isRejecting) reject("stopping");
+    else if (this.#comparison.isDoubted) reject("doubted");
+    else if (this.#reads.add(this.#nowMs(), done)) this.#schedule();
+    else reject("overloaded");
+  }
+
+  /** Asks the leader to change the cluster. `done` is called once, never before this call returns. */
+  changeCluster(request: ClusterRequest, done: (answer: ClusterAnswer) => void): void {
+    this.#clusterRequests.ask(request, done);
+    if (this.#isStopped) this.#options.clock.soon(() => this.#clusterRequests.close());
+  }
+
+  /**
+   * Waits until every member that can be reached has applied `revision`, and has answered the writes that it had
+   * accepted before. `done` gets the other members. It is called once, never before this call returns.
+   */
+  barrier(revision: Index, done: (missing: readonly NodeId[]) => void): void {
+    this.#barriers.ask(revision, done);
+    if (this.#isStopped) this.#options.clock.soon(() => this.#barriers.close());
+    else this.#schedule();
+  }
+
+  /** Collects the steps of an applied entry from all members. `done` is called once, never before this call returns. */
+  trace(at: Index, done: (answer: TraceAnswer) => void): void {
+    this.#tracer.trace(at, this.#configurations.committed, done);
+  }
+
+  /** Deletes log entries up to `through` that no member needs. `done` is called later. */
+  compactLog(through: Index, done: () => void): void {
+    this.#maintenance.compactLog(through, done);
+  }
+
+  /** Called when a data directory that the configuration does not name asks to become a member. */
+  joinRequested(newcomer: Newcomer): void {
+    this.#membership.joinRequested(newcomer);
+  }
+
+  /**
+   * On the leader: transfers leadership to the voter whose log is the most complete. Returns that voter. Null
+   * if this node does not lead, or if no voter is connected.
+   */
+  transferLeadership(): NodeId | null {
+    const successor = bestSuccessor(this.#raft, {
+      network: this.#options.network,
+      answeredMs: (id) => this.#freshness.answeredMs(id),
+      freshMs: this.#nowMs() - 2 * this.#options.limits.restHeartbeatMs,
+    });
+    if (successor === null || !this.#raft.transferLeadership(successor)) return null;
+    this.#schedule();
+    return successor;
+  }
+
+  get machine(): StateMachine {
+    return this.#options.machine;
+  }
+
+  /** The newest entry that the state machine has applied. A local read sees the state at this index. */
+  get appliedIndex(): Index {
+    return this.#options.machine.applied.appliedIndex;
+  }
+
+  /** The time by which keys expire. A follower knows it only approximately unless `isRecent`. */
+  get logTime(): { readonly ms: number; readonly isRecent: boolean } {
+    const { role } = this.#raft;
+    if (role.kind === "leader") return { ms: this.#logTime.nowMs(role.logTimeMs), isRecent: true };
+    const { appliedTimeMs } = this.#options.machine.applied;
+    return { ms: this.#logTime.nowMs(appliedTimeMs), isRecent: this.#logTime.isRecent };
+  }
+
+  get leadership(): RoleStatus {
+    return this.#leadership;
+  }
+
+  get configuration(): Configuration {
+    return this.#raft.configuration;
+  }
+
+  get configurations(): Configurations {
+    return this.#configurations;
+  }
+
+  get pendingWriteCount(): number {
+    return this.#writes.count;
+  }
+
+  /** Rejects new requests from now on. None of them is applied. Pending requests continue. */
+  rejectNewRequests(): void {
+    this.#isRejecting = true;
+  }
+
+  /**
+   * Ends the loop, unless an error has ended it, and answers all pending requests. The node writes nothing
+   * afterwards.
+   */
+  stop(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#isStopped = true;
+    this.#ticker.cancel();
+    this.#writes.close();
+    this.#reads.close();
+    this.#clusterRequests.close();
+    this.#barriers.close();
+    this.#maintenance.close();
+    this.#tracer.close();
+  }
+
+  // ------------------------------------------------------------------ the loop
+
+  #nowMs(): number {
+    return this.#options.clock.monotonicMs();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#isStopped) return;
+    this.#isScheduled = true;
+    this.#options.clock.soon(() => this.#turn());
+  }
+
+  /** Number of ticks that may pass as one, because neither this node nor another member needs them. */
+  get #restTicks(): number {
+    const isNeeded =
+      !this.#reads.isEmpty ||
+      this.#writes.count > 0 ||
+      !this.#clusterRequests.isEmpty ||
+      !this.#barriers.isEmpty;
+    return isNeeded || !this.#maintenance.isAtRest ? 1 : this.#raft.restTicks;
+  }
+
+  #tick(count: number): void {
+    const { limits } = this.#options;
+    const times = {
+      nowMs: this.#nowMs(),
+      leaderlessMs: limits.leaderlessHoldMs,
+      deadlineMs: limits.requestDeadlineMs,
+      hasLeader: this.#raft.leaderId !== null,
+    };
+    // Messages come first: they are older than this tick, and after a stall they show that the leader lives.
+    this.#guarded(() => {
+      this.#tickRaft(count - 1);
+      this.#stepInbox();
+      this.#raft.tick();
+      this.#router.tick();
+      this.#writes.expire(times);
+      this.#reads.tick(times);
+      if (this.#disk.tick(times.nowMs)) this.#retryDisk();
+      this.#applier.tick(times.nowMs);
+      this.#askAgain(times.nowMs);
+      this.#maintenance.tick(() => this.#handleReady());
+      if (!this.#isRejecting) this.#expiry.tick();
+      this.#clusterRequests.tick();
+      this.#comparison.tick(this.#maintenance.snapshotIndex);
+      if (this.#comparison.isContradicted) this.#maintenance.withdrawSnapshot();
+      this.#membership.tick();
+    });
+    // If reads wait, their answers may be among the messages that have arrived since: take these in first.
+    // Otherwise the turn follows at once, because another wake-up would double the cost of an idle node.
+    if (!this.#reads.isEmpty) this.#schedule();
+    else if (!this.#isScheduled) this.#turn();
+  }
+
+  #tickRaft(ticks: number): void {
+    for (let tick = 0; tick < ticks; tick++) this.#raft.tick();
+  }
+
+  #turn(): void {
+    this.#isScheduled = false;
+    // A message of the leader has woken an idle node: the tick is done in the same wake-up.
+    const isAwaited = !this.#reads.isEmpty || this.#writes.count > 0;
+    if (!isAwaited && this.#raft.role.kind !== "leader" && this.#ticker.tickEarly()) return;
+    this.#guarded(() => {
+      this.#tickRaft(this.#ticker.takePassed());
+      this.#stepInbox();
+      this.#router.route();
+      if (this.#raft.leaderId !== null) this.#askForReads();
+      this.#handleReady();
+      // Cluster requests are answered before the configuration changes: a node that asked for its own
+      // removal is disconnected then.
+      this.#clusterRequests.settle();
+      this.#noteConfigurations();
+      this.#noteLeadership();
+      this.#apply();
+      this.#barriers.settle();
+      this.#damageMarker.update();
+      if (this.#restTicks === 1) this.#ticker.wake();
+    });
+  }
+
+  /** After an error in the loop the node keeps no more promises: it stops, and the process must end. */
+  #guarded(run: () => void): void {
+    if (this.#isStopped) return;
+    try {
+      run();
+    } catch (error) {
+      this.#isStopped = true;
+      this.#ticker.cancel();
+      this.#options.fatal(error);
+    }
+  }
+
+  #stepInbox(): void {
+    for (const received of this.#inbox.takeAll()) this.#dispatcher.deliver(received);
+  }
+
+  #handleReady(): void {
+    for (let ready = this.#raft.ready(); ready; ready = this.#raft.ready()) this.#handle(ready);
+  }
+
+  /** Steps 2 to 4 of a turn. */
+  #handle(ready: Ready): void {
+    const { hardState, machine, network } = this.#options;
+    this.#send(ready.messages);
+    if (ready.hardState) hardState.save(ready.hardState);
+    if (ready.snapshot) {
+      this.#maintenance.install(ready.snapshot);
+      this.#tracer.installed(ready.snapshot.lastIndex);
+      this.#marks.note(machine);
+      this.#logTime.observe(machine.applied.appliedTimeMs);
+    }
+    const last = ready.entries[ready.entries.length - 1];
+    if (last) {
+      if (this.#logWriter.append(ready.entries) === "full") this.#raft.holdWrites();
+      else {
+        this.#syncLog(ready.entries);
+        this.#raft.persisted(last.index, last.term);
+      }
+    }
+    this.#send(this.#raft.withoutHeld(ready.messagesAfterSync));
+    network.flush();
+    for (const { requestId, readIndex } of ready.reads) {
+      this.#reads.confirm(requestId, readIndex);
+      this.#freshness.confirmed(requestId, readIndex);
+    }
+    for (const to of ready.snapshotNeededBy) {
+      // If the state may be wrong, nothing is sent. The core asks again.
+      if (!this.#comparison.isContradicted) this.#maintenance.provideSnapshot(to);
+    }
+    // Reads that have gathered meanwhile share the next request. It leaves in the next turn, so that the reads
+    // of this turn join it.
+    if (ready.reads.length > 0 && this.#reads.hasGathered) this.#schedule();
+  }
+
+  /** `entries` were just written. */
+  #syncLog(entries: readonly LogEntry[]): void {
+    const startMs = this.#nowMs();
+    this.#options.log.sync();
+    const endMs = this.#nowMs();
+    this.measures.logSync.add(endMs - startMs);
+    this.#tracer.stored(entries, startMs, endMs);
+  }
+
+  #send(envelopes: readonly Envelope[]): void {
+    if (envelopes.length === 0) return;
+    for (const { to, message } of envelopes) {
+      if (message.type === "snapshot") this.#maintenance.send(to, message);
+      else this.#options.network.send(to, message);
+    }
+    this.#options.network.flush();
+  }
+
+  /** Retries writes that found the disk full. A follower reports a disk with little space to the leader. */
+  #retryDisk(): void {
+    const { leaderId } = this.#raft;
+    const { own } = this.#disk;
+    if (own === "full") this.#maintenance.makeRoom();
+    this.#raft.resumeWrites();
+    this.#damageMarker.resume();
+    // A snapshot may have replaced the entries that were held back.
+    if (!this.#raft.log.hasUnwritten) this.#disk.foundRoom("log");
+    this.#applier.resume();
+    if (own === "ok" || leaderId === null || leaderId === this.#options.self) return;
+    this.#options.network.send(leaderId, { type: "diskReport", room: own });
+    this.#options.network.flush();
+  }
+
+  // ------------------------------------------------------------------ reads
+
+  #askForReads(): void {
+    const nowMs = this.#nowMs();
+    if (this.#reads.isDue(nowMs)) this.#askFor(this.#reads.ask(nowMs));
+  }
+
+  /** Repeats requests for a read index that may be lost, and asks how old the state is even without reads. */
+  #askAgain(nowMs: number): void {
+    const { heartbeatMs, tickMs } = this.#options.limits;
+    for (const id of this.#reads.unanswered(nowMs, 2 * heartbeatMs)) this.#raft.readIndex(id);
+    // Minus a tick, because the heartbeat that wakes an idle node may come a little early.
+    const isDue = this.#freshness.isDue(2 * heartbeatMs - tickMs);
+    if (this.#raft.leaderId !== null && isDue) this.#askFor(this.#reads.nextId());
+  }
+
+  #askFor(requestId: number): void {
+    this.#freshness.asked(requestId);
+    this.#raft.readIndex(requestId);
+  }
+
+  // ------------------------------------------------------------------ applying
+
+  #apply(): void {
+    if (this.#applier.run() === "more") this.#schedule();
+    this.#reads.applied(this.appliedIndex);
+    this.#freshness.applied(this.appliedIndex);
+  }
+
+  // ------------------------------------------------------------------ leader and members
+
+  #noteConfigurations(): void {
+    const { current, committed } = this.#raft.configurations.newest;
+    const before = this.#configurations;
+    if (before.current === current && before.committed === committed) return;
+    refuseNewerFeatures(committed, this.#options.features);
+    this.#configurations = { current, committed };
+    this.#options.configurationChanged(this.#configurations);
+  }
+
+  #noteLeadership(): void {
+    const [before, now] = [this.#leadership, leadershipOf(this.#raft)];
+    if (isSameLeadership(before, now)) return;
+    if (before.role === "leader") this.#maintenance.leadershipLost();
+    this.#leadership = now;
+    this.measures.noteLeader(now);
+    this.#options.leadershipChanged(now);
+    // Reads and writes that waited for a leader are sent in the next turn.
+    if (now.leaderId !== null) this.#schedule();
+  }
+}

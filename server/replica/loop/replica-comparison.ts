@@ -1,0 +1,391 @@
+/**
+ * Replicas compare what they have applied. Raft makes their logs equal, and equal entries lead to equal
+ * states, unless a file was replaced, memory was damaged, or the program has a bug. Such a node would serve
+ * wrong data for ever. So the leader compares all nodes about once a second while there are writes, and every
+ * few seconds otherwise:
+ *
+ *   1. The leader asks every member for its marks (`AppliedMarks`) at an index that it has applied.
+ *   2. Each member answers when it has applied that index.
+ *   3. If a majority of the voters has equal marks, every other member that answered *differs*. The leader
+ *      names it to all members. They log it and show it in their status.
+ *   4. The named member checks the majority's marks against its own. It stops serving, sets its files
+ *      aside, and gets everything from the leader, as after damage. A leader that differs does the same,
+ *      and another node is elected.
+ *
+ * Without such a majority, because only two voters can be compared and they differ, no node knows which
+ * one is right. Both reject requests until a third voter decides, or a person does. Meanwhile the leader
+ * sends no snapshots: the third voter would become a copy of the leader, and the two would be a majority
+ * against a node that may be right.
+ *
+ * A state can go wrong just before it is sent. So the leader also compares at the index of every snapshot that
+ * it makes, and sends the snapshot only when a majority has equal marks there. If too few members can answer,
+ * because they are down or need the snapshot themselves, the snapshot is sent after `patience`.
+ *
+ * The messages are JSON in `ask` messages, which versions without this comparison ignore. An old member
+ * counts as one that has not answered.
+ */
+
+import { encodeJson, decodeJson } from "../members/cluster-codec.ts";
+import { isNodeId, index, nodeId, type Index, type NodeId } from "../../raft/entry.ts";
+import type { Limits } from "../../limits.ts";
+import type { Clock, Network } from "../../ports.ts";
+import { must } from "../../raft/assert.ts";
+import { voters } from "../../raft/configuration.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
+
+/** Two checksums of 32 bits as of one index. Equal replicas have equal marks at equal indexes. */
+interface Marks {
+  /** Over every entry ever applied, in order. */
+  readonly entryChain: number;
+  /** Over the state that the entries led to. */
+  readonly state: number;
+}
+
+const areEqualMarks = (a: Marks, b: Marks): boolean =>
+  a.entryChain === b.entryChain && a.state === b.state;
+
+/** Maximum entries whose marks are kept. A power of two. At 30,000 entries a second it covers half a second. */
+const markedEntriesMax = 1 << 14;
+
+/** The marks after each of the newest entries, so that a member can be asked about an index that has passed. */
+export class AppliedMarks {
+  readonly #entryChain = new Uint32Array(markedEntriesMax);
+  readonly #state = new Uint32Array(markedEntriesMax);
+  /** The marks from `#first` to `#last` are known, but at most the last `markedEntriesMax` of them. */
+  #first = 0;
+  #last = -1;
+
+  /** Called after each entry, and after a snapshot has replaced the state. */
+  note({ applied, entryChainMark, stateMark }: StateMachine): void {
+    const at = applied.appliedIndex;
+    if (at !== this.#last + 1) this.#first = at;
+    this.#last = at;
+    this.#entryChain[at % markedEntriesMax] = entryChainMark;
+    this.#state[at % markedEntriesMax] = stateMark;
+  }
+
+  /** Null if the entry is not applied yet, or was applied too long ago. */
+  at(applied: Index): Marks | null {
+    const first = Math.max(this.#first, this.#last - markedEntriesMax + 1);
+    if (applied > this.#last || applied < first) return null;
+    const slot = applied % markedEntriesMax;
+    return { entryChain: this.#entryChain[slot] ?? 0, state: this.#state[slot] ?? 0 };
+  }
+}
+
+/** Thrown if this node's state differs from the majority's. Its files have to be rebuilt. */
+export class ReplicaDiffers extends Error {
+  override name = "ReplicaDiffers";
+}
+
+export interface ReplicaComparisonOptions {
+  readonly self: NodeId;
+  readonly limits: Pick<Limits, "compareMs">;
+  readonly raft: Raft;
+  readonly marks: AppliedMarks;
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly network: Network;
+  readonly warn: (text: string) => void;
+  /** The member has lost its data directory, and with it the state that was compared. */
+  readonly isWiped: (id: NodeId) => boolean;
+}
+
+/** The result of a comparison, as the leader reports it to the members. */
+interface Verdict {
+  readonly kind: "verdict";
+  readonly index: Index;
+  /** Marks of the majority; null if there is no majority. */
+  readonly marks: Marks | null;
+  /** Members that differ from the majority, or from each other if there is none. */
+  readonly differing: readonly NodeId[];
+}
+
+interface Question {
+  readonly kind: "compare";
+  readonly index: Index;
+}
+
+interface Reply {
+  readonly kind: "marks";
+  readonly index: Index;
+  readonly marks: Marks;
+  /** The sender rejects requests, until a verdict says that it is right. */
+  readonly isDoubted: boolean;
+}
+
+type Message = Verdict | Question | Reply;
+
+/** One index at which the leader compares. */
+interface Round {
+  readonly index: Index;
+  readonly startMs: number;
+  readonly marks: Map<NodeId, Marks>;
+  /** The members have been told what was found. */
+  isTold: boolean;
+  /** A member waits for the verdict, even if this node has found nothing new. */
+  isAwaited: boolean;
+}
+
+/** Without a majority the leader waits for more answers, for this many times `compareMs`. */
+const patience = 2;
+/**
+ * Without new entries the leader compares again after this many times `compareMs`, because a member may have
+ * come back with another state.
+ */
+const repeatAfter = 5;
+/** Members that apply slowly answer late. */
+const roundsMax = 8;
+
+export class ReplicaComparison {
+  readonly #options: ReplicaComparisonOptions;
+  #rounds: Round[] = [];
+  #startedMs = -Infinity;
+  #comparedIndex = index(0);
+  /** The comparison at the index of the newest snapshot. */
+  #snapshot: Round | null = null;
+  /** A question whose index this node has not applied yet. */
+  #question: { readonly from: NodeId; readonly index: Index } | null = null;
+  #differing: readonly NodeId[] = [];
+  #isUndecided = false;
+
+  constructor(options: ReplicaComparisonOptions) {
+    this.#options = options;
+  }
+
+  /** Members whose state differs, as the leader has found. */
+  get differing(): readonly NodeId[] {
+    return this.#differing;
+  }
+
+  /**
+   * This node's state may be wrong, and no majority can tell. The node must not answer requests. The doubt ends
+   * too when a person removes the other voters that differ from the cluster, or deletes their directories.
+   */
+  get isDoubted(): boolean {
+    if (!this.#isUndecided) return false;
+    const { self, raft, isWiped } = this.#options;
+    const voting = voters(raft.configuration);
+    const isOther = (id: NodeId): boolean => id !== self && voting.includes(id) && !isWiped(id);
+    return this.#differing.includes(self) && this.#differing.some(isOther);
+  }
+
+  /** On the leader: another voter differs, and no majority has decided yet. The leader must not send its state. */
+  get isContradicted(): boolean {
+    return (
+      this.isDoubted || this.#rounds.some((round) => !round.isTold && !this.#isUnanimous(round))
+    );
+  }
+
+  /** On the leader: the snapshot of this index may be sent, because no member that can be asked contradicts it. */
+  isCompared(snapshot: Index): boolean {
+    const { clock, limits, self } = this.#options;
+    if (limits.compareMs === Infinity) return true;
+    const round = this.#snapshot;
+    if (round?.index !== snapshot || this.isContradicted) return false;
+    const majority = this.#majorityIn(round);
+    if (majority !== undefined) return equalTo(round, majority).includes(self);
+    return clock.monotonicMs() - round.startMs >= patience * limits.compareMs;
+  }
+
+  /** `snapshot` is the index of the snapshot that this node makes or sends. */
+  tick(snapshot: Index | null): void {
+    this.#reply();
+    const { raft, clock, limits } = this.#options;
+    const { compareMs } = limits;
+    if (raft.role.kind !== "leader") {
+      this.#rounds = [];
+      this.#snapshot = null;
+      return;
+    }
+    const nowMs = clock.monotonicMs();
+    if (snapshot === null) this.#snapshot = null;
+    else if (compareMs !== Infinity && this.#snapshot?.index !== snapshot) {
+      const round = this.#start(snapshot, nowMs);
+      this.#snapshot = must(round, "a new snapshot ends at the newest applied entry");
+    }
+    for (const round of this.#rounds) {
+      if (!round.isTold && nowMs - round.startMs >= patience * compareMs) this.#doubt(round);
+    }
+    const { appliedIndex } = raft.log;
+    const isNew = appliedIndex > this.#comparedIndex || this.#differing.length > 0;
+    const pauseMs = isNew ? compareMs : repeatAfter * compareMs;
+    if (nowMs - this.#startedMs >= pauseMs) this.#start(appliedIndex, nowMs);
+  }
+
+  /** False if the message is about something else. */
+  receive(from: NodeId, body: Uint8Array): boolean {
+    const message = readMessage(decodeJson(body));
+    if (message === null) return false;
+    const { raft } = this.#options;
+    if (message.kind === "marks") {
+      const round = this.#rounds.find((each) => each.index === message.index);
+      if (round) {
+        round.marks.set(from, message.marks);
+        round.isAwaited ||= message.isDoubted;
+        this.#judge(round);
+      }
+    } else if (from === raft.leaderId) {
+      if (message.kind === "verdict") this.#accept(message);
+      else {
+        this.#question ??= { from, index: message.index };
+        this.#reply();
+      }
+    }
+    return true;
+  }
+
+  /** Returns null if this node has applied the index too long ago. */
+  #start(at: Index, nowMs: number): Round | null {
+    const { self, marks } = this.#options;
+    const own = marks.at(at);
+    if (own === null) return null;
+    this.#startedMs = nowMs;
+    this.#comparedIndex = at;
+    const answers = new Map([[self, own]]);
+    const round = { index: at, startMs: nowMs, marks: answers, isTold: false, isAwaited: false };
+    this.#rounds = [...this.#rounds.filter((other) => other.index !== at), round];
+    if (this.#rounds.length > roundsMax) this.#rounds.shift();
+    this.#tellAll({ kind: "compare", index: at });
+    return round;
+  }
+
+  /** Answers as soon as the index is applied. What was applied too long ago cannot be compared. */
+  #reply(): void {
+    const question = this.#question;
+    const { raft, marks, network } = this.#options;
+    if (question === null || question.index > raft.log.appliedIndex) return;
+    this.#question = null;
+    const own = marks.at(question.index);
+    if (own === null) return;
+    const { isDoubted } = this;
+    const reply: Reply = { kind: "marks", index: question.index, marks: own, isDoubted };
+    network.send(question.from, { type: "ask", requestId: 0, body: encodeMessage(reply) });
+    network.flush();
+  }
+
+  /** The marks that most voters have, if enough of them have answered. */
+  #majorityIn(round: Round): Marks | undefined {
+    const voting = voters(this.#options.raft.configuration);
+    return [...round.marks.values()].find(
+      (marks) =>
+        2 * equalTo(round, marks).filter((id) => voting.includes(id)).length > voting.length,
+    );
+  }
+
+  /** Called with each answer: one is enough to find that a member differs. */
+  #judge(round: Round): void {
+    const { configuration } = this.#options.raft;
+    const majority = this.#majorityIn(round);
+    if (majority === undefined) return;
+    const equal = equalTo(round, majority);
+    const differing = configuration.members
+      .map(({ id }) => id)
+      .filter((id) => {
+        if (round.marks.has(id)) return !equal.includes(id);
+        // A member that has not answered keeps the verdict that it has.
+        return !this.#isUndecided && this.#differing.includes(id);
+      });
+    this.#conclude(round, { kind: "verdict", index: round.index, marks: majority, differing });
+  }
+
+  /**
+   * Called if too few members have answered for a majority. If the answers differ, all voters that gave one are
+   * doubted.
+   */
+  #doubt(round: Round): void {
+    if (this.#isUnanimous(round)) return;
+    const differing = this.#votersIn(round);
+    this.#conclude(round, { kind: "verdict", index: round.index, marks: null, differing });
+  }
+
+  /** Whether all voters that have answered have equal marks. */
+  #isUnanimous(round: Round): boolean {
+    const answered = this.#votersIn(round);
+    const marks = answered[0] === undefined ? undefined : round.marks.get(answered[0]);
+    return marks === undefined || answered.every((id) => equalTo(round, marks).includes(id));
+  }
+
+  #votersIn({ marks }: Round): NodeId[] {
+    return voters(this.#options.raft.configuration).filter((id) => marks.has(id));
+  }
+
+  #conclude(round: Round, verdict: Verdict): void {
+    const isKnown = isSame(this.#differing, verdict.differing);
+    const isNews = !isKnown || verdict.differing.length > 0 || round.isAwaited;
+    if (!isNews || (isKnown && round.isTold)) return;
+    round.isTold = true;
+    this.#tellAll(verdict);
+    this.#accept(verdict);
+  }
+
+  #accept({ index: at, marks, differing }: Verdict): void {
+    const { self, warn } = this.#options;
+    if (!isSame(this.#differing, differing)) warn(sentence(at, differing, marks !== null));
+    this.#differing = differing;
+    this.#isUndecided = marks === null;
+    if (marks === null || !differing.includes(self)) return;
+    // A snapshot may have replaced the state that the verdict is about.
+    const own = this.#options.marks.at(at);
+    if (own === null || areEqualMarks(own, marks)) return;
+    throw new ReplicaDiffers(`its state at entry ${at} differs from the majority's`);
+  }
+
+  #tellAll(message: Message): void {
+    const { self, raft, network } = this.#options;
+    const body = encodeMessage(message);
+    for (const { id } of raft.configuration.members) {
+      if (id !== self) network.send(id, { type: "ask", requestId: 0, body });
+    }
+    network.flush();
+  }
+}
+
+function sentence(at: Index, differing: readonly NodeId[], isDecided: boolean): string {
+  if (differing.length === 0)
+    return `all members that can be compared have equal states at entry ${at}`;
+  const nodes = `${differing.length === 1 ? "node" : "nodes"} ${differing.join(", ")}`;
+  if (isDecided) {
+    return `the state of ${nodes} at entry ${at} differs from the majority's and is rebuilt`;
+  }
+  return (
+    `the states of ${nodes} differ at entry ${at}, and no majority says which one is right: they reject ` +
+    "requests until another voter is back; if none can come back, see kv check and kv recover"
+  );
+}
+
+/** Members that answered with these marks. */
+const equalTo = ({ marks }: Round, wanted: Marks): NodeId[] =>
+  [...marks].filter(([, other]) => areEqualMarks(wanted, other)).map(([id]) => id);
+
+const isSame = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
+  a.length === b.length && a.every((id) => b.includes(id));
+
+function encodeMessage(message: Message): Uint8Array {
+  if (message.kind === "compare" || message.marks === null) return encodeJson(message);
+  const { entryChain: history, state } = message.marks;
+  return encodeJson({ ...message, marks: { history, state } });
+}
+
+/** Null if `value` is not a message of this file. */
+function readMessage(value: unknown): Message | null {
+  if (typeof value !== "object" || value === null) return null;
+  const { kind, index: at, marks, differing, isDoubted } = value as Record<string, unknown>;
+  if (!isCount(at)) return null;
+  if (kind === "compare") return { kind, index: index(at) };
+  const read = readMarks(marks);
+  if (kind === "marks" && read !== null) {
+    return { kind, index: index(at), marks: read, isDoubted: isDoubted === true };
+  }
+  if (kind !== "verdict" || !Array.isArray(differing) || !differing.every(isNodeId)) return null;
+  return { kind, index: index(at), marks: read, differing: differing.map((id) => nodeId(id)) };
+}
+
+function readMarks(value: unknown): Marks | null {
+  if (typeof value !== "object" || value === null) return null;
+  const { history: entryChain, state } = value as Record<string, unknown>;
+  return isCount(entryChain) && isCount(state) ? { entryChain, state } : null;
+}
+
+const isCount = (value: unknown): value is number =>
+  typeof value === "number" && Number.isSafeInteger(value) && value >= 0;

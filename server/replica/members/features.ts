@@ -1,0 +1,121 @@
+/**
+ * Features make rolling upgrades safe. A feature is anything that changes what is replicated: a new kind of
+ * entry, command or operation, or another result of an existing one. A version that does not know the
+ * feature could not apply such entries, or would apply them differently, so the cluster uses a feature only
+ * when every member knows it:
+ *
+ *   1. Nodes tell each other which features their version knows when they connect (`PeerIdentity`).
+ *   2. When the leader is connected to every member, and all know a feature, it adds the name to the
+ *      configuration, by an entry.
+ *   3. From that entry on the feature is in force, at the same place of the log on every replica. It is
+ *      never taken back.
+ *   4. From then on a node that does not know the feature is refused by the others, and a node that finds it
+ *      in its own configuration ends (`refuseNewerFeatures`).
+ *
+ * To add a feature:
+ *
+ *   - Add its name to `knownFeatures` (`state-machine/known-features.ts`), with a comment that says what it changes.
+ *   - A leader asks `isActive(raft.configurations.newest.committed, name)` before it proposes an entry that
+ *     needs the feature.
+ *   - A state machine asks `isActive(applied.configuration, name)` with its configuration as of the entry
+ *     that it applies. That answer is part of the replicated state: no clock and no flag changes it.
+ *   - Code that reads what is stored must accept both forms, because entries and rows from before the
+ *     feature stay.
+ */
+
+import type { PeerIdentity } from "../../peer-identity.ts";
+import type { Network } from "../../ports.ts";
+import type { Configuration, Member } from "../../raft/configuration.ts";
+import { index, type NodeId } from "../../raft/entry.ts";
+import { knownFeatures } from "../../state/keys/known-features.ts";
+import { NewerEntry } from "../../state/keys/newer-entry.ts";
+
+/** Features in force that a node with these does not know. */
+export const missingFeatures = (
+  { features = [] }: Pick<Configuration, "features">,
+  known: readonly string[],
+): string[] => features.filter((name) => !known.includes(name));
+
+/** Throws `NewerEntry` if this version does not know a feature that is in force. */
+export function refuseNewerFeatures(
+  configuration: Configuration,
+  known: readonly string[] = knownFeatures,
+): void {
+  if (missingFeatures(configuration, known).length === 0) return;
+  throw new NewerEntry(index(configuration.revision));
+}
+
+export interface FeatureSurvey {
+  readonly self: NodeId;
+  /** Features that this node's own version knows. */
+  readonly known: readonly string[];
+  /** Null if there is no connection to that node. */
+  readonly identityOf: (id: NodeId) => PeerIdentity | null;
+}
+
+/** `features` are the features that this version knows. Default: `knownFeatures`. */
+export const featureSurvey = ({
+  self,
+  network,
+  features = knownFeatures,
+}: {
+  readonly self: NodeId;
+  readonly network: Pick<Network, "identityOf">;
+  readonly features?: readonly string[];
+}): FeatureSurvey => ({ self, known: features, identityOf: (id) => network.identityOf(id) });
+
+/** Null if this node cannot tell, because it is not connected to that member. */
+export function featuresOf(
+  { id, incarnation }: Member,
+  { self, known, identityOf }: FeatureSurvey,
+): readonly string[] | null {
+  if (id === self) return known;
+  const peer = identityOf(id);
+  return peer?.incarnation === incarnation ? (peer.features ?? []) : null;
+}
+
+/**
+ * The configuration with every feature that all members know; null if there is none to add. A member that was added and
+ * has not started yet does not count: its version is checked when it connects.
+ */
+export function withAgreedFeatures(
+  configuration: Configuration,
+  survey: FeatureSurvey,
+): Configuration | null {
+  const { features = [] } = configuration;
+  const isOpen = survey.known.some((name) => !features.includes(name));
+  if (!isOpen) return null;
+  const members = configuration.members.filter(({ incarnation }) => incarnation !== "");
+  const lists = members.map((member) => featuresOf(member, survey) ?? []);
+  const agreed = survey.known.filter((name) => lists.every((list) => list.includes(name)));
+  const added = agreed.filter((name) => !features.includes(name));
+  return added.length === 0 ? null : { ...configuration, features: [...features, ...added].sort() };
+}
+
+export interface MemberFeatures {
+  /** Features that the member's version knows; left out if this node is not connected to it. */
+  readonly features?: readonly string[];
+  /** Features that others know, and that wait for this member; left out if there are none. */
+  readonly holdsBack?: readonly string[];
+}
+
+/** Returns the features of each member, for the status. They show why an upgrade is not complete. */
+export function featuresByMember(
+  { members, features = [] }: Configuration,
+  survey: FeatureSurvey,
+): ReadonlyMap<NodeId, MemberFeatures> {
+  const lists = new Map(members.map((member) => [member.id, featuresOf(member, survey)]));
+  const known = new Set([...lists.values()].flatMap((list) => list ?? []));
+  const wanted = [...known].filter((name) => !features.includes(name)).sort();
+  return new Map(
+    members.map(({ id, incarnation }): [NodeId, MemberFeatures] => {
+      const own = lists.get(id) ?? null;
+      const missing = wanted.filter((name) => !(own?.includes(name) ?? false));
+      const isAwaited = missing.length > 0 && incarnation !== "";
+      return [
+        id,
+        { ...(own === null ? {} : { features: own }), ...(isAwaited && { holdsBack: missing }) },
+      ];
+    }),
+  );
+}

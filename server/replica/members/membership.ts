@@ -1,0 +1,303 @@
+/**
+ * Changes the members, on the leader. It handles the requests of operators, one at a time, and makes the automatic steps
+ * that follow from them, from wiped nodes, and from features that all members know.
+ *
+ * The members are in the *configuration*, which is replicated by the log like a write. For example, to add a node:
+ *
+ *   1. An operator asks any node, and that node asks the leader (`cluster-requests.ts`).
+ *   2. `handle` computes the next configuration (`member-change.ts`) and proposes it as an entry.
+ *   3. The answer follows when the entry is committed. All members then accept connections of the new node
+ *      (`roster.ts`).
+ *
+ * Other files of this folder: `formation.ts` decides when empty nodes form a new cluster, `moves.ts` follows members to
+ * new addresses, and `features.ts` makes rolling upgrades safe.
+ */
+
+import type { Failure, Result } from "../../store/failure.ts";
+import type { Limits } from "../../limits.ts";
+import { featureSurvey, withAgreedFeatures } from "./features.ts";
+import {
+  changed,
+  nextStep,
+  type JoinRequest,
+  type Newcomer,
+  type LeaderView,
+} from "./member-change.ts";
+import type { MemberChange } from "../../store/cluster.ts";
+import { haveSameAddresses } from "./moves.ts";
+import type { Clock, Network } from "../../ports.ts";
+import { memberOf, voters, type Configuration } from "../../raft/configuration.ts";
+import type { Index, NodeId, Term } from "../../raft/entry.ts";
+import { majority } from "../../raft/quorum.ts";
+import type { Raft } from "../../raft/raft.ts";
+
+/** A change applies only to the configuration with that revision. If the members have changed since, it fails. */
+export type ClusterRequest =
+  | { readonly kind: "change"; readonly change: MemberChange; readonly revision: number }
+  | { readonly kind: "transfer"; readonly to: NodeId };
+
+export type ClusterAnswer = Result<{ readonly configuration: Configuration }>;
+
+/**
+ * Result of a request:
+ *
+ * - `answered`: the request has an answer. If `mayPass`, the reason may be gone soon: retry for a moment.
+ * - `proposed`: the change is in the log at that index. It is done when the entry is committed.
+ * - `later`: another change is pending; retry.
+ * - `moved`: another node leads, or will lead soon. Ask that node.
+ */
+export type Verdict =
+  | { readonly kind: "answered"; readonly answer: ClusterAnswer; readonly mayPass?: boolean }
+  | { readonly kind: "proposed"; readonly index: Index; readonly term: Term }
+  | { readonly kind: "later" }
+  | { readonly kind: "moved" };
+
+export interface MembershipOptions {
+  readonly self: NodeId;
+  readonly limits: Limits;
+  readonly clock: Clock;
+  readonly network: Network;
+  readonly raft: Raft;
+  /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
+  readonly answeredMs: (id: NodeId) => number | null;
+  /** Transfers the leadership to another voter, and returns it. Null if none is available. */
+  readonly transferLeadership: () => NodeId | null;
+  readonly warn: (text: string) => void;
+  /** The nodes have different data, and no majority can tell which is right. */
+  readonly isDoubted: () => boolean;
+  /** Features that this version knows. Default: `knownFeatures`. */
+  readonly features?: readonly string[];
+}
+
+/** Gives the entry the time stamp of the entry before it, because the time of the log never goes back. */
+const sameTime = 0;
+
+/** Remembered requests to join. If there are more, the oldest is forgotten. */
+const newcomersMax = 16;
+
+interface Remembered {
+  readonly request: Omit<JoinRequest, "hasWaited">;
+  /** Time of the last request. */
+  readonly atMs: number;
+  /** The node has asked repeatedly since then, while the member with its id was not connected. */
+  readonly sinceMs: number;
+}
+
+export class Membership implements LeaderView {
+  readonly #options: MembershipOptions;
+  readonly #joinRequests = new Map<NodeId, Remembered>();
+  /** The commit index at `atMs`, and an election timeout before. A member that has caught up has the earlier one. */
+  #commits = { atMs: -Infinity, newer: 0, older: 0 };
+
+  constructor(options: MembershipOptions) {
+    this.#options = options;
+  }
+
+  /** A data directory that the configuration does not name asks to join. Its node repeats this with every connection. */
+  joinRequested(newcomer: Newcomer): void {
+    const { id, incarnation } = newcomer;
+    const atMs = this.#nowMs();
+    const insteadOf = memberOf(this.#options.raft.configuration, id)?.incarnation ?? null;
+    const before = this.#joinRequests.get(id);
+    const isSame =
+      before?.request.incarnation === incarnation && before.request.insteadOf === insteadOf;
+    const isFresh = isSame && atMs - before.atMs <= this.#options.limits.knockKeptMs;
+    const hasStayed = isFresh && !this.isConnected(id);
+    const sinceMs = hasStayed ? before.sinceMs : atMs;
+    this.#joinRequests.delete(id);
+    this.#joinRequests.set(id, { request: { ...newcomer, insteadOf }, atMs, sinceMs });
+    if (this.#joinRequests.size <= newcomersMax) return;
+    for (const oldest of this.#joinRequests.keys()) {
+      this.#joinRequests.delete(oldest);
+      break;
+    }
+  }
+
+  /** Makes the next automatic step, if there is one. */
+  tick(): void {
+    const { raft, limits } = this.#options;
+    const { atMs, newer } = this.#commits;
+    if (this.#nowMs() - atMs >= limits.electionTimeoutMs)
+      this.#commits = { atMs: this.#nowMs(), newer: raft.log.commitIndex, older: newer };
+    const { current, committed } = raft.configurations.newest;
+    if (raft.role.kind !== "leader" || current !== committed) return;
+    for (const { id, incarnation } of current.members) {
+      // The directory has joined. If the member is removed now, this request must not bring the directory back.
+      if (this.#joinRequests.get(id)?.request.incarnation === incarnation) {
+        this.#joinRequests.delete(id);
+      }
+    }
+    const next =
+      nextStep(current, this) ?? withAgreedFeatures(current, featureSurvey(this.#options));
+    if (next === null || !raft.proposeConfiguration(next, sameTime).ok) return;
+    for (const { id, incarnation } of current.members) {
+      if (next.retired.includes(incarnation)) {
+        this.#options.warn(
+          `node ${id} came back without its data directory: the old one is removed for good, the new one joins`,
+        );
+      }
+    }
+  }
+
+  /** Handles the request of an operator. */
+  handle(request: ClusterRequest): Verdict {
+    const raft = this.#options.raft;
+    if (raft.role.kind !== "leader") return { kind: "moved" };
+    if (raft.role.transfer !== null && request.kind === "change") return { kind: "later" };
+    return request.kind === "change" ? this.#change(raft, request) : this.#transfer(raft, request);
+  }
+
+  #change(raft: Raft, { change, revision }: ClusterRequest & { kind: "change" }): Verdict {
+    const { current, committed } = raft.configurations.newest;
+    if (current.revision !== revision) return answered(stale(current.revision));
+    if (current !== committed) return { kind: "later" };
+    // A promotion completes by itself. The next change is checked against its result.
+    if (current.members.some(({ role }) => role === "promoted")) return { kind: "later" };
+    const { id, kind } = change;
+    const isLeaving = kind === "remove" || kind === "replace";
+    const member = memberOf(current, id);
+    if (kind === "update" && member && haveSameAddresses(member, change)) {
+      return answered({ ok: true, configuration: current });
+    }
+    const step = changed(current, change, this.joinRequests.find((join) => join.id === id) ?? null);
+    if (!step.ok) return answered(conflict(step.detail));
+    const problem = this.#availabilityProblem(current, change, step.next);
+    if (problem) return { ...answered(problem), mayPass: true };
+    if (isLeaving && id === this.#options.self) {
+      return this.#options.transferLeadership() === null ? { kind: "later" } : { kind: "moved" };
+    }
+    return this.#propose(raft, step.next);
+  }
+
+  /** Returns why the change would leave the cluster without an available majority; null if it would not. */
+  #availabilityProblem(
+    before: Configuration,
+    { kind, id }: MemberChange,
+    after: Configuration,
+  ): Failure | null {
+    if (kind === "promote" && !this.isCaughtUp(id)) return this.#lagging(id);
+    const left = voters(after);
+    if (left.includes(id) || memberOf(before, id)?.role !== "voter") return null;
+    if (!this.isMajorityThere(left)) {
+      return conflict(
+        `without node ${id}, a majority of the voters ${left.join(", ")} must answer, and does not; start them first`,
+      );
+    }
+    // To remove the node that is wrong is how a person ends the doubt, and until then no node catches up.
+    if (this.#options.isDoubted()) return null;
+    // A node that answers but lacks entries, perhaps for want of disk space, cannot confirm writes.
+    const behind = left.filter((other) => other !== this.#options.self && !this.isCaughtUp(other));
+    if (left.length - behind.length >= majority(left.length)) return null;
+    return conflict(
+      `without node ${id}, a majority of the voters ${left.join(", ")} must have caught up, and node ` +
+        `${behind.join(", ")} has not; see its log, and try again`,
+    );
+  }
+
+  #lagging(id: NodeId): Failure {
+    const { role, log } = this.#options.raft;
+    const match = role.kind === "leader" ? (role.progress.get(id)?.match ?? 0) : 0;
+    // Indexes jump when a standby is promoted, so only a difference within the log is a number of entries.
+    const lacks =
+      match < log.firstIndex - 1
+        ? "it needs a copy of all data"
+        : `it lacks ${Math.max(0, log.commitIndex - match)} of the committed entries`;
+    const reason = this.#isAnswering(id) ? lacks : "it does not answer";
+    return conflict(`node ${id} has not caught up: ${reason}; check that it runs, and try again`);
+  }
+
+  #propose(raft: Raft, next: Configuration): Verdict {
+    const proposed = raft.proposeConfiguration(next, sameTime);
+    if (!proposed.ok) return { kind: proposed.error === "notLeader" ? "moved" : "later" };
+    return { kind: "proposed", index: proposed.firstIndex, term: proposed.term };
+  }
+
+  #transfer(raft: Raft, { to }: ClusterRequest & { kind: "transfer" }): Verdict {
+    const done: Verdict = answered({ ok: true, configuration: raft.configuration });
+    if (to === this.#options.self) return done;
+    const member = memberOf(raft.configuration, to);
+    if (!member) return answered(conflict(`node ${to} is not a member`));
+    if (member.role !== "voter")
+      return answered(conflict(`node ${to} is a learner; promote it first`));
+    if (!this.#isAnswering(to)) {
+      return {
+        ...answered(conflict(`node ${to} does not answer; check that it runs`)),
+        mayPass: true,
+      };
+    }
+    // The leader accepts no writes while it waits for the new one.
+    if (!this.isCaughtUp(to)) return { ...answered(this.#lagging(to)), mayPass: true };
+    return raft.transferLeadership(to) ? done : { kind: "later" };
+  }
+
+  // ------------------------------------------------------------------ what the leader knows
+
+  get joinRequests(): readonly JoinRequest[] {
+    if (this.#joinRequests.size === 0) return [];
+    const { knockKeptMs, takeInMs } = this.#options.limits;
+    const nowMs = this.#nowMs();
+    const fresh = [...this.#joinRequests.values()].filter(
+      ({ atMs }) => nowMs - atMs <= knockKeptMs,
+    );
+    return fresh.map(({ request, sinceMs }) => {
+      return { ...request, hasWaited: nowMs - sinceMs >= takeInMs };
+    });
+  }
+
+  /** The node has come back with another data directory, and the configuration still names the old one. */
+  isWiped(id: NodeId): boolean {
+    const member = memberOf(this.#options.raft.configuration, id);
+    return this.joinRequests.some(
+      (join) => join.id === id && join.hasWaited && join.insteadOf === member?.incarnation,
+    );
+  }
+
+  isConnected(id: NodeId): boolean {
+    return this.#options.network.isConnected(id);
+  }
+
+  isCaughtUp(id: NodeId): boolean {
+    const { role, log } = this.#options.raft;
+    const progress = role.kind === "leader" ? role.progress.get(id) : undefined;
+    if (progress?.flow.kind !== "replicate" || !this.#isAnswering(id)) return false;
+    // A count of entries alone would not do, because a few hundred large ones take many seconds.
+    if (progress.match < this.#commits.older) return false;
+    return progress.match + this.#options.limits.caughtUpEntries >= log.commitIndex;
+  }
+
+  isMajorityThere(ids: readonly NodeId[]): boolean {
+    return ids.filter((id) => this.#isAnswering(id)).length >= majority(ids.length);
+  }
+
+  #isAnswering(id: NodeId): boolean {
+    if (id === this.#options.self) return true;
+    if (!this.isConnected(id)) return false;
+    const answeredMs = this.#options.answeredMs(id) ?? -Infinity;
+    return answeredMs >= this.#nowMs() - this.#options.limits.electionTimeoutMs;
+  }
+
+  #nowMs(): number {
+    return this.#options.clock.monotonicMs();
+  }
+}
+
+const answered = (answer: ClusterAnswer): Verdict & { kind: "answered" } => ({
+  kind: "answered",
+  answer,
+});
+
+const conflict = (detail: string): Failure => ({
+  ok: false,
+  code: "conflict",
+  detail,
+  outcome: "not_applied",
+});
+
+const stale = (revision: number): Failure => ({
+  ok: false,
+  code: "condition_failed",
+  detail:
+    "the members have changed since they were listed; list them again, and repeat the change if it still applies",
+  outcome: "not_applied",
+  revision,
+});

@@ -1,0 +1,110 @@
+/**
+ * Collects what each member tells about itself: its load, its disk and its memory. A client that asks one node learns it about
+ * all of them.
+ *
+ *     client -> asked node -- askReport --> every connected member
+ *                          <--- report ---
+ *
+ * Nothing is sent while no client asks, and at most one question a second however many ask.
+ */
+
+import type { AskReport, MemberReport } from "../../peer-message.ts";
+import type { Clock, Network } from "../../ports.ts";
+import type { Index, NodeId } from "../../raft/entry.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { isActive } from "../../state/keys/known-features.ts";
+
+export interface NodeReportsOptions {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly network: Network;
+  readonly raft: Raft;
+  /** The report of this node, at most `reportBytesMax` long. Without it, the node tells nothing. */
+  readonly report?: () => Promise<Uint8Array>;
+}
+
+/** What a member has told, and how long ago. */
+export interface ReceivedReport {
+  readonly body: Uint8Array;
+  readonly ageMs: number;
+  /** The commit index of this node when the report arrived. */
+  readonly commitIndex: Index;
+}
+
+interface StoredReport extends Omit<ReceivedReport, "ageMs"> {
+  readonly atMs: number;
+}
+
+export const reportBytesMax = 4_096;
+/** The minimum time between two questions. It is shorter than the pause of a client that asks once a second. */
+const askMs = 900;
+/** How long a client waits for members that are slow to answer. */
+const answerMs = 500;
+/** An older report says nothing about the present. */
+const reportAgeMsMax = 10_000;
+
+export class NodeReports {
+  readonly #options: NodeReportsOptions;
+  readonly #received = new Map<NodeId, StoredReport>();
+  /** Members that have not answered the last question. */
+  readonly #awaited = new Set<NodeId>();
+  #askedMs = -Infinity;
+  #answered = Promise.withResolvers<void>();
+
+  constructor(options: NodeReportsOptions) {
+    this.#options = options;
+    this.#answered.resolve();
+  }
+
+  /** The newest reports of the other members. A member that does not answer has none. */
+  collect(): Promise<ReadonlyMap<NodeId, ReceivedReport>> {
+    if (this.#nowMs() - this.#askedMs >= askMs) this.#ask();
+    return this.#answered.promise.then(() => this.#recent());
+  }
+
+  #ask(): void {
+    const { clock, network, raft, self } = this.#options;
+    this.#askedMs = this.#nowMs();
+    // A member of an earlier version would close the connection.
+    if (!isActive(raft.configurations.newest.committed, "node-reports")) return;
+    this.#awaited.clear();
+    for (const { id } of raft.configuration.members) {
+      if (id !== self && network.send(id, { type: "askReport" })) this.#awaited.add(id);
+    }
+    network.flush();
+    if (this.#awaited.size === 0) return;
+    const answered = Promise.withResolvers<void>();
+    this.#answered.resolve();
+    this.#answered = answered;
+    clock.after(answerMs, () => answered.resolve());
+  }
+
+  #recent(): ReadonlyMap<NodeId, ReceivedReport> {
+    const nowMs = this.#nowMs();
+    const recent = [...this.#received].filter(([, { atMs }]) => nowMs - atMs <= reportAgeMsMax);
+    return new Map(recent.map(([id, { atMs, ...told }]) => [id, { ...told, ageMs: nowMs - atMs }]));
+  }
+
+  receive(from: NodeId, message: AskReport | MemberReport): void {
+    if (message.type === "report") {
+      if (message.body.byteLength > reportBytesMax) return;
+      const { commitIndex } = this.#options.raft.log;
+      this.#received.set(from, { body: message.body, commitIndex, atMs: this.#nowMs() });
+      this.#awaited.delete(from);
+      if (this.#awaited.size === 0) this.#answered.resolve();
+      return;
+    }
+    void this.#tell(from);
+  }
+
+  async #tell(to: NodeId): Promise<void> {
+    const { network, report } = this.#options;
+    if (report === undefined) return;
+    network.send(to, { type: "report", body: await report() });
+    network.flush();
+  }
+
+  #nowMs(): number {
+    return this.#options.clock.monotonicMs();
+  }
+}

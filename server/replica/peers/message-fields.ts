@@ -1,0 +1,92 @@
+/** Reads the fields of a decoded message, and checks the type and the range of each. */
+
+import { keptBytes } from "../../state/commands/msgpack.ts";
+import { index, term, type Index, type Term } from "../../raft/entry.ts";
+import { payloadBytesMax } from "./frame.ts";
+
+/** Largest entry or command. It fits into a frame together with the other fields of the message. */
+export const entryDataBytesMax = payloadBytesMax - 256;
+/** Largest term and index. A million entries a second take nine years to get there. */
+export const positionMax = 2 ** 48;
+
+/** Thrown for an invalid field. `decodePeerMessage` catches it. */
+export class MalformedMessage extends Error {
+  override name = "MalformedMessage";
+}
+
+/** Takes the fields of a message in order, and checks each of them. */
+export class MessageFields {
+  readonly #values: readonly unknown[];
+  #next = 0;
+
+  constructor(value: unknown, what: string) {
+    if (!Array.isArray(value)) throw new MalformedMessage(`a ${what} is not a tuple`);
+    this.#values = value;
+  }
+
+  integer(): number {
+    return readInteger(this.#take());
+  }
+
+  term(): Term {
+    return term(bounded(this.integer()));
+  }
+
+  index(): Index {
+    return index(bounded(this.integer()));
+  }
+
+  boolean(): boolean {
+    const value = this.#take();
+    if (typeof value !== "boolean") throw new MalformedMessage("a field is not a boolean");
+    return value;
+  }
+
+  bytes(): Uint8Array {
+    return readBytes(this.#take());
+  }
+
+  list(lengthMax: number): unknown[] {
+    const value = this.#take();
+    if (!Array.isArray(value)) throw new MalformedMessage("a field is not a list");
+    if (value.length > lengthMax) throw new MalformedMessage(`a list is longer than ${lengthMax}`);
+    return value;
+  }
+
+  oneOf<Name>(names: ReadonlyMap<unknown, Name>): Name {
+    const value = this.#take();
+    const name = names.get(value);
+    if (name === undefined) throw new MalformedMessage("a field has an unknown number");
+    return name;
+  }
+
+  end(what: string): void {
+    if (this.#next !== this.#values.length)
+      throw new MalformedMessage(`a ${what} has too many fields`);
+  }
+
+  #take(): unknown {
+    if (this.#next >= this.#values.length) throw new MalformedMessage("a tuple has too few fields");
+    return this.#values[this.#next++];
+  }
+}
+
+export function readInteger(value: unknown): number {
+  // The msgpack decoder rounds larger integers, and the result is not safe either.
+  if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
+  throw new MalformedMessage("a field is not an integer below 2^53");
+}
+
+/** The limit is far below 2^53, so that the next term or index is a safe integer too. */
+function bounded(value: number): number {
+  if (value <= positionMax) return value;
+  throw new MalformedMessage("a term or an index is above 2^48");
+}
+
+/** Copies small values, because the decoder returns views into the whole message. */
+export function readBytes(value: unknown): Uint8Array {
+  if (!(value instanceof Uint8Array)) throw new MalformedMessage("a field is not bytes");
+  if (value.byteLength > entryDataBytesMax)
+    throw new MalformedMessage("an entry or a command is too large");
+  return keptBytes(value);
+}

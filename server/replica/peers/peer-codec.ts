@@ -1,0 +1,461 @@
+/**
+ * Encodes and decodes the messages between nodes. A message is a msgpack array `[type, field, …]`, with the fields in
+ * the order of `raft/message.ts`. An entry is `[index, term, kind, timeMs, data]`. A configuration is encoded as in its
+ * log entry.
+ *
+ * The decoder checks the type and the range of every field, and returns an error for an invalid message. Appends and
+ * forwarded commands carry every write, so they have a faster encoder and decoder (`append-msgpack.ts`).
+ */
+
+import { Decoder, Encoder } from "@msgpack/msgpack";
+import {
+  entryDataBytesMax,
+  MessageFields,
+  readInteger,
+  readBytes,
+  MalformedMessage,
+  positionMax,
+} from "./message-fields.ts";
+import { refuseUnsafe, type GuardLimits } from "./msgpack-guard.ts";
+import { MsgpackReader, headBytesMax, MsgpackWriter, uintBytesMax } from "./append-msgpack.ts";
+import type {
+  ForwardRefused,
+  PeerMessage,
+  Room,
+  SnapshotOffer,
+  SnapshotProgress,
+} from "../../peer-message.ts";
+import { assert, unreachable } from "../../raft/assert.ts";
+import {
+  decodeConfiguration,
+  encodeConfiguration,
+  type Configuration,
+} from "../../raft/configuration.ts";
+import {
+  index,
+  term,
+  type LogEntry,
+  type EntryKind,
+  type Index,
+  type Term,
+} from "../../raft/entry.ts";
+import type { Append } from "../../raft/message.ts";
+
+/** Maximum entries, commands or sequence numbers in one message. */
+export const listLengthMax = 1 << 17;
+/** An entry has six values, so `listLengthMax` entries fit. The largest message takes some 30 MB while it is decoded. */
+const guardLimits: GuardLimits = { depthMax: 8, valuesMax: 1 << 20 };
+
+/** The numbers must never change, because nodes of different versions talk to each other. */
+const typeNumbers = {
+  preVote: 1,
+  preVoteResponse: 2,
+  vote: 3,
+  voteResponse: 4,
+  append: 5,
+  appendAccepted: 6,
+  appendRejected: 7,
+  heartbeat: 8,
+  heartbeatResponse: 9,
+  snapshotOffer: 10,
+  timeoutNow: 11,
+  readIndex: 12,
+  readIndexResponse: 13,
+  forward: 14,
+  forwardRefused: 15,
+  snapshotChunk: 16,
+  snapshotProgress: 17,
+  diskReport: 18,
+  recoveryPoint: 20,
+  recoveryPointResponse: 21,
+  ask: 22,
+  answer: 23,
+  askReport: 24,
+  report: 25,
+} as const satisfies Record<PeerMessage["type"], number>;
+
+const typeNames = namesByNumber<PeerMessage["type"]>(typeNumbers);
+const kindNumbers = { command: 1, noop: 2, configuration: 3 } as const;
+const kinds = namesByNumber<keyof typeof kindNumbers>(kindNumbers);
+const reasonNumbers = { notLeader: 1, overloaded: 2, noSpace: 3 } as const;
+const reasons = namesByNumber<ForwardRefused["reason"]>(reasonNumbers);
+const roomNumbers = { ok: 1, low: 2, full: 3 } as const;
+const rooms = namesByNumber<Room>(roomNumbers);
+const phaseNumbers = {
+  ...{ receiving: 1, building: 2, installed: 3, refused: 4, damaged: 5 },
+  noRoom: 6,
+} as const;
+const phases = namesByNumber<SnapshotProgress["phase"]>(phaseNumbers);
+
+function namesByNumber<Name extends string>(
+  numbers: Record<Name, number>,
+): ReadonlyMap<unknown, Name> {
+  return new Map((Object.entries(numbers) as [Name, number][]).map(([name, n]) => [n, name]));
+}
+
+// ------------------------------------------------------------------ encoding
+
+/** The bytes of one message. Messages to other peers may share `tail`, so it must not be changed. */
+export interface EncodedMessage {
+  readonly head: Uint8Array;
+  readonly tail: Uint8Array | null;
+}
+
+/**
+ * Encodes the messages of one node. Appends to several peers usually have the same entries, so the encoded entries are
+ * kept until `forgetEntries`, and used again.
+ */
+export class PeerEncoder {
+  readonly #encoder = new Encoder();
+  #known: EncodedEntries[] = [];
+  /** Encoded lists of entries that are kept. If there are more, the oldest is dropped. */
+  static readonly entryListsMax = 16;
+
+  encode(message: PeerMessage): EncodedMessage {
+    if (message.type !== "append")
+      return { head: this.#encoder.encode(tuple(message)), tail: null };
+    const head = encodeAppendHead(message);
+    return message.entries.length === 0
+      ? { head, tail: null }
+      : { head, tail: this.#encodeEntries(message.entries) };
+  }
+
+  forgetEntries(): void {
+    if (this.#known.length > 0) this.#known = [];
+  }
+
+  #encodeEntries(entries: readonly LogEntry[]): Uint8Array {
+    const first = entries[0];
+    const last = entries[entries.length - 1];
+    assert(first !== undefined && last !== undefined, "the list has entries");
+    assert(entries.length <= listLengthMax, "an append holds no more entries than may be sent");
+    for (const known of this.#known) {
+      // (index, term) of the last entry determines all before it (log matching, Raft §5.3).
+      const isSame = known.first === first.index && known.last === last.index;
+      if (isSame && known.term === last.term) return known.bytes;
+    }
+    const bytes = encodeEntries(entries);
+    if (this.#known.length >= PeerEncoder.entryListsMax) this.#known.shift();
+    this.#known.push({ first: first.index, last: last.index, term: last.term, bytes });
+    return bytes;
+  }
+}
+
+/** The entries from `first` to `last`, encoded. `term` is the term of the last one. */
+interface EncodedEntries {
+  readonly first: Index;
+  readonly last: Index;
+  readonly term: Term;
+  readonly bytes: Uint8Array;
+}
+
+/** Encodes an append without its entries. They are the last field, so they can follow. An empty list is included. */
+function encodeAppendHead(message: Append): Uint8Array {
+  const writer = new MsgpackWriter(2 * headBytesMax + 5 * uintBytesMax);
+  writer.list(6);
+  writer.uint(typeNumbers.append);
+  writer.uint(message.term);
+  writer.uint(message.previousIndex);
+  writer.uint(message.previousTerm);
+  writer.uint(message.commitIndex);
+  if (message.entries.length === 0) writer.list(0);
+  return writer.done();
+}
+
+const entryOverheadBytes = 2 * headBytesMax + 4 * uintBytesMax;
+
+function encodeEntries(entries: readonly LogEntry[]): Uint8Array {
+  let bytes = headBytesMax;
+  for (const entry of entries) bytes += entryOverheadBytes + entry.data.byteLength;
+  const writer = new MsgpackWriter(bytes);
+  writer.list(entries.length);
+  for (const entry of entries) {
+    writer.list(5);
+    writer.uint(entry.index);
+    writer.uint(entry.term);
+    assert(entry.kind !== "newer", "a node sends only entries of its own log");
+    writer.uint(kindNumbers[entry.kind]);
+    writer.uint(entry.timeMs);
+    writer.bytes(entry.data);
+  }
+  return writer.done();
+}
+
+/** The fields of every message except appends. */
+function tuple(m: Exclude<PeerMessage, Append>): unknown[] {
+  const type = typeNumbers[m.type];
+  switch (m.type) {
+    case "preVote":
+      return [type, m.term, m.lastLogIndex, m.lastLogTerm];
+    case "preVoteResponse":
+    case "voteResponse":
+      return [type, m.term, m.granted];
+    case "vote":
+      return [type, m.term, m.lastLogIndex, m.lastLogTerm, m.transfer];
+    case "appendAccepted":
+      return [type, m.term, m.matchIndex];
+    case "appendRejected":
+      return [type, m.term, m.previousIndex, m.hintIndex, m.hintTerm];
+    case "heartbeat":
+      return [type, m.term, m.commitIndex, m.readRound];
+    case "heartbeatResponse":
+      return [type, m.term, m.readRound];
+    case "snapshotOffer":
+      return [
+        type,
+        m.term,
+        m.lastIndex,
+        m.lastTerm,
+        encodeConfiguration(m.configuration),
+        m.id,
+        m.bytes,
+      ];
+    case "snapshotChunk":
+      return [type, m.id, m.offset, m.data];
+    case "snapshotProgress":
+      return [type, m.id, m.offset, phaseNumbers[m.phase]];
+    case "timeoutNow":
+      return [type, m.term];
+    case "readIndex":
+      return [type, m.term, m.requestId];
+    case "readIndexResponse":
+      return [type, m.term, m.requestId, m.readIndex];
+    case "recoveryPoint":
+    case "recoveryPointResponse":
+      return [type, m.term, m.requestId, m.lastIndex];
+    case "ask":
+    case "answer":
+      return [type, m.requestId, m.body];
+    case "forward":
+      return [type, m.commands];
+    case "forwardRefused":
+      return [type, reasonNumbers[m.reason], m.runId, m.sequences];
+    case "diskReport":
+      return [type, roomNumbers[m.room]];
+    case "askReport":
+      return [type];
+    case "report":
+      return [type, m.body];
+    default:
+      return unreachable(m);
+  }
+}
+
+// ------------------------------------------------------------------ decoding
+
+export type Decoded =
+  | { readonly ok: true; readonly message: PeerMessage }
+  | { readonly ok: false; readonly detail: string };
+
+const decoder = new Decoder();
+
+/**
+ * Decodes one message. The caller must not use `bytes` afterwards, because large entries and commands in the result are
+ * views into them. Small ones are copied, so that they do not keep the whole message in memory.
+ */
+export function decodePeerMessage(bytes: Uint8Array): Decoded {
+  const common = decodeCommands(bytes);
+  if (common !== null) return { ok: true, message: common };
+  const unsafe = refuseUnsafe(bytes, guardLimits);
+  if (unsafe !== null) return { ok: false, detail: unsafe };
+  try {
+    const message = readMessage(new MessageFields(decoder.decode(bytes), "message"));
+    return { ok: true, message };
+  } catch (error) {
+    // The error is a `MalformedMessage`, or one of the msgpack decoder. Both mean that the message is invalid.
+    return { ok: false, detail: error instanceof Error ? error.message : String(error) };
+  }
+}
+
+/**
+ * Decodes appends and forwarded commands fast. Returns null for any other message, and if anything is wrong. The general
+ * decoder then finds out what.
+ */
+function decodeCommands(bytes: Uint8Array): PeerMessage | null {
+  if (bytes[0] === 0x96 && bytes[1] === typeNumbers.append) return decodeAppend(bytes);
+  if (bytes[0] !== 0x92 || bytes[1] !== typeNumbers.forward) return null;
+  const reader = new MsgpackReader(bytes);
+  reader.list(2);
+  reader.uint(typeNumbers.forward);
+  const count = reader.list(listLengthMax);
+  const commands: Uint8Array[] = [];
+  while (commands.length < count && !reader.hasFailed)
+    commands.push(reader.bytes(entryDataBytesMax));
+  return reader.isAtEnd ? { type: "forward", commands } : null;
+}
+
+function decodeAppend(bytes: Uint8Array): Append | null {
+  const reader = new MsgpackReader(bytes);
+  reader.list(6);
+  reader.uint(typeNumbers.append);
+  const termOfLeader = term(reader.uint(positionMax));
+  const previousIndex = index(reader.uint(positionMax));
+  const previousTerm = term(reader.uint(positionMax));
+  const commitIndex = index(reader.uint(positionMax));
+  const count = reader.list(listLengthMax);
+  const entries: LogEntry[] = [];
+  let newestTerm = previousTerm;
+  while (entries.length < count) {
+    const entry = decodeEntry(reader);
+    if (entry === null || entry.index !== previousIndex + 1 + entries.length) return null;
+    if (entry.term < newestTerm) return null;
+    newestTerm = entry.term;
+    entries.push(entry);
+  }
+  if (!reader.isAtEnd || newestTerm > termOfLeader) return null;
+  return { type: "append", term: termOfLeader, previousIndex, previousTerm, commitIndex, entries };
+}
+
+/** Returns null for a configuration too, because only the general decoder checks it. */
+function decodeEntry(reader: MsgpackReader): LogEntry | null {
+  if (reader.list(5) !== 5) return null;
+  const at = index(reader.uint(positionMax));
+  const entryTerm = term(reader.uint(positionMax));
+  const kind = kinds.get(reader.uint(kindNumbers.configuration));
+  const timeMs = reader.uint(Number.MAX_SAFE_INTEGER);
+  const data = reader.bytes(entryDataBytesMax);
+  if (reader.hasFailed || kind === undefined || kind === "configuration") return null;
+  return { index: at, term: entryTerm, kind, timeMs, data };
+}
+
+function readMessage(fields: MessageFields): PeerMessage {
+  const type = fields.oneOf(typeNames);
+  const message = readFields(type, fields);
+  fields.end(type);
+  return message;
+}
+
+function readFields(type: PeerMessage["type"], f: MessageFields): PeerMessage {
+  switch (type) {
+    case "preVote":
+      return { type, term: f.term(), lastLogIndex: f.index(), lastLogTerm: f.term() };
+    case "preVoteResponse":
+    case "voteResponse":
+      return { type, term: f.term(), granted: f.boolean() };
+    case "vote":
+      return {
+        type,
+        term: f.term(),
+        lastLogIndex: f.index(),
+        lastLogTerm: f.term(),
+        transfer: f.boolean(),
+      };
+    case "append":
+      return readAppend(f);
+    case "appendAccepted":
+      return { type, term: f.term(), matchIndex: f.index() };
+    case "appendRejected":
+      return {
+        type,
+        term: f.term(),
+        previousIndex: f.index(),
+        hintIndex: f.index(),
+        hintTerm: f.term(),
+      };
+    case "heartbeat":
+      return { type, term: f.term(), commitIndex: f.index(), readRound: f.integer() };
+    case "heartbeatResponse":
+      return { type, term: f.term(), readRound: f.integer() };
+    case "snapshotOffer":
+      return readOffer(f);
+    case "snapshotChunk":
+      return { type, id: f.integer(), offset: f.integer(), data: f.bytes() };
+    case "snapshotProgress":
+      return { type, id: f.integer(), offset: f.integer(), phase: f.oneOf(phases) };
+    case "timeoutNow":
+      return { type, term: f.term() };
+    case "readIndex":
+      return { type, term: f.term(), requestId: f.integer() };
+    case "readIndexResponse":
+      return { type, term: f.term(), requestId: f.integer(), readIndex: f.index() };
+    case "recoveryPoint":
+    case "recoveryPointResponse":
+      return { type, term: f.term(), requestId: f.integer(), lastIndex: f.index() };
+    case "ask":
+    case "answer":
+      return { type, requestId: f.integer(), body: f.bytes() };
+    case "forward":
+      return { type, commands: f.list(listLengthMax).map(readBytes) };
+    case "forwardRefused":
+      return {
+        type,
+        reason: f.oneOf(reasons),
+        runId: f.integer(),
+        sequences: f.list(listLengthMax).map(readInteger),
+      };
+    case "diskReport":
+      return { type, room: f.oneOf(rooms) };
+    case "askReport":
+      return { type };
+    case "report":
+      return { type, body: f.bytes() };
+    default:
+      return unreachable(type);
+  }
+}
+
+/** Also checks that the last entry of the snapshot is not newer than the leader's term. */
+function readOffer(f: MessageFields): SnapshotOffer {
+  const termOfLeader = f.term();
+  const lastIndex = f.index();
+  const lastTerm = f.term();
+  if (lastTerm > termOfLeader)
+    throw new MalformedMessage("a snapshot's term is newer than its leader's");
+  const configuration = readConfiguration(f.bytes());
+  const [id, bytes] = [f.integer(), f.integer()];
+  const place = { term: termOfLeader, lastIndex, lastTerm };
+  return { type: "snapshotOffer", ...place, configuration, id, bytes };
+}
+
+/** Also checks that the entries are consecutive, and that no term is newer than the leader's. */
+function readAppend(f: MessageFields): Append {
+  const termOfLeader = f.term();
+  const previousIndex = f.index();
+  const previousTerm = f.term();
+  const commitIndex = f.index();
+  const list = f.list(listLengthMax);
+  const entries: LogEntry[] = [];
+  let newestTerm = previousTerm;
+  for (let i = 0; i < list.length; i++) {
+    const entry = readEntry(new MessageFields(list[i], "entry"));
+    if (entry.index !== previousIndex + 1 + i)
+      throw new MalformedMessage("the entries are not consecutive");
+    if (entry.term < newestTerm)
+      throw new MalformedMessage("an entry's term is older than the one before");
+    newestTerm = entry.term;
+    entries.push(entry);
+  }
+  if (newestTerm > termOfLeader)
+    throw new MalformedMessage("an entry's term is newer than its leader's");
+  return { type: "append", term: termOfLeader, previousIndex, previousTerm, commitIndex, entries };
+}
+
+function readEntry(f: MessageFields): LogEntry {
+  const entry: LogEntry = {
+    index: f.index(),
+    term: f.term(),
+    kind: readKind(f.integer()),
+    timeMs: f.integer(),
+    data: f.bytes(),
+  };
+  f.end("entry");
+  if (entry.kind === "configuration") readConfiguration(entry.data);
+  return entry;
+}
+
+/** A leader of a later version may send higher numbers. The node decides what to do with such an entry. */
+function readKind(number: number): EntryKind {
+  if (number > kindNumbers.configuration) return "newer";
+  const kind = kinds.get(number);
+  if (kind === undefined) throw new MalformedMessage(`an entry has the unknown kind ${number}`);
+  return kind;
+}
+
+/** Checks the configuration here, because the Raft core does not check what is in its own log. */
+function readConfiguration(data: Uint8Array): Configuration {
+  try {
+    return decodeConfiguration(data);
+  } catch {
+    throw new MalformedMessage("a configuration is invalid");
+  }
+}

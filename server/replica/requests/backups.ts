@@ -1,0 +1,157 @@
+/**
+ * Makes backups for `GET /v1/backup`. A backup is a copy of the state at one revision. It includes every write that was
+ * acknowledged before the request. The node first makes a file on its own disk, in small pieces between other work, and
+ * then sends it.
+ */
+
+import { CutOff, type Failure, type Result } from "../../store/failure.ts";
+import type { Node } from "../loop/node.ts";
+import type { BackupMaking, BackupStore, Clock } from "../../ports.ts";
+
+export interface BackupsOptions {
+  readonly clock: Clock;
+  /** Null until the cluster has formed. */
+  readonly source: () => { readonly node: Node; readonly store: BackupStore } | null;
+}
+
+/** Size of the pieces in which the file is made and sent. */
+const pieceBytes = 128 << 10;
+/** The backup works for this long, and then pauses for as long, so that other work continues. */
+const sliceMs = 5;
+/** Maximum time that a backup waits for another backup, or for a snapshot that is being made for another node. */
+const busyWaitMs = 10_000;
+const busyPollMs = 50;
+
+type Made = Result<{
+  readonly bytes: number;
+  /** The file. It is deleted when the body has been read or is canceled. */
+  readonly body: ReadableStream<Uint8Array>;
+}>;
+
+const noLeader: Failure = {
+  ok: false,
+  code: "no_leader",
+  detail:
+    "there is no leader, so this node cannot tell whether its data is the newest; try again, or ask another node",
+};
+const busy: Failure = {
+  ok: false,
+  code: "overloaded",
+  detail: "this node is making another backup, or a snapshot for another node; try again later",
+  retryAfterSeconds: 5,
+};
+const noSpace: Failure = {
+  ok: false,
+  code: "no_space",
+  detail: "this node's disk has no room for the backup file; free space there, or ask another node",
+};
+const replaced: Failure = {
+  ok: false,
+  code: "stale",
+  detail: "this node got a newer state while it made the backup; try again",
+};
+
+export class Backups {
+  readonly #options: BackupsOptions;
+  /** Backups that are being made or sent. */
+  readonly #running = new Set<BackupMaking>();
+
+  constructor(options: BackupsOptions) {
+    this.#options = options;
+  }
+
+  /** Makes a backup file. The body must be read or canceled, because the file exists until then. */
+  async make(): Promise<Made> {
+    const source = this.#options.source();
+    if (!source) return noLeader;
+    const { node, store } = source;
+    const readable = await new Promise<boolean>((resolve) => {
+      node.read(({ ok }) => resolve(ok));
+    });
+    if (!readable) return noLeader;
+    const begun = await this.#begin(store);
+    if (begun === "busy") return busy;
+    if (begun === "full" || node.info.disk.room !== "ok") {
+      if (begun !== "full") begun.close();
+      return noSpace;
+    }
+    this.#running.add(begun);
+    const result = await this.#work(begun).catch((error: unknown) => {
+      this.#close(begun);
+      throw error;
+    });
+    if (result === "done") return { ok: true, bytes: begun.bytes, body: this.#stream(begun) };
+    this.#close(begun);
+    return result === "full" ? noSpace : replaced;
+  }
+
+  #stream(making: BackupMaking): ReadableStream<Uint8Array> {
+    let offset = 0;
+    return new ReadableStream<Uint8Array>(
+      {
+        pull: (controller) => {
+          const piece = this.#read(making, offset);
+          offset += piece.byteLength;
+          if (piece.byteLength > 0) {
+            controller.enqueue(piece);
+            return;
+          }
+          this.#close(making);
+          controller.close();
+        },
+        cancel: () => this.#close(making),
+      },
+      { highWaterMark: 1 },
+    );
+  }
+
+  #read(making: BackupMaking, offset: number): Uint8Array {
+    if (!this.#running.has(making)) throw new CutOff("the node has closed its files");
+    try {
+      return making.read(offset, pieceBytes);
+    } catch (error) {
+      this.#close(making);
+      throw error;
+    }
+  }
+
+  /** Deletes the file. */
+  #close(making: BackupMaking): void {
+    this.#running.delete(making);
+    making.close();
+  }
+
+  /** Aborts all backups, because the node stops or reopens its files. */
+  closeAll(): void {
+    for (const making of this.#running) this.#close(making);
+  }
+
+  async #begin(store: BackupStore): Promise<BackupMaking | "busy" | "full"> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + busyWaitMs;
+    for (;;) {
+      const begun = store.begin();
+      if (begun !== "busy" || clock.monotonicMs() >= endMs) return begun;
+      await this.#pause(busyPollMs);
+    }
+  }
+
+  async #work(making: BackupMaking): Promise<"done" | "full" | "lost"> {
+    const { clock } = this.#options;
+    for (;;) {
+      const endMs = clock.monotonicMs() + sliceMs;
+      do {
+        if (!this.#running.has(making)) return "lost";
+        const result = making.work(pieceBytes);
+        if (result !== "more") return result;
+      } while (clock.monotonicMs() < endMs);
+      await this.#pause(sliceMs);
+    }
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#options.clock.after(ms, resolve);
+    });
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * Translates between the store's contract and the replicated commands: a write with its options becomes a command, and
+ * the result of a command becomes the answer for the client.
+ *
+ * A write with conditions (`ifMatch`, `ifNoneMatch`) becomes a transaction. An idempotency key wraps the command in
+ * `once`, so that the state machine executes it at most once.
+ */
+
+import { createHash } from "node:crypto";
+import type {
+  AtomicAnswer,
+  DeleteAnswer,
+  DeleteRangeAnswer,
+  PutAnswer,
+  TransactionAnswer,
+} from "../../store/store.ts";
+import type { Failure, Result } from "../../store/failure.ts";
+import type { Match, RowMatch, WriteOptions } from "../../store/options.ts";
+import { assert } from "../../raft/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import { encodeCommand } from "../../state/commands/command-codec.ts";
+import type {
+  Command,
+  CommandResult,
+  DeleteCommand,
+  MismatchResult,
+  OnceCommand,
+  PlainCommand,
+} from "../../state/commands/command.ts";
+import {
+  transactionOf,
+  type TransactionCondition,
+  type FailedResult,
+  type TransactionOperation,
+  type TransactionOperationResult,
+  type TransactionCommand,
+} from "../../state/commands/transaction.ts";
+import { rejectionCode } from "../../state/commands/rejection.ts";
+import { encodeSeriesCommand } from "../../state/commands/series-codec.ts";
+import type { SeriesCommand } from "../../state/commands/series.ts";
+import type { SeriesWrite } from "../../store/series.ts";
+import { rejectionText } from "./rejection-text.ts";
+
+/** Result of an executed command. With an idempotency key it may have been executed earlier. */
+export type Executed = Exclude<CommandResult, { readonly op: "refused" | "mismatch" | "expired" }>;
+
+/** The command as it goes into the log. */
+export function commandForLog(
+  command: PlainCommand,
+  { idempotencyKey: requestKey, fingerprint }: WriteOptions,
+): Command {
+  if (requestKey === undefined) return command;
+  const own = fingerprint ?? fingerprintOf(encodeCommand(command));
+  return { op: "once", requestKey, fingerprint: own, command };
+}
+
+/** The command for series as it goes into the log. */
+export function seriesCommandForLog(
+  command: SeriesCommand,
+  { idempotencyKey: requestKey, fingerprint }: SeriesWrite,
+): SeriesCommand | OnceCommand<SeriesCommand> {
+  if (requestKey === undefined) return command;
+  // A repeated request has another time.
+  const timeless = command.op === "add" ? { ...command, nowMs: 0 } : command;
+  const own = fingerprint ?? fingerprintOf(encodeSeriesCommand(timeless));
+  return { op: "once", requestKey, fingerprint: own, command };
+}
+
+/** Fingerprint of a request that did not come over HTTP. One idempotency key with two fingerprints is an error. */
+export const fingerprintOf = (command: Uint8Array): Uint8Array =>
+  new Uint8Array(createHash("sha256").update("command\n").update(command).digest());
+
+/** Returns the result of an executed command. Rejections that any command can get become failures. */
+export function executedIn(result: CommandResult): Result<{ readonly result: Executed }> {
+  if (result.op === "mismatch") return mismatches[result.why];
+  assert(result.op !== "expired", "only the leader proposes `expire`");
+  if (result.op !== "refused") return { ok: true, result };
+  return { ok: false, code: "bad_request", detail: result.detail, outcome: "not_applied" };
+}
+
+const mismatch = (detail: string): Failure => ({
+  ok: false,
+  code: "idempotency_mismatch",
+  detail,
+  field: "idempotency-key",
+  outcome: "not_applied",
+});
+
+const mismatches: Readonly<Record<MismatchResult["why"], Failure>> = {
+  "other request": mismatch(
+    "another request has used this idempotency key; nothing was done, use a new key",
+  ),
+  expired: mismatch(
+    "the request with this idempotency key was executed too long ago, and its answer is gone; " +
+      "nothing was done now",
+  ),
+};
+
+/** A transaction that executes `command` if the conditions hold, and otherwise returns the current revision. */
+export function conditionally(
+  command: Extract<TransactionOperation, { readonly op: "put" }> | DeleteCommand,
+  { ifMatch, ifNoneMatch }: WriteOptions,
+): TransactionCommand {
+  const { key } = command;
+  const lookup = { op: "revision", key } as const;
+  const refused = listOf(ifNoneMatch);
+  if (typeof ifMatch === "object") {
+    const isLeft = (revision: number): boolean => !refused.includes(revision);
+    const revisions = refused.includes("*") ? [] : ifMatch.filter(isLeft);
+    // A transaction executes `then` if all its conditions hold. "One of these revisions" is the opposite of
+    // "none of these revisions", so the write goes into `else`.
+    const conditions = revisions.map((revision) => conditionOf(key, revision, true));
+    return revisions.length === 0
+      ? transactionOf([conditionOf(key, "*", false), conditionOf(key, "*", true)], command, lookup)
+      : transactionOf(conditions, lookup, command);
+  }
+  const conditions: TransactionCondition[] = [];
+  if (ifMatch !== undefined) conditions.push(conditionOf(key, ifMatch, false));
+  for (const match of refused) conditions.push(conditionOf(key, match, true));
+  return transactionOf(conditions, command, lookup);
+}
+
+function listOf(match: RowMatch | undefined): readonly Match[] {
+  if (match === undefined) return [];
+  return typeof match === "object" ? match : [match];
+}
+
+const conditionOf = (key: string, match: Match, not: boolean): TransactionCondition =>
+  match === "*" ? { kind: "exists", key, not } : { kind: "revision", key, not, revision: match };
+
+export function putAnswer(executed: Executed): PutAnswer {
+  if (executed.op === "put") {
+    return { ok: true, created: executed.created, revision: executed.revision };
+  }
+  const done = oneResult(executed);
+  if ("ok" in done) return done;
+  const { result, revision } = done;
+  if (result.op === "revision") return conditionFailed(result.revision);
+  assert(result.op === "put", "the result is that of a put");
+  return { ok: true, created: result.created, revision };
+}
+
+export function deleteAnswer(executed: Executed): DeleteAnswer {
+  if (executed.op === "delete") {
+    return { ok: true, deleted: executed.deleted, revision: executed.revision };
+  }
+  const done = oneResult(executed);
+  if ("ok" in done) return done;
+  const { result, revision } = done;
+  if (result.op === "revision") return conditionFailed(result.revision);
+  assert(result.op === "delete", "the result is that of a delete");
+  return { ok: true, deleted: result.deleted, revision };
+}
+
+export function atomicAnswer(executed: Executed): AtomicAnswer {
+  const done = oneResult(executed);
+  return "ok" in done ? done : { ok: true, ...done };
+}
+
+export function deleteRangeAnswer(executed: Executed): DeleteRangeAnswer {
+  const done = oneResult(executed);
+  if ("ok" in done) return done;
+  const { result, revision } = done;
+  assert(result.op === "deleteRange", "the result is that of a deleted range");
+  return { ok: true, deleted: result.deleted, revision };
+}
+
+export function transactionAnswer(executed: Executed): TransactionAnswer {
+  if (executed.op === "failed") {
+    const failure = failureOf(executed);
+    return { ...failure, detail: `operation ${executed.position + 1}: ${failure.detail}` };
+  }
+  assert(executed.op === "transaction", "the result is that of a transaction");
+  const { succeeded, results, revision } = executed;
+  return { ok: true, succeeded, results, revision };
+}
+
+/** The command is too large. Only a transaction can be. */
+export const tooLarge = (detail: string): Failure => ({
+  ok: false,
+  code: "too_large",
+  detail,
+  field: "body",
+  outcome: "not_applied",
+});
+
+function oneResult(
+  executed: Executed,
+): Failure | { readonly result: TransactionOperationResult; readonly revision: Index } {
+  if (executed.op === "failed") {
+    return failureOf(executed);
+  }
+  assert(executed.op === "transaction", "the result is that of a transaction");
+  const [result] = executed.results;
+  assert(result !== undefined, "each operation has a result");
+  return { result, revision: executed.revision };
+}
+
+function failureOf({ why }: FailedResult): Failure {
+  const code = "sentence" in why ? why.code : rejectionCode(why.reason);
+  const { detail, ...field } = rejectionText(why);
+  return { ok: false, code, detail, outcome: "not_applied", ...field };
+}
+
+/** `found` is the current revision; null if the key does not exist. */
+function conditionFailed(found: Index | null): Failure {
+  const detail =
+    found === null
+      ? "the key does not exist, so the condition on its revision does not hold"
+      : `the key has revision ${found}, so the condition on its revision does not hold`;
+  return {
+    ok: false,
+    code: "condition_failed",
+    detail,
+    outcome: "not_applied",
+    ...(found === null ? {} : { revision: found }),
+  };
+}

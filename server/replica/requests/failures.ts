@@ -1,0 +1,98 @@
+/** Turns the reasons why a node could not answer a read or a write into failures for the client. */
+
+import { badRequest, type Failure } from "../../store/failure.ts";
+import type { Node } from "../loop/node.ts";
+import type { ReadAnswer } from "../loop/pending-reads.ts";
+import type { WriteAnswer } from "../loop/pending-writes.ts";
+import { unreachable } from "../../raft/assert.ts";
+
+const doubted: Failure = {
+  ok: false,
+  code: "stale",
+  detail:
+    "this node's data differs from another node's, and no majority can tell which one is right; start the " +
+    "other nodes, or see kv check",
+  retryAfterSeconds: 5,
+};
+
+export const tooManyReads: Failure = {
+  ok: false,
+  code: "overloaded",
+  detail: "too many reads are pending on this node; try again later",
+  retryAfterSeconds: 1,
+};
+
+export const stoppingFailure: Failure = {
+  ok: false,
+  code: "no_leader",
+  detail: "this node is stopping; ask another node",
+  retryAfterSeconds: 1,
+};
+
+/** `node` is null if the cluster has not formed. */
+export function noLeader(node: Node | null): Failure {
+  if (node?.info.repairs?.log) {
+    const detail =
+      "this node has lost log entries, and needs a leader to get them back: start the other nodes";
+    return { ok: false, code: "no_leader", detail, retryAfterSeconds: 1 };
+  }
+  const detail = node
+    ? "there is no leader: most of the nodes must be up and able to reach each other; try again"
+    : "the cluster has not formed yet: at the first start every node must be up; try again";
+  return { ok: false, code: "no_leader", detail, retryAfterSeconds: 1 };
+}
+
+export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): Failure {
+  const { error, outcome } = answer;
+  switch (error) {
+    case "noLeader":
+      return { ...noLeader(node), outcome };
+    case "timeout": {
+      const detail =
+        "no majority has confirmed the write in time, but it may still happen: read the key to see";
+      return { ok: false, code: "timeout", detail, outcome };
+    }
+    case "overloaded": {
+      const detail =
+        "too many writes are pending on this node; nothing was written, try again later";
+      return { ok: false, code: "overloaded", detail, outcome, retryAfterSeconds: 1 };
+    }
+    case "noSpace": {
+      const detail =
+        "a node's disk is nearly full, so nothing was written: free space there, or delete keys " +
+        "(disk in /v1/status shows which node)";
+      return { ok: false, code: "no_space", detail, outcome };
+    }
+    case "doubted":
+      return { ...doubted, outcome };
+    case "stopping":
+      return { ...stoppingFailure, code: outcome === "unknown" ? "timeout" : "no_leader", outcome };
+    default:
+      return unreachable(error);
+  }
+}
+
+export function readFailure(answer: ReadAnswer & { ok: false }, node: Node | null): Failure {
+  switch (answer.error) {
+    case "noLeader":
+      return noLeader(node);
+    case "stale": {
+      const detail = "this node did not catch up with the leader in time; ask another node";
+      return { ok: false, code: "stale", detail, retryAfterSeconds: 1 };
+    }
+    case "overloaded":
+      return tooManyReads;
+    case "doubted":
+      return doubted;
+    case "stopping":
+      return stoppingFailure;
+    default:
+      return unreachable(answer.error);
+  }
+}
+
+export const notYet = (revision: number, newestRevision: number): Failure =>
+  badRequest(
+    `revision ${revision} does not exist yet; the newest is ${newestRevision}`,
+    "revision",
+  );

@@ -1,0 +1,158 @@
+/**
+ * Listings and counts. They may touch millions of rows, so they run in steps, and the node does its other work between
+ * the steps. At most `runningMax` run at the same time, because each may hold some megabytes. The others
+ * wait for a slot. A read waits for the leader, or for a revision, before it takes its slot, so that it delays no other.
+ */
+
+import { Buffer } from "node:buffer";
+import type { ListQuery, Query } from "../../state/commands/command.ts";
+import type { KeyRange } from "../../state/commands/key-range.ts";
+import type { Row } from "../../state/commands/row.ts";
+import type { Limits } from "../../limits.ts";
+import type { Clock } from "../../ports.ts";
+import { assert } from "../../raft/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import {
+  rangeOf,
+  type ListRowsOptions,
+  type QueryAnswer,
+  type ReadMeta,
+  type ReadOptions,
+  type RowSelection,
+} from "../../store/options.ts";
+import type { Failure } from "../../store/failure.ts";
+import type { CountAnswer, ListAnswer } from "../../store/store.ts";
+import { Semaphore } from "./semaphore.ts";
+import { tooManyReads } from "./failures.ts";
+
+export interface RangeReadsOptions {
+  readonly limits: Pick<
+    Limits,
+    | "listRowsDefault"
+    | "listRowsMax"
+    | "listBytesMax"
+    | "listGoneMax"
+    | "countRowsMax"
+    | "pendingReadsMax"
+  >;
+  readonly clock: Pick<Clock, "after" | "soon">;
+  readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
+}
+
+const runningMax = 2;
+/** A query that reads nothing: no key has a NUL. */
+const nothing: Query = { type: "get", key: "\0" };
+
+export class RangeReads {
+  readonly #options: RangeReadsOptions;
+  readonly #slots: Semaphore;
+
+  constructor(options: RangeReadsOptions) {
+    this.#options = options;
+    this.#slots = new Semaphore({ runningMax, waitingMax: options.limits.pendingReadsMax });
+  }
+
+  async list(options: ListRowsOptions): Promise<ListAnswer> {
+    const { limits } = this.#options;
+    const { after = null, limit = limits.listRowsDefault, delimiter, prefix = "" } = options;
+    const { keysOnly = false, reverse = false } = options;
+    if (!Number.isSafeInteger(limit) || limit < 1 || limit > limits.listRowsMax) {
+      const detail = `limit must be a whole number from 1 to ${limits.listRowsMax}`;
+      return { ok: false, code: "bad_request", detail, field: "limit" };
+    }
+    const bytesMax = limits.listBytesMax;
+    const groups = delimiter === undefined ? null : { prefix, delimiter };
+    const shape = { after, reverse, limit, keysOnly, bytesMax, groups };
+    const query = { type: "list", range: rangeOf(options), ...shape } as const;
+    return this.#inSlot(options, (local) => this.#list(query, local));
+  }
+
+  /** Calls `run` when the state is as new as `options` require, and a slot is free. */
+  async #inSlot<T extends ListAnswer | CountAnswer>(
+    options: ReadOptions,
+    run: (local: ReadOptions) => Promise<T>,
+  ): Promise<T | Failure> {
+    const ready = await this.#options.read(nothing, options);
+    if (!ready.ok) return ready;
+    if (!(await this.#slots.enter())) return tooManyReads;
+    try {
+      // A node that has replaced damaged files meanwhile may have an older state.
+      const answer = await run({ level: "local", minRevision: ready.revision });
+      if (!answer.ok || ready.meta.level === "local") return answer;
+      const { ageMs: _, ...found } = answer;
+      return { ...found, ...ready.meta } as T;
+    } finally {
+      // The node does its other work before the next listing.
+      this.#options.clock.soon(() => this.#slots.leave());
+    }
+  }
+
+  /**
+   * A listing shows the state at one revision. It usually takes one step. If the state machine passes over very many
+   * deleted rows, it takes several steps. If an entry was applied between two steps, the listing is repeated in one.
+   */
+  async #list(
+    query: ListQuery,
+    options: ReadOptions,
+    goneMax = this.#options.limits.listGoneMax,
+  ): Promise<ListAnswer> {
+    const first = await this.#options.read({ ...query, goneMax }, options);
+    if (!first.ok) return first;
+    assert(first.answer.type === "list", "the result is that of a list");
+    const { rows, prefixes } = first.answer;
+    let { more, last, rest } = first.answer;
+    let bytesLeft = query.bytesMax - bytesOf(rows);
+    while (rest !== null && bytesLeft > 0) {
+      const limit = query.limit - rows.length - prefixes.length;
+      if (limit === 0) break;
+      await this.#yield();
+      const asked = { ...query, range: rest, after: null, limit, bytesMax: bytesLeft, goneMax };
+      const next = await this.#options.read(asked, { level: "local" });
+      if (!next.ok) return next;
+      assert(next.answer.type === "list", "the result is that of a list");
+      if (next.revision !== first.revision) return this.#list(query, options, Infinity);
+      rows.push(...next.answer.rows);
+      prefixes.push(...next.answer.prefixes);
+      bytesLeft -= bytesOf(next.answer.rows);
+      ({ more, rest } = next.answer);
+      last = next.answer.last ?? last;
+    }
+    return { ok: true, ...first.meta, rows, prefixes, more, last, revision: first.revision };
+  }
+
+  async count(options: RowSelection & ReadOptions): Promise<CountAnswer> {
+    return this.#inSlot(options, (local) => this.#count(options, local));
+  }
+
+  /** The first step reads as `local` says. Rows that change between two steps may be missed. */
+  async #count(options: RowSelection & ReadOptions, local: ReadOptions): Promise<CountAnswer> {
+    const { countRowsMax: limit, listGoneMax: goneMax } = this.#options.limits;
+    let range: KeyRange | null = rangeOf(options);
+    let first: (ReadMeta & { readonly revision: Index }) | null = null;
+    let count = 0;
+    while (range !== null && (first === null || !options.signal?.aborted)) {
+      const level: ReadOptions = first === null ? local : { level: "local" };
+      const answer = await this.#options.read({ type: "count", range, limit, goneMax }, level);
+      if (!answer.ok) return answer;
+      assert(answer.answer.type === "count", "the result is that of a count");
+      first ??= { ...answer.meta, revision: answer.revision };
+      count += answer.answer.count;
+      range = answer.answer.rest;
+      if (range !== null) await this.#yield();
+    }
+    assert(first !== null, "a range was counted");
+    return { ok: true, ...first, count };
+  }
+
+  /** Lets the node do its other work. */
+  #yield(): Promise<void> {
+    return new Promise((resolve) => this.#options.clock.after(0, resolve));
+  }
+}
+
+/** Bytes of keys and values, as the state machine counts them for `bytesMax`. */
+function bytesOf(rows: readonly Row[]): number {
+  let bytes = 0;
+  for (const { key, value } of rows) bytes += Buffer.byteLength(key) + value.byteLength;
+  return bytes;
+}

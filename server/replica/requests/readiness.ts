@@ -1,0 +1,52 @@
+/**
+ * The answer to `GET /readyz`. A load balancer sends requests to a ready node, and an operator stops the next node
+ * when this one is ready. So a ready member can answer reads, confirm writes and vote, all without a delay.
+ */
+
+import type { Node } from "../loop/node.ts";
+import { memberOf } from "../../raft/configuration.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import type { Failure } from "../../store/failure.ts";
+import { noLeader, readFailure } from "./failures.ts";
+
+const notYet = (detail: string): Failure => ({
+  ok: false,
+  code: "stale",
+  detail,
+  retryAfterSeconds: 1,
+});
+
+const repairing = notYet("this node is being repaired");
+
+const noCopy: Failure = {
+  ok: false,
+  code: "no_leader",
+  detail: "this standby has no data of its source yet; see kv standby",
+};
+
+/** Why a node is not ready; null if it is. `node` is null until the cluster has formed. */
+export function whyNotReady(
+  node: Node | null,
+  { self, isStandby }: { readonly self: NodeId; readonly isStandby: boolean },
+): Failure | null {
+  if (node === null || node.leadership.leaderId === null) return noLeader(node);
+  const { info } = node;
+  if (info.isDoubted) return readFailure({ ok: false, error: "doubted" }, node);
+  if (isStandby && node.appliedIndex === 0) return noCopy;
+  if (info.repairs?.state) return repairing;
+  // A standby serves the data that it has, even if its source is gone.
+  if (isStandby) return null;
+  if (info.repairs !== null) return repairing;
+  if (!info.isCaughtUp) return notYet("this node has not caught up with the leader");
+  return awaitsVote(node, self) ? notYet("this node has caught up, and waits for its vote") : null;
+}
+
+/** Whether the node replaces a voter, or is being promoted. Until it votes, the cluster survives one failure less. */
+function awaitsVote({ configurations: { committed } }: Node, self: NodeId): boolean {
+  const role = memberOf(committed, self)?.role;
+  if (role === "voter") return false;
+  const isSuccessor = committed.successors.some(
+    ({ id, role: to }) => id === self && to === "voter",
+  );
+  return isSuccessor || role === "promoted";
+}

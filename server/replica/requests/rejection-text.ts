@@ -1,0 +1,81 @@
+/**
+ * Turns the reason why an operation was rejected into a sentence for the client, and names the field with the problem.
+ */
+
+import type { Rejection } from "../../state/commands/rejection.ts";
+import type { FailedResult } from "../../state/commands/transaction.ts";
+import { unreachable } from "../../raft/assert.ts";
+
+export interface RejectionText {
+  readonly detail: string;
+  /** The field of the request that caused the problem; left out if there is none. */
+  readonly field?: string;
+}
+
+export function rejectionText(why: FailedResult["why"]): RejectionText {
+  return "sentence" in why ? rememberedText(why) : ownText(why);
+}
+
+function ownText({ reason, key, numbers: [a, b] }: Rejection): RejectionText {
+  const keyText = JSON.stringify(key);
+  switch (reason) {
+    case "deadlinesFull":
+      return {
+        detail: `there are already ${a} keys with a TTL and leases, the maximum`,
+        field: "ttl",
+      };
+    case "leaseGone":
+      return { detail: `there is no lease ${a}: it has expired, or was revoked`, field: "lease" };
+    case "leaseFull":
+      return { detail: `lease ${a} already has ${b} keys, the maximum` };
+    case "leasedKeysFull":
+      return { detail: `${a} keys already have a lease, the maximum` };
+    case "tokenGone":
+      return {
+        detail: `token ${a} holds no place: it was released, or its lease has ended`,
+        field: "lease",
+      };
+    case "rangeTooLarge": {
+      const detail = `the range has more than ${a} rows, the maximum for one deletion; name a smaller range or a limit`;
+      return { detail, field: "limit" };
+    }
+    case "notAnInteger":
+      return {
+        detail: `the value of ${keyText} is not a decimal integer of 64 bits`,
+        field: "key",
+      };
+    case "integerOverflow":
+      return { detail: `the result for ${keyText} is not an integer of 64 bits`, field: "by" };
+    case "belowMinimum":
+      return { detail: `${keyText} is ${a} and would be below ${b}`, field: "min" };
+    case "aboveMaximum":
+      return { detail: `${keyText} is ${a} and would be above ${b}`, field: "max" };
+    case "valueTooLong": {
+      const detail = `the value of ${keyText} would have ${a} bytes; the maximum is ${b}`;
+      return { detail, field: "value" };
+    }
+    case "resultsTooLarge":
+      return { detail: `the results have more than ${a} bytes or ${b} rows; ask for less` };
+    default:
+      return unreachable(reason);
+  }
+}
+
+/** Older versions have stored whole sentences. The end of a sentence tells which field it is about. */
+const fieldsOfSentences: readonly (readonly [end: RegExp, field: string])[] = [
+  [/ would be below -?\d+$/, "min"],
+  [/ would be above -?\d+$/, "max"],
+  [/ is not a decimal integer of 64 bits$/, "key"],
+  [/ is not an integer of 64 bits$/, "by"],
+  [/ bytes long, the most is \d+$/, "value"],
+  [/; name a smaller one or a limit$/, "limit"],
+];
+
+function rememberedText({
+  code,
+  sentence,
+}: Extract<FailedResult["why"], { sentence: string }>): RejectionText {
+  const found = fieldsOfSentences.find(([end]) => end.test(sentence));
+  const field = code === "not_found" ? "lease" : found?.[1];
+  return field === undefined ? { detail: sentence } : { detail: sentence, field };
+}

@@ -1,0 +1,144 @@
+/** Builds the answer to `GET /v1/status`. Programs read the names of its fields, so they never change. */
+
+import { featuresByMember } from "../members/features.ts";
+import type { PlannedMember } from "../members/formation.ts";
+import type { PeerIdentity } from "../../peer-identity.ts";
+import { shownLimits, type Limits } from "../../limits.ts";
+import type { Node } from "../loop/node.ts";
+import { sourceId } from "../loop/leadership.ts";
+import type { Clock } from "../../ports.ts";
+import type { Configuration, MemberRole } from "../../raft/configuration.ts";
+import { index, term, type NodeId } from "../../raft/entry.ts";
+import { knownFeatures } from "../../state/keys/known-features.ts";
+import type { MemberInfo, MembersAnswer, ShownRole } from "../../store/cluster.ts";
+import type { MemberStatus, Status } from "../../store/store.ts";
+
+export interface StatusOptions {
+  readonly self: NodeId;
+  readonly version: string;
+  readonly limits: Limits;
+  /** Limits of other parts of the process. The status shows them together with `limits`. */
+  readonly otherLimits?: Readonly<Record<string, number>>;
+  readonly clock: Clock;
+  /** The members of the start list. The status shows them until the cluster has formed. */
+  readonly plan: readonly PlannedMember[];
+  /** Null if there is no connection to that peer. */
+  readonly identityOf: (peer: NodeId) => PeerIdentity | null;
+  /** Features that this version knows. Default: `knownFeatures`. */
+  readonly features?: readonly string[];
+}
+
+/** Stands for a hash that the node does not have, or does not show. */
+export const noStateHash: string = "0".repeat(16);
+
+/** The node of this process, and its cluster. */
+export interface FormedNode {
+  readonly node: Node;
+  readonly clusterId: string;
+}
+
+/** `formed` is null until the cluster has formed. `startMs` is the start of the process, by the monotonic clock. */
+export function statusOf(
+  formed: FormedNode | null,
+  options: StatusOptions,
+  startMs: number,
+): Status {
+  const { self, version, limits, otherLimits, clock } = options;
+  const uptimeSeconds = Math.floor((clock.monotonicMs() - startMs) / 1000);
+  const shown = { ...shownLimits(limits), ...otherLimits };
+  const common = { nodeId: self, version, uptimeSeconds, limits: shown };
+  if (!formed) return { ...common, ...unformedStatus(options) };
+  const { node, clusterId } = formed;
+  const { info, leadership } = node;
+  const { appliedIndex, stateHash } = node.machine.digest();
+  return {
+    ...common,
+    clusterId,
+    role: leadership.role,
+    term: term(leadership.term),
+    leaderId: leadership.leaderId === sourceId ? null : leadership.leaderId,
+    commitIndex: info.commitIndex,
+    appliedIndex,
+    firstLogIndex: info.firstLogIndex,
+    lastLogIndex: info.lastLogIndex,
+    snapshotIndex: info.checkpointIndex,
+    stateHash,
+    mending: info.repairs && { ...info.repairs, state: withoutKey(info.repairs.state) },
+    differing: info.differing,
+    members: membersOf(node, options),
+    features: node.configurations.committed.features ?? [],
+    disk: { freeBytes: info.disk.freeBytes, state: info.disk.room === "ok" ? "ok" : "low" },
+  };
+}
+
+/** Every token may read the status, so it names no key. The log of the node does. */
+export const withoutKey = (damage: string | null): string | null =>
+  damage?.replace(/ of key "(?:[^"\\]|\\.)*"/, " of a key") ?? null;
+
+function unformedStatus(
+  options: StatusOptions,
+): Omit<Status, "nodeId" | "version" | "uptimeSeconds" | "limits"> {
+  const zero = index(0);
+  return {
+    clusterId: null,
+    role: "follower",
+    term: term(0),
+    leaderId: null,
+    commitIndex: zero,
+    appliedIndex: zero,
+    firstLogIndex: index(1),
+    lastLogIndex: zero,
+    snapshotIndex: zero,
+    stateHash: noStateHash,
+    disk: { freeBytes: 0, state: "ok" },
+    mending: null,
+    differing: [],
+    members: options.plan.map(({ id, raft, http }) => ({
+      id,
+      role: "voter" as const,
+      raft,
+      http,
+      ...reachable(id, options),
+    })),
+    features: [],
+  };
+}
+
+function membersOf({ configuration, info }: Node, options: StatusOptions): MemberStatus[] {
+  const { self, identityOf, features: known = knownFeatures } = options;
+  const features = featuresByMember(configuration, { self, known, identityOf });
+  return configuration.members.map(({ id, role, raft, http }) => {
+    const match = info.matchIndex(id);
+    return {
+      id,
+      role: shownRole(role),
+      raft,
+      http,
+      ...(match === null ? {} : { match }),
+      ...reachable(id, options),
+      ...features.get(id),
+    };
+  });
+}
+
+const reachable = (
+  id: NodeId,
+  { self, identityOf }: StatusOptions,
+): Pick<MemberStatus, "reachable"> => (id === self ? {} : { reachable: identityOf(id) !== null });
+
+const shownRole = (role: MemberRole): ShownRole => (role === "voter" ? "voter" : "learner");
+
+export const memberInfos = ({ members }: Configuration): MemberInfo[] =>
+  members.map(({ id, role, raft, http, incarnation }) => ({
+    id,
+    role: shownRole(role),
+    raft,
+    http,
+    incarnation: incarnation === "" ? null : incarnation,
+  }));
+
+export const membersAnswer = (configuration: Configuration): MembersAnswer => ({
+  ok: true,
+  members: memberInfos(configuration),
+  revision: configuration.revision,
+});

@@ -1,0 +1,208 @@
+/** Watches on the node in this process. It translates between the contract (`store/watching.ts`) and `watch/`. */
+
+import { type Failure, type Result, badRequest, bugFailure } from "../../store/failure.ts";
+import { stoppingFailure } from "./failures.ts";
+import { barrierMs } from "../members/barriers.ts";
+import type { RoleStatus } from "../loop/leadership.ts";
+import type { NodeInfo } from "../loop/node-info.ts";
+import type { ReadAnswer } from "../loop/pending-reads.ts";
+import type { Clock, Timer } from "../../ports.ts";
+import { unreachable } from "../../raft/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
+import { rangeOf } from "../../store/options.ts";
+import type { SavedHistory, StateMachine } from "../../state/keys/port.ts";
+import { Watches, type Opened, type WatchLimits } from "../watch/watches.ts";
+import type { Watched } from "../watch/watch-index.ts";
+import type { WatchAnswer, WatchBatches, WatchOptions } from "../../store/watching.ts";
+import type { WatchEnd, Watcher } from "../watch/watcher.ts";
+
+function watchedOf(options: WatchOptions): Watched {
+  const { key, prefix = "", start, end } = options;
+  if (key !== undefined) return { kind: "key", key };
+  if (start === undefined && end === undefined) return { kind: "prefix", prefix };
+  return { kind: "range", range: rangeOf(options) };
+}
+
+/** Keeps a copy of the tokens in the state. */
+interface TokenFollower {
+  load(machine: StateMachine): void;
+  changed(change: RowChanged): void;
+}
+
+/** Starts the change history of a node. Call before the node applies its first entry, so that no change is missing. */
+export function watchesOf(
+  node: { readonly machine: StateMachine; readonly leadership: Pick<RoleStatus, "leaderId"> },
+  options: {
+    readonly clock: Clock;
+    readonly limits: WatchLimits;
+    readonly savedHistory?: SavedHistory | null;
+    /** Follows the tokens in the state. */
+    readonly tokens?: TokenFollower;
+  },
+): Watches {
+  const { machine } = node;
+  const { appliedIndex } = machine.applied;
+  const hasLeader = (): boolean => node.leadership.leaderId !== null;
+  const watches = new Watches({ ...options, appliedIndex, hasLeader });
+  const { tokens } = options;
+  tokens?.load(machine);
+  machine.watch(tokens === undefined ? watches : new TokenSink(tokens, watches, machine));
+  return watches;
+}
+
+/** Reports changes to the table of tokens before the watches, so that a revoked token gets no event. */
+class TokenSink implements ChangeSink {
+  readonly #tokens: TokenFollower;
+  readonly #watches: Watches;
+  readonly #machine: StateMachine;
+
+  constructor(tokens: TokenFollower, watches: Watches, machine: StateMachine) {
+    this.#tokens = tokens;
+    this.#watches = watches;
+    this.#machine = machine;
+  }
+
+  get wantsRowBefore(): boolean {
+    return this.#watches.wantsRowBefore;
+  }
+
+  changed(change: RowChanged): void {
+    this.#tokens.changed(change);
+    this.#watches.changed(change);
+  }
+
+  applied(index: Index): void {
+    this.#watches.applied(index);
+  }
+
+  replaced(index: Index): void {
+    this.#tokens.load(this.#machine);
+    this.#watches.replaced(index);
+  }
+}
+
+/** A node, and the watches on it. */
+export interface WatchedNode {
+  readonly watches: Watches;
+  readonly node: {
+    readonly leadership: Pick<RoleStatus, "leaderId">;
+    readonly info: Pick<NodeInfo, "isOlderThan">;
+    read(done: (answer: ReadAnswer) => void): void;
+  };
+}
+
+/**
+ * Calls `done` when a watch can start. If this node has not applied revision `since`, or knows no leader, it may lack
+ * changes that other nodes have acknowledged. If it was away, it may not know that the access of the caller has ended. A
+ * linearizable read then brings it up to date first.
+ */
+export function whenKnown(
+  { watches, node }: WatchedNode,
+  since: number | undefined,
+  done: (answer: ReadAnswer) => void,
+): void {
+  const isCurrent = node.leadership.leaderId !== null && !node.info.isOlderThan(barrierMs);
+  if (since !== undefined && since <= watches.appliedIndex && isCurrent) done({ ok: true });
+  else node.read(done);
+}
+
+export function openWatcher(
+  watches: Watches,
+  options: WatchOptions,
+  watched: Watched = watchedOf(options),
+): Result<{ readonly watcher: Watcher }> {
+  const { since, before = false, mayOnlyWatch = false } = options;
+  if (mayOnlyWatch && watches.isCrowded) return openFailure("overloaded", watches);
+  const opened = watches.open(watched, since ?? null, before);
+  return opened.ok ? opened : openFailure(opened.error, watches);
+}
+
+export function openWatch(
+  { watches, clock }: { readonly watches: Watches; readonly clock: Clock },
+  options: WatchOptions,
+  watched?: Watched,
+): WatchAnswer {
+  const { forMs, signal } = options;
+  const opened = openWatcher(watches, options, watched);
+  if (!opened.ok) return opened;
+  const { watcher } = opened;
+  const given = { isOver: signal?.aborted ?? false };
+  const stop = (): void => {
+    given.isOver = true;
+    watcher.close();
+  };
+  // The caller may never ask for the first batch, so the end does not depend on it.
+  signal?.addEventListener("abort", stop, { once: true });
+  if (given.isOver) stop();
+  const timer = forMs === undefined ? null : clock.after(forMs, stop);
+  return { ok: true, batches: batchesOf(watcher, given, timer) };
+}
+
+async function* batchesOf(
+  watcher: Watcher,
+  given: { readonly isOver: boolean },
+  timer: Timer | null,
+): WatchBatches {
+  try {
+    while (!given.isOver) {
+      const batch = await watcher.next();
+      if (given.isOver) return;
+      if (batch === "failed") throw watcher.bug;
+      if (typeof batch === "string") {
+        yield [{ type: "over", failure: endFailure(batch) }];
+        return;
+      }
+      yield batch;
+    }
+  } finally {
+    timer?.cancel();
+    watcher.close();
+  }
+}
+
+function openFailure(error: Exclude<Opened, { ok: true }>["error"], watches: Watches): Failure {
+  switch (error) {
+    case "compacted": {
+      const { oldestRevision } = watches;
+      const detail =
+        `this node has only the changes after revision ${oldestRevision}: ` +
+        "list the keys, and watch from the revision of the listing";
+      return { ok: false, code: "compacted", detail, oldestRevision };
+    }
+    case "future":
+      return badRequest(
+        `there is no such revision yet; the newest is ${watches.appliedIndex}`,
+        "since",
+      );
+    case "overloaded": {
+      const detail = "this node has too many watchers; ask another node";
+      return { ok: false, code: "overloaded", detail, retryAfterSeconds: 1 };
+    }
+    case "stopped":
+      return endFailure("stopped");
+    default:
+      return unreachable(error);
+  }
+}
+
+export function endFailure(end: WatchEnd): Failure {
+  switch (end) {
+    case "behind": {
+      const detail =
+        "the watcher read too slowly, and the next changes are gone: read faster, or watch fewer keys";
+      return { ok: false, code: "overloaded", detail };
+    }
+    case "replaced": {
+      const detail =
+        "this node got a snapshot, so it lacks some changes: continue the watch on another node";
+      return { ok: false, code: "stale", detail };
+    }
+    case "stopped":
+      return stoppingFailure;
+    case "failed":
+      return bugFailure;
+    default:
+      return unreachable(end);
+  }
+}

@@ -1,0 +1,327 @@
+/**
+ * Keeps the log short, so that a node can run for years:
+ *
+ *   1. checkpoint   the state machine makes its state durable up to an entry
+ *   2. compaction   the log drops entries up to there, but keeps a tail for followers that lag
+ *   3. snapshot     a follower that needs a dropped entry is sent the whole state instead
+ *
+ *     leader                                         follower
+ *     makes a snapshot file    -- snapshotOffer -->     accepts it if its log lacks the entries
+ *     sends the file           -- snapshotChunk -->     builds a new state as the chunks arrive
+ *     keeps later log entries  <- snapshotProgress --   reports how far it is
+ *                                                       replaces its state and log when the new state is complete
+ *
+ * `sender.ts` and `receiver.ts` are the two sides, `compaction.ts` decides how much of the log may go. All work
+ * is done in small pieces, driven by the ticks and messages of the node.
+ */
+
+import {
+  compactionTarget,
+  isAheadOfLog,
+  isCheckpointDue,
+  neededFrom,
+  type CompactionBounds,
+} from "./compaction.ts";
+import type { Limits } from "../../limits.ts";
+import type { SnapshotMessage, SnapshotOffer } from "../../peer-message.ts";
+import type { Clock, LogStore, Network, SnapshotStore } from "../../ports.ts";
+import { unreachable } from "../../raft/assert.ts";
+import { index, type Index, type NodeId } from "../../raft/entry.ts";
+import type { Snapshot } from "../../raft/message.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { SnapshotToInstall } from "../../raft/ready.ts";
+import { SnapshotReceiver } from "./receiver.ts";
+import { SnapshotSender, type Pace } from "./sender.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
+
+export interface MaintenanceOptions {
+  readonly self: NodeId;
+  readonly raft: Raft;
+  readonly limits: Limits;
+  readonly clock: Clock;
+  readonly network: Network;
+  readonly log: LogStore;
+  readonly machine: StateMachine;
+  readonly snapshots: SnapshotStore;
+  /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
+  readonly answeredMs: (id: NodeId) => number | null;
+  /** Requests a checkpoint soon. `synced` is called after it. */
+  readonly wantCheckpoint: () => void;
+  /** Whether a snapshot of this index was compared with the other members, and may be sent. */
+  readonly isCompared: (snapshot: Index) => boolean;
+  /** The last entry that every standby of this node has. Null without standbys. Default: null. */
+  readonly followedIndex?: () => Index | null;
+  readonly warn: (text: string) => void;
+}
+
+/** A request to compact the log up to an index. */
+interface CompactionRequest {
+  readonly through: Index;
+  readonly untilMs: number;
+  readonly done: () => void;
+}
+
+/** Requests to compact the log that may wait. Further ones are answered at once. */
+const requestsMax = 64;
+
+export class Maintenance {
+  readonly #options: MaintenanceOptions;
+  #requests: CompactionRequest[] = [];
+  #isClosed = false;
+  readonly #sender: SnapshotSender;
+  readonly #receiver: SnapshotReceiver;
+  #syncedIndex = index(0);
+  /** The newest applied index, and the time when it was first seen. */
+  #idle = { index: index(0), sinceMs: 0 };
+  /** The bounds at the last compaction. If they are unchanged, there is nothing new to drop. */
+  #compacted: Pick<CompactionBounds, "syncedIndex" | "pinnedIndex" | "matchIndex"> & {
+    readonly lastIndex: Index;
+  } = { lastIndex: index(0), syncedIndex: index(0), pinnedIndex: null, matchIndex: null };
+
+  constructor(options: MaintenanceOptions) {
+    const { clock, limits, network, snapshots, warn } = options;
+    this.#options = options;
+    const transfers = {
+      store: snapshots,
+      limits,
+      clock,
+      send: network.send.bind(network),
+    };
+    this.#receiver = new SnapshotReceiver({ ...transfers, warn });
+    this.#sender = new SnapshotSender({
+      ...transfers,
+      warn,
+      finished: (to, arrived) => options.raft.snapshotFinished(to, arrived),
+      pace: (gone) => this.#pace(gone),
+    });
+  }
+
+  /** The index of the snapshot that this node makes or sends. Null if there is none. */
+  get snapshotIndex(): Index | null {
+    return this.#sender.pinnedIndex;
+  }
+
+  /** The state on disk includes every entry up to here, even after a power loss. */
+  get syncedIndex(): Index {
+    return this.#syncedIndex;
+  }
+
+  /** Whether nothing is left to do: the state on disk includes the whole log, and no snapshot is under way. */
+  get isAtRest(): boolean {
+    if (this.#requests.length > 0 || this.#syncedIndex < this.#options.log.lastIndex) return false;
+    return this.#sender.isIdle && this.#receiver.isIdle;
+  }
+
+  /**
+   * The follower `to` needs entries that the log no longer holds. Lets the core send it the newest snapshot. If
+   * there is none, one is made, and the core asks again. It also asks again while the snapshot is compared.
+   */
+  provideSnapshot(to: NodeId): void {
+    const { isCompared, log, raft } = this.#options;
+    const snapshot = this.#sender.want(to, index(log.firstIndex - 1), this.#nowMs());
+    if (snapshot && isCompared(snapshot.lastIndex)) raft.sendSnapshot(to, snapshot);
+  }
+
+  /** Called after a checkpoint: the state on disk includes every entry up to `durable`. */
+  synced(durable: Index): void {
+    this.#syncedIndex = durable;
+  }
+
+  /** Called when the disk is full. Deletes the snapshot for other nodes, because it can be made again. */
+  makeRoom(): void {
+    this.#sender.abandon();
+  }
+
+  /** Called when this node's state may be wrong: no follower may get it. */
+  withdrawSnapshot(): void {
+    this.#sender.abandon();
+  }
+
+  /** If a received snapshot is complete, the core learns of it, and `handleReady` installs it. */
+  tick(handleReady: () => void): void {
+    const raft = this.#options.raft;
+    const nowMs = this.#nowMs();
+    if (raft.role.kind === "leader") this.#sender.tick(nowMs);
+    const built = this.#receiver.tick(nowMs);
+    if (built) {
+      raft.step(built.from, built.message);
+      handleReady();
+      // If the core did not need it any more, it was not installed, and is dropped.
+      this.#receiver.drop();
+    }
+    this.#options.network.flush();
+    this.#checkpointIdle(nowMs);
+    this.#compact();
+    this.#options.log.tick(nowMs);
+  }
+
+  receive(from: NodeId, message: SnapshotMessage): void {
+    switch (message.type) {
+      case "snapshotOffer":
+        this.#takeOffer(from, message);
+        return;
+      case "snapshotChunk":
+        this.#receiver.chunk(from, message, this.#nowMs());
+        return;
+      case "snapshotProgress":
+        if (this.#options.raft.role.kind !== "leader") return;
+        this.#sender.progress(from, message, this.#nowMs());
+        return;
+      default:
+        unreachable(message);
+    }
+  }
+
+  /** Called instead of sending the core's own `snapshot` message: starts the transfer of the file. */
+  send(to: NodeId, message: Snapshot): void {
+    this.#sender.start(to, message, this.#nowMs());
+  }
+
+  /** Replaces state and log by the snapshot that was received. */
+  install({ lastIndex, lastTerm }: SnapshotToInstall): void {
+    this.#receiver.install(lastIndex);
+    this.#options.raft.snapshotInstalled(lastIndex, lastTerm);
+    this.#syncedIndex = lastIndex;
+  }
+
+  /**
+   * Compacts the log up to `through`, except entries that a member needs. `done` is called later: when it has
+   * happened, or after `requestDeadlineMs`.
+   */
+  compactLog(through: Index, done: () => void): void {
+    const { clock, limits } = this.#options;
+    const untilMs = this.#nowMs() + limits.requestDeadlineMs;
+    if (!this.#isClosed && this.#requests.length < requestsMax)
+      this.#requests.push({ through, untilMs, done });
+    else clock.soon(done);
+  }
+
+  /** Answers pending requests to compact the log, because the node stops. */
+  close(): void {
+    this.#isClosed = true;
+    for (const { done } of this.#requests.splice(0)) done();
+  }
+
+  leadershipLost(): void {
+    this.#sender.stop();
+  }
+
+  #nowMs(): number {
+    return this.#options.clock.monotonicMs();
+  }
+
+  /** Requests a checkpoint when nothing was applied for `checkpointIdleMs`, so that the last writes are not left out. */
+  #checkpointIdle(nowMs: number): void {
+    const { limits, machine } = this.#options;
+    const { appliedIndex } = machine.applied;
+    if (appliedIndex !== this.#idle.index) this.#idle = { index: appliedIndex, sinceMs: nowMs };
+    if (appliedIndex === this.#syncedIndex) return;
+    if (nowMs - this.#idle.sinceMs >= limits.checkpointIdleMs) this.#options.wantCheckpoint();
+  }
+
+  #takeOffer(from: NodeId, offer: SnapshotOffer): void {
+    const raft = this.#options.raft;
+    const { term, lastIndex, lastTerm, configuration } = offer;
+    const isUseful = raft.needsSnapshot(lastIndex, lastTerm);
+    if (term >= raft.term && isUseful) {
+      this.#receiver.offer(from, offer, this.#nowMs());
+      return;
+    }
+    // The core answers a leader whose term is over, and a leader that does not know what this node has.
+    raft.step(from, { type: "snapshot", term, lastIndex, lastTerm, configuration });
+    if (!isUseful) this.#receiver.decline(from, offer);
+  }
+
+  /**
+   * How fast to send. A transfer should end before the log behind it reaches its maximum size, because then the
+   * follower would need another snapshot.
+   */
+  #pace(gone: number): Pace {
+    const { log, raft } = this.#options;
+    const { role } = raft;
+    if (role.kind !== "leader" || role.catchUp.isQuiet) return "full";
+    const bounds = this.#bounds();
+    if (isAheadOfLog(log, { gone, part: 3 / 4 }, bounds)) {
+      return role.catchUp.isStrained ? "yielding" : "leisure";
+    }
+    return isAheadOfLog(log, { gone, part: 1 }, bounds) ? "brisk" : "full";
+  }
+
+  #bounds(): CompactionBounds {
+    const { limits, machine } = this.#options;
+    return {
+      syncedIndex: this.#syncedIndex,
+      pinnedIndex: this.#sender.pinnedIndex,
+      matchIndex: this.#neededAfter(),
+      stateBytes: machine.stateBytes - machine.reusableBytes,
+      limits,
+    };
+  }
+
+  #compact(): void {
+    if (!this.#hasChanged()) return;
+    const { log } = this.#options;
+    const bounds = this.#bounds();
+    const requested = this.#requestedIndex();
+    const given = compactionTarget(log, bounds);
+    const isDue = given >= log.firstIndex && isCheckpointDue(given, bounds);
+    if (isDue || requested > this.#syncedIndex) this.#options.wantCheckpoint();
+    const target = Math.max(given, Math.min(requested, neededFrom(bounds)));
+    if (target >= log.firstIndex) log.compact(index(Math.min(target, this.#syncedIndex)));
+    if (this.#requests.length > 0) this.#answerRequests();
+  }
+
+  /** Whether more of the log may be dropped than the last time. This check is cheap; the bounds need a query. */
+  #hasChanged(): boolean {
+    const before = this.#compacted;
+    const now = {
+      lastIndex: this.#options.log.lastIndex,
+      syncedIndex: this.#syncedIndex,
+      pinnedIndex: this.#sender.pinnedIndex,
+      matchIndex: this.#neededAfter(),
+    };
+    this.#compacted = now;
+    return (
+      this.#requests.length > 0 ||
+      before.lastIndex !== now.lastIndex ||
+      before.syncedIndex !== now.syncedIndex ||
+      before.pinnedIndex !== now.pinnedIndex ||
+      before.matchIndex !== now.matchIndex
+    );
+  }
+
+  #requestedIndex(): number {
+    return this.#requests.reduce((newest, { through }) => Math.max(newest, through), 0);
+  }
+
+  #answerRequests(): void {
+    const nowMs = this.#nowMs();
+    const isOver = ({ through, untilMs }: CompactionRequest): boolean =>
+      through <= this.#syncedIndex || untilMs <= nowMs;
+    const over = this.#requests.filter(isOver);
+    this.#requests = this.#requests.filter((request) => !isOver(request));
+    for (const { done } of over) done();
+  }
+
+  /** The last entry that all members and standbys have that this node sends entries to. Null if there are none. */
+  #neededAfter(): Index | null {
+    const [members, standbys] = [this.#slowestMatch(), this.#options.followedIndex?.() ?? null];
+    return members === null || standbys === null
+      ? (members ?? standbys)
+      : index(Math.min(members, standbys));
+  }
+
+  /** On the leader: the lowest match index of the members that answer. Null on other nodes. */
+  #slowestMatch(): Index | null {
+    const { answeredMs, limits, raft, self } = this.#options;
+    const { role } = raft;
+    if (role.kind !== "leader") return null;
+    const liveMs = this.#nowMs() - limits.snapshotTimeoutMs;
+    let slowest: Index | null = null;
+    for (const [id, { match }] of role.progress) {
+      const isLive = id === self || (answeredMs(id) ?? -Infinity) >= liveMs;
+      if (isLive && (slowest === null || match < slowest)) slowest = match;
+    }
+    return slowest;
+  }
+}

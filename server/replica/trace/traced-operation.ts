@@ -1,0 +1,59 @@
+/** Names what a log entry does, for the head of its trace. */
+
+import {
+  commandHeaderBytes,
+  machineIn,
+  machineNumbers,
+} from "../../state/commands/command-header.ts";
+import type { Command } from "../../state/commands/command.ts";
+import { decodeSeriesCommand } from "../../state/commands/series-codec.ts";
+import type { SeriesCommand } from "../../state/commands/series.ts";
+import type { LogEntry } from "../../raft/entry.ts";
+import { commandOf } from "../../state/keys/newer-entry.ts";
+import { tracedKeysMax, type WriteTrace } from "../../store/trace.ts";
+
+type TracedOperation = Pick<WriteTrace, "operation" | "keys">;
+
+/** `entry` is an applied entry, or undefined if it was deleted from the log. */
+export function operationOf(entry: LogEntry | undefined): TracedOperation {
+  if (entry?.kind !== "command") return nothing;
+  if (machineIn(entry.data) === machineNumbers.series) return ofSeries(entry);
+  const command = commandOf(entry);
+  return command.op === "refused" ? nothing : nameOf(command);
+}
+
+const nothing: TracedOperation = { operation: null, keys: [] };
+
+function ofSeries({ data }: LogEntry): TracedOperation {
+  const decoded = decodeSeriesCommand(data, commandHeaderBytes);
+  const command = decoded.op === "once" ? decoded.command : decoded;
+  if (command.op === "refused" || command.op === "newer") return nothing;
+  return { operation: `series ${command.op}`, keys: seriesIn(command).slice(0, tracedKeysMax) };
+}
+
+function seriesIn(command: SeriesCommand): string[] {
+  if (command.op === "lengthen") return [];
+  if (command.op === "delete") return [command.name];
+  return [...new Set(command.values.map(({ name }) => name))];
+}
+
+function nameOf(command: Command): TracedOperation {
+  switch (command.op) {
+    case "put":
+    case "delete":
+      return { operation: command.op, keys: [command.key] };
+    case "once":
+      return nameOf(command.command);
+    case "expire":
+    case "deno":
+      return { operation: command.op, keys: [] };
+    case "transaction": {
+      const { then, otherwise } = command;
+      const operations = [...then, ...otherwise];
+      const keys = new Set(operations.flatMap((each) => ("key" in each ? [each.key] : [])));
+      const [only, second] = operations;
+      const operation = only !== undefined && second === undefined ? only.op : command.op;
+      return { operation, keys: [...keys].slice(0, tracedKeysMax) };
+    }
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Finds the watchers of a key. The cost grows with the number of watchers found, of different prefix lengths, and of
+ * watched ranges, but not with the number of watchers.
+ */
+
+import { isHidden } from "../../state/keys/hidden-rows.ts";
+import { compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
+
+/** The keys that a watcher follows. An empty prefix stands for all keys except hidden ones. */
+export type Watched =
+  | { readonly kind: "key"; readonly key: string }
+  | { readonly kind: "keys"; readonly keys: ReadonlySet<string> }
+  | { readonly kind: "prefix"; readonly prefix: string }
+  | { readonly kind: "range"; readonly range: KeyRange };
+
+export function isWatched(watched: Watched, key: string): boolean {
+  switch (watched.kind) {
+    case "key":
+      return key === watched.key;
+    case "keys":
+      return watched.keys.has(key);
+    case "prefix":
+      return key.startsWith(watched.prefix) && (watched.prefix !== "" || !isHidden(key));
+    case "range":
+      return isInRange(watched.range, key);
+  }
+}
+
+const isInRange = ({ start, end }: KeyRange, key: string): boolean =>
+  compareKeys(key, start) >= 0 && compareKeys(key, end) < 0;
+
+export class WatchIndex<W extends { readonly watched: Watched }> {
+  readonly #byKey = new Map<string, Set<W>>();
+  readonly #byPrefix = new Map<string, Set<W>>();
+  /** Number of different prefixes of each length, in UTF-16 units. */
+  readonly #lengths = new Map<number, number>();
+  readonly #ranges = new Set<W>();
+
+  add(watcher: W): void {
+    const { watched } = watcher;
+    if (watched.kind === "range") this.#ranges.add(watcher);
+    else if (watched.kind === "key") insert(this.#byKey, watched.key, watcher);
+    else if (watched.kind === "keys") {
+      for (const key of watched.keys) insert(this.#byKey, key, watcher);
+    } else if (insert(this.#byPrefix, watched.prefix, watcher)) this.#count(watched.prefix, 1);
+  }
+
+  remove(watcher: W): void {
+    const { watched } = watcher;
+    if (watched.kind === "range") this.#ranges.delete(watcher);
+    else if (watched.kind === "key") withdraw(this.#byKey, watched.key, watcher);
+    else if (watched.kind === "keys") {
+      for (const key of watched.keys) withdraw(this.#byKey, key, watcher);
+    } else if (withdraw(this.#byPrefix, watched.prefix, watcher)) this.#count(watched.prefix, -1);
+  }
+
+  /** Calls `found` with every watcher of `key`. */
+  each(key: string, found: (watcher: W) => void): void {
+    this.#byKey.get(key)?.forEach(found);
+    for (const length of this.#lengths.keys()) {
+      if (length === 0 && isHidden(key)) continue;
+      if (length <= key.length) this.#byPrefix.get(key.slice(0, length))?.forEach(found);
+    }
+    for (const watcher of this.#ranges) if (isWatched(watcher.watched, key)) found(watcher);
+  }
+
+  #count({ length }: string, by: 1 | -1): void {
+    const count = (this.#lengths.get(length) ?? 0) + by;
+    if (count === 0) this.#lengths.delete(length);
+    else this.#lengths.set(length, count);
+  }
+}
+
+/** Returns whether `watcher` is the first under `name`. */
+function insert<W>(sets: Map<string, Set<W>>, name: string, watcher: W): boolean {
+  const set = sets.get(name);
+  if (set) set.add(watcher);
+  else sets.set(name, new Set([watcher]));
+  return set === undefined;
+}
+
+/** Returns whether `watcher` was the last under `name`. */
+function withdraw<W>(sets: Map<string, Set<W>>, name: string, watcher: W): boolean {
+  const set = sets.get(name);
+  set?.delete(watcher);
+  if (set?.size !== 0) return false;
+  return sets.delete(name);
+}

@@ -1,0 +1,300 @@
+/**
+ * Watching: clients follow the changes of keys on this node, from now on or from an earlier revision. A *revision* is
+ * the index of the log entry that made a change.
+ *
+ *   1. The state machine reports each changed row while it applies an entry (`changed`), then the end of the entry
+ *      (`applied`).
+ *   2. The change goes into the change history, which keeps the newest changes in memory (`change-history.ts`). If an
+ *      entry changes a key twice, the history has one change: from the state before the entry to the state after it.
+ *   3. The index finds the watchers of the key (`watch-index.ts`). A watcher notes only the *place* of the change in
+ *      the history (`watcher.ts`), so a slow client costs no memory.
+ *   4. After the turn, each waiting client gets its changes in one batch.
+ *
+ * The history is limited. A watcher that falls behind the retained history is disconnected. The *floor* is the
+ * revision up to which changes are gone: a watch can start at the floor or later.
+ *
+ * A watcher also gets a `progress` event now and then. It says that no change up to a revision is missing, so a client
+ * that reconnects can continue from there, even if its keys have not changed for a long time.
+ */
+
+import type { Clock, Timer } from "../../ports.ts";
+import { assert } from "../../raft/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
+import { ChangeHistory } from "./change-history.ts";
+import { restoreHistory, saveHistory } from "./history-rows.ts";
+import type { SavedHistory } from "../../state/keys/port.ts";
+import { KeyCount } from "./key-count.ts";
+import { WatchIndex, type Watched } from "./watch-index.ts";
+import { Watcher, type WatchEnd, type WatcherLimits } from "./watcher.ts";
+
+export interface WatchLimits {
+  /** Maximum watchers on this node, including long polls. */
+  readonly watchersMax: number;
+  /** Maximum changes in the history, and maximum bytes of them. */
+  readonly watchChangesMax: number;
+  readonly watchBytesMax: number;
+  /** Time between two `progress` events. */
+  readonly watchProgressMs: number;
+}
+
+export const defaultWatcherLimits: WatcherLimits = {
+  queuedMax: 1_024,
+  batchBytesMax: 256 << 10,
+  scanMax: 4_096,
+};
+
+/** Locks and jobs wait with watchers too. So programs that may only watch, such as web pages, get this part. */
+const crowdShare = 0.8;
+
+/** Time between two searches for watchers that have fallen behind the history. */
+const checkMs = 1_000;
+
+export interface WatchesOptions {
+  readonly clock: Clock;
+  readonly limits: WatchLimits;
+  readonly watcherLimits?: WatcherLimits;
+  readonly appliedIndex: Index;
+  /** Whether this node knows a leader. Without one it may miss changes, so it sends no `progress`. Default: yes. */
+  readonly hasLeader?: () => boolean;
+  /** The history from before a restart. Without it, or if it belongs to another state, the history starts empty. */
+  readonly savedHistory?: SavedHistory | null;
+}
+
+/**
+ * - `compacted`: changes since that revision are gone.
+ * - `future`: this node has not applied that revision.
+ * - `overloaded`: there are `watchersMax` watchers.
+ * - `stopped`: the node is stopping.
+ */
+export type Opened =
+  | { readonly ok: true; readonly watcher: Watcher }
+  | { readonly ok: false; readonly error: "compacted" | "future" | "overloaded" | "stopped" };
+
+/** A read that waits until a revision is applied. */
+interface Waiting {
+  readonly revision: number;
+  readonly reached: () => void;
+}
+
+export class Watches implements ChangeSink {
+  readonly keys = new KeyCount();
+  readonly #options: WatchesOptions;
+  readonly #history: ChangeHistory;
+  readonly #index = new WatchIndex<Watcher>();
+  readonly #all = new Set<Watcher>();
+  /** Watchers with new changes for a client that waits. */
+  readonly #woken = new Set<Watcher>();
+  readonly #waiting = new Set<Waiting>();
+  /** Changes of the entry that is being applied. */
+  readonly #entry: RowChanged[] = [];
+  #appliedIndex: Index;
+  /** Watchers that want the old rows. */
+  #wantingBefore = 0;
+  #isFlushing = false;
+  #isClosed = false;
+  readonly #timers: readonly Timer[];
+  /** One function for all changes, because creating one for each would cost time. */
+  readonly #found: (watcher: Watcher) => void;
+
+  constructor(options: WatchesOptions) {
+    const { clock, limits, appliedIndex, savedHistory = null } = options;
+    const { watchChangesMax: changesMax, watchBytesMax: bytesMax } = limits;
+    const bounds = { changesMax, bytesMax };
+    this.#options = options;
+    this.#appliedIndex = appliedIndex;
+    // With the history of another state, changes between the two states would be missing.
+    const isUsable = savedHistory?.appliedIndex === appliedIndex;
+    const restored = isUsable ? restoreHistory(savedHistory, bounds) : null;
+    this.#history = restored ?? new ChangeHistory(appliedIndex, bounds);
+    this.#found = (watcher) => {
+      if (watcher.push(this.#history.nextPlace - 1)) this.#wake(watcher);
+    };
+    this.#timers = [
+      clock.every(checkMs, () => this.#all.forEach((watcher) => watcher.check())),
+      clock.every(limits.watchProgressMs, () => this.#sendProgress()),
+    ];
+  }
+
+  /** The floor of the history: changes after this revision can be watched. */
+  get oldestRevision(): Index {
+    return this.#history.floor;
+  }
+
+  get appliedIndex(): Index {
+    return this.#appliedIndex;
+  }
+
+  get count(): number {
+    return this.#all.size;
+  }
+
+  /** Whether the last places are left, which are for programs that may do more than watch. */
+  get isCrowded(): boolean {
+    return this.#all.size >= this.#options.limits.watchersMax * crowdShare;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get historyBytes(): number {
+    return this.#history.bytes;
+  }
+
+  /** Drops the changes up to `revision`, and disconnects watchers that have not read them. */
+  compact(revision: Index): void {
+    assert(revision <= this.#appliedIndex, "only applied changes are dropped");
+    this.#history.compact(revision);
+    for (const watcher of this.#all) watcher.check();
+  }
+
+  /** The history in a form that can be stored and passed to the next process. */
+  get savedHistory(): SavedHistory {
+    return saveHistory(this.#history, this.#appliedIndex);
+  }
+
+  /**
+   * Starts a watcher for the changes after revision `since`; null: after the newest one. `wantsBefore` adds the old
+   * row to each change.
+   */
+  open(watched: Watched, since: number | null, wantsBefore: boolean): Opened {
+    const history = this.#history;
+    if (this.#isClosed) return { ok: false, error: "stopped" };
+    if (since !== null && since > this.#appliedIndex) return { ok: false, error: "future" };
+    if (since !== null && since < history.floor) return { ok: false, error: "compacted" };
+    if (this.#all.size >= this.#options.limits.watchersMax) {
+      return { ok: false, error: "overloaded" };
+    }
+    const { watcherLimits = defaultWatcherLimits } = this.#options;
+    const watcher = new Watcher({
+      watched,
+      wantsBefore,
+      history,
+      appliedIndex: () => this.#appliedIndex,
+      limits: watcherLimits,
+      place: since === null ? history.nextPlace : history.placeAfter(since),
+      continueLater: (waiting) => this.#options.clock.after(0, () => waiting.deliver()),
+      onClose: (closed) => this.#remove(closed),
+    });
+    this.#all.add(watcher);
+    this.#index.add(watcher);
+    if (wantsBefore) this.#wantingBefore++;
+    return { ok: true, watcher };
+  }
+
+  /** Calls `reached` when `revision` is applied; at once if it already is. Call the result to stop waiting. */
+  whenApplied(revision: number, reached: () => void): () => void {
+    if (this.#appliedIndex >= revision) {
+      reached();
+      return () => {};
+    }
+    const waiting = { revision, reached };
+    this.#waiting.add(waiting);
+    return () => void this.#waiting.delete(waiting);
+  }
+
+  /**
+   * Ends all watchers. Each client first gets a last `progress` event, because the history after the restart may not
+   * reach back to its last change.
+   */
+  close(): void {
+    this.#isClosed = true;
+    for (const timer of this.#timers) timer.cancel();
+    for (const watcher of this.#all) watcher.progress();
+    this.#endAll("stopped");
+  }
+
+  // ------------------------------------------------------------------ called by the state machine
+
+  get wantsRowBefore(): boolean {
+    return this.#wantingBefore > 0;
+  }
+
+  changed(change: RowChanged): void {
+    this.#entry.push(change);
+    this.keys.changed(change);
+  }
+
+  applied(appliedIndex: Index): void {
+    this.#appliedIndex = appliedIndex;
+    if (this.#entry.length > 0) {
+      const isWatched = this.#all.size > 0;
+      for (const change of netChanges(this.#entry)) {
+        this.#history.add(change, appliedIndex);
+        if (isWatched) this.#index.each(change.key, this.#found);
+      }
+      this.#entry.length = 0;
+      this.#history.trim();
+    }
+    if (this.#waiting.size > 0) this.#scheduleFlush();
+  }
+
+  replaced(appliedIndex: Index): void {
+    this.#appliedIndex = appliedIndex;
+    this.#entry.length = 0;
+    this.keys.restart();
+    this.#endAll("replaced");
+    this.#history.restart(appliedIndex);
+    if (this.#waiting.size > 0) this.#scheduleFlush();
+  }
+
+  // ------------------------------------------------------------------ inside
+
+  /** Without a leader nothing is sent, so that clients notice, and watch another node. */
+  #sendProgress(): void {
+    if (this.#options.hasLeader?.() === false) return;
+    for (const watcher of this.#all) watcher.progress();
+  }
+
+  #wake(watcher: Watcher): void {
+    this.#woken.add(watcher);
+    this.#scheduleFlush();
+  }
+
+  /** Runs after the current batch of entries is applied. */
+  #scheduleFlush(): void {
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    this.#options.clock.soon(() => this.#flush());
+  }
+
+  #flush(): void {
+    this.#isFlushing = false;
+    for (const watcher of this.#woken) watcher.deliver();
+    this.#woken.clear();
+    for (const waiting of this.#waiting) {
+      if (waiting.revision > this.#appliedIndex) continue;
+      this.#waiting.delete(waiting);
+      waiting.reached();
+    }
+  }
+
+  #endAll(end: WatchEnd): void {
+    for (const watcher of [...this.#all]) watcher.finish(end);
+  }
+
+  #remove(watcher: Watcher): void {
+    this.#all.delete(watcher);
+    this.#woken.delete(watcher);
+    this.#index.remove(watcher);
+    if (watcher.wantsBefore) this.#wantingBefore--;
+  }
+}
+
+/** Merges the changes of one entry into one change for each key. A key that was created and deleted has none. */
+function netChanges(changes: readonly RowChanged[]): Iterable<RowChanged> {
+  if (changes.length === 1) return changes;
+  const net = new Map<string, RowChanged>();
+  for (const change of changes) {
+    const first = net.get(change.key);
+    if (first === undefined) {
+      net.set(change.key, change);
+      continue;
+    }
+    const { revisionsBefore, rowBefore } = first;
+    if (change.row === null && revisionsBefore === null) net.delete(change.key);
+    else net.set(change.key, { ...change, revisionsBefore, rowBefore });
+  }
+  return net.values();
+}

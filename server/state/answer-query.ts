@@ -1,0 +1,29 @@
+/** Answers queries from the rows. Nothing changes, and there is no log entry. */
+
+import type { Query, QueryResult } from "./commands/command.ts";
+import { resultBytesMax } from "./commands/transaction.ts";
+import type { Index } from "../raft/entry.ts";
+import { count, list } from "./keys/listing.ts";
+import type { Rows } from "./keys/rows.ts";
+import { transact } from "./keys/transact.ts";
+import { lookUpSeries } from "./series/series-reading.ts";
+
+/** `revision` is that of the rows. */
+export function answerQuery(rows: Rows, query: Query, revision: Index): QueryResult {
+  switch (query.type) {
+    case "get":
+      return { type: "get", row: rows.get(query.key) };
+    case "list":
+      return list(rows, query);
+    case "count":
+      return count(rows, query);
+    case "series":
+      return lookUpSeries(rows, query);
+    case "transaction": {
+      const limits = { resultBytesMax, countsKeys: false };
+      return { type: "transaction", result: transact(rows, query.reads, { revision, ...limits }) };
+    }
+    default:
+      return query satisfies never;
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * The header of a command in the log: 16 bytes, numbers in network byte order. It says which state machine
+ * executes the command. The node that took the client's request recognizes the command by it, and answers the
+ * client with the result.
+ *
+ * | bytes | field |
+ * |---|---|
+ * | 0 | number of the state machine (`machineNumbers`) |
+ * | 1 | version of the header: 1 |
+ * | 2–3 | zero |
+ * | 4–7 | origin: the node that took the request |
+ * | 8–11 | runId: a random number that the node draws when it starts |
+ * | 12–15 | sequence: number of the attempt since that start |
+ */
+
+import { nodeId, type NodeId } from "../../raft/entry.ts";
+
+export const commandHeaderBytes = 16;
+
+/** The state machines over the log (`server/state/machines.ts`). A number is never used for another one. */
+export const machineNumbers = { keys: 1, series: 2 } as const;
+export type MachineNumber = (typeof machineNumbers)[keyof typeof machineNumbers];
+
+const lastMachine = machineNumbers.series;
+const headerVersion = 1;
+
+export interface CommandHeader {
+  readonly origin: NodeId;
+  /** A random number that the node draws when it starts. */
+  readonly runId: number;
+  readonly sequence: number;
+}
+
+export function frameCommand(
+  header: CommandHeader,
+  command: Uint8Array,
+  machine: MachineNumber = machineNumbers.keys,
+): Uint8Array {
+  const data = new Uint8Array(commandHeaderBytes + command.byteLength);
+  data[0] = machine;
+  data[1] = headerVersion;
+  writeUint32(data, 4, header.origin);
+  writeUint32(data, 8, header.runId);
+  writeUint32(data, 12, header.sequence);
+  data.set(command, commandHeaderBytes);
+  return data;
+}
+
+/** Null if the bytes do not begin with a header that this version knows. */
+export function readCommandHeader(data: Uint8Array): CommandHeader | null {
+  if (data.byteLength < commandHeaderBytes) return null;
+  const machine = data[0] ?? 0;
+  if (machine === 0 || machine > lastMachine || data[1] !== headerVersion) return null;
+  if (data[2] !== 0 || data[3] !== 0) return null;
+  return {
+    origin: nodeId(readUint32(data, 4)),
+    runId: readUint32(data, 8),
+    sequence: readUint32(data, 12),
+  };
+}
+
+/** The number of the state machine in a valid header. */
+export const machineIn = (data: Uint8Array): MachineNumber => data[0] as MachineNumber;
+
+// Written by hand, because a `DataView` costs memory for as long as the bytes are kept.
+
+function writeUint32(data: Uint8Array, at: number, value: number): void {
+  data[at] = value >>> 24;
+  data[at + 1] = value >>> 16;
+  data[at + 2] = value >>> 8;
+  data[at + 3] = value;
+}
+
+function readUint32(data: Uint8Array, at: number): number {
+  const low = ((data[at + 1] ?? 0) << 16) | ((data[at + 2] ?? 0) << 8) | (data[at + 3] ?? 0);
+  return (data[at] ?? 0) * 2 ** 24 + low;
+}
+
+/** The command without its header, as a view of `data`. */
+export const commandBytes = (data: Uint8Array): Uint8Array => data.subarray(commandHeaderBytes);

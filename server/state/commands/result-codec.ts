@@ -1,0 +1,377 @@
+/**
+ * Encodes the results of idempotent requests, which are stored with the replicated state (`once.ts`). A
+ * result is a code, followed by its fields in a fixed order. New results get new codes.
+ */
+
+import { unreachable } from "../../raft/assert.ts";
+import { index } from "../../raft/entry.ts";
+import { ttlMsMax } from "./command.ts";
+import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
+import type { CommandResult } from "./command.ts";
+import {
+  denoChecksMax,
+  denoMutationsMax,
+  denoRejections,
+  type DenoWriteResult,
+} from "./deno-write.ts";
+import { Reader, Writer } from "./msgpack.ts";
+import { rejectionNumbersMax, rejectionReasons } from "./rejection.ts";
+import {
+  operationsMax,
+  rangeRowsMax,
+  type FailedResult,
+  type TransactionOperationResult,
+  leaseKeysMax,
+} from "./transaction.ts";
+
+/** The position of a name is its code. Position 0 is not used. */
+const resultCodes = [
+  "",
+  "put",
+  "delete",
+  "transaction",
+  "failed",
+  "rejected",
+  "series",
+  "deno",
+] as const;
+/** The position of a name is its code. Position 0 is not used. */
+const operationCodes = [
+  "",
+  "put",
+  "delete",
+  "get",
+  "getdel",
+  "revision",
+  "deleteRange",
+  "range",
+  "incr",
+  "max",
+  "min",
+  "append",
+  "touch",
+  "leaseGrant",
+  "leaseRenew",
+  "leaseRevoke",
+  "join",
+  "leave",
+  "setValue",
+] as const;
+const failureCodes = ["conflict", "too_large", "not_found"] as const;
+
+/** Maximum bytes of a result or a row besides its texts and values. */
+const overheadBytes = 64;
+/** Maximum bytes of UTF-8 for one UTF-16 unit. */
+const bytesPerUnit = 3;
+/** Maximum length of a sentence that an older version stored. */
+const detailBytesMax = 1 << 16;
+
+const encoder = new TextEncoder();
+
+// ------------------------------------------------------------------ writing
+
+/** Throws for results of commands that were not executed, because these are not stored. */
+export function encodeResult(result: CommandResult): Uint8Array {
+  const writer = new Writer(resultBytes(result));
+  switch (result.op) {
+    case "put":
+      writer.byte(codeOf(result.op)).boolean(result.created).count(result.revision);
+      break;
+    case "delete":
+      writer
+        .byte(codeOf(result.op))
+        .boolean(result.deleted === 1)
+        .count(result.revision);
+      break;
+    case "failed":
+      writeFailure(writer, result);
+      break;
+    case "transaction": {
+      const { op, succeeded, revision, results } = result;
+      writer.byte(codeOf(op)).boolean(succeeded).count(revision).array(results.length);
+      for (const one of results) writeResult(writer, one);
+      break;
+    }
+    case "series":
+      writer.byte(codeOf(result.op)).count(result.deleted).boolean(result.more);
+      writer.count(result.revision);
+      break;
+    case "deno":
+      writeDenoResult(writer.byte(codeOf(result.op)), result);
+      break;
+    case "mismatch":
+    case "refused":
+    case "expired":
+      throw new Error(`a result of type "${result.op}" is not stored`);
+    default:
+      unreachable(result);
+  }
+  return writer.done();
+}
+
+const codeOf = (op: (typeof resultCodes)[number]): number => resultCodes.indexOf(op);
+
+function writeDenoResult(
+  writer: Writer,
+  { revision, failedChecks, rejected }: DenoWriteResult,
+): void {
+  writer.count(revision).array(failedChecks.length);
+  for (const position of failedChecks) writer.count(position);
+  if (rejected === null) writer.byte(0xc0);
+  else writer.byte(denoRejections.indexOf(rejected.why)).count(rejected.position);
+}
+
+/** A rejection with a sentence keeps the form in which older versions stored it. */
+function writeFailure(writer: Writer, { why, position }: FailedResult): void {
+  if ("sentence" in why) {
+    writer.byte(codeOf("failed")).byte(failureCodes.indexOf(why.code));
+    writer.field(0xd9, encoder.encode(why.sentence)).count(position);
+    return;
+  }
+  const { reason, key, numbers } = why;
+  writer.byte(codeOf("rejected")).byte(rejectionReasons.indexOf(reason));
+  if (key === null) writer.byte(0xc0);
+  else writer.field(0xd9, encoder.encode(key));
+  writer.array(numbers.length);
+  for (const number of numbers) writer.integer(number);
+  writer.count(position);
+}
+
+function resultBytes(result: CommandResult): number {
+  if (result.op === "failed") {
+    const { why } = result;
+    const text = "sentence" in why ? why.sentence : (why.key ?? "");
+    return overheadBytes + text.length * bytesPerUnit;
+  }
+  if (result.op === "deno") return overheadBytes * (1 + result.failedChecks.length);
+  if (result.op !== "transaction") return overheadBytes;
+  let bytes = overheadBytes;
+  for (const one of result.results) {
+    bytes += overheadBytes;
+    if (one.op === "append") bytes += one.value.byteLength;
+    if (one.op === "range") for (const row of one.rows) bytes += rowBytes(row);
+    if (one.op === "get" || one.op === "getdel" || one.op === "touch")
+      bytes += one.row === null ? 0 : rowBytes(one.row);
+  }
+  return bytes;
+}
+
+function rowBytes({ key, value, contentType }: Row): number {
+  const units = key.length + (contentType?.length ?? 0);
+  return overheadBytes + value.byteLength + units * bytesPerUnit;
+}
+
+function writeResult(writer: Writer, result: TransactionOperationResult): void {
+  const { op } = result;
+  writer.byte(operationCodes.indexOf(op));
+  switch (op) {
+    case "put":
+      writer.boolean(result.created).count(result.revision);
+      return;
+    case "delete":
+    case "deleteRange":
+      writer.count(result.deleted);
+      return;
+    case "get":
+    case "getdel":
+    case "touch":
+      if (result.row === null) writer.byte(0xc0);
+      else writeRow(writer, result.row);
+      return;
+    case "range":
+      writer.boolean(result.more).array(result.rows.length);
+      for (const row of result.rows) writeRow(writer, row);
+      return;
+    case "incr":
+    case "max":
+    case "min":
+      writer.integer(result.value).count(result.revision);
+      return;
+    case "append":
+      writer.field(0xc4, result.value).count(result.revision);
+      return;
+    case "revision":
+      writeCount(writer, result.revision);
+      return;
+    case "leaseGrant":
+      writer.count(result.lease);
+      return;
+    case "leaseRenew":
+      writer.count(result.ttlMs);
+      return;
+    case "leaseRevoke":
+      writer.count(result.deleted);
+      return;
+    case "join":
+      writeCount(writer, result.token);
+      writeCount(writer, result.lease);
+      writer.boolean(result.isFirst);
+      return;
+    case "leave":
+      writer.boolean(result.left);
+      return;
+    case "setValue":
+      writer.count(result.revision);
+      return;
+    default:
+      unreachable(op);
+  }
+}
+
+function writeRow(writer: Writer, row: Row): void {
+  writer.field(0xd9, encoder.encode(row.key)).field(0xc4, row.value);
+  if (row.contentType === null) writer.byte(0xc0);
+  else writer.field(0xd9, encoder.encode(row.contentType));
+  writer.count(row.revision).count(row.createRevision);
+  for (const number of [row.expiresMs, row.ttlMs, row.lease]) writeCount(writer, number ?? null);
+}
+
+const writeCount = (writer: Writer, count: number | null): void => void writer.countOrNil(count);
+
+// ------------------------------------------------------------------ reading
+
+/** Null if the bytes are not a valid result. */
+export function decodeResult(bytes: Uint8Array): CommandResult | null {
+  const reader = new Reader(bytes);
+  const result = readCommandResult(reader);
+  return reader.isAtEnd ? result : null;
+}
+
+function readCommandResult(reader: Reader): CommandResult | null {
+  const op = resultCodes[reader.byte()];
+  switch (op) {
+    case undefined:
+    case "":
+      return null;
+    case "put":
+      return { op, created: reader.boolean(), revision: readIndex(reader) };
+    case "delete":
+      return { op, deleted: reader.boolean() ? 1 : 0, revision: readIndex(reader) };
+    case "series": {
+      const deleted = reader.count(Number.MAX_SAFE_INTEGER);
+      return { op, deleted, more: reader.boolean(), revision: readIndex(reader) };
+    }
+    case "failed":
+      return readSentence(reader);
+    case "rejected":
+      return readRejection(reader);
+    case "deno":
+      return readDenoResult(reader);
+    case "transaction": {
+      const succeeded = reader.boolean();
+      const revision = readIndex(reader);
+      const length = reader.array(operationsMax);
+      const results: TransactionOperationResult[] = [];
+      while (results.length < length && !reader.hasFailed) {
+        const result = readResult(reader);
+        if (result === null) reader.fail();
+        else results.push(result);
+      }
+      return { op, succeeded, results, revision };
+    }
+    default:
+      return unreachable(op);
+  }
+}
+
+function readDenoResult(reader: Reader): DenoWriteResult | null {
+  const revision = readIndex(reader);
+  const failedChecks: number[] = [];
+  for (let left = reader.array(denoChecksMax); left > 0; left--) {
+    failedChecks.push(reader.count(denoChecksMax));
+  }
+  if (reader.skipNil()) return { op: "deno", revision, failedChecks, rejected: null };
+  const why = denoRejections[reader.byte()];
+  const position = reader.count(denoMutationsMax);
+  return why === undefined
+    ? null
+    : { op: "deno", revision, failedChecks, rejected: { why, position } };
+}
+
+function readSentence(reader: Reader): FailedResult | null {
+  const code = failureCodes[reader.byte()];
+  const sentence = reader.text(detailBytesMax) ?? "";
+  const position = reader.count(operationsMax);
+  return code === undefined ? null : { op: "failed", why: { code, sentence }, position };
+}
+
+function readRejection(reader: Reader): FailedResult | null {
+  const reason = rejectionReasons[reader.byte()];
+  const key = reader.skipNil() ? null : reader.text(keyBytesMax);
+  const length = reader.array(rejectionNumbersMax);
+  const numbers: bigint[] = [];
+  while (numbers.length < length && !reader.hasFailed) numbers.push(reader.integer());
+  const position = reader.count(operationsMax);
+  return reason === undefined ? null : { op: "failed", why: { reason, key, numbers }, position };
+}
+
+const readIndex = (reader: Reader) => index(reader.count(Number.MAX_SAFE_INTEGER));
+
+function readResult(reader: Reader): TransactionOperationResult | null {
+  const op = operationCodes[reader.byte()];
+  switch (op) {
+    case undefined:
+    case "":
+      return null;
+    case "put":
+      return { op, created: reader.boolean(), revision: readIndex(reader) };
+    case "delete":
+      return { op, deleted: reader.count(1) === 0 ? 0 : 1 };
+    case "deleteRange":
+      return { op, deleted: reader.count(rangeRowsMax) };
+    case "get":
+    case "getdel":
+    case "touch":
+      return { op, row: reader.skipNil() ? null : readRow(reader) };
+    case "range": {
+      const more = reader.boolean();
+      const length = reader.array(rangeRowsMax);
+      const rows: Row[] = [];
+      while (rows.length < length && !reader.hasFailed) rows.push(readRow(reader));
+      return { op, rows, more };
+    }
+    case "incr":
+    case "max":
+    case "min":
+      return { op, value: reader.integer(), revision: readIndex(reader) };
+    case "append":
+      return { op, value: readBytes(reader), revision: readIndex(reader) };
+    case "revision":
+      return { op, revision: reader.skipNil() ? null : readIndex(reader) };
+    case "leaseGrant":
+      return { op, lease: readIndex(reader) };
+    case "leaseRenew":
+      return { op, ttlMs: reader.count(ttlMsMax) };
+    case "leaseRevoke":
+      return { op, deleted: reader.count(leaseKeysMax) };
+    case "join": {
+      const token = reader.skipNil() ? null : readIndex(reader);
+      const lease = reader.skipNil() ? null : readIndex(reader);
+      return { op, token, lease, isFirst: reader.boolean() };
+    }
+    case "leave":
+      return { op, left: reader.boolean() };
+    case "setValue":
+      return { op, revision: readIndex(reader) };
+    default:
+      return unreachable(op);
+  }
+}
+
+const readBytes = (reader: Reader): Uint8Array => reader.bytes(valueBytesMax) ?? new Uint8Array();
+
+function readRow(reader: Reader): Row {
+  const row = {
+    key: reader.text(keyBytesMax) ?? "",
+    value: readBytes(reader),
+    contentType: reader.skipNil() ? null : reader.text(contentTypeBytesMax),
+    revision: readIndex(reader),
+    createRevision: readIndex(reader),
+  };
+  const number = () => (reader.skipNil() ? null : reader.count(Number.MAX_SAFE_INTEGER));
+  const expiresMs = number();
+  const ttlMs = number();
+  const lease = number();
+  if (lease !== null) return { ...row, lease };
+  return expiresMs === null || ttlMs === null ? row : { ...row, expiresMs, ttlMs };
+}

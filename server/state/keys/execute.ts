@@ -1,0 +1,101 @@
+/** Executes commands. The result depends only on the rows, the stored requests and the log entry. */
+
+import { assert, unreachable } from "../../raft/assert.ts";
+import type { LogEntry, Index } from "../../raft/entry.ts";
+import type { Command, CommandResult, PlainCommand, PutCommand } from "../commands/command.ts";
+import { writeDeno } from "./deno-execution.ts";
+import { expiredPerEntry } from "./deadlines.ts";
+import { leaseOfKey } from "./hidden-rows.ts";
+import { rejectionCode } from "../commands/rejection.ts";
+import { releasedSentence } from "./released-sentences.ts";
+import { executeOnce, onceResultBytesMax, type RequestStore } from "./once.ts";
+import type { Rows } from "./rows.ts";
+import { transact } from "./transact.ts";
+import { resultBytesMax, transactionOf } from "../commands/transaction.ts";
+
+export interface Execution {
+  readonly command: Command;
+  /** The log entry of the command. */
+  readonly entry: Pick<LogEntry, "index" | "timeMs">;
+  /** The feature `result-codes` is in force: results are stored with codes instead of sentences. */
+  readonly remembersCodes: boolean;
+}
+
+export function execute(
+  rows: Rows,
+  requests: RequestStore,
+  { command, entry, remembersCodes }: Execution,
+): CommandResult {
+  const { index: revision, timeMs } = entry;
+  rows.timeMs = timeMs;
+  if (command.op === "expire") return expire(rows);
+  if (command.op !== "once") return executePlain(rows, command, { revision, isOnce: false });
+  const run = (plain: PlainCommand): CommandResult => {
+    const result = executePlain(rows, plain, { revision, isOnce: true });
+    return remembersCodes ? result : withSentence(result);
+  };
+  return executeOnce(requests, command, { timeMs, run });
+}
+
+/** Converts a rejection to the form that is stored, so that a repeated request gets an equal answer. */
+function withSentence(result: CommandResult): CommandResult {
+  if (result.op !== "failed" || "sentence" in result.why) return result;
+  const code = rejectionCode(result.why.reason);
+  return { ...result, why: { code, sentence: releasedSentence(result.why) } };
+}
+
+/**
+ * Deletes expired rows, the earliest deadline first, until `expiredPerEntry` is reached. An expired lease
+ * is deleted together with all its keys.
+ */
+function expire(rows: Rows): CommandResult {
+  const keys: string[] = [];
+  while (keys.length < expiredPerEntry) {
+    const { next } = rows.deadlines;
+    if (next === null || next.timeMs >= rows.timeMs) break;
+    const lease = leaseOfKey(next.key);
+    const leased = lease === null ? [] : rows.leased.keysOf(lease);
+    for (const key of [...leased, next.key]) {
+      rows.remove(key, "expire");
+      keys.push(key);
+    }
+  }
+  return { op: "expired", keys };
+}
+
+/** A put with a time to live can fail, because the number of deadlines is limited. */
+function putWithTtl(rows: Rows, command: PutCommand, revision: Index): CommandResult {
+  const done = transact(rows, transactionOf([], command), {
+    revision,
+    resultBytesMax,
+    countsKeys: false,
+  });
+  if (done.op === "failed") return done;
+  const [put] = done.results;
+  assert(put?.op === "put", "a put has the result of a put");
+  return { op: "put", created: put.created, revision };
+}
+
+function executePlain(
+  rows: Rows,
+  command: PlainCommand,
+  { revision, isOnce }: { readonly revision: Index; readonly isOnce: boolean },
+): CommandResult {
+  switch (command.op) {
+    case "put":
+      if (command.ttlMs !== undefined) return putWithTtl(rows, command, revision);
+      return { op: "put", created: rows.put(command, revision) === null, revision };
+    case "delete":
+      return { op: "delete", deleted: rows.remove(command.key) === null ? 0 : 1, revision };
+    case "transaction":
+      return transact(rows, command, {
+        revision,
+        resultBytesMax: isOnce ? onceResultBytesMax : resultBytesMax,
+        countsKeys: isOnce,
+      });
+    case "deno":
+      return writeDeno(rows, command, revision);
+    default:
+      return unreachable(command);
+  }
+}

@@ -1,0 +1,27 @@
+/** The features that this version of kv knows. `server/replica/members/features.ts` explains what a feature is. */
+
+import type { Configuration } from "../../raft/configuration.ts";
+
+/** A name is never removed, and its meaning never changes. */
+export const knownFeatures = [
+  /** Stored results contain rejections as codes instead of sentences. */
+  "result-codes",
+  /** Every member checks the tokens of HTTP requests, so the cluster may have some. */
+  "tokens",
+  /** Nodes with a shared secret encrypt their connections. A node that cannot is no longer accepted. */
+  "encrypted-peers",
+  /** Members tell each other about their load, for `/v1/nodes`. */
+  "node-reports",
+  /** The log may have commands of the second state machine, the series. */
+  "series",
+  /** The log may have writes to databases of Deno KV. */
+  "deno-kv",
+] as const satisfies readonly string[];
+
+export type Feature = (typeof knownFeatures)[number];
+
+/** Whether the feature is in force. `configuration` is null if the log has no configuration entry yet. */
+export const isActive = (
+  configuration: Pick<Configuration, "features"> | null,
+  feature: Feature,
+): boolean => configuration?.features?.includes(feature) ?? false;

@@ -1,0 +1,194 @@
+/**
+ * # The state machine
+ *
+ * The state machine holds the rows of the key-value store. Every node applies the same log entries in the
+ * same order. Applying is a function of the rows and the entry alone: it reads no clock and no random
+ * number. So all nodes have equal rows, equal results and equal hashes.
+ *
+ * This folder has the rules, without files or SQLite. `storage/state/` implements the interface
+ * `StateMachine` on disk, and the simulator implements it in memory.
+ *
+ *   log entry ─► command ─► execute ─┬─► put, delete           ─► rows ─► result
+ *                                    └─► transact ─► overlay ──►  rows ─► result
+ *
+ * 1. `newer-entry.ts` reads the command of the entry, or stops the node if only a later version knows it.
+ * 2. `execute.ts` runs the command. `once.ts` runs an idempotent request at most once.
+ * 3. `transact.ts` collects the changes of a transaction in an overlay (`rows.ts`), and writes them to the
+ *    rows if all operations succeed. Leases and the queues of locks are rows too (`hidden-rows.ts`).
+ * 4. `changes.ts` reports each change to the watchers.
+ *
+ * Changes go to the disk in two steps, so that most entries cost no disk access of their own:
+ *
+ * - *flush*: the changes of many entries are written to SQLite, with the applied index, in one transaction.
+ * - *sync*: flushed changes are made durable. Until then the log has the entries. After a crash the node
+ *   applies them again, from the applied index that it finds in SQLite.
+ *
+ * The interface is modelled on `IOnDiskStateMachine` of Dragonboat.
+ */
+
+import type { CommandResult, Query, QueryResult } from "../commands/command.ts";
+import type { Configuration } from "../../raft/configuration.ts";
+import type { LogEntry, Index, Term } from "../../raft/entry.ts";
+import type { ChangeSink } from "./changes.ts";
+
+/** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
+export interface AppliedState {
+  readonly appliedIndex: Index;
+  readonly appliedTerm: Term;
+  /** Log time of the last applied entry in milliseconds. 0 before the first entry. */
+  readonly appliedTimeMs: number;
+  /** The newest configuration at or before `appliedIndex`. Null before the first one. */
+  readonly configuration: Configuration | null;
+}
+
+/** Hashes of the state at `appliedIndex`. Nodes with equal states have equal hashes. */
+export interface StateDigest {
+  readonly appliedIndex: Index;
+  /** Hash of all rows, independent of their order: 16 hex digits. */
+  readonly stateHash: string;
+  /** Checksum of all entries that were ever applied, in order: 8 hex digits. */
+  readonly entryChainHash: string;
+  /** Hash of the stored results of idempotent requests: 16 hex digits. */
+  readonly bookHash: string;
+}
+
+/** A column of a row in a snapshot. Numbers are safe integers. */
+export type SnapshotValue = string | number | null | Uint8Array;
+
+/** Rows of one table, with all columns in the table's order. */
+export interface RowBatch {
+  readonly table: string;
+  readonly rows: readonly (readonly SnapshotValue[])[];
+}
+
+/** One change of a row, as columns. */
+export type HistoryRow = readonly SnapshotValue[];
+
+/** The change history of a node (`server/replica/watch/`) in the form in which it is stored. */
+export interface SavedHistory {
+  /** The state to which the changes lead. */
+  readonly appliedIndex: Index;
+  /** `rows` has every change after this revision. */
+  readonly floor: Index;
+  /** One row for each change, in order. */
+  readonly rows: Iterable<HistoryRow>;
+}
+
+/** The state at `applied.appliedIndex`. It does not change while the state machine applies more entries. */
+export interface StateView {
+  readonly applied: AppliedState;
+  readonly digest: StateDigest;
+  /**
+   * Returns the next rows: about `bytesMax` bytes, at least one row, in any order. Null after the last row.
+   * Each call does a bounded amount of work.
+   */
+  read(bytesMax: number): RowBatch | null;
+  /** Frees what the view holds. The view cannot be read afterwards. */
+  close(): void;
+  /** The state machine also closes the view when it installs another state. */
+  readonly isClosed: boolean;
+}
+
+/** A new state that is being built from a snapshot. It takes effect with `install`. */
+export interface StateRecovery {
+  /** The disk has not written the earlier batches yet, so the caller should wait before it adds more. */
+  readonly isBehind?: boolean;
+  /** Returns an error text if the rows are invalid, otherwise null. */
+  add(batch: RowBatch): string | null;
+  /**
+   * Makes the new state durable after the last batch. Returns an error text if the state does not have the
+   * expected digest, otherwise null.
+   */
+  finish(): string | null;
+  /** Replaces the state of the state machine. Call `finish` first. A crash does not undo it. */
+  install(): void;
+  /** Deletes the new state. */
+  abandon(): void;
+}
+
+export interface StateMachine {
+  readonly applied: AppliedState;
+  /**
+   * Applies the next committed entry, at `appliedIndex + 1`, and returns its result. Null if the entry is
+   * not a command. Queries see the changes at once. Throws if the database fails. Then the process must
+   * end, because a node that skips an entry would have another state than the other nodes.
+   */
+  apply(entry: LogEntry): CommandResult | null;
+  /** Reports all changes to `sink` from now on. It replaces the sink of an earlier call. */
+  watch(sink: ChangeSink): void;
+  /**
+   * Writes all changes to SQLite in one transaction. "full": the disk has no space. Queries still see the
+   * changes, and the next `flush` writes them.
+   */
+  flush(): "done" | "full";
+  /**
+   * Flushes in parts, at most `rowsMax` rows in each call. The first call fixes which changes are flushed.
+   *
+   * - "more": call again, or call `flush`.
+   * - "full": the disk has no space. The next call starts again.
+   */
+  flushSome(rowsMax: number): "more" | "done" | "full";
+  /** The last `flushSome` returned "more". */
+  readonly isFlushing: boolean;
+  /** Bytes of the entries that are applied but not flushed, or of their changes if these are larger. */
+  readonly unflushedBytes: number;
+  /** Log time at which the next row expires. Null if no row expires. */
+  readonly nextDeadlineMs: number | null;
+  /** The number of rows that expire. There is a maximum, `deadlinesMax`. */
+  readonly deadlineCount: number;
+  /** Answers a query from the applied state. */
+  lookup(query: Query): QueryResult;
+  /** The keys that are attached to a lease, places in queues included. Valid until the next entry is applied. */
+  leasedKeys(lease: number): Iterable<string>;
+  digest(): StateDigest;
+  /** Checksum of 32 bits of `entryChainHash`. It is cheap enough to be read after each entry. */
+  readonly entryChainMark: number;
+  /** Checksum of 32 bits of `stateHash` and `bookHash`. It is cheap enough to be read after each entry. */
+  readonly stateMark: number;
+  /**
+   * Flushes, and makes everything that was applied durable. Returns the index up to which the state is
+   * durable. On a full disk that can be less than the applied index.
+   */
+  sync(): Index;
+  /**
+   * Makes all flushed changes durable, without blocking. Call it until it does not return "more". A flush
+   * between the calls would wait for the disk. Do not call it while `isFlushing`. If `hasRoom` is false,
+   * the disk space that the sync frees is given back at once.
+   */
+  syncSome(hasRoom?: boolean): Index | "more" | "full";
+  /**
+   * Flushes and returns a view of the state, in a time that does not depend on the size of the state.
+   * "full": the disk has no space to flush. "busy": another view is open.
+   */
+  prepareSnapshot(): StateView | "full" | "busy";
+  /**
+   * Begins a new state that will replace this one. It must have the position `applied`, whose configuration
+   * is not null, and the digest `digest`. Only one can be built at a time.
+   */
+  beginRecovery(applied: AppliedState, digest: StateDigest): StateRecovery;
+  /**
+   * Marks the database, durably, as one that versions without features cannot open. The node calls this
+   * before it writes a configuration with features to the log. Further calls do nothing. "full": the disk
+   * has no space.
+   */
+  needFeatures(): "done" | "full";
+  /** Flushes and closes the database. */
+  close(): void;
+  /**
+   * Estimates how many database pages a flush would change, if the changed rows are so scattered that
+   * waiting for more changes would not save writes. Returns 0 if waiting is worth while, because at `bytes`
+   * unflushed bytes many rows would share a page.
+   */
+  scatteredPages(bytes: number): number;
+  /** Estimated bytes that `sync` has to write. */
+  readonly unsyncedBytes: number;
+  /** Approximate size of the database after the last `sync`, and so of a snapshot. */
+  readonly stateBytes: number;
+  /** Bytes of the database file that hold no data and can be reused. */
+  readonly reusableBytes: number;
+  /**
+   * Shrinks the database file by up to `bytesMax`, if much of it is unused. Returns the number of bytes.
+   * The file becomes shorter at the next checkpoint.
+   */
+  shrinkSome(bytesMax: number): number;
+}

@@ -1,0 +1,40 @@
+/**
+ * The sentences that commit 5eab9d2 stored in the results of idempotent requests. While a cluster has nodes
+ * of that version, this version must store equal bytes, or the nodes would have different states. So these
+ * sentences never change, even where their English could be better.
+ */
+
+import type { Rejection } from "../commands/rejection.ts";
+import { unreachable } from "../../raft/assert.ts";
+
+export function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): string {
+  const keyText = JSON.stringify(key);
+  switch (reason) {
+    case "deadlinesFull":
+      return `there are ${a} keys with a TTL and leases already, which is the most; nothing was done`;
+    case "leaseGone":
+      return `there is no lease ${a}: it has expired or was revoked, or never was`;
+    case "leaseFull":
+      return `lease ${a} has ${b} keys already, which is the most`;
+    case "leasedKeysFull":
+      return `${a} keys have a lease already, which is the most`;
+    case "tokenGone":
+      return `nobody has the token ${a}`;
+    case "rangeTooLarge":
+      return `the range has more rows than the ${a} that are deleted at once; name a smaller one or a limit`;
+    case "notAnInteger":
+      return `the value of ${keyText} is not a decimal integer of 64 bits`;
+    case "integerOverflow":
+      return `the result for ${keyText} is not an integer of 64 bits`;
+    case "belowMinimum":
+      return `${keyText} is ${a} and would be below ${b}`;
+    case "aboveMaximum":
+      return `${keyText} is ${a} and would be above ${b}`;
+    case "valueTooLong":
+      return `the value of ${keyText} would be ${a} bytes long, the most is ${b}`;
+    case "resultsTooLarge":
+      return `the results are more than ${a} bytes or ${b} rows; ask for less`;
+    default:
+      return unreachable(reason);
+  }
+}

@@ -1,0 +1,226 @@
+/**
+ * The interface through which commands and queries read and change rows, and an overlay that collects the
+ * changes of a transaction until it is known to succeed.
+ */
+
+import type { Index } from "../../raft/entry.ts";
+import type { Row, RowRevisions } from "../commands/row.ts";
+import type { Deadlines } from "./deadlines.ts";
+import { compareKeys, type KeyRange } from "../commands/key-range.ts";
+import type { LeasedKeysReader } from "./leased-keys.ts";
+
+export interface ScanOptions {
+  /** Begin with the greatest key. */
+  readonly reverse: boolean;
+  /** Return rows with empty values. */
+  readonly keysOnly: boolean;
+  /** Limits the number of deleted rows that the scan skips. */
+  readonly effort?: ScanEffort;
+}
+
+/**
+ * Limits the work of a scan. Rows that were deleted in memory but not yet in SQLite must be skipped one by
+ * one. Without a limit, a scan over many of them would block the node.
+ */
+export class ScanEffort {
+  #left: number;
+  /** The key at which the scan stopped. All rows before it were returned. Null if the scan did not stop. */
+  endedAt: string | null = null;
+
+  constructor(goneMax: number) {
+    this.#left = goneMax;
+  }
+
+  /** Counts the deleted row `key`. Returns false if the scan must stop there. */
+  skip(key: string): boolean {
+    if (this.#left-- > 0) return true;
+    this.endedAt = key;
+    return false;
+  }
+}
+
+export interface RowReader {
+  /** Null if the row does not exist. */
+  revisions(key: string): RowRevisions | null;
+  get(key: string): Row | null;
+  /** Returns rows in the order of their keys. Rows must not be changed during the scan. */
+  scan(range: KeyRange, options: ScanOptions): Iterable<Row>;
+}
+
+/** The new content of a row. `value` must not be changed afterwards. */
+export interface NewRow {
+  readonly key: string;
+  readonly value: Uint8Array;
+  readonly contentType: string | null;
+  /** Log time at which the row expires. Missing if it does not expire. */
+  readonly expiresMs?: number | undefined;
+  /** The lease that the row is attached to. Not allowed together with `expiresMs`. */
+  readonly lease?: number | undefined;
+}
+
+export interface Rows extends RowReader {
+  /** Returns the old revisions, or null if the row is new. An existing row keeps its create revision. */
+  put(row: NewRow, revision: Index): RowRevisions | null;
+  /**
+   * Deletes the row and returns its revisions, or null if it did not exist. `why` is reported to watchers.
+   */
+  remove(key: string, why?: "delete" | "expire"): RowRevisions | null;
+  /**
+   * Changes the deadline of an existing row, and detaches it from its lease. Value and revision do not
+   * change.
+   */
+  touch(key: string, expiresMs: number): void;
+  readonly deadlines: Pick<Deadlines, "count" | "next" | "has">;
+  readonly leased: LeasedKeysReader;
+  /** Log time of the entry that is being applied. */
+  timeMs: number;
+}
+
+/** Adds the remaining time to live, which a row has when it is read. */
+export const withTtl = (row: Row, timeMs: number): Row =>
+  row.expiresMs === undefined ? row : { ...row, ttlMs: Math.max(0, row.expiresMs - timeMs) };
+
+/** Makes a row. Optional fields without a value are left out. */
+export function rowOf(
+  { key, value, contentType, expiresMs, lease }: NewRow,
+  { revision, createRevision }: Pick<Row, "revision" | "createRevision">,
+): Row {
+  const row = { key, value, contentType, revision, createRevision };
+  if (lease !== undefined) return { ...row, lease };
+  return expiresMs === undefined ? row : { ...row, expiresMs };
+}
+
+/** A key and its new row. Null if the row was deleted. */
+export type RowChange = readonly [key: string, row: Row | null];
+
+/** The changes in `range`, in the order of a scan. */
+function changesIn(changes: Iterable<RowChange>, range: KeyRange, reverse: boolean): RowChange[] {
+  const found: RowChange[] = [];
+  for (const change of changes) {
+    const [key] = change;
+    if (compareKeys(key, range.start) >= 0 && compareKeys(key, range.end) < 0) found.push(change);
+  }
+  const sign = reverse ? -1 : 1;
+  return found.sort(([a], [b]) => sign * compareKeys(a, b));
+}
+
+/** The rows of `base`, with `changes` applied. Both must be in the order of the scan. */
+export function* mergeRows(
+  base: Iterable<Row>,
+  changes: Iterable<RowChange>,
+  { reverse, effort }: Pick<ScanOptions, "reverse" | "effort">,
+): Generator<Row> {
+  const sign = reverse ? -1 : 1;
+  const left = changes[Symbol.iterator]();
+  let next = left.next();
+  for (const row of base) {
+    let isCovered = false;
+    while (next.done !== true && !isCovered) {
+      const [key, changed] = next.value;
+      const order = sign * compareKeys(key, row.key);
+      if (order > 0) break;
+      if (changed !== null) yield changed;
+      else if (effort?.skip(key) === false) return;
+      isCovered = order === 0;
+      next = left.next();
+    }
+    if (!isCovered) yield row;
+  }
+  for (; next.done !== true; next = left.next()) {
+    const [key, changed] = next.value;
+    const end = effort?.endedAt ?? null;
+    if (end !== null && sign * compareKeys(key, end) > 0) return;
+    if (changed !== null) yield changed;
+    else if (effort?.skip(key) === false) return;
+  }
+}
+
+/** Rows with changes on top. The rows below do not change until `applyChanges`. */
+export class Overlay implements Rows {
+  readonly #base: Rows;
+  readonly #changes = new Map<string, Row | null>();
+  #newDeadlines = 0;
+  #newLeased = 0;
+
+  constructor(base: Rows) {
+    this.#base = base;
+  }
+
+  revisions(key: string): RowRevisions | null {
+    const changed = this.#changes.get(key);
+    return changed === undefined ? this.#base.revisions(key) : changed;
+  }
+
+  get(key: string): Row | null {
+    const changed = this.#changes.get(key);
+    return changed === undefined ? this.#base.get(key) : changed;
+  }
+
+  scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
+    const base = this.#base.scan(range, options);
+    if (this.#changes.size === 0) return base;
+    return mergeRows(base, changesIn(this.#changes, range, options.reverse), options);
+  }
+
+  put(row: NewRow, revision: Index): RowRevisions | null {
+    const before = this.revisions(row.key);
+    const createRevision = (before?.createRevision ?? revision) as Index;
+    this.#changes.set(row.key, withTtl(rowOf(row, { revision, createRevision }), this.timeMs));
+    this.#newDeadlines += row.expiresMs === undefined ? 0 : 1;
+    this.#newLeased += row.lease === undefined ? 0 : 1;
+    return before;
+  }
+
+  touch(key: string, expiresMs: number): void {
+    const row = this.get(key);
+    if (row === null) return;
+    const touched = rowOf({ ...row, expiresMs, lease: undefined }, row);
+    this.#changes.set(key, withTtl(touched, this.timeMs));
+    this.#newDeadlines++;
+  }
+
+  get timeMs(): number {
+    return this.#base.timeMs;
+  }
+
+  /** The count is too high if a row with a deadline was changed. The limit does not need to be exact. */
+  get deadlines(): Pick<Deadlines, "count" | "next" | "has"> {
+    const { count, next } = this.#base.deadlines;
+    const has = (key: string): boolean => this.#base.deadlines.has(key);
+    return { count: count + this.#newDeadlines, next, has };
+  }
+
+  /** The counts are too high if a leased row was changed. The limits do not need to be exact. */
+  get leased(): LeasedKeysReader {
+    return {
+      count: this.#base.leased.count + this.#newLeased,
+      countOf: (lease) => this.#base.leased.countOf(lease) + this.#newLeased,
+      keysOf: (lease) => this.#keysOf(lease),
+    };
+  }
+
+  #keysOf(lease: number): string[] {
+    const keys = this.#base.leased.keysOf(lease).filter((key) => !this.#changes.has(key));
+    for (const [key, row] of this.#changes) if (row?.lease === lease) keys.push(key);
+    return keys.sort(compareKeys);
+  }
+
+  remove(key: string): RowRevisions | null {
+    const before = this.revisions(key);
+    if (before !== null) this.#changes.set(key, null);
+    return before;
+  }
+
+  /** Applies the changes to the rows below. `revision` is the revision of the transaction. */
+  applyChanges(revision: Index): void {
+    for (const [key, row] of this.#changes) {
+      if (row !== null && row.revision !== revision) {
+        this.#base.touch(key, row.expiresMs as number);
+        continue;
+      }
+      // A row that was deleted and put again gets a new create revision.
+      if (row === null || row.createRevision === revision) this.#base.remove(key);
+      if (row !== null) this.#base.put(row, revision);
+    }
+  }
+}

@@ -1,0 +1,302 @@
+/**
+ * Runs transactions. The operations change an overlay of the rows. If one of them fails, the overlay is
+ * dropped, and no row has changed.
+ *
+ * Plain puts and deletes cannot fail. If a transaction has nothing else, as every batch
+ * (`server/features/keys/batch-body.ts`), it changes the rows directly. The result must be equal in every respect,
+ * because other versions use the overlay.
+ */
+
+import { unreachable } from "../../raft/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import type { DeleteCommand, PutCommand } from "../commands/command.ts";
+import { valueBytesMax, type Row } from "../commands/row.ts";
+import { holderToken } from "./hidden-rows.ts";
+import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
+import type { KeyRange } from "../commands/key-range.ts";
+import {
+  attachProblem,
+  hasRoomFor,
+  rejected,
+  runOnLeases,
+  tooManyDeadlines,
+  type Failed,
+} from "./lease-operations.ts";
+import { Overlay, type NewRow, type RowReader, type Rows } from "./rows.ts";
+import {
+  rangeRowsMax,
+  type TransactionCondition,
+  type FailedResult,
+  type TransactionOperation,
+  type TransactionOperationResult,
+  type TransactionCommand,
+  type TransactionCommandResult,
+} from "../commands/transaction.ts";
+
+export function transact(
+  rows: Rows,
+  { conditions, then, otherwise }: TransactionCommand,
+  options: RunOptions,
+): TransactionCommandResult | FailedResult {
+  const succeeded = conditions.every((condition) => holds(rows, condition));
+  const operations = succeeded ? then : otherwise;
+  const { revision } = options;
+  if (areInfallible(operations)) {
+    const done = operations.map((operation) => write(rows, operation, revision));
+    return { op: "transaction", succeeded, results: done, revision };
+  }
+  const overlay = new Overlay(rows);
+  const run = new Run(overlay, options);
+  const results: TransactionOperationResult[] = [];
+  for (const operation of operations) {
+    const result = run.do(operation);
+    if (result.op === "failed") return { ...result, position: results.length };
+    results.push(result);
+  }
+  overlay.applyChanges(revision);
+  return { op: "transaction", succeeded, results, revision };
+}
+
+/** A put without a deadline or a lease, or a delete. */
+type PlainOperation = PutCommand | DeleteCommand;
+
+function isInfallible(operation: TransactionOperation): operation is PlainOperation {
+  if (operation.op !== "put") return operation.op === "delete";
+  return operation.ttlMs === undefined && operation.lease === undefined;
+}
+
+/**
+ * Whether the operations are plain puts and deletes. Each must have another key, because the overlay reports
+ * only the last change of a key to watchers.
+ */
+function areInfallible(
+  operations: readonly TransactionOperation[],
+): operations is readonly PlainOperation[] {
+  if (!operations.every(isInfallible)) return false;
+  return new Set(operations.map(({ key }) => key)).size === operations.length;
+}
+
+function write(rows: Rows, operation: PlainOperation, revision: Index): TransactionOperationResult {
+  const { op } = operation;
+  if (op === "delete") return { op, deleted: rows.remove(operation.key) === null ? 0 : 1 };
+  return { op, created: rows.put(operation, revision) === null, revision };
+}
+
+function holds(reader: RowReader, condition: TransactionCondition): boolean {
+  return isTrue(reader, condition) !== condition.not;
+}
+
+function isTrue(reader: RowReader, condition: TransactionCondition): boolean {
+  const { key, kind } = condition;
+  switch (kind) {
+    case "exists":
+      return reader.revisions(key) !== null;
+    case "revision":
+      return (reader.revisions(key)?.revision ?? 0) === condition.revision;
+    case "createRevision":
+      return (reader.revisions(key)?.createRevision ?? 0) === condition.revision;
+    case "value": {
+      const row = reader.get(key);
+      return row !== null && areEqual(row.value, condition.value);
+    }
+    case "holder":
+      return holderToken(reader, key) === condition.token;
+    default:
+      return unreachable(kind);
+  }
+}
+
+function areEqual(a: Uint8Array, b: Uint8Array): boolean {
+  return a.byteLength === b.byteLength && a.every((byte, at) => byte === b[at]);
+}
+
+interface RunOptions {
+  readonly revision: Index;
+  /** Maximum bytes of values in the results and of values that are appended to. */
+  readonly resultBytesMax: number;
+  /** Count the keys of the results too. */
+  readonly countsKeys: boolean;
+}
+
+/** Runs the operations of one transaction, and counts what is left of its limits. */
+class Run {
+  readonly #rows: Rows;
+  readonly #revision: Index;
+  readonly #bytesMax: number;
+  #bytesLeft: number;
+  readonly #countsKeys: boolean;
+  #deletesLeft = rangeRowsMax;
+  #readsLeft = rangeRowsMax;
+
+  constructor(rows: Rows, { revision, resultBytesMax, countsKeys }: RunOptions) {
+    this.#rows = rows;
+    this.#revision = revision;
+    this.#bytesMax = resultBytesMax;
+    this.#bytesLeft = resultBytesMax;
+    this.#countsKeys = countsKeys;
+  }
+
+  do(operation: TransactionOperation): TransactionOperationResult | Failed {
+    const { op } = operation;
+    switch (op) {
+      case "put": {
+        const { key, ttlMs, lease } = operation;
+        if (!this.#hasRoomForDeadline(key, ttlMs)) return tooManyDeadlines;
+        const problem = lease === undefined ? null : attachProblem(this.#rows, lease);
+        if (problem !== null) return problem;
+        const row = { ...operation, expiresMs: this.#deadlineAfter(ttlMs) };
+        const created = this.#rows.put(row, this.#revision) === null;
+        return { op, created, revision: this.#revision };
+      }
+      case "delete":
+        return { op, deleted: this.#rows.remove(operation.key) === null ? 0 : 1 };
+      case "deleteRange":
+        return this.#deleteRange(operation.range, operation.limit);
+      case "get":
+      case "getdel":
+        return this.#get(op, operation.key);
+      case "touch": {
+        const { key, ttlMs } = operation;
+        if (!this.#hasRoomForDeadline(key, ttlMs)) return tooManyDeadlines;
+        this.#rows.touch(key, this.#rows.timeMs + ttlMs);
+        const row = this.#rows.get(key);
+        return row === null || this.#takesRow(row) ? { op, row } : this.#tooMuch();
+      }
+      case "revision": {
+        const found = this.#rows.revisions(operation.key);
+        return { op, revision: found && (found.revision as Index) };
+      }
+      case "range":
+        return this.#range(operation.range, operation.limit);
+      case "incr":
+      case "max":
+      case "min":
+        return this.#number(operation);
+      case "append":
+        return this.#append(operation.key, operation.value);
+      case "leaseGrant":
+      case "leaseRenew":
+      case "leaseRevoke":
+      case "join":
+      case "leave":
+      case "setValue":
+        return runOnLeases(this.#rows, operation, this.#revision);
+      default:
+        return unreachable(op);
+    }
+  }
+
+  #deleteRange(range: KeyRange, limit: number | null): TransactionOperationResult | Failed {
+    const keys: string[] = [];
+    for (const { key } of this.#rows.scan(range, { reverse: false, keysOnly: true })) {
+      if (keys.length === limit) break;
+      if (keys.length === this.#deletesLeft) {
+        return rejected("rangeTooLarge", null, rangeRowsMax);
+      }
+      keys.push(key);
+    }
+    for (const key of keys) this.#rows.remove(key);
+    this.#deletesLeft -= keys.length;
+    return { op: "deleteRange", deleted: keys.length };
+  }
+
+  #get(op: "get" | "getdel", key: string): TransactionOperationResult | Failed {
+    const row = this.#rows.get(key);
+    if (row === null) return { op, row };
+    if (!this.#takesRow(row)) return this.#tooMuch();
+    if (op === "getdel") this.#rows.remove(key);
+    return { op, row };
+  }
+
+  #range(range: KeyRange, limit: number): TransactionOperationResult | Failed {
+    const rows: Row[] = [];
+    for (const row of this.#rows.scan(range, { reverse: false, keysOnly: false })) {
+      if (rows.length === limit) return { op: "range", rows, more: true };
+      if (this.#readsLeft === 0 || !this.#takesRow(row)) return this.#tooMuch();
+      this.#readsLeft--;
+      rows.push(row);
+    }
+    return { op: "range", rows, more: false };
+  }
+
+  #number(
+    operation: Extract<TransactionOperation, { op: "incr" | "max" | "min" }>,
+  ): TransactionOperationResult | Failed {
+    const { op, key } = operation;
+    const row = this.#rows.get(key);
+    const before = row === null ? null : integerOfBytes(row.value);
+    if (row !== null && before === null) {
+      return rejected("notAnInteger", key);
+    }
+    const value = op === "incr" ? (before ?? 0n) + operation.by : extreme(operation, before);
+    if (!isInteger(value)) {
+      return rejected("integerOverflow", key);
+    }
+    if (op === "incr") {
+      const { min, max } = operation;
+      if (min !== null && value < min) return rejected("belowMinimum", key, before ?? 0n, min);
+      if (max !== null && value > max) return rejected("aboveMaximum", key, before ?? 0n, max);
+    }
+    if (row !== null && value === before) return { op, value, revision: row.revision };
+    const contentType = row?.contentType ?? null;
+    const ttlMs = row === null && op === "incr" ? operation.ttlMs : undefined;
+    if (!this.#hasRoomForDeadline(key, ttlMs)) return tooManyDeadlines;
+    const lifetime = row ?? { expiresMs: this.#deadlineAfter(ttlMs) };
+    this.#rows.put(
+      { ...lifetimeOf(lifetime), key, value: integerBytes(value), contentType },
+      this.#revision,
+    );
+    return { op, value, revision: this.#revision };
+  }
+
+  #append(key: string, end: Uint8Array): TransactionOperationResult | Failed {
+    const row = this.#rows.get(key);
+    const start = row?.value ?? new Uint8Array();
+    const length = start.byteLength + end.byteLength;
+    if (length > valueBytesMax) {
+      return rejected("valueTooLong", key, length, valueBytesMax);
+    }
+    if (!this.#takes(length)) return this.#tooMuch();
+    const value = new Uint8Array(length);
+    value.set(start);
+    value.set(end, start.byteLength);
+    const { contentType = null } = row ?? {};
+    this.#rows.put({ ...lifetimeOf(row ?? {}), key, value, contentType }, this.#revision);
+    return { op: "append", value, revision: this.#revision };
+  }
+
+  #deadlineAfter(ttlMs: number | undefined): number | undefined {
+    return ttlMs === undefined ? undefined : this.#rows.timeMs + ttlMs;
+  }
+
+  #hasRoomForDeadline(key: string, ttlMs: number | undefined): boolean {
+    return ttlMs === undefined || hasRoomFor(this.#rows, key);
+  }
+
+  #takesRow({ key, value }: Row): boolean {
+    return this.#takes(value.byteLength + (this.#countsKeys ? key.length : 0));
+  }
+
+  #takes(bytes: number): boolean {
+    this.#bytesLeft -= bytes;
+    return this.#bytesLeft >= 0;
+  }
+
+  #tooMuch(): Failed {
+    return rejected("resultsTooLarge", null, this.#bytesMax, rangeRowsMax);
+  }
+}
+
+/** The deadline and the lease of a row, which do not change with its value. */
+const lifetimeOf = ({ expiresMs, lease }: Pick<NewRow, "expiresMs" | "lease">) => ({
+  expiresMs,
+  lease,
+});
+
+function extreme(
+  { op, value }: { readonly op: "max" | "min"; readonly value: bigint },
+  before: bigint | null,
+): bigint {
+  if (before === null) return value;
+  return (op === "max") === value > before ? value : before;
+}

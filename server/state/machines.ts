@@ -1,0 +1,110 @@
+/**
+ * Several state machines over one log. The first byte of a command is the number of its machine
+ * (`command-header.ts`), and this table says which one that is:
+ *
+ *   log entry ─► number ─┬─ 1 ─► the keys      `server/state/keys/`
+ *                        └─ 2 ─► the series    `series.ts`
+ *
+ * All machines have their rows in the same table. So one hash covers all of them, and snapshots, backups and
+ * standbys contain them without knowing them.
+ *
+ * A new machine takes the next number. A version that does not know the number stops before the entry, so the
+ * machine needs a feature (`server/replica/members/features.ts`), and commands are refused until it is in force.
+ */
+
+import { isNewerCommand, isOnce, takesRoom } from "./commands/command-codec.ts";
+import {
+  commandHeaderBytes,
+  machineIn,
+  machineNumbers,
+  readCommandHeader,
+  type MachineNumber,
+} from "./commands/command-header.ts";
+import type { CommandResult } from "./commands/command.ts";
+import { isRepeatable } from "./commands/repeatable.ts";
+import { decodeSeriesCommand, seriesOperationIn } from "./commands/series-codec.ts";
+import type { Configuration } from "../raft/configuration.ts";
+import type { LogEntry } from "../raft/entry.ts";
+import { execute } from "./keys/execute.ts";
+import { isActive } from "./keys/known-features.ts";
+import { commandOf, NewerEntry } from "./keys/newer-entry.ts";
+import { executeOnce, type RequestStore } from "./keys/once.ts";
+import type { Rows } from "./keys/rows.ts";
+import { runSeriesCommand } from "./series/series.ts";
+
+export interface MachineState {
+  readonly rows: Rows;
+  /** Changes the rows of `rows` too, and reports each change to watchers. */
+  readonly watched: Rows;
+  readonly requests: RequestStore;
+  /** The configuration as of the entry. */
+  readonly configuration: Pick<Configuration, "features"> | null;
+}
+
+/** The bytes of a command are given without its header. */
+interface Machine {
+  /** Throws `NewerEntry` if only a later version knows the command. */
+  readonly execute: (state: MachineState, entry: LogEntry) => CommandResult;
+  /** Whether only a later version knows the command that begins at `start`. */
+  readonly isNewer: (data: Uint8Array, start: number) => boolean;
+  /** Whether the command can make the data larger. It is rejected while disk space is low. */
+  readonly takesRoom: (command: Uint8Array) => boolean;
+  /** Whether executing the command twice has the effect of executing it once. */
+  readonly isRepeatable: (command: Uint8Array) => boolean;
+}
+
+const keys: Machine = {
+  execute({ watched, requests, configuration }, entry) {
+    const command = commandOf(entry);
+    if (command.op === "refused") return command;
+    const remembersCodes = isActive(configuration, "result-codes");
+    return execute(watched, requests, { command, entry, remembersCodes });
+  },
+  isNewer: isNewerCommand,
+  takesRoom,
+  isRepeatable,
+};
+
+const series: Machine = {
+  execute({ rows, requests }, entry) {
+    const command = decodeSeriesCommand(entry.data, commandHeaderBytes);
+    const { timeMs } = entry;
+    rows.timeMs = timeMs;
+    switch (command.op) {
+      case "refused":
+        return command;
+      case "newer":
+        throw new NewerEntry(entry.index);
+      case "once":
+        return executeOnce(requests, command, {
+          timeMs,
+          run: (inner) => runSeriesCommand(rows, inner, entry),
+        });
+      default:
+        return runSeriesCommand(rows, command, entry);
+    }
+  },
+  isNewer: (data, start) => seriesOperationIn(data, start) === "newer",
+  takesRoom: (command) => seriesOperationIn(command) !== "delete",
+  isRepeatable(command) {
+    const operation = seriesOperationIn(command);
+    return isOnce(command, 0) || operation === "delete" || operation === "lengthen";
+  },
+};
+
+export const machines: Readonly<Record<MachineNumber, Machine>> = {
+  [machineNumbers.keys]: keys,
+  [machineNumbers.series]: series,
+};
+
+/** Executes the command of an entry. Throws `NewerEntry` if only a later version knows it. */
+export function applyCommand(state: MachineState, entry: LogEntry): CommandResult {
+  const { data } = entry;
+  // The machine of the keys rejects an invalid header.
+  const number = readCommandHeader(data) === null ? machineNumbers.keys : machineIn(data);
+  return machines[number].execute(state, entry);
+}
+
+/** Whether the result of an entry is stored, because the command is executed at most once. */
+export const isRemembered = ({ data }: LogEntry, result: CommandResult): boolean =>
+  result.op !== "refused" && isOnce(data, commandHeaderBytes);

@@ -1,0 +1,352 @@
+/**
+ * Transactions as JSON, in both directions:
+ *
+ *     client                        node
+ *     transactionJson  --request--> transactionOfJson
+ *     resultOfJson     <--answer--  resultJson
+ *
+ * A request looks like this. `if` has the conditions, `then` and `else` have the operations:
+ *
+ *     {"if": [{"key": "a", "revision": 7}], "then": [{"op": "put", "key": "a", "value": "1"}], "else": []}
+ */
+
+import { Buffer } from "node:buffer";
+import type { Result } from "../failure.ts";
+import {
+  integerJson,
+  rowJson,
+  rowOfJson,
+  valueJson,
+  valueOfJson,
+  type JsonRow,
+} from "./json-row.ts";
+import { durationForm } from "./duration.ts";
+import { Fields, reading } from "./json-fields.ts";
+import { AssertionError, unreachable } from "../../raft/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import { rangeOf } from "../options.ts";
+import {
+  queueNameBytesMax,
+  conditionsMax,
+  operationsMax,
+  rangeRowsMax,
+  type TransactionCondition,
+  type TransactionOperation,
+  type TransactionOperationResult,
+  type TransactionCommand,
+} from "../../state/commands/transaction.ts";
+import { parseInteger } from "../../state/commands/integer.ts";
+import { afterEveryKey, compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
+
+/** The `limit` of a range that does not name one. */
+const rangeRowsDefault = 1_000;
+
+// ------------------------------------------------------------------ requests
+
+export function transactionOfJson(json: unknown): Result<{ readonly value: TransactionCommand }> {
+  return reading(() => {
+    const fields = new Fields(json, "");
+    const side = (name: string): TransactionOperation[] =>
+      fields
+        .list(name, operationsMax)
+        .map((part, at) => readOperation(new Fields(part, `${name}[${at}]`)));
+    const conditions = fields
+      .list("if", conditionsMax)
+      .map((part, at) => readCondition(new Fields(part, `if[${at}]`)));
+    const then = side("then");
+    const otherwise = side("else");
+    fields.end();
+    return { op: "transaction", conditions, then, otherwise };
+  });
+}
+
+const conditionKinds = ["revision", "createRevision", "exists", "value"] as const;
+
+/** A condition on a lock or an election compares the token of its holder. */
+const queueKinds = ["lock", "election"] as const;
+
+function readCondition(fields: Fields): TransactionCondition {
+  const queue = queueKinds.find((kind) => fields.has(kind));
+  if (queue !== undefined) return readHolder(fields, queue);
+  const key = fields.key();
+  const not = fields.boolean("not", false);
+  const given = conditionKinds.filter((kind) => fields.has(kind) || fields.has(`${kind}Base64`));
+  const [kind] = given;
+  if (kind === undefined || given.length > 1) {
+    return fields.fail(
+      "",
+      `compares nothing or too much; give one of ${conditionKinds.join(", ")}`,
+    );
+  }
+  const condition = readComparison(fields, kind, { key, not });
+  fields.end();
+  return condition;
+}
+
+function readHolder(fields: Fields, kind: (typeof queueKinds)[number]): TransactionCondition {
+  const name = fields.text(kind);
+  const problem = queueNameProblem(name);
+  if (problem !== null) fields.fail(kind, problem);
+  const not = fields.boolean("not", false);
+  const token = fields.count("token", { max: Number.MAX_SAFE_INTEGER });
+  fields.end();
+  return { kind: "holder", key: `${kind}/${name}`, not, token };
+}
+
+/** Returns the error in the name of a lock or an election. Null if the name is valid. */
+export function queueNameProblem(name: string): string | null {
+  const bytes = Buffer.byteLength(name);
+  if (bytes >= 1 && bytes <= queueNameBytesMax && !name.includes("\0")) return null;
+  return `is not 1 to ${queueNameBytesMax} bytes of text without NUL`;
+}
+
+function readComparison(
+  fields: Fields,
+  kind: (typeof conditionKinds)[number],
+  { key, not }: { readonly key: string; readonly not: boolean },
+): TransactionCondition {
+  switch (kind) {
+    case "exists":
+      return { kind, key, not: fields.boolean("exists", true) === not };
+    case "revision":
+    case "createRevision":
+      return { kind, key, not, revision: fields.count(kind, { max: Number.MAX_SAFE_INTEGER }) };
+    case "value":
+      return { kind, key, not, value: fields.value() };
+    default:
+      return unreachable(kind);
+  }
+}
+
+const operationNames = "put, get, delete, deleteRange, range, incr, max, min, append, touch";
+
+function readOperation(fields: Fields): TransactionOperation {
+  const operation = operationIn(fields);
+  fields.end();
+  return operation;
+}
+
+function operationIn(fields: Fields): TransactionOperation {
+  const op = fields.get("op");
+  switch (op) {
+    case "put":
+      return readPut(fields);
+    case "get":
+    case "delete":
+      return { op, key: fields.key() };
+    case "deleteRange": {
+      const range = readRange(fields);
+      const limit = fields.has("limit") ? fields.count("limit", limits) : null;
+      return { op, range, limit };
+    }
+    case "range": {
+      const range = readRange(fields);
+      return {
+        op,
+        range,
+        limit: fields.count("limit", { ...limits, otherwise: rangeRowsDefault }),
+      };
+    }
+    case "incr": {
+      const bound = (name: string): bigint | null =>
+        fields.has(name) ? fields.integer(name) : null;
+      const by = fields.integer("by", 1n);
+      const incr = { op, key: fields.key(), by, min: bound("min"), max: bound("max") } as const;
+      return withTtl(incr, fields);
+    }
+    case "touch": {
+      const key = fields.key();
+      return { op, key, ttlMs: fields.duration("ttl") ?? fields.wrong("ttl", durationForm) };
+    }
+    case "max":
+    case "min":
+      return { op, key: fields.key(), value: fields.integer("value") };
+    case "append":
+      return { op, key: fields.key(), value: fields.value() };
+    default:
+      return fields.wrong("op", `one of ${operationNames}`);
+  }
+}
+
+const limits = { min: 1, max: rangeRowsMax };
+
+function readPut(fields: Fields): TransactionOperation {
+  const contentType = fields.contentType();
+  const put = { op: "put", key: fields.key(), value: fields.value(), contentType } as const;
+  if (!fields.has("lease")) return withTtl(put, fields);
+  if (fields.has("ttl")) fields.fail("lease", "and `ttl` are both given; give one of them");
+  return { ...put, lease: fields.count("lease", { min: 1, max: Number.MAX_SAFE_INTEGER }) };
+}
+
+function withTtl<T extends TransactionOperation>(operation: T, fields: Fields): T {
+  const ttlMs = fields.duration("ttl");
+  return ttlMs === undefined ? operation : { ...operation, ttlMs };
+}
+
+/** `prefix`, `start` and `end`: any of them, and at least one. */
+function readRange(fields: Fields): KeyRange {
+  const bound = (name: string): { [name: string]: string } =>
+    fields.has(name) || fields.has(`${name}Base64`) ? { [name]: fields.key(name, true) } : {};
+  const selection = { ...bound("prefix"), ...bound("start"), ...bound("end") };
+  const { start, end } = selection;
+  if (Object.keys(selection).length === 0)
+    fields.fail("prefix", "is missing; give `prefix`, `start` or `end`");
+  if (start !== undefined && end !== undefined && compareKeys(start, end) > 0) {
+    fields.fail("end", "is before `start`; exchange them");
+  }
+  return rangeOf(selection);
+}
+
+/** The JSON that `transactionOfJson` reads. */
+export function transactionJson({ conditions, then, otherwise }: TransactionCommand): object {
+  return {
+    if: conditions.map(conditionJson),
+    then: then.map(operationJson),
+    else: otherwise.map(operationJson),
+  };
+}
+
+const inBase64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+
+function conditionJson(condition: TransactionCondition): object {
+  const { key, not, kind } = condition;
+  switch (kind) {
+    case "exists":
+      return { key, exists: true, not };
+    case "revision":
+    case "createRevision":
+      return { key, [kind]: condition.revision, not };
+    case "value":
+      return { key, valueBase64: inBase64(condition.value), not };
+    case "holder": {
+      const slash = key.indexOf("/");
+      return { [key.slice(0, slash)]: key.slice(slash + 1), token: condition.token, not };
+    }
+    default:
+      return unreachable(kind);
+  }
+}
+
+const ttlJson = ({ ttlMs }: { readonly ttlMs?: number }): { ttl?: string } =>
+  ttlMs === undefined ? {} : { ttl: `${ttlMs}ms` };
+
+function operationJson(operation: TransactionOperation): object {
+  const { op } = operation;
+  switch (op) {
+    case "put": {
+      const { key, value, contentType } = operation;
+      const type = contentType ?? undefined;
+      const { lease } = operation;
+      const lasts = { ...ttlJson(operation), lease };
+      return { op, key, valueBase64: inBase64(value), contentType: type, ...lasts };
+    }
+    case "append":
+      return { op, key: operation.key, valueBase64: inBase64(operation.value) };
+    case "max":
+    case "min":
+      return { op, key: operation.key, value: operation.value.toString() };
+    case "incr": {
+      const { key, by, min, max } = operation;
+      const bounds = { min: min?.toString(), max: max?.toString() };
+      return { op, key, by: by.toString(), ...bounds, ...ttlJson(operation) };
+    }
+    case "touch":
+      return { op, key: operation.key, ...ttlJson(operation) };
+    case "range":
+    case "deleteRange": {
+      const { range, limit } = operation;
+      // No valid key is as long as this end. Without an end, a range ends after the last key.
+      const end = range.end === afterEveryKey ? undefined : range.end;
+      return { op, start: range.start, end, limit: limit ?? undefined };
+    }
+    case "get":
+    case "getdel":
+    case "delete":
+    case "revision":
+      return { op, key: operation.key };
+    default:
+      throw new AssertionError(`${op} has routes of its own`);
+  }
+}
+
+// ------------------------------------------------------------------ results
+
+export function resultJson(result: TransactionOperationResult): unknown {
+  const { op } = result;
+  switch (op) {
+    case "put":
+      return { revision: result.revision };
+    case "get":
+    case "getdel":
+    case "touch":
+      return result.row && rowJson(result.row);
+    case "delete":
+    case "deleteRange":
+      return { deleted: result.deleted };
+    case "range": {
+      const rows = result.rows.map(rowJson);
+      return result.more ? { rows, more: true } : { rows };
+    }
+    case "incr":
+    case "max":
+    case "min":
+      return { value: integerJson(result.value) };
+    case "append":
+      return valueJson(result.value);
+    case "revision":
+    case "setValue":
+      return { revision: result.revision };
+    case "leaseGrant":
+    case "leaseRenew":
+    case "leaseRevoke":
+    case "join":
+    case "leave":
+      return { ...result, op: undefined };
+    default:
+      return unreachable(op);
+  }
+}
+
+function numberOf(
+  op: "incr" | "max" | "min",
+  value: unknown,
+  revision: Index,
+): TransactionOperationResult | null {
+  const number = parseInteger(String(value));
+  return number === null ? null : { op, value: number, revision };
+}
+
+/** Reads what `resultJson` returns. Null if `json` is not a result of the operation. */
+export function resultOfJson(
+  { op }: TransactionOperation,
+  json: unknown,
+  revision: Index,
+): TransactionOperationResult | null {
+  if (typeof json !== "object") return null;
+  if (op === "get" || op === "getdel" || op === "touch") {
+    return { op, row: json && rowOfJson(json as JsonRow) };
+  }
+  if (json === null) return null;
+  const found = json as Readonly<Record<string, unknown>>;
+  switch (op) {
+    case "put":
+      return { op, created: false, revision };
+    case "delete":
+      return { op, deleted: found["deleted"] === 1 ? 1 : 0 };
+    case "deleteRange":
+      return { op, deleted: Number(found["deleted"]) };
+    case "range": {
+      const { rows } = found;
+      if (!Array.isArray(rows)) return null;
+      return { op, rows: rows.map(rowOfJson), more: found["more"] === true };
+    }
+    case "incr":
+    case "max":
+    case "min":
+      return numberOf(op, found["value"], revision);
+    case "append":
+      return { op, value: valueOfJson(found), revision };
+    default:
+      return null;
+  }
+}
