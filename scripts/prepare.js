@@ -18,7 +18,17 @@ import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The packages that `package.ts` needs. */
-const tools = ["typescript", "@bufbuild/protobuf", "@msgpack/msgpack", "cac", "csv-parse", "hono"];
+const tools = [
+  "typescript",
+  "@bufbuild/protobuf",
+  "@msgpack/msgpack",
+  "cac",
+  "csv-parse",
+  "hono",
+  "valibot",
+  "@valibot/to-json-schema",
+  "string-width",
+];
 /** What `package.ts` reads. */
 const sources = [
   "client",

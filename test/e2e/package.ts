@@ -30,7 +30,13 @@ const sourceNames = [
 /** The development tools that build the package, and the packages that become a part of it. */
 const buildTools = [
   ...["bun", "typescript", "cac", "csv-parse", "hono"],
-  ...["@bufbuild/protobuf", "@msgpack/msgpack"],
+  ...[
+    "@bufbuild/protobuf",
+    "@msgpack/msgpack",
+    "valibot",
+    "@valibot/to-json-schema",
+    "string-width",
+  ],
 ];
 
 /** An install of the development tools, on a busy machine. */
