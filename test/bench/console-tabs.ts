@@ -6,7 +6,7 @@
 import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { pauseFor } from "../e2e/wait.ts";
 import { browserPath, openConsole, Pages, startBrowser } from "../e2e/web-page.ts";
-import { numbers, run } from "../years/run.ts";
+import { numbers, run } from "../soak/run.ts";
 
 const { seconds, repeats } = numbers({ seconds: 10, repeats: 1_000 });
 const shareMax = 0.001;

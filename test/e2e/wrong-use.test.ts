@@ -51,7 +51,7 @@ async function assertWrongUse(scope: Scope, attempts: readonly Attempt[]): Promi
   }
 }
 
-/** `test/cmd/node-config.test.ts` has more wrong settings, which need no process. */
+/** `test/node/node-config.test.ts` has more wrong settings, which need no process. */
 scenario("a missing or wrong setting of a node", async (scope) => {
   await assertWrongUse(scope, [
     { words: [], names: "--nodeid" },

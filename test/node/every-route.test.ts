@@ -7,13 +7,13 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SeededRandom } from "../../lab/world/random.ts";
 import { bodyBytesMax } from "../../server/app/app.ts";
-import { documentOf } from "../access/described-operations.ts";
-import { examplePathOf, requestOf } from "../access/valid-requests.ts";
+import { documentOf } from "../server/api/access/described-operations.ts";
+import { examplePathOf, requestOf } from "../server/api/access/valid-requests.ts";
 import { scenario } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { sharedNumbers } from "../harness/share.ts";
-import { leavings, protocols, wireRequest } from "../server/wire-request.ts";
-import type { WireHead, WireRequest } from "../server/wire-request.ts";
+import { leavings, protocols, wireRequest } from "../runtime/sockets/wire-request.ts";
+import type { WireHead, WireRequest } from "../runtime/sockets/wire-request.ts";
 import { startSingleNode, type SingleNode } from "./single-node.ts";
 
 interface Route extends WireHead {

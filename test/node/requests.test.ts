@@ -13,7 +13,7 @@ import { RaftLog } from "../../storage/log/raft-log.ts";
 import { scenario, type Scope } from "../e2e/scope.ts";
 import { inTime, until } from "../e2e/wait.ts";
 import { RawConnection } from "../server/raw-http.ts";
-import { protocols, wireRequest, type WireRequest } from "../server/wire-request.ts";
+import { protocols, wireRequest, type WireRequest } from "../runtime/sockets/wire-request.ts";
 import { startSingleNode } from "./single-node.ts";
 
 const limitMs = 20_000;

@@ -1,0 +1,30 @@
+/** What file systems answer that are unlike a local disk. */
+
+import { existsSync, mkdtempSync, rmdirSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { syncDirectory } from "../../../storage/disk/directory-sync.ts";
+import { NodeDisk, spaceOf } from "../../../storage/disk/node-disk.ts";
+
+test("free space is counted in the unit of the block counts, not in the best size for writes", () => {
+  const blocks = { blocks: 1_000, bavail: 10, bsize: 1 << 20 };
+  const inBlocks = { freeBytes: 10 * 4_096, totalBytes: 1_000 * 4_096 };
+  assert.equal(spaceOf({ ...blocks, frsize: 4_096 }), inBlocks);
+  assert.equal(spaceOf({ ...blocks, bsize: 4_096 }), inBlocks);
+});
+
+test("a directory that cannot be synced is no error, and the caller can tell", () => {
+  // Linux's own `/proc` answers EINVAL, as some shared folders do.
+  if (existsSync("/proc/self")) {
+    assert.is(syncDirectory("/proc"), false);
+    new NodeDisk().syncDirectory("/proc");
+  }
+  const directory = mkdtempSync(join(tmpdir(), "kv-disk-"));
+  assert.is(syncDirectory(directory), true);
+  rmdirSync(directory);
+  assert.throws(() => new NodeDisk().syncDirectory(directory), /ENOENT/);
+});
+
+test.run();

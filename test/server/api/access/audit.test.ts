@@ -1,0 +1,130 @@
+/** What the audit log has of changes, by its scope. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Audit, type AuditEvent, type AuditScope } from "../../../../server/api/access/audit.ts";
+import { systemRandom } from "../../../../node/process/system.ts";
+import type { GateOptions } from "../../../../server/api/access/gate.ts";
+import { masterTokenOf, newTokenText } from "../../../../server/api/access/token-text.ts";
+import type { Rights } from "../../../../server/store/tokens.ts";
+import { asJson } from "../../asker.ts";
+import { MapStore } from "../../map-store.ts";
+import { appOf, gateOf } from "../../raw-http.ts";
+
+/** A store that logs with this scope, and a token. */
+async function scene(
+  scope: AuditScope,
+  rights: Rights = { write: ["app/"] },
+  options: Partial<GateOptions> = {},
+) {
+  const store = new MapStore();
+  const events: AuditEvent[] = [];
+  const clock = { after: () => ({ cancel() {} }) };
+  const audit = new Audit({ clock, scope, write: (event) => events.push(event) });
+  const app = appOf(store, { gate: gateOf(store, {}, { audit, ...options }) });
+  const made = await store.tokens.create({ name: "shop", rights });
+  if (!made.ok) throw new Error(made.detail);
+  const by = `shop(${made.token.id})`;
+  const ask = async (method: string, path: string, { headers, ...more }: RequestInit = {}) => {
+    const all = { ...(headers as object), authorization: `Bearer ${made.text}` };
+    return app.request(`http://localhost${path}`, { method, headers: all, ...more });
+  };
+  /** The lines of this token after its first use, without its name. */
+  const lines = (): string[] =>
+    events.flatMap(({ action, outcome, fields: { by: who, ...fields } }) => {
+      if (action === "token.use") return [];
+      assert.is(who, by);
+      return [`${action} ${outcome} ${JSON.stringify(fields)}`];
+    });
+  return { ask, lines, store };
+}
+
+test("changes of keys are logged with the scope `all` only, and without values", async () => {
+  for (const scope of ["admin", "all"] as const) {
+    const { ask, lines } = await scene(scope);
+    assert.is((await ask("PUT", "/v1/kv/app/1", { body: "hidden" })).status, 201);
+    assert.is((await ask("GET", "/v1/kv/app/1")).status, 200);
+    assert.is((await ask("GET", "/v1/kv?prefix=app/")).status, 200);
+    const stale = { headers: { "If-Match": '"999"' }, body: "hidden" };
+    assert.is((await ask("PUT", "/v1/kv/app/1", stale)).status, 412);
+    assert.is((await ask("DELETE", "/v1/kv?prefix=app/")).status, 200);
+    const expected = [
+      'put ok {"key":"app/1"}',
+      'put failed {"key":"app/1"}',
+      'deleteRange ok {"prefix":"app/"}',
+    ];
+    assert.equal(lines(), scope === "all" ? expected : []);
+  }
+});
+
+test("a node that has to ask for the newest tokens first logs the change too", async () => {
+  const { ask, lines } = await scene("all", undefined, { isBehind: () => true });
+  assert.is((await ask("PUT", "/v1/kv/app/1", { body: "hidden" })).status, 201);
+  assert.equal(lines(), ['put ok {"key":"app/1"}']);
+});
+
+test("a transaction has a line for each key that the executed side changes", async () => {
+  const { ask, lines } = await scene("all");
+  const put = (key: string) => ({ op: "put", key, value: "hidden" });
+  const transaction = {
+    if: [{ key: "app/0", exists: true }],
+    then: [put("app/then")],
+    else: [put("app/1"), { op: "get", key: "app/2" }, { op: "delete", key: "app/3" }],
+  };
+  assert.is((await ask("POST", "/v1/txn", asJson(transaction))).status, 200);
+  assert.equal(lines(), ['transact ok {"key":"app/1"}', 'transact ok {"key":"app/3"}']);
+});
+
+test("a revoked lease is logged, because its keys are deleted", async () => {
+  const { ask, lines } = await scene("all");
+  const granted = await ask("POST", "/v1/leases", asJson({ ttl: "1m" }));
+  const { id } = (await granted.json()) as { id: number };
+  assert.is((await ask("POST", `/v1/leases/${id}/keepalive`)).status, 200);
+  assert.is((await ask("DELETE", `/v1/leases/${id}`)).status, 200);
+  assert.equal(lines(), [`sessions.revokeLease ok {"lease":${id}}`]);
+});
+
+test("a change that may have happened is logged as unknown", async () => {
+  const { ask, lines, store } = await scene("all");
+  store.failure = { ok: false, code: "timeout", detail: "no answer", outcome: "unknown" };
+  assert.is((await ask("PUT", "/v1/kv/app/1", { body: "hidden" })).status, 504);
+  assert.equal(lines(), ['put unknown {"key":"app/1"}']);
+});
+
+test("the text of a token that was sent in a wrong place is not logged", async () => {
+  const { ask, lines } = await scene("all", { admin: true });
+  const token = newTokenText((count) => systemRandom.bytes(count));
+  for (const text of [token, masterTokenOf(new Uint8Array(32))]) {
+    assert.is((await ask("DELETE", `/v1/tokens/${text}`)).status, 404);
+    const named = asJson({ name: text, rights: { admin: true } });
+    assert.is((await ask("POST", "/v1/tokens", named)).status, 400);
+    assert.is((await ask("PUT", `/v1/kv/${text}`, { body: "hidden" })).status, 201);
+    assert.not(lines().join().includes(text.slice(-20)));
+  }
+  assert.is(lines()[0], 'tokens.revoke failed {"from":"unknown","given":"[\\"kv_…\\"]"}');
+});
+
+test("each use of the shared secret's token is logged, and further uses are counted", async () => {
+  const events: AuditEvent[] = [];
+  const due: (() => void)[] = [];
+  const clock = { after: (_ms: number, run: () => void) => (due.push(run), { cancel() {} }) };
+  const audit = new Audit({ clock, scope: "admin", write: (event) => events.push(event) });
+  const store = new MapStore();
+  const master = masterTokenOf(new Uint8Array(32));
+  const gate = gateOf(store, {}, { audit, masterTokens: () => [master] });
+  const use = async (address: string): Promise<void> => {
+    const headers = new Headers({ authorization: `Bearer ${master}` });
+    const requester = { address, disconnectSignal: () => new AbortController().signal };
+    assert.ok((await gate.admit({ method: "GET", headers }, "/v1/kv", requester)).ok);
+  };
+  await store.tokens.create({ name: "ops", rights: { admin: true } });
+  for (const address of ["10.0.0.1", "10.0.0.1", "10.0.0.2", "10.0.0.1"]) await use(address);
+  for (const run of due.splice(0)) run();
+  await use("10.0.0.1");
+  const by = "master-key(secret)";
+  const used = (from: string) => ({ action: "token.use", outcome: "ok", fields: { by, from } });
+  const more = { action: "more", outcome: "ok", fields: { by, from: "10.0.0.1", count: 2 } };
+  assert.equal(events, [used("10.0.0.1"), used("10.0.0.2"), more, used("10.0.0.1")]);
+});
+
+test.run();

@@ -1,0 +1,20 @@
+/** Requests that wait for something give up a hundred times earlier than usual. */
+
+import { systemClock, systemRandom } from "../../../../node/process/system.ts";
+import type { JobQueuesOptions } from "../../../../server/features/jobs/job-queues.ts";
+import type { Clock } from "../../../../server/ports.ts";
+
+export const fastClock: Clock = {
+  ...systemClock,
+  monotonicMs: () => systemClock.monotonicMs() * 100,
+  after: (ms, run) => {
+    // Nothing else may keep the process running.
+    const timer = setTimeout(run, Math.min(ms / 100, 2 ** 31 - 1));
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
+
+export const fastJobs: JobQueuesOptions = {
+  time: () => ({ ms: Math.floor(fastClock.monotonicMs()), isRecent: true }),
+  random: systemRandom,
+};

@@ -1,0 +1,361 @@
+/** Jobs over HTTP: who gets them and when, and what becomes of a job that nobody finishes. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { valueBytesMax } from "../../../../server/state/commands/row.ts";
+import { JobIds, JobQueues } from "../../../../server/features/jobs/job-queues.ts";
+import { bodyBytesMax } from "../../../../server/app/app.ts";
+import type { Rights } from "../../../../server/store/tokens.ts";
+import { MapStore } from "../../map-store.ts";
+import { appOf } from "../../raw-http.ts";
+import { VirtualTime } from "../../simulated-nodes.ts";
+
+type Json = Record<string, unknown>;
+
+/** A store whose time goes on only when the test says so. */
+class Scene {
+  readonly store = new MapStore();
+  readonly #time = new VirtualTime();
+  readonly #app = appOf(this.store);
+
+  constructor() {
+    this.store.timeMs = 1_000_000;
+    this.store.beginWatches(this.#time.clock());
+  }
+
+  async ask(method: string, path: string, body?: object, more: Json = {}) {
+    const headers = { "content-type": "application/json", ...more };
+    const init = body === undefined ? { method } : { method, headers, body: JSON.stringify(body) };
+    const response = await this.#app.request(`http://localhost/v1/jobs/${path}`, init);
+    return { status: response.status, json: (await response.json()) as Json };
+  }
+
+  async add(queue: string, value: string, more: object = {}): Promise<string> {
+    const { status, json } = await this.ask("POST", queue, { value, ...more });
+    assert.is(status, 201, JSON.stringify(json));
+    return String(json["token"]);
+  }
+
+  async take(queue: string, body: object = {}): Promise<Json | null> {
+    const { status, json } = await this.ask("POST", `${queue}/take`, body);
+    assert.is(status, 200, JSON.stringify(json));
+    return json["job"] as Json | null;
+  }
+
+  async count(queue: string): Promise<unknown[]> {
+    const { json } = await this.ask("GET", queue);
+    return [json["due"], json["later"]];
+  }
+
+  /** Promises and time go on together. */
+  async run(ms: number): Promise<void> {
+    for (let passed = 0; ; passed += 50) {
+      for (let turns = 0; turns < 200; turns++) {
+        this.#time.run(0);
+        await Promise.resolve();
+      }
+      if (passed >= ms) return;
+      this.store.timeMs += 50;
+      this.#time.run(50);
+    }
+  }
+}
+
+const valueOf = (job: Json | null): unknown => job?.["value"];
+const tokenOf = (job: Json | null): string => String(job?.["token"]);
+
+test("jobs are taken once, in the order in which they were added, and are gone when they are finished", async () => {
+  const scene = new Scene();
+  for (const value of ["one", "two", "three"]) await scene.add("mail", value);
+  assert.equal(await scene.count("mail"), [3, 0]);
+  const jobs = [await scene.take("mail"), await scene.take("mail"), await scene.take("mail")];
+  assert.equal(jobs.map(valueOf), ["one", "two", "three"]);
+  assert.is(jobs[0]?.["attempt"], 1);
+  assert.is(await scene.take("mail"), null);
+  assert.equal(await scene.count("mail"), [0, 3]);
+  for (const job of jobs) {
+    const { status, json } = await scene.ask("DELETE", `mail/${tokenOf(job)}`);
+    assert.equal([status, json["finished"]], [200, true]);
+  }
+  assert.is(scene.store.rows.size, 0);
+});
+
+test("a pause that is neither a text nor a number is refused", async () => {
+  const scene = new Scene();
+  const { status, json } = await scene.ask("POST", "mail", {
+    value: "x",
+    retry: [{ toString: 0 }],
+  });
+  assert.equal([status, json["field"]], [400, "retry"]);
+});
+
+test("takers that ask together get different jobs", async () => {
+  const scene = new Scene();
+  for (let at = 0; at < 20; at++) await scene.add("mail", `${at}`);
+  const jobs = await Promise.all(Array.from({ length: 20 }, () => scene.take("mail")));
+  assert.is(new Set(jobs.map(valueOf)).size, 20);
+});
+
+test("a job with a delay is due after it", async () => {
+  const scene = new Scene();
+  await scene.add("mail", "later", { delay: "10s" });
+  const taking = scene.take("mail", { wait: "60s" });
+  let taken: Json | null | undefined;
+  void taking.then((job) => (taken = job));
+  await scene.run(9_900);
+  assert.is(taken, undefined);
+  await scene.run(200);
+  assert.is(valueOf(taken ?? null), "later");
+});
+
+test("a job whose taker dies goes to another one, and the first one can no longer finish it", async () => {
+  const scene = new Scene();
+  await scene.add("mail", "hello");
+  const first = await scene.take("mail", { ttl: "5s" });
+  const waiting = scene.take("mail", { wait: "60s" });
+  await scene.run(4_900);
+  assert.is(await scene.take("mail"), null);
+  await scene.run(200);
+  const second = await waiting;
+  assert.equal([valueOf(second), second?.["attempt"]], ["hello", 2]);
+  const late = await scene.ask("DELETE", `mail/${tokenOf(first)}`);
+  assert.equal(
+    [late.status, late.json["code"], late.json["outcome"]],
+    [409, "conflict", "not_applied"],
+  );
+  assert.is((await scene.ask("DELETE", `mail/${tokenOf(second)}`)).status, 200);
+});
+
+test("a renewed lease keeps the job, under a new token", async () => {
+  const scene = new Scene();
+  await scene.add("mail", "hello");
+  let token = tokenOf(await scene.take("mail", { ttl: "5s" }));
+  for (let times = 0; times < 4; times++) {
+    await scene.run(4_000);
+    const { status, json } = await scene.ask("POST", `mail/${token}/renew`, { ttl: "5s" });
+    assert.is(status, 200);
+    assert.is.not(json["token"], token);
+    token = String(json["token"]);
+  }
+  assert.is(await scene.take("mail"), null);
+  assert.is((await scene.ask("DELETE", `mail/${token}`)).status, 200);
+});
+
+test("a job that is given back returns after its pauses, and then fails", async () => {
+  const scene = new Scene();
+  await scene.add("mail", "hello", { retry: ["2s", "4s"] });
+  for (const pauseMs of [2_000, 4_000]) {
+    const { json } = await scene.ask("POST", `mail/${tokenOf(await scene.take("mail"))}/back`);
+    assert.type(json["token"], "string");
+    await scene.run(pauseMs - 100);
+    assert.is(await scene.take("mail"), null);
+    await scene.run(100);
+  }
+  const last = await scene.take("mail");
+  assert.is(last?.["attempt"], 3);
+  assert.is((await scene.ask("POST", `mail/${tokenOf(last)}/back`)).json["token"], null);
+  assert.equal(
+    [await scene.count("mail"), await scene.count("mail%2Ffailed")],
+    [
+      [0, 0],
+      [1, 0],
+    ],
+  );
+  // A failed job waits for a person, however often it is taken.
+  for (let times = 0; times < 10; times++) {
+    const failed = await scene.take("mail%2Ffailed");
+    assert.is(valueOf(failed), "hello");
+    await scene.ask("POST", `mail%2Ffailed/${tokenOf(failed)}/back`, { delay: 0 });
+  }
+});
+
+test("a job that was not tried is the first again, and keeps its only try", async () => {
+  const scene = new Scene();
+  for (const value of ["one", "two"]) await scene.add("mail", value, { retry: [] });
+  await scene.run(100);
+  for (let times = 0; times < 3; times++) {
+    const job = await scene.take("mail");
+    assert.equal([valueOf(job), job?.["attempt"]], ["one", 1]);
+    await scene.ask("POST", `mail/${tokenOf(job)}/back`, { tried: false });
+  }
+  assert.equal(await scene.count("mail"), [2, 0]);
+});
+
+test("a client can wait until a job is due without taking it", async () => {
+  const scene = new Scene();
+  await scene.add("mail", "later", { delay: "1s" });
+  const waits = ["", "?wait=500ms", "?wait=1m"].map((query) =>
+    scene.ask("GET", `mail/due${query}`),
+  );
+  await scene.run(1_100);
+  const answers = (await Promise.all(waits)).map(({ json }) => json["isDue"]);
+  assert.equal(answers, [false, false, true]);
+  assert.equal(await scene.count("mail"), [1, 0]);
+});
+
+test("a delay, a pause or a wait may be zero in any unit, or negative", async () => {
+  const scene = new Scene();
+  for (const zero of [0, "0", "0s", "0ms", -5, "-5s"]) {
+    await scene.add("mail", "hello", { delay: zero, retry: [zero, "1h"] });
+    for (const body of [{}, { delay: zero }]) {
+      await scene.ask(
+        "POST",
+        `mail/${tokenOf(await scene.take("mail", { wait: zero }))}/back`,
+        body,
+      );
+    }
+    const job = await scene.take("mail");
+    assert.is(job?.["attempt"], 3, String(zero));
+    await scene.ask("DELETE", `mail/${tokenOf(job)}`);
+  }
+  const { json } = await scene.ask("POST", "mail", { value: "x", delay: 1e16 });
+  assert.match(String(json["detail"]), "0 or a duration of at most 3650d");
+});
+
+test("the value of a job that nobody finishes goes to the keys that it names", async () => {
+  const scene = new Scene();
+  const keysIfFailed = ["mail/lost/1", "mail/lost/2"];
+  await scene.add("mail", "hello", { retry: [], keysIfFailed, contentType: "text/plain" });
+  await scene.take("mail", { ttl: "1s" });
+  await scene.run(1_100);
+  assert.is(await scene.take("mail"), null);
+  const rows = [...scene.store.rows.values()];
+  assert.equal(rows.map(({ key }) => key).sort(), keysIfFailed);
+  assert.equal(
+    rows.map(({ contentType }) => contentType),
+    ["text/plain", "text/plain"],
+  );
+  assert.is(new TextDecoder().decode(rows[0]?.value), "hello");
+});
+
+test("a repeated request gets the answer of the first one, and moves nothing", async () => {
+  const scene = new Scene();
+  const once = (name: string): Json => ({ "idempotency-key": name });
+  const added = await scene.ask("POST", "mail", { value: "hello" }, once("a"));
+  assert.equal(await scene.ask("POST", "mail", { value: "hello" }, once("a")), added);
+  assert.equal(await scene.count("mail"), [1, 0]);
+  const taken = `mail/${tokenOf(await scene.take("mail"))}`;
+  const renewed = await scene.ask("POST", `${taken}/renew`, {}, once("b"));
+  scene.store.timeMs += 10;
+  assert.equal(await scene.ask("POST", `${taken}/renew`, {}, once("b")), renewed);
+  const held = `mail/${String(renewed.json["token"])}`;
+  const back = await scene.ask("POST", `${held}/back`, { delay: 0 }, once("c"));
+  assert.is(back.status, 200);
+  assert.equal(await scene.ask("POST", `${held}/back`, { delay: 0 }, once("c")), back);
+  const refused = await scene.ask("POST", "mail/take", {}, once("d"));
+  assert.equal([refused.status, refused.json["field"]], [400, "idempotency-key"]);
+});
+
+test("a client that disconnects while it gets a job does not delay it", async () => {
+  const { store } = new Scene();
+  const gone = new AbortController();
+  const options = {
+    time: () => ({ ms: store.timeMs, isRecent: true }),
+    random: { bytes: (n: number) => new Uint8Array(n) },
+  };
+  const queues = new JobQueues(store, new JobIds(options.random), options);
+  const job = { value: new Uint8Array(1), contentType: null, delayMs: 0 };
+  await queues.add("mail", { ...job, retryMs: [], keysIfFailed: [] }, {});
+  const transact = store.transact.bind(store);
+  store.transact = async (transaction, more) => {
+    gone.abort();
+    return transact(transaction, more);
+  };
+  const lost = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: gone.signal });
+  assert.equal(lost, { ok: true, job: null });
+  store.timeMs++;
+  const { signal } = new AbortController();
+  const found = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: signal });
+  assert.is(found.ok && found.job?.attempt, 1);
+});
+
+test("a node that is behind learns the time before it says when a job is due", async () => {
+  const { store } = new Scene();
+  const behindMs = 3_600_000;
+  const random = { bytes: (n: number) => new Uint8Array(n) };
+  const isRecent = (): boolean => store.writes > 0;
+  const time = () => ({ ms: store.timeMs - (isRecent() ? 0 : behindMs), isRecent: isRecent() });
+  const queues = new JobQueues(store, new JobIds(random), { time, random });
+  const job = { value: new Uint8Array(1), contentType: null, retryMs: [], keysIfFailed: [] };
+  const added = await queues.add("mail", { ...job, delayMs: 60_000 }, {});
+  assert.is(added.ok && added.token?.slice(0, 14), String(store.timeMs + 60_000).padStart(14, "0"));
+});
+
+test("the largest value fits into a request, whatever its bytes become in JSON", () => {
+  const [bytes, text] = [Buffer.alloc(valueBytesMax, 255), "\x01".repeat(valueBytesMax)];
+  for (const value of [{ valueBase64: bytes.toString("base64") }, { value: text }]) {
+    const { length } = JSON.stringify({ ...value, retry: ["1s"] });
+    for (const path of ["/v1/jobs/mail", "/v1/elections/primary"]) {
+      assert.ok(length <= bodyBytesMax(path), `${path}: ${length}`);
+    }
+  }
+});
+
+test("wrong requests are rejected, and say what would be right", async () => {
+  const scene = new Scene();
+  const wrong: readonly [string, string, object | undefined, number, string][] = [
+    ["POST", "mail", {}, 400, "value"],
+    ["POST", "mail", { value: "a", delay: "soon" }, 400, "delay"],
+    ["POST", "mail", { value: "a", retry: ["never"] }, 400, "retry"],
+    ["POST", "mail", { value: "a", keysIfFailed: ["a"] }, 400, "keysIfFailed"],
+    [
+      "POST",
+      "mail",
+      { value: "a".repeat(600_000), keysIfFailed: ["mail/a", "mail/b"] },
+      413,
+      "keysIfFailed",
+    ],
+    ["POST", "mail", { value: "a", priority: 1 }, 400, "priority"],
+    ["POST", "mail/take", { wait: "2h" }, 400, "wait"],
+    ["DELETE", "mail/7", undefined, 400, "token"],
+    ["POST", "mail/7/keepalive", undefined, 404, "undefined"],
+    ["GET", "", undefined, 400, "queue"],
+    ["GET", "mail/take", undefined, 405, "undefined"],
+  ];
+  for (const [method, path, body, status, field] of wrong) {
+    const answer = await scene.ask(method, path, body);
+    const what = `${method} ${path}: ${JSON.stringify(answer.json).slice(0, 200)}`;
+    assert.equal([answer.status, String(answer.json["field"])], [status, field], what);
+  }
+  assert.is(scene.store.rows.size, 0);
+});
+
+test("a token needs the right to write the keys of the queue", async () => {
+  const scene = new Scene();
+  const headersOf = async (rights: Rights): Promise<Json> => {
+    const made = await scene.store.tokens.create({ name: "a", rights });
+    assert.ok(made.ok && made.text !== null);
+    return { authorization: `Bearer ${made.ok ? made.text : ""}` };
+  };
+  const worker = await headersOf({ write: ["mail/"] });
+  const others = [await headersOf({ read: ["mail/"] }), await headersOf({ write: ["mailbox/"] })];
+  assert.is((await scene.ask("POST", "mail", { value: "a" }, worker)).status, 201);
+  for (const other of others) {
+    assert.is((await scene.ask("POST", "mail", { value: "a" }, other)).status, 403);
+    assert.is((await scene.ask("POST", "mail/take", {}, other)).status, 403);
+  }
+  const { json } = await scene.ask("POST", "mail/take", {}, worker);
+  assert.is(valueOf(json["job"] as Json), "a");
+});
+
+test("a program cannot make a taker with more rights write other keys", async () => {
+  const scene = new Scene();
+  const state = JSON.stringify({ attempt: 1, retryMs: [], keysIfFailed: ["bill/7"] });
+  await scene.store.put("mail/due/00000000000001-a", new TextEncoder().encode(state));
+  await scene.store.put("mail/job/a", new Uint8Array(1));
+  assert.is(await scene.take("mail"), null);
+  assert.not.ok(scene.store.rows.has("bill/7"));
+  assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
+});
+
+test("other keys below the name of a queue are no jobs", async () => {
+  const scene = new Scene();
+  for (const key of ["mail/due/x", "mail/due/00000000000001-a", "mail/job/b"]) {
+    await scene.store.put(key, new TextEncoder().encode("{"));
+  }
+  await scene.add("mail", "hello");
+  assert.is(valueOf(await scene.take("mail")), "hello");
+  assert.is(await scene.take("mail"), null);
+});
+
+test.run();

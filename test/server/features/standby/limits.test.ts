@@ -1,0 +1,73 @@
+/** Settings of a standby that its source would reject, and work that must end with the files of the source. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { parseRate } from "../../../../node/config/follow-settings.ts";
+import type { SnapshotStore } from "../../../../server/ports.ts";
+import { index } from "../../../../server/raft/entry.ts";
+import type { FeedSource } from "../../../../server/features/standby/feed.ts";
+import { Followers } from "../../../../server/features/standby/followers.ts";
+import { answerLog, answerStandby } from "../../../../server/features/standby/routes.ts";
+import { notStandby, type SourcePort, type StandbyPort } from "../../../../server/store/standby.ts";
+import { VirtualTime } from "../../simulated-nodes.ts";
+
+const requestOf = (method: string, target: string, body: unknown = "") => ({
+  ...{ head: new Request(`http://kv${target}`, { method }), target },
+  body: new TextEncoder().encode(JSON.stringify(body)),
+});
+
+test("each rate that a standby accepts is accepted by its source", async () => {
+  const asked: (number | null)[] = [];
+  const standby = {
+    changeStandby: async (change: { readonly rateBytes?: number | null }) => {
+      asked.push(change.rateBytes ?? null);
+      return notStandby;
+    },
+  } as unknown as StandbyPort;
+  for (const bytes of [65_535, 65_536, 1.5e5 + 0.5, 1e12, 1e12 + 1, Number.MAX_SAFE_INTEGER, "1"])
+    await answerStandby(requestOf("PUT", "/v1/standby/rate", { bytes }), standby);
+  assert.equal(asked, [65_536, 1e12]);
+  asked.push(parseRate({ text: "1000GB", from: "the rate" }));
+  for (const text of ["1001GB", "999999999999GB", "10", "10M", "-1MB", ""])
+    assert.throws(() => parseRate({ text, from: "the rate" }), /is not a rate from 64 KiB/, text);
+
+  const source = { follow: async () => notStandby } as unknown as SourcePort;
+  for (const rate of asked) {
+    const answer = await answerLog(requestOf("GET", `/v1/log/copy?rate=${rate}`), source);
+    assert.is(answer.status, 409, "the request has reached the source");
+  }
+});
+
+test("a source that closes its files does not continue a copy of them", () => {
+  const time = new VirtualTime();
+  let [isMaking, made] = [false, 0];
+  const copies: Partial<SnapshotStore> = {
+    newest: null,
+    get makingIndex() {
+      return isMaking ? index(9) : null;
+    },
+    make: () => {
+      isMaking = true;
+      made++;
+    },
+    work: () => {
+      time.nowMs += 5;
+      return "more";
+    },
+    discard: () => void (isMaking = false),
+  };
+  const files = { copies, log: { firstIndex: index(9) } } as unknown;
+  const source = files as FeedSource & { readonly copies: SnapshotStore };
+  const followers = new Followers({ clock: time.clock(), source: () => source });
+  const opened = followers.copy(null, { name: "far", address: null, rateBytes: null });
+  assert.ok(opened.ok);
+  if (!opened.ok) return;
+  opened.stream.next(() => {});
+  time.run(100);
+  followers.endAll("the node stops");
+  copies.discard?.();
+  time.run(100);
+  assert.equal([isMaking, made], [false, 1]);
+});
+
+test.run();

@@ -1,0 +1,143 @@
+/** A standby of simulated nodes: its machine, its process, and the checks that hold all the time. */
+
+import * as assert from "uvu/assert";
+import { defaultLimits, type Limits } from "../../../../server/limits.ts";
+import { Node } from "../../../../server/replica/loop/node.ts";
+import { must } from "../../../../server/raft/assert.ts";
+import { configuration } from "../../../../server/raft/configuration.ts";
+import { nodeId, type LogEntry } from "../../../../server/raft/entry.ts";
+import { Standby } from "../../../../server/features/standby/standby.ts";
+import type { MemoryMachine } from "../../memory-machine.ts";
+import { SimulatedHost } from "../../simulated-host.ts";
+import type { SimulatedNodes } from "../../simulated-nodes.ts";
+import { SimulatedSource } from "./simulated-source.ts";
+
+const id = nodeId(9);
+
+export const asError = (error: unknown): Error =>
+  error instanceof Error ? error : new Error("the node has ended", { cause: error });
+
+export class SimulatedStandby {
+  readonly source: SimulatedSource;
+  readonly host: SimulatedHost;
+  /** What the standby has told its operator. */
+  readonly told: string[] = [];
+  readonly #nodes: SimulatedNodes;
+  readonly #limits: Limits;
+  /** The hash of the state after each entry, as the first machine had it. */
+  readonly #hashes = new Map<number, string>();
+  #standby: Standby | null = null;
+
+  constructor(nodes: SimulatedNodes, limits: Partial<Limits> = {}) {
+    this.#nodes = nodes;
+    this.#limits = { ...defaultLimits, diskReserveBytes: 0, ...limits };
+    this.source = new SimulatedSource(nodes);
+    const drawSalt = (): number => Math.floor(nodes.fraction() * 2 ** 32);
+    this.host = new SimulatedHost({
+      id,
+      incarnation: "far",
+      plan: [],
+      drawSalt,
+      logSizes: undefined,
+    });
+    const { members } = nodes.node(must(nodes.running[0], "a node runs")).configuration;
+    this.host.form({ clusterId: "c", members });
+    for (const each of nodes.ids) this.#watch(nodes.host(each).machine);
+    this.#watch(this.host.machine);
+    this.start();
+  }
+
+  get standby(): Standby {
+    return must(this.#standby, "the standby runs");
+  }
+
+  get isRunning(): boolean {
+    return this.host.node !== null;
+  }
+
+  start(): void {
+    const { files, snapshots, formed } = this.host.open();
+    const time = this.#nodes.time.clock();
+    const standby = new Standby({
+      clock: time,
+      source: this.source,
+      features: this.host.features,
+      addresses: () => this.source.addresses,
+      node: () => this.host.node && { node: this.host.node, log: files.log },
+      differs: (detail) => this.#ended(new Error(detail)),
+      log: { info: (text) => this.told.push(text), warn: (text) => this.told.push(text) },
+    });
+    this.#standby = standby;
+    this.host.node = new Node({
+      self: id,
+      incarnation: this.host.incarnation,
+      features: this.host.features,
+      formed: configuration(formed.members),
+      limits: this.#limits,
+      clock: time,
+      random: { fraction: () => this.#nodes.fraction(), bytes: (count) => new Uint8Array(count) },
+      network: standby,
+      ...{ log: files.log, hardState: files.hardState, machine: files.machine },
+      ...{ repairs: files.note, snapshots, space: this.host.space },
+      fatal: (error) => this.#ended(error),
+      leadershipChanged: () => {},
+      configurationChanged: (now) => files.members.update(now.committed),
+      warn: (text) => this.told.push(text),
+    });
+    this.host.node.start();
+    standby.start();
+  }
+
+  /** Power loss. */
+  crash(): void {
+    this.#standby?.close();
+    this.host.node?.stop();
+    this.host.node = null;
+    this.host.disk.crash(() => this.#nodes.fraction());
+  }
+
+  /** Runs until the standby has all entries of the source. */
+  awaitEqual(limitMs = 60_000): void {
+    this.#nodes.time.until(() => {
+      this.assertAlive();
+      const { leader } = this.#nodes;
+      if (leader === null) return false;
+      const { lastLogIndex, commitIndex } = this.#nodes.node(leader).info;
+      return lastLogIndex === commitIndex && this.appliedIndex === lastLogIndex;
+    }, limitMs);
+    this.assertEqual();
+  }
+
+  get appliedIndex(): number {
+    return this.host.machine.applied.appliedIndex;
+  }
+
+  /** A copy replaces the state without applying entries, so it is compared here. */
+  assertEqual(): void {
+    const { appliedIndex, stateHash } = this.host.machine.digest();
+    const known = this.#hashes.get(appliedIndex);
+    if (known !== undefined) assert.is(stateHash, known, `the state after entry ${appliedIndex}`);
+  }
+
+  assertAlive(): void {
+    const { died } = this.host;
+    if (died !== null) throw asError(died);
+  }
+
+  #ended(error: unknown): void {
+    this.host.died = error;
+  }
+
+  /** Compares the state after each entry with that of all other machines. */
+  #watch(machine: MemoryMachine): void {
+    const apply = machine.apply.bind(machine);
+    machine.apply = (entry: LogEntry) => {
+      const result = apply(entry);
+      const { stateHash } = machine.digest();
+      const known = this.#hashes.get(entry.index);
+      if (known === undefined) this.#hashes.set(entry.index, stateHash);
+      else assert.is(stateHash, known, `the state after entry ${entry.index}`);
+      return result;
+    };
+  }
+}

@@ -1,0 +1,120 @@
+/** Applying beside checkpoints, and what they cut off the file. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Applier } from "../../../../server/replica/loop/applier.ts";
+import type { DiskMonitor } from "../../../../server/replica/loop/disk-monitor.ts";
+import { defaultLimits } from "../../../../server/limits.ts";
+import type { AppliedMarks } from "../../../../server/replica/loop/replica-comparison.ts";
+import { index, type LogEntry, type Index } from "../../../../server/raft/entry.ts";
+import type { Raft } from "../../../../server/raft/raft.ts";
+import type { StateMachine } from "../../../../server/state/keys/port.ts";
+
+const limits = { ...defaultLimits, flushBytes: 100, checkpointBytes: 1_000 };
+
+/** Entries of ten bytes, one at a time and without end; a transaction is as large as what is in it. */
+function endless(syncSome: () => Index | "more", role = { kind: "follower" }) {
+  let applied = 0;
+  const machine = {
+    unflushedBytes: 0,
+    unsyncedBytes: 0,
+    isFlushing: false,
+    scatteredPages: (_bytes: number): number => 0,
+    shrinkSome: (_bytesMax: number): number => 0,
+    apply(_entry: LogEntry) {
+      applied++;
+      this.unflushedBytes += 10;
+      this.unsyncedBytes += 10;
+      return null;
+    },
+    flushSome() {
+      this.unflushedBytes = 0;
+      return "done";
+    },
+    syncSome,
+  };
+  const log = { commitIndex: Infinity, stableIndex: Infinity, pendingSnapshot: null };
+  const raft = {
+    role,
+    get log() {
+      return { ...log, appliedIndex: applied };
+    },
+    toApply: () => [{ index: index(applied + 1) }],
+    applied: () => {},
+  };
+  const applier = new Applier({
+    machine: machine as unknown as StateMachine,
+    raft: raft as unknown as Raft,
+    disk: { own: "ok", foundRoom: () => {} } as unknown as DiskMonitor,
+    limits,
+    marks: { note: () => {} } as unknown as AppliedMarks,
+    answer: () => {},
+    synced: () => {
+      machine.unsyncedBytes = machine.unflushedBytes;
+    },
+  });
+  return { applier, machine, applied: () => applied };
+}
+
+test("whoever applies faster than the disk syncs waits for it, and goes on then", () => {
+  let isSynced = false;
+  const { applier, machine, applied } = endless(() => (isSynced ? index(1) : "more"));
+  let runs = 0;
+  while (applier.run() === "more") assert.ok(++runs < 10_000, "it waits");
+  assert.ok(machine.unsyncedBytes >= 8_000 && machine.unsyncedBytes < 8_200);
+  applier.tick(25);
+  assert.is(applier.run(), "done", "the sync is not over");
+  isSynced = true;
+  applier.tick(50);
+  const before = applied();
+  assert.is(applier.run(), "more");
+  assert.ok(applied() > before);
+});
+
+test("a leader goes on", () => {
+  const { applier } = endless(() => "more", { kind: "leader" });
+  for (let run = 0; run < 1_000; run++) assert.is(applier.run(), "more");
+});
+
+test("rows that are scattered are committed and synced before as much is gathered as may be", () => {
+  let syncs = 0;
+  const { applier, machine, applied } = endless(() => {
+    syncs++;
+    return index(applied());
+  });
+  const committedAt: number[] = [];
+  machine.scatteredPages = (bytes) => {
+    assert.is(bytes, limits.flushBytes);
+    return machine.unflushedBytes >= 30 ? limits.flushPages : limits.flushPages - 1;
+  };
+  const flushSome = machine.flushSome.bind(machine);
+  machine.flushSome = () => {
+    committedAt.push(machine.unflushedBytes);
+    return flushSome();
+  };
+  while (committedAt.length < 4) applier.run();
+  const [first, ...others] = committedAt;
+  assert.is(first, 10, "nothing was committed for long");
+  assert.equal([...new Set(others)], [30]);
+  assert.is(syncs, others.length);
+});
+
+test("what is given back of the file is cut off by a checkpoint, on the way and at the end", () => {
+  const state = { freeBytes: 2.5 * limits.shrinkBytes };
+  let syncs = 0;
+  const { applier, machine } = endless(() => {
+    syncs++;
+    return index(1);
+  });
+  machine.shrinkSome = (bytesMax) => {
+    const bytes = Math.min(state.freeBytes, bytesMax);
+    state.freeBytes -= bytes;
+    return bytes;
+  };
+  for (let ms = 25; state.freeBytes > 0; ms += 25) applier.tick(ms);
+  assert.is(syncs, 2);
+  for (let ms = 1; ms < 5; ms++) applier.tick(ms);
+  assert.is(syncs, 3);
+});
+
+test.run();

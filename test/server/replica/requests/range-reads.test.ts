@@ -1,0 +1,40 @@
+/** Listings and counts in steps. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { defaultLimits } from "../../../../server/limits.ts";
+import { RangeReads } from "../../../../server/replica/requests/range-reads.ts";
+import { index } from "../../../../server/raft/entry.ts";
+import { rangeOf } from "../../../../server/store/options.ts";
+
+/** Each step counts one row, and there is always another one. */
+function endless(): { reads: RangeReads; steps: () => number } {
+  let steps = 0;
+  const clock = {
+    soon: (run: () => void) => run(),
+    after: (_ms: number, run: () => void) => {
+      run();
+      return { cancel: () => {} };
+    },
+  };
+  const reads = new RangeReads({
+    clock,
+    limits: defaultLimits,
+    read: (query, { level = "linearizable" }) => {
+      if (query.type === "count") steps++;
+      const answer = { type: "count", count: 1, rest: rangeOf({}) } as const;
+      const meta = level === "local" ? { level, ageMs: 0 } : { level };
+      return Promise.resolve({ ok: true, answer, meta, revision: index(1) });
+    },
+  });
+  return { reads, steps: () => steps };
+}
+
+test("a count whose client has disconnected ends after its first step", async () => {
+  const { reads, steps } = endless();
+  const answer = await reads.count({ signal: AbortSignal.abort() });
+  assert.is(answer.ok && answer.count, 1);
+  assert.is(steps(), 1);
+});
+
+test.run();

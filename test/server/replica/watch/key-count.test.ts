@@ -1,0 +1,80 @@
+/** The number of keys is right while entries are applied between the steps of the count. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { Row } from "../../../../server/state/commands/row.ts";
+import { KeyCounting } from "../../../../server/replica/requests/key-counting.ts";
+import { index } from "../../../../server/raft/entry.ts";
+import { WatchedRows } from "../../../../server/state/keys/changes.ts";
+import { count } from "../../../../server/state/keys/listing.ts";
+import { defaultLimits } from "../../../../server/limits.ts";
+import { Watches } from "../../../../server/replica/watch/watches.ts";
+import { MapRows } from "../../../../lab/state/map-rows.ts";
+import { VirtualTime } from "../../simulated-nodes.ts";
+
+class Scene {
+  readonly time = new VirtualTime();
+  readonly rows = new Map<string, Row>();
+  readonly watches = new Watches({
+    clock: this.time.clock(),
+    limits: defaultLimits,
+    appliedIndex: index(0),
+  });
+  readonly #watched = new WatchedRows(new MapRows(this.rows), this.watches);
+  #applied = 0;
+  isReadable = true;
+  readonly counting = new KeyCounting({
+    clock: this.time.clock(),
+    keys: this.watches.keys,
+    look: (query) => (this.isReadable ? count(new MapRows(this.rows), query) : null),
+  });
+
+  put(key: string): void {
+    const row = { key, value: new Uint8Array(), contentType: null };
+    this.#watched.put(row, index(++this.#applied));
+    this.watches.applied(index(this.#applied));
+  }
+
+  remove(key: string): void {
+    this.#watched.remove(key);
+    this.watches.applied(index(++this.#applied));
+  }
+}
+
+test("a small store is counted at once, without hidden rows", () => {
+  const scene = new Scene();
+  assert.is(scene.counting.total, 0);
+  for (const key of ["a", "b", "a", "\u0000lease", "\u{1f600}", "\uffee"]) scene.put(key);
+  assert.is(scene.counting.total, 4);
+  for (const key of ["a", "none", "\u0000lease"]) scene.remove(key);
+  assert.is(scene.counting.total, 3);
+});
+
+test("a large store is counted in steps, and changes between them are counted once", () => {
+  const scene = new Scene();
+  for (let key = 0; key < 5_000; key++) scene.put(`k${key}`);
+  assert.is(scene.counting.total, null);
+  for (let turn = 0; scene.counting.total === null; turn++) {
+    assert.ok(turn < 100, "the count ends");
+    for (const key of [`k${turn * 37}`, "k9999", "a"]) scene.remove(key);
+    for (const key of [`k${turn * 101}`, `new${turn}`, "a", "z"]) scene.put(key);
+    scene.time.run(10);
+  }
+  assert.is(scene.counting.total, scene.rows.size);
+  scene.remove("z");
+  assert.is(scene.counting.total, scene.rows.size);
+});
+
+test("another state is counted again, and one that cannot be read is not", () => {
+  const scene = new Scene();
+  scene.put("a");
+  assert.is(scene.counting.total, 1);
+  scene.rows.clear();
+  scene.watches.replaced(index(9));
+  scene.isReadable = false;
+  assert.is(scene.counting.total, null);
+  scene.isReadable = true;
+  assert.is(scene.counting.total, 0);
+});
+
+test.run();

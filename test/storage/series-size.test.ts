@@ -1,0 +1,54 @@
+/** The space that a series takes on the disk when all its levels are full. */
+
+import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { frameCommand, machineNumbers } from "../../server/state/commands/command-header.ts";
+import { encodeSeriesCommand } from "../../server/state/commands/series-codec.ts";
+import { bucketOf, seriesValuesMax, type SeriesValue } from "../../server/state/commands/series.ts";
+import { levels } from "../../server/state/series/series-levels.ts";
+import { nodeId } from "../../server/raft/entry.ts";
+import { Scene } from "./store-scene.ts";
+
+const bytesMax = 1.5e6;
+/** For a series whose levels are as long as they can be. */
+const longestBytesMax = 20e6;
+const nowMs = Date.UTC(2026, 0, 1);
+const header = { origin: nodeId(1), runId: 1, sequence: 1 };
+
+/** One value for each bucket, the oldest first. */
+function valuesOf(name: string): SeriesValue[] {
+  return levels.toReversed().flatMap(({ stepMs, keptMsMin: keptMs }) =>
+    Array.from({ length: keptMs / stepMs }, (_, at) => ({
+      ...{ name, isCount: false, bucket: bucketOf(Math.sqrt(at)) },
+      timeMs: nowMs - keptMs + at * stepMs,
+    })),
+  );
+}
+
+test("a series whose levels are full takes less than 1.5 MB, or 20 MB if they are lengthened", () => {
+  const directory = mkdtempSync(join(tmpdir(), "kv-series-"));
+  try {
+    const path = join(directory, "state.sqlite");
+    const scene = new Scene(path);
+    const values = valuesOf("rooms/cellar/degrees");
+    for (let at = 0; at < values.length; at += seriesValuesMax) {
+      const some = values.slice(at, at + seriesValuesMax);
+      const command = encodeSeriesCommand({ op: "add", nowMs, values: some });
+      const data = frameCommand(header, command, machineNumbers.series);
+      scene.store.apply({ ...scene.entry("command", data), timeMs: nowMs });
+    }
+    scene.store.close();
+    const { size } = statSync(path);
+    assert.ok(size > bytesMax / 2 && size < bytesMax, `${size} bytes`);
+    const longest = levels.reduce((sum, { stepMs, keptMsMax }) => sum + keptMsMax / stepMs, 0);
+    const longestBytes = (size / values.length) * longest;
+    assert.ok(longestBytes < longestBytesMax, `${longestBytes} bytes for ${longest} buckets`);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test.run();
