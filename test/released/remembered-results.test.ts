@@ -117,7 +117,7 @@ scenario(
     const load = async (path: string): Promise<typeof present> =>
       (await import(join(source, path))) as typeof present;
     const released = {
-      ...(await load("server/state/keys/execute.ts")),
+      ...(await load("server/state-machine/execute.ts")),
       ...(await load("test/server/map-rows.ts")),
       ...(await load("test/server/map-requests.ts")),
     };
