@@ -1,5 +1,5 @@
 /**
- * `npm run bench`: three nodes of ours, and where `etcd` and `h2load` are installed three of etcd
+ * `npm run bench -- etcd`: three nodes of ours, and where `etcd` and `h2load` are installed three of etcd
  * beside them on the same disk, asked in turns; and three bare nodes, which show what
  * the messages and syncs alone take. `--beside FILE` measures another build of kv in place of etcd. Prints a table and writes all figures as JSON.
  */

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:deno`: gets and sets a second of Deno's own client, with 64 calls at a time, against a cluster of three
+ * `npm run bench -- deno`: gets and sets a second of Deno's own client, with 64 calls at a time, against a cluster of three
  * nodes, and against `denokv` if that program is installed.
  */
 

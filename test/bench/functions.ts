@@ -2,8 +2,8 @@
  * Where the processor time of a put goes on a leader and on a follower under 64 clients: by function, as
  * `perf` (Debian: `linux-perf`) samples them, with what they call of the runtime; by system call; and how
  * many system calls there are. `--size` is that of the values in bytes (100). With `--calls N`, the load is one
- * JavaScript program with N calls under way, as in `npm run bench:program`; with `--series N`, it adds values to N
- * series, as in `npm run bench:series`. `KV_EXECUTABLE` names another build to be measured.
+ * JavaScript program with N calls under way, as in `npm run bench -- program`; with `--series N`, it adds values to N
+ * series, as in `npm run bench -- series`. `KV_EXECUTABLE` names another build to be measured.
  */
 
 import { execFile, spawnSync } from "node:child_process";

@@ -1,6 +1,6 @@
 /**
  * The processor time of a call on one hot counter beside that of a plain put, each with 64 callers: `npm run
- * bench:objects`. The three nodes and the callers are in this process, so that nothing is left out. A call has to cost
+ * bench -- objects`. The three nodes and the callers are in this process, so that nothing is left out. A call has to cost
  * less than a put, because calls of one object share entries of the log.
  */
 

@@ -1,5 +1,5 @@
 /**
- * `npm run show:overload`: more is asked of a cluster than it can do. First ever more clients that ask
+ * `npm run soak -- overload`: more is asked of a cluster than it can do. First ever more clients that ask
  * again at once, or when they were told to; then requests at 0.5 to 4 times the best rate that these
  * got, whatever becomes of those before. Prints what was done, what was refused and how fast either was.
  */

@@ -1,4 +1,4 @@
-/** The plot and the tables of `npm run bench:scale`, of figures made up. */
+/** The plot and the tables of `npm run bench -- scale`, of figures made up. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,4 +1,4 @@
-/** What `npm run bench:scale` measures, as rows for people. */
+/** What `npm run bench -- scale` measures, as rows for people. */
 
 import type { Driven } from "./driven.ts";
 

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:scale`: how cost grows with keys, the size of values, nodes and connections; and what a
+ * `npm run bench -- scale`: how cost grows with keys, the size of values, nodes and connections; and what a
  * node takes in memory, to start, and for nothing. Prints tables, writes `scale.json` and the plot; with
  * `--write` it puts both into the manual.
  */

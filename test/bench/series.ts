@@ -1,5 +1,5 @@
 /**
- * `npm run bench:series`: how many values a second three nodes add to series, in requests of 1,000 values. The
+ * `npm run bench -- series`: how many values a second three nodes add to series, in requests of 1,000 values. The
  * program that sends them uses the same two cores.
  */
 

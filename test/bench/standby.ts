@@ -8,7 +8,7 @@
  *   latency   latency of puts to the source, with a standby that follows at 1 MB a second and without one. The standby is
  *             only a reader of the entries, because a real one on this machine would share its disk and processors
  *
- * Each part takes less than two minutes. `npm run bench:standby -- rate latency` runs only these.
+ * Each part takes less than two minutes. `npm run bench -- standby rate latency` runs only these.
  */
 
 import { once } from "node:events";

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:tokens`: what a token costs. The load of `kv bench` reads from one cluster, in turns without any token
+ * `npm run bench -- tokens`: what a token costs. The load of `kv bench` reads from one cluster, in turns without any token
  * and with one. So both sides have the same processes, data and machine. Prints the medians and their ratio.
  */
 

@@ -65,7 +65,7 @@ scenario("leadership goes where it is sent", async (scope) => {
   assert.match(error, /not a member/);
 });
 
-/** `npm run show:restarts` does this ten times. */
+/** `npm run soak -- restarts` does this ten times. */
 scenario("all nodes are restarted one by one under load, and no request fails", async (scope) => {
   const load = new RetryingLoad(three());
   scope.onEnd(() => load.stop());

@@ -10,6 +10,6 @@ export const patience = isLongForm ? 5 : 3;
 
 /**
  * The seed of a scenario's random choices. It is fixed in the short form, so that the same commit always gives the same
- * result. `npm run faults` uses new seeds.
+ * result. `npm run soak -- faults` uses new seeds.
  */
 export const seed = Number(process.env["KV_SEED"] ?? 1);

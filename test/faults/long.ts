@@ -1,5 +1,5 @@
 /**
- * The long form, `npm run faults -- --minutes M [--seed N]`: first every directed scenario with its
+ * The long form, `npm run soak -- faults --minutes M [--seed N]`: first every directed scenario with its
  * long timings, then round after round of mixed faults, each with a cluster and a seed of its own. The
  * first failure ends it; `--rounds 1 --seed N` plays the round of that seed again, and nothing else.
  */
@@ -36,7 +36,7 @@ async function play(seed: number, kinds: readonly FaultKind[], total: Map<string
   } catch (error) {
     console.log(scope.testimony);
     console.log(error);
-    console.log(`FAILED; again: npm run faults -- --rounds 1 --seed ${seed}`);
+    console.log(`FAILED; again: npm run soak -- faults --rounds 1 --seed ${seed}`);
     return false;
   } finally {
     await scope.end();

@@ -1,4 +1,4 @@
-/** `npm run sim:services -- SEEDS`: runs the stories of the example services with many seeds. */
+/** `npm run sim -- services SEEDS`: runs the stories of the example services with many seeds. */
 
 import { simulate } from "../../lab/simulate.ts";
 import { kinds, stories } from "./service-stories.ts";

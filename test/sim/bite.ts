@@ -1,5 +1,5 @@
 /**
- * `npm run sim:bugs`: plants one bug after the other in a copy of the source and lets the simulator
+ * `npm run sim -- bugs`: plants one bug after the other in a copy of the source and lets the simulator
  * look for it, within a budget of seeds. `--only TEXT`, as often as wanted, takes those whose names
  * contain it; `--write` renews their rows of the table in `planted-bugs.md`.
  */
@@ -121,7 +121,7 @@ function given(): { readonly only?: string[]; readonly write?: boolean } {
     }).values;
   } catch (error) {
     const problem = error instanceof Error ? error.message : String(error);
-    console.error(`${problem}; use: npm run sim:bugs -- [--only TEXT …] [--write]`);
+    console.error(`${problem}; use: npm run sim -- bugs [--only TEXT …] [--write]`);
     process.exit(2);
   }
 }
@@ -139,8 +139,8 @@ if (write) {
     "# Planted bugs",
     "",
     `Each is put into a copy of the source; the simulator looks for it from seed 1 on, for ${seedsMax} seeds`,
-    `or ${cpuSecondsMax} seconds of processor time at the most. \`npm run sim:bugs -- --write\` makes this table.`,
-    "Bugs whose names begin with `client:` are found by `npm run sim:client`, all others by `npm run sim`.",
+    `or ${cpuSecondsMax} seconds of processor time at the most. \`npm run sim -- bugs --write\` makes this table.`,
+    "Bugs whose names begin with `client:` are found by `npm run sim -- client`, all others by `npm run sim -- nodes`.",
     "",
     "| bug | file | found by seed | seconds | what the simulator says |",
     "| --- | --- | --: | --: | --- |",

@@ -1,4 +1,4 @@
-/** `npm run sim -- …`: simulates the seeds that the flags name, and says what held. */
+/** `npm run sim -- nodes …`: simulates the seeds that the flags name, and says what held. */
 
 import {
   describeFailure,
@@ -49,7 +49,7 @@ function report(totals: RunTotals): void {
 }
 
 function run(): Promise<RunTotals> {
-  const choice = seedChoice("sim", { canShrink: true });
+  const choice = seedChoice("nodes", { canShrink: true });
   if ("seeds" in choice) return many(choice.seeds, choice.endsWithFirst);
   return choice.isShrinking ? shrunk(choice.seed) : replay(choice.seed);
 }

@@ -71,7 +71,7 @@ export function describeFailure(result: SimResult, eventCount: number): string {
     `options: ${describeOptions(options)}`,
     `commit ${commit()}, trace hash ${hash}; the last events:`,
     ...failure.lastEvents.slice(-eventCount),
-    `replay: npm run sim -- --seed ${options.seed}`,
+    `replay: npm run sim -- nodes --seed ${options.seed}`,
   ].join("\n");
 }
 

@@ -12,10 +12,10 @@ export type SeedChoice =
   | { readonly seed: number; readonly isShrinking: boolean }
   | { readonly seeds: Iterable<number>; readonly endsWithFirst: boolean };
 
-/** Ends the process if the flags are wrong. `script` is the name in `package.json`. */
-export function seedChoice(script: string, { canShrink }: { canShrink: boolean }): SeedChoice {
+/** Ends the process if the flags are wrong. `simulator` is its name in `npm run sim`. */
+export function seedChoice(simulator: string, { canShrink }: { canShrink: boolean }): SeedChoice {
   const one = canShrink ? "--seed N [--shrink]" : "--seed N";
-  const usage = `use: npm run ${script} -- ${one} | --seeds A-B | --minutes M [--from N] [--first]`;
+  const usage = `use: npm run sim -- ${simulator} ${one} | --seeds A-B | --minutes M [--from N] [--first]`;
   try {
     return choiceOf(canShrink);
   } catch (error) {

@@ -1,5 +1,5 @@
 /**
- * `npm run show:deno`: 16 writers of one Deno program add to a counter. They know the cluster by one host name with the
+ * `npm run soak -- deno`: 16 writers of one Deno program add to a counter. They know the cluster by one host name with the
  * addresses of three nodes. First the leader is killed every five seconds, then the nodes are restarted in order.
  *
  * No writer sees an error. After the kills, the counter is at least as high as was acknowledged: Deno repeats a request

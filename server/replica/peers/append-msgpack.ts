@@ -1,7 +1,7 @@
 /**
  * The MessagePack forms of append messages: lists, integers and bytes, each in its shortest form. On the
  * leader all writes are encoded here. This codec is written by hand because it is much faster than
- * `@msgpack/msgpack`, which makes an array and a view for each entry. `npm run bench:codecs` compares them.
+ * `@msgpack/msgpack`, which makes an array and a view for each entry. `npm run bench -- codecs` compares them.
  */
 
 import { keptBytes } from "../../state/commands/msgpack.ts";

@@ -3,7 +3,7 @@
  * length of 16 bits. Other forms are invalid on every node.
  *
  * This codec is written by hand because every write passes through it, and it is much faster than
- * `@msgpack/msgpack`. `npm run bench:codecs` compares them.
+ * `@msgpack/msgpack`. `npm run bench -- codecs` compares them.
  */
 
 import { Buffer } from "node:buffer";

@@ -1,10 +1,10 @@
 /**
- * `npm run bench:program`: what one JavaScript program gets from three nodes of kv, with 1, 64 and 512 calls under
+ * `npm run bench -- program`: what one JavaScript program gets from three nodes of kv, with 1, 64 and 512 calls under
  * way. Beside it `ioredis` on one redis that syncs every write, and `etcd3` on three nodes, if the programs
  * `redis-server` and `etcd` are installed, and `--packages DIR` names a directory with these two npm packages:
  *
  *     mkdir /tmp/clients && npm install --prefix /tmp/clients ioredis etcd3
- *     npm run bench:program -- --packages /tmp/clients
+ *     npm run bench -- program --packages /tmp/clients
  */
 
 import { spawn } from "node:child_process";

@@ -1,10 +1,10 @@
-/** `npm run sim:client -- …`: simulates the client library with the seeds that the flags name, and says what held. */
+/** `npm run sim -- client …`: simulates the client library with the seeds that the flags name, and says what held. */
 
 import { describeClientRun, simulateClients } from "./simulation.ts";
 import { Coverage } from "../../../lab/world/trace.ts";
 import { countLines, seedChoice } from "../../sim/seed-flags.ts";
 
-const choice = seedChoice("sim:client", { canShrink: false });
+const choice = seedChoice("client", { canShrink: false });
 const isReplay = "seed" in choice;
 const coverage = new Coverage();
 let [seeds, failed, simulatedMs] = [0, 0, 0];

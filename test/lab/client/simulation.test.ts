@@ -1,4 +1,4 @@
-/** The client library in the simulator, with fixed seeds. `npm run sim:client` draws new ones. */
+/** The client library in the simulator, with fixed seeds. `npm run sim -- client` draws new ones. */
 
 import { describeClientRun, simulateClients } from "./simulation.ts";
 import { test } from "uvu";

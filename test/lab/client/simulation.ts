@@ -209,6 +209,6 @@ export function describeClientRun(
     failure === null ? `seed ${seed} holds` : `seed ${seed} fails: ${reason}`,
     `${plan.nodeCount} nodes; programs: ${plan.programs.join(", ")}; faults: ${plan.faults.join(", ") || "none"}`,
     ...trace.lastEvents.slice(-events),
-    `trace hash ${trace.hash}; replay: npm run sim:client -- --seed ${seed}`,
+    `trace hash ${trace.hash}; replay: npm run sim -- client --seed ${seed}`,
   ].join("\n");
 }

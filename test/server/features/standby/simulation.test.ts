@@ -1,4 +1,4 @@
-/** Some seeds of the simulated standby. `npm run sim:standby` runs many. */
+/** Some seeds of the simulated standby. `npm run sim -- standby` runs many. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

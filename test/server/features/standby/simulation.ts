@@ -1,5 +1,5 @@
 /**
- * `npm run sim:standby -- --seeds A-B`: a source of three nodes under load, and a standby, while a seed decides what
+ * `npm run sim -- standby --seeds A-B`: a source of three nodes under load, and a standby, while a seed decides what
  * fails on both sides. Whenever two machines have applied the same entry, their states are equal. In the end
  * everything is repaired, and the standby must have all entries.
  */

@@ -1,0 +1,178 @@
+/**
+ * Starts a benchmark, a soak test or a simulator by its name: `npm run bench -- latency`. The words after the name go to
+ * the program, whose file describes them. Without a known name, it lists the names.
+ */
+
+import { spawnSync } from "node:child_process";
+import { type Runtime, runtimeCommand } from "./harness/run-file.ts";
+
+interface Program {
+  readonly summary: string;
+  /** The runtime, its flags, and the file. */
+  readonly command: readonly [Runtime, ...string[]];
+  readonly environment?: Readonly<Record<string, string>>;
+}
+
+const bench: Record<string, Program> = {
+  etcd: {
+    summary: "puts and gets beside etcd, or with --beside FILE beside another build",
+    command: ["node", "test/bench/compare.ts"],
+  },
+  program: {
+    summary: "one JavaScript program with 1, 64 and 512 calls under way, on each runtime",
+    command: ["node", "test/bench/program/compare.ts"],
+  },
+  scale: {
+    summary: "how cost grows with keys, sizes, nodes and connections",
+    command: ["bun", "test/bench/scale.ts"],
+  },
+  latency: {
+    summary: "one client's put beside the bare syncs and messages that it needs",
+    command: ["bun", "test/bench/put-latency.ts"],
+  },
+  overwrites: {
+    summary: "disk, memory and latency while the same keys are overwritten",
+    command: ["node", "test/bench/overwrites.ts"],
+  },
+  tokens: {
+    summary: "gets with an access token and without one; fails if a token costs over 2 %",
+    command: ["node", "test/bench/tokens.ts"],
+  },
+  deno: {
+    summary: "gets and sets of Deno's own client, beside denokv if it is installed",
+    command: ["node", "test/bench/deno-kv.ts"],
+  },
+  series: {
+    summary: "values that three nodes add to series in a second; fails below 30,000",
+    command: ["node", "test/bench/series.ts"],
+  },
+  objects: {
+    summary: "CPU time of a call on one hot counter, beside that of a put",
+    command: ["bun", "--smol", "test/bench/objects.ts"],
+  },
+  standby: {
+    summary: "what a standby needs, and what it costs its source",
+    command: ["bun", "test/bench/standby.ts"],
+  },
+  snapshot: {
+    summary: "a large snapshot for a node that was away, during writes",
+    command: ["node", "test/bench/snapshot-transfer.ts"],
+  },
+  delete: {
+    summary: "CPU time and memory of kv delrange; --nodes 3 measures the leader of three",
+    command: ["node", "test/bench/delete-range.ts"],
+  },
+  million: {
+    summary: "memory with a million keys, and the time until a killed node serves again",
+    command: ["node", "test/bench/million-keys.ts"],
+  },
+  console: {
+    summary: "what an idle tab of the console costs its node; fails from 0.1 % of a core",
+    command: ["node", "test/bench/console-tabs.ts"],
+  },
+  trace: {
+    summary: "CPU time that the trace of a put costs",
+    command: ["bun", "--smol", "test/bench/trace.ts"],
+  },
+  profile: {
+    summary: "CPU time of a put and of a get, step by step",
+    command: ["bun", "--smol", "test/bench/profile.ts"],
+  },
+  functions: {
+    summary: "CPU time of a put by function and by system call; needs perf",
+    command: ["node", "test/bench/functions.ts"],
+  },
+  allocations: {
+    summary: "what a put allocates on Node.js, by function",
+    command: ["node", "test/bench/allocations.ts"],
+  },
+  codecs: {
+    summary: "the MessagePack codecs that are written by hand, beside @msgpack/msgpack",
+    command: ["bun", "--smol", "test/bench/codecs.ts"],
+  },
+};
+
+const soak: Record<string, Program> = {
+  faults: {
+    summary: "real processes under random faults, for --minutes M or until a check fails",
+    command: ["node", "test/faults/long.ts"],
+    environment: { KV_FAULTS: "long" },
+  },
+  restarts: {
+    summary: "ten rolling restarts under load; no request may fail",
+    command: ["node", "test/soak/rolling-restarts.ts"],
+  },
+  wipes: {
+    summary: "one of three data directories is deleted every 20 s for five minutes, under load",
+    command: ["node", "test/soak/wipes.ts"],
+  },
+  watchers: {
+    summary: "100 watchers see every acknowledged change once while leaders are killed",
+    command: ["node", "test/soak/watchers.ts"],
+  },
+  expiry: {
+    summary: "100,000 keys expire in one second, by time to live and with leases, under load",
+    command: ["node", "test/soak/expiry.ts"],
+  },
+  deno: {
+    summary: "a Deno program loses no write while leaders are killed and nodes are restarted",
+    command: ["node", "test/soak/deno-kv.ts"],
+  },
+  overload: {
+    summary: "more requests than three nodes can answer: what is done, and what is rejected",
+    command: ["bun", "test/bench/overload.ts"],
+  },
+  console: {
+    summary: "pictures of every view of the console in light, in dark and on a phone",
+    command: ["node", "test/soak/console.ts"],
+  },
+};
+
+const sim: Record<string, Program> = {
+  nodes: {
+    summary: "whole nodes under faults: --minutes M, --seeds A-B, or --seed N [--shrink]",
+    command: ["node", "test/sim/run.ts"],
+  },
+  client: {
+    summary: "the client library under faults: --minutes M, --seeds A-B, or --seed N",
+    command: ["bun", "test/lab/client/run.ts"],
+  },
+  standby: {
+    summary: "a source and its standby under faults: --seeds A-B",
+    command: ["bun", "test/server/features/standby/simulation.ts"],
+  },
+  services: {
+    summary: "the example services, with as many seeds as the argument says",
+    command: ["node", "test/lab/run-stories.ts"],
+  },
+  bugs: {
+    summary: "plants known bugs in a copy of the source; the simulators have to find each",
+    command: ["node", "test/sim/bite.ts"],
+  },
+};
+
+const scripts = new Map(Object.entries({ bench, soak, sim }));
+
+function run(
+  [file, ...words]: readonly [string, ...string[]],
+  environment?: Program["environment"],
+): void {
+  const env = { ...process.env, ...environment };
+  const { status, error } = spawnSync(file, words, { stdio: "inherit", env });
+  if (error !== undefined) throw error;
+  if (status !== 0) process.exit(status ?? 1);
+}
+
+const [script = "", name, ...args] = process.argv.slice(2);
+const programs = new Map(Object.entries(scripts.get(script) ?? {}));
+const program = programs.get(name ?? "");
+if (program === undefined) {
+  if (name !== undefined) console.error(`${script}: unknown name "${name}"`);
+  console.error(`use: npm run ${script} -- NAME [argument …]\n`);
+  for (const [each, { summary }] of programs) console.error(`  ${each.padEnd(13)}${summary}`);
+  process.exit(2);
+}
+// The simulators run the source.
+if (script !== "sim") run([process.execPath, "scripts/executable.ts"]);
+const [runtime, ...words] = program.command;
+run([...runtimeCommand(runtime), ...words, ...args], program.environment);
