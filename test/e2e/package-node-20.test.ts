@@ -79,10 +79,10 @@ function scenarios(prefix: string): void {
     return /`(npm [^`]*)`/.exec(output)?.[1] ?? "";
   }
 
-  const readme = readFileSync(join(root, "README.md"), "utf8");
-  const [install = ""] = /^npm install better-sqlite3\S*/m.exec(readme) ?? [];
+  const manual = readFileSync(join(root, "docs/install.md"), "utf8");
+  const [install = ""] = /^npm install better-sqlite3\S*/m.exec(manual) ?? [];
 
-  scenario("without a fitting SQLite, one line names the command of the README", async (scope) => {
+  scenario("without a fitting SQLite, one line names the command of the manual", async (scope) => {
     const project = await projectWith(scope, ["npm", "install", archive()]);
     assert.is(await advice(scope, project, /Node\.js 20\S* has no SQLite/), install);
     const name = "node_modules/better-sqlite3";
