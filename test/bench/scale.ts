@@ -1,15 +1,12 @@
 /**
  * `npm run bench -- scale`: how cost grows with keys, the size of values, nodes and connections; and what a
- * node takes in memory, to start, and for nothing. Prints tables, writes `scale.json` and the plot; with
- * `--write` it puts both into the manual.
+ * node takes in memory, to start, and for nothing. Prints tables, and writes `scale.json` and the plot `scale.svg`.
  */
 
 import { once } from "node:events";
 import { spawn } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
-import { dirname, join, relative } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { bulkFill } from "./bulk-fill.ts";
 import { BenchCluster, kvExecutable, type Running } from "./cluster.ts";
@@ -26,16 +23,10 @@ const { values: flags } = parseArgs({
     large: { type: "boolean", default: false },
     /** Only these series, by a part of their names. */
     only: { type: "string", default: "" },
-    /** Puts the tables into the manual. */
-    write: { type: "boolean", default: false },
     output: { type: "string", default: "scale.json" },
   },
 });
 const seconds = Number(flags.seconds);
-const here = dirname(fileURLToPath(import.meta.url));
-const plotPath = join(here, "scale.svg");
-const pagePath = join(here, "..", "..", "docs/performance.md");
-const [begin, end] = ["<!-- bench:scale -->", "<!-- /bench:scale -->"];
 
 const startsTimed = 5;
 const keysFew = 10_000;
@@ -202,23 +193,14 @@ async function serves(node: Running): Promise<true | null> {
 
 const headingOf = (name: string): string => `### ${name.charAt(0).toUpperCase()}${name.slice(1)}`;
 
-function putIntoManual(text: string): void {
-  const all = readFileSync(pagePath, "utf8");
-  const [from, to] = [all.indexOf(begin), all.indexOf(end)];
-  if (from < 0 || to < from) throw new Error(`${pagePath} has no ${begin} … ${end}`);
-  writeFileSync(pagePath, `${all.slice(0, from + begin.length)}\n\n${text}\n\n${all.slice(to)}`);
-}
-
 const startMs = performance.now();
 for (const [name, measure] of Object.entries({ connections, sizes, nodes: members, keys })) {
   if (isWanted(name)) await measure();
 }
 const machine = `${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`;
 const minutes = ((performance.now() - startMs) / 60_000).toFixed(1);
-const plot = `![How requests a second change with keys, sizes, nodes and connections](${relative(dirname(pagePath), plotPath)})`;
 const text = [
   `Measured in one run of ${minutes} minutes on ${machine}, which all nodes and the load share; ${seconds} s a cell.`,
-  ...(flags.only === "" ? [plot] : []),
   ...series.map((each) => `${headingOf(each.name)}\n\n${scaleTable(each)}`),
   ...(facts.length === 0
     ? []
@@ -227,8 +209,7 @@ const text = [
 console.log(text);
 writeFileSync(flags.output, `${JSON.stringify({ machine, seconds, series, facts }, null, 2)}\n`);
 if (flags.only === "") {
-  writeFileSync(plotPath, plotOf(series, `kv on ${machine}, nodes and load together`));
-  if (flags.write) putIntoManual(text);
+  writeFileSync("scale.svg", plotOf(series, `kv on ${machine}, nodes and load together`));
 }
 console.error(`\nall figures: ${flags.output}`);
 process.exit(0);

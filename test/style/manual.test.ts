@@ -1,6 +1,6 @@
 /** The pages of the manual hang together: links, anchors and names of files lead somewhere. */
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -26,18 +26,24 @@ function anchorsOf({ text }: ManualPage): Set<string> {
   return anchors;
 }
 
+/** The relative links and images of `page`, each with the path of its file from the root. */
+function linksIn(page: ManualPage): { link: string; path: string; anchor: string | undefined }[] {
+  const links = withoutCode(page.text).matchAll(/\]\((?!https?:)([^)\s]+)\)/g);
+  return Array.from(links, ([, link = ""]) => {
+    const [file = "", anchor] = link.split("#");
+    return { link, path: file === "" ? page.path : join(dirname(page.path), file), anchor };
+  });
+}
+
 /** What is wrong with the relative links in `page`. */
 function brokenLinks(page: ManualPage, all: readonly ManualPage[]): string[] {
-  const links = withoutCode(page.text).matchAll(/\]\(([^)\s]+)\)/g);
-  return Array.from(links, ([, link = ""]) => link).filter((link) => {
-    if (/^https?:/.test(link)) return false;
-    const [file = "", anchor] = link.split("#");
-    const path = file === "" ? page.path : join(dirname(page.path), file);
+  const broken = linksIn(page).filter(({ path, anchor }) => {
     if (!existsSync(join(root, path))) return true;
     if (anchor === undefined) return false;
     const target = all.find((each) => each.path === path);
     return target === undefined || !anchorsOf(target).has(anchor);
   });
+  return broken.map(({ link }) => link);
 }
 
 test("every relative link in the manual leads to a file and to a heading in it", () => {
@@ -50,6 +56,19 @@ test("a link to a missing page or heading is found", () => {
     "#bottom",
     "missing.md",
   ]);
+});
+
+test("no page links to a file that the npm package lacks", () => {
+  const manifest = readFileSync(join(root, "package.json"), "utf8");
+  const { files } = JSON.parse(manifest) as { files: string[] };
+  // npm adds these three to every package.
+  const packed = [...files, "LICENSE", "README.md", "package.json"];
+  const lacking = pages.flatMap((page) =>
+    linksIn(page)
+      .filter(({ path }) => !packed.some((each) => `${path}/`.startsWith(`${each}/`)))
+      .map(({ link }) => `${page.path}: ${link}`),
+  );
+  assert.equal(lacking, []);
 });
 
 test("the README is short and leads to every page", () => {
