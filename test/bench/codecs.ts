@@ -10,6 +10,11 @@ import { decodeCommand, encodeCommand } from "../../server/state/commands/comman
 import { frameCommand } from "../../server/state/commands/command-header.ts";
 import type { Command, CommandResult } from "../../server/state/commands/command.ts";
 import { decodeResult, encodeResult } from "../../server/state/commands/result-codec.ts";
+import {
+  decodeSeriesCommand,
+  encodeSeriesCommand,
+} from "../../server/state/commands/series-codec.ts";
+import { bucketOf } from "../../server/state/commands/series.ts";
 import { decodePeerMessage, PeerEncoder } from "../../server/replica/peers/peer-codec.ts";
 import { assert } from "../../server/raft/assert.ts";
 import { index, nodeId, term, type LogEntry } from "../../server/raft/entry.ts";
@@ -68,8 +73,43 @@ const withLongHead = (bytes: Uint8Array): Uint8Array =>
   Uint8Array.of(0xdc, 0, (bytes[0] ?? 0) & 0x0f, ...bytes.subarray(1));
 const longAppendBytes = withLongHead(appendBytes);
 const longForwardBytes = withLongHead(forwardBytes);
-const resultBytes = encodeResult(result);
-const plainResultBytes = encoder.encode([1, true, result.revision]);
+
+const keys = Array.from({ length: entryCount }, (_, at) => `${key}/${at}`);
+const transaction: Command = {
+  op: "transaction",
+  conditions: [],
+  then: keys.map((one) => ({ ...put, key: one })),
+  otherwise: [],
+};
+const v8Value = { encoding: null, data: value };
+const denoWrite: Command = {
+  op: "deno",
+  database: "default",
+  checks: [],
+  mutations: [{ op: "set", key, value: v8Value, ttlMs: null }],
+};
+const addition = {
+  op: "add",
+  nowMs: 1_800_000_000_000,
+  values: keys.map((name) => ({ name, timeMs: null, isCount: false, bucket: bucketOf(0.5) })),
+} as const;
+
+/** Compares both directions. `plain` makes the same values for the library. */
+function bothWays(
+  name: string,
+  own: { encode: () => Uint8Array; decode: (bytes: Uint8Array) => unknown },
+  plain: () => unknown,
+): Comparison[] {
+  const [bytes, plainBytes] = [own.encode(), encoder.encode(plain())];
+  return [
+    { name: `${name}, encode`, byHand: own.encode, library: () => encoder.encode(plain()) },
+    {
+      name: `${name}, decode`,
+      byHand: () => own.decode(bytes),
+      library: () => decoder.decode(plainBytes),
+    },
+  ];
+}
 
 const comparisons: readonly Comparison[] = [
   {
@@ -91,26 +131,33 @@ const comparisons: readonly Comparison[] = [
     byHand: () => decodePeerMessage(forwardBytes),
     library: () => decodePeerMessage(longForwardBytes),
   },
-  {
-    name: "command, encode",
-    byHand: () => encodeCommand(put),
-    library: () => encoder.encode([1, key, value, null]),
-  },
-  {
-    name: "command, decode",
-    byHand: () => decodeCommand(command),
-    library: () => decoder.decode(command),
-  },
-  {
-    name: "result, encode",
-    byHand: () => encodeResult(result),
-    library: () => encoder.encode([1, true, result.revision]),
-  },
-  {
-    name: "result, decode",
-    byHand: () => decodeResult(resultBytes),
-    library: () => decoder.decode(plainResultBytes),
-  },
+  ...bothWays("command", { encode: () => encodeCommand(put), decode: decodeCommand }, () => [
+    1,
+    key,
+    value,
+    null,
+  ]),
+  ...bothWays("result", { encode: () => encodeResult(result), decode: decodeResult }, () => [
+    1,
+    true,
+    result.revision,
+  ]),
+  ...bothWays(
+    "transaction",
+    { encode: () => encodeCommand(transaction), decode: decodeCommand },
+    () => [3, [], keys.map((one) => [1, one, value, null]), []],
+  ),
+  ...bothWays("Deno KV", { encode: () => encodeCommand(denoWrite), decode: decodeCommand }, () => [
+    7,
+    "default",
+    [],
+    [[1, Buffer.from(key, "latin1"), 1, value, null]],
+  ]),
+  ...bothWays(
+    "series",
+    { encode: () => encodeSeriesCommand(addition), decode: decodeSeriesCommand },
+    () => [1, addition.nowMs, keys.map((name) => [name, 0, 0.5])],
+  ),
 ];
 
 /** Microseconds of one call. */
@@ -134,5 +181,5 @@ for (const { name, byHand, library } of comparisons) {
     libraryUs = Math.min(libraryUs, measured(library));
   }
   const times = `${ownUs.toFixed(2)} us, library ${libraryUs.toFixed(2)} us`;
-  console.log(`${name.padEnd(16)} ${times}: ${(libraryUs / ownUs).toFixed(1)} times as fast`);
+  console.log(`${name.padEnd(20)} ${times}: ${(libraryUs / ownUs).toFixed(1)} times as fast`);
 }

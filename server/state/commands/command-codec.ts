@@ -61,7 +61,7 @@ export function encodeCommand(command: Command): Uint8Array {
   const writer = new Writer(2 + bytes + (ttlMs === undefined ? 0 : int64Bytes));
   if (ttlMs === undefined) writer.byte(0x94).byte(putCode);
   else writer.byte(0x95).byte(putWithTtlCode);
-  writer.field(0xd9, key).field(0xc4, command.value);
+  writer.field(0xd9, key).bytes(command.value);
   if (type === null) writer.byte(0xc0);
   else writer.field(0xd9, type);
   if (ttlMs !== undefined) writer.count(ttlMs);
@@ -76,7 +76,7 @@ export function encodeOnce(
   const key = encoder.encode(requestKey);
   const bytes = fieldBytes(key.byteLength) + fieldBytes(fingerprint.byteLength);
   const writer = new Writer(2 + bytes + command.byteLength);
-  writer.byte(0x94).byte(onceCode).field(0xd9, key).field(0xc4, fingerprint);
+  writer.byte(0x94).byte(onceCode).field(0xd9, key).bytes(fingerprint);
   return writer.encoded(command).done();
 }
 
@@ -135,7 +135,7 @@ export function decodeOnce<Inner extends { readonly op: string }>(
   if (!isOnce(data, start)) return decode(data, start);
   const { requestKey, fingerprint, commandStart } = readOnce(data, start);
   if (requestKey === null || !/^[ -~]+$/.test(requestKey)) return refused("command");
-  if (fingerprint?.byteLength !== fingerprintBytes) return refused("command");
+  if (fingerprint.byteLength !== fingerprintBytes) return refused("command");
   const command = decode(data, commandStart);
   if (isUnusable(command)) return command;
   return { op: "once", requestKey, fingerprint, command };
@@ -166,9 +166,9 @@ function decodePlain(data: Uint8Array, start: number): PlainCommand | RefusedRes
   if (hasTtl || (count === 0x94 && code === putCode)) {
     const key = reader.text(keyBytesMax);
     const value = reader.bytes(valueBytesMax);
-    const contentType = reader.skipNil() ? null : reader.text(contentTypeBytesMax);
+    const contentType = reader.textOrNil(contentTypeBytesMax);
     const ttlMs = hasTtl ? reader.count(ttlMsMax) : null;
-    if (reader.isAtEnd && isKey(key) && value !== null && ttlMs !== 0) {
+    if (reader.isAtEnd && isKey(key) && ttlMs !== 0) {
       const put = { op: "put", key, value, contentType } as const;
       return ttlMs === null ? put : { ...put, ttlMs };
     }

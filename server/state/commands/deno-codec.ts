@@ -3,7 +3,6 @@
  * mutation is a code and a key, followed by its fields in a fixed order.
  */
 
-import { Buffer } from "node:buffer";
 import { ttlMsMax } from "./command.ts";
 import {
   bytesOfText,
@@ -11,7 +10,6 @@ import {
   denoKeyBytesMax,
   denoMutationsMax,
   denoNameBytesMax,
-  type DenoCheck,
   type DenoMutation,
   type DenoValue,
   type DenoWriteCommand,
@@ -34,8 +32,8 @@ export function encodeDenoWrite({ database, checks, mutations }: DenoWriteComman
   for (const { key } of checks) bytes += overheadBytes + key.length;
   for (const mutation of mutations) bytes += mutationBytes(mutation);
   const writer = new Writer(bytes);
-  writer.byte(0x94).byte(denoCode).field(0xd9, Buffer.from(database)).array(checks.length);
-  for (const { key, revision } of checks) writer.field(0xc4, bytesOfText(key)).count(revision);
+  writer.byte(0x94).byte(denoCode).text(database).array(checks.length);
+  for (const { key, revision } of checks) writer.bytes(bytesOfText(key)).count(revision);
   writer.array(mutations.length);
   for (const mutation of mutations) writeMutation(writer, mutation);
   return writer.done();
@@ -51,34 +49,30 @@ function mutationBytes(mutation: DenoMutation): number {
 
 function writeMutation(writer: Writer, mutation: DenoMutation): void {
   const { op, key } = mutation;
-  writer.byte(mutationCodes.indexOf(op)).field(0xc4, bytesOfText(key));
+  writer.byte(mutationCodes.indexOf(op)).bytes(bytesOfText(key));
   if (op === "delete") return;
   const { encoding, data } = mutation.value;
-  writer.byte(encodingCodes.indexOf(encoding ?? "v8")).field(0xc4, data);
+  writer.byte(encodingCodes.indexOf(encoding ?? "v8")).bytes(data);
   writer.countOrNil(mutation.ttlMs);
   if (op !== "sum") return;
-  writer.field(0xc4, mutation.min).field(0xc4, mutation.max).boolean(mutation.clamps);
+  writer.bytes(mutation.min).bytes(mutation.max).boolean(mutation.clamps);
 }
 
 /** `reader` is behind the code. Null if the fields are invalid. */
 export function readDenoWrite(reader: Reader): DenoWriteCommand | null {
   const database = reader.text(denoNameBytesMax) ?? "";
-  const checks: DenoCheck[] = [];
-  for (let left = reader.array(denoChecksMax); left > 0 && !reader.hasFailed; left--) {
-    checks.push({ key: readKey(reader), revision: reader.count(Number.MAX_SAFE_INTEGER) });
-  }
-  const mutations: DenoMutation[] = [];
-  for (let left = reader.array(denoMutationsMax); left > 0 && !reader.hasFailed; left--) {
-    const mutation = readMutation(reader);
-    if (mutation !== null) mutations.push(mutation);
-  }
+  const checks = reader.list(denoChecksMax, () => ({
+    key: readKey(reader),
+    revision: reader.count(),
+  }));
+  const mutations = reader.list(denoMutationsMax, readMutation);
   if (!reader.isAtEnd || database.includes("\0")) return null;
   return { op: "deno", database, checks, mutations };
 }
 
 const readKey = (reader: Reader): string => reader.byteText(denoKeyBytesMax) ?? "";
 
-const readBytes = (reader: Reader): Uint8Array => reader.bytes(valueBytesMax) ?? new Uint8Array();
+const readBytes = (reader: Reader): Uint8Array => reader.bytes(valueBytesMax);
 
 function readMutation(reader: Reader): DenoMutation | null {
   const op = reader.oneOf(mutationCodes);
@@ -86,7 +80,7 @@ function readMutation(reader: Reader): DenoMutation | null {
   const key = readKey(reader);
   if (op === "delete") return { op, key };
   const value = readValue(reader);
-  const ttlMs = reader.skipNil() ? null : reader.count(ttlMsMax);
+  const ttlMs = reader.countOrNil(ttlMsMax);
   if (ttlMs === 0) reader.fail();
   if (op !== "sum") return { op, key, value, ttlMs };
   const bounds = { min: readBytes(reader), max: readBytes(reader), clamps: reader.boolean() };

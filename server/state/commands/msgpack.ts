@@ -1,14 +1,18 @@
 /**
- * Writes and reads the MessagePack forms of commands and results. Integers always have 9 bytes, and arrays a
- * length of 16 bits. Other forms are invalid on every node.
+ * Writes and reads the MessagePack forms of commands and results. Integers always have 9 bytes, texts a length of
+ * at least 8 bits, and arrays a length of 16 bits. Other forms are invalid on every node.
  *
- * This codec is written by hand because every write passes through it, and it is much faster than
- * `@msgpack/msgpack`. `npm run bench -- codecs` compares them.
+ * The length of such an array counts items, and an item is several values in a row. So a general decoder reads
+ * the bytes as a stream of values (`decodeMulti`), and not as one value.
+ *
+ * This codec is written by hand, because `@msgpack/msgpack` writes other forms, and accepts the invalid ones. It
+ * is also slower, and every write passes through here. `npm run bench -- codecs` compares the two.
  */
 
 import { Buffer } from "node:buffer";
 import { assert } from "../../raft/assert.ts";
 
+const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Works on a plain `Uint8Array` too, which saves making a `Buffer`. */
@@ -21,6 +25,9 @@ export const fieldBytes = (length: number): number =>
 
 /** Bytes that `Writer.integer` needs. */
 export const int64Bytes = 9;
+
+/** Maximum bytes of UTF-8 for one UTF-16 unit. */
+export const bytesPerUnit = 3;
 
 export class Writer {
   readonly #data: Uint8Array;
@@ -51,6 +58,18 @@ export class Writer {
       this.byte(code8 + 2).#uint32(length);
     }
     return this.encoded(bytes);
+  }
+
+  text(value: string): this {
+    return this.field(0xd9, encoder.encode(value));
+  }
+
+  textOrNil(value: string | null): this {
+    return value === null ? this.byte(0xc0) : this.text(value);
+  }
+
+  bytes(value: Uint8Array): this {
+    return this.field(0xc4, value);
   }
 
   /** Bytes that are MessagePack already. */
@@ -162,6 +181,10 @@ export class Reader {
     }
   }
 
+  textOrNil(bytesMax: number): string | null {
+    return this.skipNil() ? null : this.text(bytesMax);
+  }
+
   integer(): bigint {
     if (this.byte() !== 0xd3) this.#hasFailed = true;
     let value = 0n;
@@ -174,7 +197,7 @@ export class Reader {
   }
 
   /** An integer from 0 to `max`, which must be a safe integer. */
-  count(max: number): number {
+  count(max: number = Number.MAX_SAFE_INTEGER): number {
     if (this.byte() !== 0xd3) this.#hasFailed = true;
     let value = 0;
     // A negative integer, whose first bit is set, comes to more than 2^63 here.
@@ -182,6 +205,10 @@ export class Reader {
     if (!this.#hasFailed && value <= max) return value;
     this.#hasFailed = true;
     return 0;
+  }
+
+  countOrNil(max?: number): number | null {
+    return this.skipNil() ? null : this.count(max);
   }
 
   /** A float 64 that is neither infinite nor NaN. */
@@ -201,13 +228,18 @@ export class Reader {
     return byte === 0xc3;
   }
 
-  /** The length of an array, at most `lengthMax`. 0 if the reader fails. */
-  array(lengthMax: number): number {
+  /** An array of at most `lengthMax` items. `read` returns null for an invalid item. */
+  list<Item>(lengthMax: number, read: (reader: Reader) => Item | null): Item[] {
     if (this.byte() !== 0xdc) this.#hasFailed = true;
     const length = this.byte() * 0x100 + this.byte();
-    if (!this.#hasFailed && length <= lengthMax) return length;
-    this.#hasFailed = true;
-    return 0;
+    if (length > lengthMax) this.#hasFailed = true;
+    const items: Item[] = [];
+    while (items.length < length && !this.#hasFailed) {
+      const item = read(this);
+      if (item === null) this.#hasFailed = true;
+      else items.push(item);
+    }
+    return items;
   }
 
   /** Offset of the next byte to read. The end of the data if the reader has failed. */
@@ -248,9 +280,9 @@ export class Reader {
     return start < 0 ? null : latin1Slice.call(this.#data, start, this.#at);
   }
 
-  bytes(bytesMax: number): Uint8Array | null {
+  bytes(bytesMax: number): Uint8Array {
     const start = this.#field(0xc4, bytesMax);
-    return start < 0 ? null : keptBytes(this.#data, start, this.#at);
+    return start < 0 ? new Uint8Array() : keptBytes(this.#data, start, this.#at);
   }
 
   /** Whether the bytes from `start` to the current offset are ASCII. */

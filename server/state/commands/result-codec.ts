@@ -14,7 +14,7 @@ import {
   denoRejections,
   type DenoWriteResult,
 } from "./deno-write.ts";
-import { Reader, Writer } from "./msgpack.ts";
+import { bytesPerUnit, Reader, Writer } from "./msgpack.ts";
 import { rejectionNumbersMax, rejectionReasons } from "./rejection.ts";
 import {
   operationsMax,
@@ -61,12 +61,8 @@ const failureCodes = ["conflict", "too_large", "not_found"] as const;
 
 /** Maximum bytes of a result or a row besides its texts and values. */
 const overheadBytes = 64;
-/** Maximum bytes of UTF-8 for one UTF-16 unit. */
-const bytesPerUnit = 3;
 /** Maximum length of a sentence that an older version stored. */
 const detailBytesMax = 1 << 16;
-
-const encoder = new TextEncoder();
 
 // ------------------------------------------------------------------ writing
 
@@ -125,13 +121,12 @@ function writeDenoResult(
 function writeFailure(writer: Writer, { why, position }: FailedResult): void {
   if ("sentence" in why) {
     writer.byte(codeOf("failed")).byte(failureCodes.indexOf(why.code));
-    writer.field(0xd9, encoder.encode(why.sentence)).count(position);
+    writer.text(why.sentence).count(position);
     return;
   }
   const { reason, key, numbers } = why;
   writer.byte(codeOf("rejected")).byte(rejectionReasons.indexOf(reason));
-  if (key === null) writer.byte(0xc0);
-  else writer.field(0xd9, encoder.encode(key));
+  writer.textOrNil(key);
   writer.array(numbers.length);
   for (const number of numbers) writer.integer(number);
   writer.count(position);
@@ -170,6 +165,7 @@ function writeResult(writer: Writer, result: TransactionOperationResult): void {
       return;
     case "delete":
     case "deleteRange":
+    case "leaseRevoke":
       writer.count(result.deleted);
       return;
     case "get":
@@ -188,10 +184,10 @@ function writeResult(writer: Writer, result: TransactionOperationResult): void {
       writer.integer(result.value).count(result.revision);
       return;
     case "append":
-      writer.field(0xc4, result.value).count(result.revision);
+      writer.bytes(result.value).count(result.revision);
       return;
     case "revision":
-      writeCount(writer, result.revision);
+      writer.countOrNil(result.revision);
       return;
     case "leaseGrant":
       writer.count(result.lease);
@@ -199,13 +195,8 @@ function writeResult(writer: Writer, result: TransactionOperationResult): void {
     case "leaseRenew":
       writer.count(result.ttlMs);
       return;
-    case "leaseRevoke":
-      writer.count(result.deleted);
-      return;
     case "join":
-      writeCount(writer, result.token);
-      writeCount(writer, result.lease);
-      writer.boolean(result.isFirst);
+      writer.countOrNil(result.token).countOrNil(result.lease).boolean(result.isFirst);
       return;
     case "leave":
       writer.boolean(result.left);
@@ -219,14 +210,10 @@ function writeResult(writer: Writer, result: TransactionOperationResult): void {
 }
 
 function writeRow(writer: Writer, row: Row): void {
-  writer.field(0xd9, encoder.encode(row.key)).field(0xc4, row.value);
-  if (row.contentType === null) writer.byte(0xc0);
-  else writer.field(0xd9, encoder.encode(row.contentType));
+  writer.text(row.key).bytes(row.value).textOrNil(row.contentType);
   writer.count(row.revision).count(row.createRevision);
-  for (const number of [row.expiresMs, row.ttlMs, row.lease]) writeCount(writer, number ?? null);
+  for (const number of [row.expiresMs, row.ttlMs, row.lease]) writer.countOrNil(number ?? null);
 }
-
-const writeCount = (writer: Writer, count: number | null): void => void writer.countOrNil(count);
 
 // ------------------------------------------------------------------ reading
 
@@ -248,7 +235,7 @@ function readCommandResult(reader: Reader): CommandResult | null {
     case "delete":
       return { op, deleted: reader.boolean() ? 1 : 0, revision: readIndex(reader) };
     case "series": {
-      const deleted = reader.count(Number.MAX_SAFE_INTEGER);
+      const deleted = reader.count();
       return { op, deleted, more: reader.boolean(), revision: readIndex(reader) };
     }
     case "failed":
@@ -260,14 +247,7 @@ function readCommandResult(reader: Reader): CommandResult | null {
     case "transaction": {
       const succeeded = reader.boolean();
       const revision = readIndex(reader);
-      const length = reader.array(operationsMax);
-      const results: TransactionOperationResult[] = [];
-      while (results.length < length && !reader.hasFailed) {
-        const result = readResult(reader);
-        if (result === null) reader.fail();
-        else results.push(result);
-      }
-      return { op, succeeded, results, revision };
+      return { op, succeeded, results: reader.list(operationsMax, readResult), revision };
     }
     default:
       return unreachable(op);
@@ -276,10 +256,7 @@ function readCommandResult(reader: Reader): CommandResult | null {
 
 function readDenoResult(reader: Reader): DenoWriteResult | null {
   const revision = readIndex(reader);
-  const failedChecks: number[] = [];
-  for (let left = reader.array(denoChecksMax); left > 0; left--) {
-    failedChecks.push(reader.count(denoChecksMax));
-  }
+  const failedChecks = reader.list(denoChecksMax, () => reader.count(denoChecksMax));
   if (reader.skipNil()) return { op: "deno", revision, failedChecks, rejected: null };
   const why = denoRejections[reader.byte()];
   const position = reader.count(denoMutationsMax);
@@ -297,15 +274,13 @@ function readSentence(reader: Reader): FailedResult | null {
 
 function readRejection(reader: Reader): FailedResult | null {
   const reason = rejectionReasons[reader.byte()];
-  const key = reader.skipNil() ? null : reader.text(keyBytesMax);
-  const length = reader.array(rejectionNumbersMax);
-  const numbers: bigint[] = [];
-  while (numbers.length < length && !reader.hasFailed) numbers.push(reader.integer());
+  const key = reader.textOrNil(keyBytesMax);
+  const numbers = reader.list(rejectionNumbersMax, () => reader.integer());
   const position = reader.count(operationsMax);
   return reason === undefined ? null : { op: "failed", why: { reason, key, numbers }, position };
 }
 
-const readIndex = (reader: Reader) => index(reader.count(Number.MAX_SAFE_INTEGER));
+const readIndex = (reader: Reader) => index(reader.count());
 
 function readResult(reader: Reader): TransactionOperationResult | null {
   const op = operationCodes[reader.byte()];
@@ -325,17 +300,14 @@ function readResult(reader: Reader): TransactionOperationResult | null {
       return { op, row: reader.skipNil() ? null : readRow(reader) };
     case "range": {
       const more = reader.boolean();
-      const length = reader.array(rangeRowsMax);
-      const rows: Row[] = [];
-      while (rows.length < length && !reader.hasFailed) rows.push(readRow(reader));
-      return { op, rows, more };
+      return { op, rows: reader.list(rangeRowsMax, readRow), more };
     }
     case "incr":
     case "max":
     case "min":
       return { op, value: reader.integer(), revision: readIndex(reader) };
     case "append":
-      return { op, value: readBytes(reader), revision: readIndex(reader) };
+      return { op, value: reader.bytes(valueBytesMax), revision: readIndex(reader) };
     case "revision":
       return { op, revision: reader.skipNil() ? null : readIndex(reader) };
     case "leaseGrant":
@@ -358,20 +330,17 @@ function readResult(reader: Reader): TransactionOperationResult | null {
   }
 }
 
-const readBytes = (reader: Reader): Uint8Array => reader.bytes(valueBytesMax) ?? new Uint8Array();
-
 function readRow(reader: Reader): Row {
   const row = {
     key: reader.text(keyBytesMax) ?? "",
-    value: readBytes(reader),
-    contentType: reader.skipNil() ? null : reader.text(contentTypeBytesMax),
+    value: reader.bytes(valueBytesMax),
+    contentType: reader.textOrNil(contentTypeBytesMax),
     revision: readIndex(reader),
     createRevision: readIndex(reader),
   };
-  const number = () => (reader.skipNil() ? null : reader.count(Number.MAX_SAFE_INTEGER));
-  const expiresMs = number();
-  const ttlMs = number();
-  const lease = number();
+  const expiresMs = reader.countOrNil();
+  const ttlMs = reader.countOrNil();
+  const lease = reader.countOrNil();
   if (lease !== null) return { ...row, lease };
   return expiresMs === null || ttlMs === null ? row : { ...row, expiresMs, ttlMs };
 }

@@ -24,7 +24,6 @@ import {
   type DeleteSeriesCommand,
   type LengthenSeriesCommand,
   type SeriesCommand,
-  type SeriesLevel,
   type SeriesValue,
 } from "./series.ts";
 
@@ -131,33 +130,24 @@ function decodePlain(
     return isValid ? { op: "delete", name, isPrefix } : refused("deletion of series");
   }
   if (head === 0x92 && code === lengthenCode) {
-    const levels = readLevels(reader);
+    const levels = reader.list(seriesLevelsMax, () => ({
+      stepMs: reader.count(),
+      keptMs: reader.count(),
+    }));
     return reader.isAtEnd ? { op: "lengthen", levels } : refused("change of the levels");
   }
   if (head !== 0x93 || code !== addCode) return refused("command for series");
-  const nowMs = reader.count(Number.MAX_SAFE_INTEGER);
-  const length = reader.array(seriesValuesMax);
-  const values: SeriesValue[] = [];
-  while (values.length < length && !reader.hasFailed) values.push(readValue(reader));
+  const nowMs = reader.count();
+  const values = reader.list(seriesValuesMax, readValue);
   return reader.isAtEnd ? { op: "add", nowMs, values } : refused("addition to series");
 }
 
 const isName = (name: string): boolean => name !== "" && !name.includes("\0");
 
-function readLevels(reader: Reader): SeriesLevel[] {
-  const length = reader.array(seriesLevelsMax);
-  const levels: SeriesLevel[] = [];
-  while (levels.length < length && !reader.hasFailed) {
-    const stepMs = reader.count(Number.MAX_SAFE_INTEGER);
-    levels.push({ stepMs, keptMs: reader.count(Number.MAX_SAFE_INTEGER) });
-  }
-  return levels;
-}
-
 function readValue(reader: Reader): SeriesValue {
   const name = reader.text(seriesNameBytesMax) ?? "";
   const flags = reader.byte();
-  const timeMs = (flags & timeFlag) === 0 ? null : reader.count(Number.MAX_SAFE_INTEGER);
+  const timeMs = (flags & timeFlag) === 0 ? null : reader.count();
   const sum = reader.float();
   const bucket = (flags & bucketFlag) === 0 ? bucketOf(sum) : readBucket(reader, sum);
   const isValid = isName(name) && flags < 2 * bucketFlag && areBounded(bucket);

@@ -9,7 +9,7 @@
 import { unreachable } from "../../raft/assert.ts";
 import { ttlMsMax } from "./command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./row.ts";
-import { isKey, Writer, type Reader } from "./msgpack.ts";
+import { bytesPerUnit, isKey, Writer, type Reader } from "./msgpack.ts";
 import type { KeyRange } from "./key-range.ts";
 import {
   conditionsMax,
@@ -27,8 +27,6 @@ const boundBytesMax = keyBytesMax + 8;
 
 /** Maximum bytes of a condition or an operation besides its texts and values. */
 const overheadBytes = 64;
-/** Maximum bytes of UTF-8 for one UTF-16 unit. */
-const bytesPerUnit = 3;
 
 /** The position of a name is its code. Position 0 is not used. */
 const conditionCodes = ["", "exists", "revision", "createRevision", "value", "holder"] as const;
@@ -58,9 +56,6 @@ const operationCodes = [
   "leave",
   "setValue",
 ] as const;
-
-const encoder = new TextEncoder();
-const text = (value: string): Uint8Array => encoder.encode(value);
 
 // ------------------------------------------------------------------ writing
 
@@ -97,7 +92,7 @@ function operationBytes(operation: TransactionOperation): number {
 
 function writeCondition(writer: Writer, condition: TransactionCondition): void {
   const { kind, key, not } = condition;
-  writer.byte(conditionCodes.indexOf(kind)).field(0xd9, text(key)).boolean(not);
+  writer.byte(conditionCodes.indexOf(kind)).text(key).boolean(not);
   switch (kind) {
     case "exists":
       return;
@@ -106,7 +101,7 @@ function writeCondition(writer: Writer, condition: TransactionCondition): void {
       writer.count(condition.revision);
       return;
     case "value":
-      writer.field(0xc4, condition.value);
+      writer.bytes(condition.value);
       return;
     case "holder":
       writer.count(condition.token);
@@ -122,9 +117,7 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
   switch (op) {
     case "put": {
       const { key, value, contentType } = operation;
-      writer.field(0xd9, text(key)).field(0xc4, value);
-      if (contentType === null) writer.byte(0xc0);
-      else writer.field(0xd9, text(contentType));
+      writer.text(key).bytes(value).textOrNil(contentType);
       const last = operation.lease ?? operation.ttlMs;
       if (last !== undefined) writer.count(last);
       return;
@@ -133,7 +126,7 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
     case "get":
     case "getdel":
     case "revision":
-      writer.field(0xd9, text(operation.key));
+      writer.text(operation.key);
       return;
     case "deleteRange": {
       const { limit } = operation;
@@ -147,19 +140,19 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       return;
     case "incr": {
       const { key, by, min, max } = operation;
-      writer.field(0xd9, text(key)).integer(by).integerOrNil(min).integerOrNil(max);
+      writer.text(key).integer(by).integerOrNil(min).integerOrNil(max);
       if (operation.ttlMs !== undefined) writer.count(operation.ttlMs);
       return;
     }
     case "touch":
-      writer.field(0xd9, text(operation.key)).count(operation.ttlMs);
+      writer.text(operation.key).count(operation.ttlMs);
       return;
     case "max":
     case "min":
-      writer.field(0xd9, text(operation.key)).integer(operation.value);
+      writer.text(operation.key).integer(operation.value);
       return;
     case "append":
-      writer.field(0xd9, text(operation.key)).field(0xc4, operation.value);
+      writer.text(operation.key).bytes(operation.value);
       return;
     case "leaseGrant":
       writer.count(operation.ttlMs);
@@ -170,17 +163,17 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       return;
     case "join": {
       const { key, value, lease, ttlMs, waits } = operation;
-      writer.field(0xd9, text(key)).field(0xc4, value);
+      writer.text(key).bytes(value);
       writer.countOrNil(lease);
       writer.count(ttlMs).boolean(waits);
       return;
     }
     case "leave":
-      writer.field(0xd9, text(operation.key)).count(operation.token);
+      writer.text(operation.key).count(operation.token);
       return;
     case "setValue": {
       const { key, token, value } = operation;
-      writer.field(0xd9, text(key)).count(token).field(0xc4, value);
+      writer.text(key).count(token).bytes(value);
       return;
     }
     default:
@@ -200,28 +193,17 @@ function codeNameOf(operation: TransactionOperation): (typeof operationCodes)[nu
 }
 
 function writeRange(writer: Writer, { start, end }: KeyRange): void {
-  writer.field(0xd9, text(start)).field(0xd9, text(end));
+  writer.text(start).text(end);
 }
 
 // ------------------------------------------------------------------ reading
 
 /** Reads a transaction after its code. Null if the bytes are not valid. */
 export function readTransaction(reader: Reader): TransactionCommand | null {
-  const conditions = readList(reader, conditionsMax, readCondition);
-  const then = readList(reader, operationsMax, readOperation);
-  const otherwise = readList(reader, operationsMax, readOperation);
+  const conditions = reader.list(conditionsMax, readCondition);
+  const then = reader.list(operationsMax, readOperation);
+  const otherwise = reader.list(operationsMax, readOperation);
   return reader.isAtEnd ? { op: "transaction", conditions, then, otherwise } : null;
-}
-
-function readList<T>(reader: Reader, lengthMax: number, read: (reader: Reader) => T | null): T[] {
-  const length = reader.array(lengthMax);
-  const list: T[] = [];
-  while (list.length < length && !reader.hasFailed) {
-    const item = read(reader);
-    if (item === null) reader.fail();
-    else list.push(item);
-  }
-  return list;
 }
 
 /** Fails the reader if there is no valid key. */
@@ -232,17 +214,13 @@ function readKey(reader: Reader): string {
   return "";
 }
 
-function readValue(reader: Reader): Uint8Array {
-  return reader.bytes(valueBytesMax) ?? new Uint8Array();
-}
+const readValue = (reader: Reader): Uint8Array => reader.bytes(valueBytesMax);
 
 function readTtl(reader: Reader): number {
   const ttlMs = reader.count(ttlMsMax);
   if (ttlMs === 0) reader.fail();
   return ttlMs;
 }
-
-const readRevision = (reader: Reader): number => reader.count(Number.MAX_SAFE_INTEGER);
 
 function readRange(reader: Reader): KeyRange {
   const start = reader.text(boundBytesMax) ?? "";
@@ -260,11 +238,11 @@ function readCondition(reader: Reader): TransactionCondition | null {
       return { kind, key, not };
     case "revision":
     case "createRevision":
-      return { kind, key, not, revision: reader.count(Number.MAX_SAFE_INTEGER) };
+      return { kind, key, not, revision: reader.count() };
     case "value":
       return { kind, key, not, value: readValue(reader) };
     case "holder":
-      return { kind, key, not, token: readRevision(reader) };
+      return { kind, key, not, token: reader.count() };
     default:
       return unreachable(kind);
   }
@@ -280,9 +258,9 @@ function readOperation(reader: Reader): TransactionOperation | null {
     case "putWithLease": {
       const key = readKey(reader);
       const value = readValue(reader);
-      const contentType = reader.skipNil() ? null : reader.text(contentTypeBytesMax);
+      const contentType = reader.textOrNil(contentTypeBytesMax);
       const put = { op: "put", key, value, contentType } as const;
-      if (op === "putWithLease") return { ...put, lease: readRevision(reader) };
+      if (op === "putWithLease") return { ...put, lease: reader.count() };
       return op === "put" ? put : { ...put, ttlMs: readTtl(reader) };
     }
     case "touch":
@@ -294,7 +272,7 @@ function readOperation(reader: Reader): TransactionOperation | null {
       return { op, key: readKey(reader) };
     case "deleteRange": {
       const range = readRange(reader);
-      return { op, range, limit: reader.skipNil() ? null : reader.count(rangeRowsMax) };
+      return { op, range, limit: reader.countOrNil(rangeRowsMax) };
     }
     case "range":
       return { op, range: readRange(reader), limit: reader.count(rangeRowsMax) };
@@ -315,17 +293,17 @@ function readOperation(reader: Reader): TransactionOperation | null {
       return { op, ttlMs: readTtl(reader) };
     case "leaseRenew":
     case "leaseRevoke":
-      return { op, lease: readRevision(reader) };
+      return { op, lease: reader.count() };
     case "join": {
       const key = readKey(reader);
       const value = readValue(reader);
-      const lease = reader.skipNil() ? null : readRevision(reader);
+      const lease = reader.countOrNil();
       return { op, key, value, lease, ttlMs: readTtl(reader), waits: reader.boolean() };
     }
     case "leave":
-      return { op, key: readKey(reader), token: readRevision(reader) };
+      return { op, key: readKey(reader), token: reader.count() };
     case "setValue":
-      return { op, key: readKey(reader), token: readRevision(reader), value: readValue(reader) };
+      return { op, key: readKey(reader), token: reader.count(), value: readValue(reader) };
     default:
       return unreachable(op);
   }
