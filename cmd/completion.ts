@@ -3,15 +3,15 @@
  * The script is made from the table of commands, so it always fits the version that printed it.
  */
 
-import { actionsOf } from "../repl/parse/usage.ts";
-import {
-  commonFlags,
-  helpFlag,
-  ownActions,
-  type Subcommand,
-  type CommandFlag,
-} from "./commands.ts";
+import { flagHelp, type FlagDeclaration } from "../node/config/flag.ts";
 import { UsageError } from "../node/process/exit.ts";
+import { write } from "../node/process/output.ts";
+import {
+  namesOfCommands,
+  offeredFlags,
+  subcommand,
+  type Subcommands,
+} from "./command-line/subcommand.ts";
 
 interface FlagWords {
   /** With their dashes: `-o`, `--output`. */
@@ -36,28 +36,25 @@ interface CommandWords {
 /** `debug, info or warn (default: info)` lists the choices. */
 const choiceList = /^(?:[A-Z][a-z ]+: )?((?:[a-z]+, )*[a-z]+ or [a-z]+)(?: \(|$)/;
 
-function flagWords({ usage, help }: CommandFlag): FlagWords {
-  const [, value = null] = /<(.*)>/.exec(usage) ?? [];
-  const choices = value === null ? undefined : choiceList.exec(help)?.[1];
+function flagWords([name, flag]: [string, FlagDeclaration]): FlagWords {
+  const { short, value = null } = flag;
+  const choices = value === null ? undefined : choiceList.exec(flag.help)?.[1];
   return {
-    names: usage.match(/-[\w-]+/g) ?? [],
+    names: short === undefined ? [`--${name}`] : [`-${short}`, `--${name}`],
     value,
     choices: choices?.split(/, | or /) ?? [],
-    help,
+    help: flagHelp(flag),
   };
 }
 
-function commandWords(commands: ReadonlyMap<string, Subcommand>): CommandWords[] {
-  const names = [...commands.keys()].filter((name) => name !== "");
-  return Array.from(commands, ([name, { usage, help, flags }]) => {
-    const words = Object.keys({ ...actionsOf(name), ...ownActions[name] });
-    if (name === "" || name === "help") words.push(...names);
-    if (name === "completion") words.push(...shells);
+function commandWords(commands: Subcommands): CommandWords[] {
+  return Array.from(commands, ([name, command]) => {
+    const { usage, help, actions = {}, choices = Object.keys(actions) } = command;
     return {
       name,
       help,
-      flags: [...flags, ...(name === "" ? commonFlags : [helpFlag])].map(flagWords),
-      words,
+      flags: Object.entries(offeredFlags(command)).map(flagWords),
+      words: choices === "commands" ? namesOfCommands(commands) : choices,
       takesFile: /[<[]file[>\]]/.test(usage),
     };
   });
@@ -186,8 +183,18 @@ const scripts: Readonly<Record<string, (commands: readonly CommandWords[]) => st
 
 export const shells: readonly string[] = Object.keys(scripts);
 
+export const completionCommand = subcommand({
+  usage: "completion <shell>",
+  help: "Print a completion script for bash, zsh or fish",
+  flags: {},
+  choices: shells,
+  example: "source <(kv completion bash)",
+  run: ({ words: [shell = ""], commands }) =>
+    write(process.stdout, completionScript(shell, commands)),
+});
+
 /** Throws a `UsageError` if the shell is not known. */
-export function completionScript(shell: string, commands: ReadonlyMap<string, Subcommand>): string {
+export function completionScript(shell: string, commands: Subcommands): string {
   if (!shells.includes(shell)) {
     throw new UsageError(`no completion for the shell "${shell}"; there are ${shells.join(", ")}`);
   }

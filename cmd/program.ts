@@ -1,272 +1,104 @@
 /**
  * Parses the command line, runs one command, and ends with an exit code.
  *
- *   1. `command-line/`   checks flags, arguments and environment variables
- *   2. `commands.ts`     lists all commands for the parser and for `--help`
- *   3. `actionOf`        chooses the room that runs the command:
+ *   1. `commands.ts`     lists the declarations of all commands, from which `cac` gets its commands and options
+ *   2. `command-line/`   checks flags, arguments and environment variables
+ *   3. `run`             of the declaration runs the command, in the folder that declares it:
  *
- *        node/           `kv --nodeid N` runs a node, `kv cluster` runs all nodes on this machine
+ *        serve/          `kv --nodeid N` runs a node, `kv cluster` runs all nodes on this machine
  *        requests/       `kv get …` sends one request to a running cluster, `kv shell` opens a prompt
  *        transfer/       `kv export`, `kv import`
  *        directory/      `kv backup`, `restore`, `check`, `recover`
+ *        certificates/   `kv cert`, `kv secret`
  *        bench/          `kv bench`
  *
- * `process/` has what all commands share: streams, signals, the log and exit codes. Errors are thrown up to
- * `main`, and `process/fatal-error.ts` turns them into one line and an exit code.
+ * `node/process/` has what all commands share: streams, signals, the log and exit codes. Errors are thrown up to
+ * `main`, and `fatal-error.ts` turns them into one line and an exit code.
  */
 
 import { readFileSync } from "node:fs";
 import { cac } from "cac";
-import { LiteralArguments, requireUtf8, type KnownFlags } from "./command-line/arguments.ts";
-import { UsageError, endAtOnce } from "../node/process/exit.ts";
-import { commandFlags, type Flags } from "../repl/parse/usage.ts";
-import { nearestCommand } from "../repl/parse/misspellings.ts";
-import { benchFlags, benchValueFlags, runBench } from "./bench/bench.ts";
-import { runClientCommand, type ClientOptions } from "./requests/client-commands.ts";
-import type { ClientCommandName } from "./requests/command-table.ts";
 import { readClientCertificates } from "../node/config/client-certificates.ts";
 import { readClientToken } from "../node/config/client-token.ts";
-import { clientFlags, endpointsOf, parseMode } from "../node/config/endpoints.ts";
-import { runStandby } from "./requests/standby.ts";
-import { runShell } from "./requests/shell.ts";
-import { runCluster } from "./serve/local-cluster.ts";
-import { commands, commonFlags, commandHelp } from "./commands.ts";
-import { certFlags, runCert } from "./certificates/cert.ts";
-import { runSecret } from "./certificates/secret.ts";
-import { completionScript } from "./completion.ts";
+import { ignoreProxies, misspellingWarnings } from "../node/config/environment.ts";
 import {
-  nodeConfig,
-  nodeFlags,
-  readSetting,
+  camelCase,
+  flagUsage,
   variableOf,
-  type NodeFlag,
-  type NodeConfig,
-  type NodeFlagValues,
-} from "../node/config/node-config.ts";
-import { type LogFormat, printMessage } from "../node/process/log.ts";
-import {
-  operatorCommands,
-  runOperatorCommand,
-  type OperatorCommandName,
-  type OperatorSettings,
-} from "./directory/operator-commands.ts";
-import { ignoreProxies, unknownVariables } from "../node/config/environment.ts";
-import { idleSettings } from "../node/config/idle-settings.ts";
-import { isSet } from "../node/config/switches.ts";
-import { reportFatal } from "../node/process/fatal-error.ts";
-import { report, write } from "../node/process/output.ts";
-import { runNode } from "./serve/run-node.ts";
+  type FlagTable,
+  type FlagValues,
+} from "../node/config/flag.ts";
+import { NodeSettings } from "../node/config/node-settings.ts";
 import { useAccessToken } from "../node/outbound/access-token.ts";
 import { useCertificates } from "../node/outbound/certificates.ts";
-import { runExport } from "./transfer/export.ts";
-import { importFlags, runImport } from "./transfer/import.ts";
-import { requireRuntime, versionLine } from "../node/process/version.ts";
+import { UsageError, endAtOnce } from "../node/process/exit.ts";
+import { reportFatal } from "../node/process/fatal-error.ts";
+import { type LogFormat, printMessage } from "../node/process/log.ts";
+import { write } from "../node/process/output.ts";
+import { versionLine } from "../node/process/version.ts";
+import { nearestCommand } from "../repl/parse/misspellings.ts";
+import { knownFlagsOf, LiteralArguments, requireUtf8 } from "./command-line/arguments.ts";
+import { idleSettings } from "./command-line/idle-settings.ts";
+import {
+  commonFlags,
+  offeredFlags,
+  type Invocation,
+  type Subcommand,
+} from "./command-line/subcommand.ts";
+import { commands } from "./commands.ts";
+import { commandHelp } from "./help.ts";
 
 type Options = Readonly<Record<string, unknown>>;
-
-const camelCase = (name: string): string =>
-  name.replaceAll(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
-
-function nodeFlagValues(options: Options, literal: LiteralArguments): NodeFlagValues {
-  const values: NodeFlagValues = {};
-  for (const name of Object.keys(nodeFlags) as NodeFlag[]) {
-    const value = options[camelCase(name)];
-    if (value !== undefined) values[name] = literal.text(value);
-  }
-  return values;
-}
-
-/** Returns the value of a flag as it was typed; undefined if the flag is not given. */
-const textIn =
-  (options: Options, literal: LiteralArguments) =>
-  (flag: string): string | undefined => {
-    const value = options[camelCase(flag)];
-    return value === undefined ? undefined : literal.text(value);
-  };
-
-function wantsPrompt(options: Options): boolean {
-  const isRefused = isSet("KV_NO_REPL");
-  return options["repl"] !== false && !isRefused;
-}
-
-function wantsBootstrap(options: Options): boolean {
-  const isAsked = isSet("KV_BOOTSTRAP");
-  return options["bootstrap"] === true || isAsked;
-}
-
-const wantsOpen = (options: Options): boolean => isSet("KV_OPEN") || options["open"] === true;
-
-function clientOptions(
-  options: Options,
-  literal: LiteralArguments,
-  known: Flags = {},
-): ClientOptions {
-  const text = (flag: string): string | undefined =>
-    options[flag] === undefined ? undefined : literal.text(options[flag]);
-  const flags = new Map<string, string | true>();
-  for (const [name, { value }] of Object.entries(known)) {
-    const given = text(camelCase(name));
-    if (given !== undefined) flags.set(name, value === null ? true : given);
-  }
-  return {
-    endpoints: text("endpoints"),
-    output: text("output"),
-    flags,
-    wordsBehind: literal.wordsBehind,
-    file: text("file"),
-    out: text("out"),
-    secretFile: text("secretFile"),
-  };
-}
-
-const isOperatorCommand = (name: string): name is OperatorCommandName =>
-  Object.hasOwn(operatorCommands, name);
-
-function operatorSettings(options: Options, literal: LiteralArguments): OperatorSettings {
-  const values = nodeFlagValues(options, literal);
-  return {
-    dataDir: readSetting("data-dir", values, process.env),
-    cluster: readSetting("cluster", values, process.env),
-    nodeid: readSetting("nodeid", values, process.env),
-    endpoints: clientOptions(options, literal).endpoints,
-    isForced: options["force"] === true,
-    keepsTokens: options["tokens"] !== false,
-  };
-}
-
-function bench(options: Options, literal: LiteralArguments): Promise<void> {
-  const { endpoints, output } = clientOptions(options, literal);
-  return runBench({
-    endpoints: endpointsOf(endpoints),
-    format: parseMode(output) === "json" ? "json" : "text",
-    text: (flag) => (options[flag] === undefined ? undefined : literal.text(options[flag])),
-    isSet: (flag) => options[flag] === true,
-  });
-}
 
 /** The format of the last line, which says why the process ends. Only nodes have a log format. */
 let endFormat: LogFormat = "text";
 
-/** Reads the format before all other settings, because an error in them must be printed in this format. */
-function readEndFormat(flags: NodeFlagValues): void {
-  const text = flags["log-format"] ?? process.env["KV_LOG_FORMAT"];
-  endFormat = text === "json" ? "json" : "text";
-}
-
-/** After an error, also warns of misspelled variables, because they may be the cause. */
-function startConfig(flags: NodeFlagValues, options: Options): NodeConfig {
-  try {
-    const [prompt, bootstrap] = [wantsPrompt(options), wantsBootstrap(options)];
-    const isOpen = wantsOpen(options);
-    return nodeConfig(flags, { prompt, bootstrap, isOpen, environment: process.env });
-  } catch (error) {
-    warnOfMisspelled();
-    throw error;
-  }
-}
-
-/** Warns only of variables similar to those of kv. Others may belong to programs around kv. */
-function warnOfMisspelled(except: readonly string[] = []): void {
-  const misspelled = unknownVariables(process.env).filter(
-    ({ name, isMisspelled }) => isMisspelled && !except.includes(name),
-  );
-  for (const { warning } of misspelled) warn(warning);
-}
-
 const warn = (text: string): void =>
   printMessage({ line: `kv: ${text}`, level: "warn", format: endFormat });
 
-type Action = (words: readonly string[], options: Options) => Promise<unknown>;
-
-function actionOf(name: string, literal: LiteralArguments): Action {
-  switch (name) {
-    case "":
-      return (_words, options) => {
-        const flags = nodeFlagValues(options, literal);
-        requireRuntime();
-        return runNode(startConfig(flags, options));
-      };
-    case "cluster":
-      return (_words, options) => {
-        const flags = nodeFlagValues(options, literal);
-        requireRuntime();
-        return runCluster({ flags, prompt: wantsPrompt(options) });
-      };
-    case "shell":
-      return (_words, options) => runShell(endpointsOf(clientOptions(options, literal).endpoints));
-    case "export":
-      return ([prefix = ""], options) =>
-        runExport({
-          prefix,
-          after: options["after"] === undefined ? undefined : literal.text(options["after"]),
-          endpoints: endpointsOf(clientOptions(options, literal).endpoints),
-        });
-    case "import":
-      return ([file], options) =>
-        runImport({
-          file,
-          endpoints: endpointsOf(clientOptions(options, literal).endpoints),
-          text: textIn(options, literal),
-          isDry: options["dryRun"] === true,
-        });
-    case "cert":
-      return (words, options) => {
-        const text = textIn(options, literal);
-        const [out, ca, host] = [text("out"), text("ca"), text("host")];
-        return report(runCert(words, { out, ca, host, isForced: options["force"] === true }));
-      };
-    case "secret":
-      return (_words, options) => report(runSecret(textIn(options, literal)("out")));
-    case "bench":
-      return (_words, options) => bench(options, literal);
-    case "standby":
-      return (words, options) => {
-        const { endpoints, output } = clientOptions(options, literal);
-        const isForced = options["force"] === true;
-        const mode = parseMode(output);
-        return runStandby({ words, endpoints: endpointsOf(endpoints), mode, isForced });
-      };
-    case "completion":
-      return ([shell = ""]) => write(process.stdout, completionScript(shell, commands));
-    case "help":
-      return ([about = ""]) => write(process.stdout, commandHelp(about));
-    default:
-      if (isOperatorCommand(name)) {
-        return (words, options) =>
-          runOperatorCommand(name, words, operatorSettings(options, literal));
-      }
-      return (words, options) =>
-        runClientCommand(
-          name as ClientCommandName,
-          words,
-          clientOptions(options, literal, commandFlags[name]),
-        );
+/** The flags of `table` that `cac` has found, with their values as they were typed. */
+function flagsIn(options: Options, table: FlagTable, literal: LiteralArguments): FlagValues {
+  const flags: Record<string, string | true> = {};
+  for (const [name, { value }] of Object.entries(table)) {
+    const found = options[camelCase(name)];
+    if (found !== undefined) flags[name] = value === undefined ? true : literal.text(found);
+    // `cac` reports `--no-repl` as `repl: false`.
+    if (name.startsWith("no-") && options[camelCase(name.slice(3))] === false) flags[name] = true;
   }
+  return flags;
+}
+
+function run(command: Subcommand, given: Invocation): Promise<unknown> {
+  const text = (flag: string): string | undefined => given.flags[flag]?.toString();
+  if (command.startsNodes) {
+    // The format is read before all other settings, because an error in them must be printed in this format.
+    const format = new NodeSettings(given.flags, process.env).text("log-format");
+    endFormat = format === "json" ? "json" : "text";
+  } else {
+    misspellingWarnings(process.env, Object.keys(command.flags).map(variableOf)).forEach(warn);
+  }
+  useCertificates(readClientCertificates(text));
+  useAccessToken(readClientToken(text("token-file")));
+  idleSettings(command, given, process.env).forEach(warn);
+  return command.run(given);
 }
 
 function build(literal: LiteralArguments): ReturnType<typeof cac> {
   const cli = cac("kv");
-  for (const [name, { usage, help, flags }] of commands) {
-    const command = cli.command(usage, help);
-    for (const flag of flags) command.option(flag.usage, flag.help);
-    const action = actionOf(name, literal);
-    command.action((...given: unknown[]) => {
-      const options = given.pop() as Options;
+  for (const command of commands.values()) {
+    const parser = cli.command(command.usage, command.help);
+    for (const [name, flag] of Object.entries(command.flags))
+      parser.option(flagUsage(name, flag), flag.help);
+    parser.action((...found: unknown[]) => {
+      const flags = flagsIn(found.pop() as Options, command.flags, literal);
       // `cac` passes the words of `[...words]` as one list.
-      const known = given.flat().filter((word) => word !== undefined);
+      const known = found.flat().filter((word) => word !== undefined);
       const words = known.map((word) => literal.text(word));
-      const text = textIn(options, literal);
-      const names = flags.map((flag) => /--([a-z-]+)/.exec(flag.usage)?.[1] ?? "");
-      if (name === "" || name === "cluster") readEndFormat(nodeFlagValues(options, literal));
-      else warnOfMisspelled(names.map(variableOf));
-      useCertificates(readClientCertificates(text));
-      useAccessToken(readClientToken(text("token-file")));
-      const environment = process.env;
-      idleSettings({ name, action: words[0], flags: names, text, environment }).forEach(warn);
-      return action(words, options);
+      return run(command, { words, wordsBehind: literal.wordsBehind, flags, commands, warn });
     });
   }
-  for (const flag of commonFlags) cli.option(flag.usage, flag.help);
+  for (const [name, flag] of Object.entries(commonFlags))
+    cli.option(flagUsage(name, flag), flag.help);
   return cli;
 }
 
@@ -303,40 +135,6 @@ function unknownCommand(word: string): UsageError {
   return new UsageError(`there is no command "${word}"; ${advice}`);
 }
 
-const promptFlags = Object.values(commandFlags).flatMap((flags) => Object.entries(flags));
-const promptFlagNames = (hasValue: boolean): string[] =>
-  promptFlags.filter(([, { value }]) => (value !== null) === hasValue).map(([name]) => name);
-
-const knownFlags: KnownFlags = {
-  values: new Set([
-    ...[...Object.keys(nodeFlags), ...Object.keys(clientFlags), "file"],
-    ...[...benchValueFlags, ...promptFlagNames(true)],
-    ...[...Object.keys(importFlags), ...Object.keys(certFlags)].filter(
-      (name) => name !== "dry-run" && name !== "force",
-    ),
-  ]),
-  bare: new Set([
-    ...[
-      "no-repl",
-      "no-tokens",
-      "bootstrap",
-      "open",
-      "force",
-      "help",
-      "version",
-      "dry-run",
-      ...promptFlagNames(false),
-    ],
-    ...Object.keys(benchFlags).filter((name) => !benchValueFlags.includes(name)),
-  ]),
-  lists: new Set(promptFlags.filter(([, { isList }]) => isList).map(([name]) => name)),
-  short: new Map([
-    ["o", "output"],
-    ["h", "help"],
-    ["v", "version"],
-  ]),
-};
-
 /** The original bytes of the command line; null if the system does not provide them. */
 function commandLine(): Uint8Array | null {
   try {
@@ -351,12 +149,15 @@ async function main(words: readonly string[]): Promise<void> {
   // Another flag may be wrong, and the error must already have this format.
   if (/ --?log-format[= ]json(?: |$)/.test(` ${words.join(" ")}`)) endFormat = "json";
   requireUtf8(words, commandLine());
-  const literal = new LiteralArguments(words, knownFlags);
+  const literal = new LiteralArguments(
+    words,
+    knownFlagsOf([...commands.values()].map(offeredFlags)),
+  );
   const cli = build(literal);
   try {
     const { options } = cli.parse(["", "kv", ...literal.argv], { run: false });
     if (options["help"] === true) {
-      await write(process.stdout, commandHelp(cli.matchedCommandName ?? ""));
+      await write(process.stdout, commandHelp(cli.matchedCommandName ?? "", commands));
     } else if (options["version"] === true) {
       if (cli.matchedCommandName !== undefined)
         throw new UsageError("--version cannot be combined with a command");

@@ -2,8 +2,14 @@
 
 import { parseArgs } from "node:util";
 import { unknownVariables } from "./config/environment.ts";
-import { nodeConfig, nodeFlags, type NodeFlag, type NodeFlagValues } from "./config/node-config.ts";
-import { isSet } from "./config/switches.ts";
+import { camelCase } from "./config/flag.ts";
+import { nodeConfig } from "./config/node-config.ts";
+import {
+  nodeFlagList,
+  type NodeFlag,
+  type NodeFlags,
+  type NodeFlagValues,
+} from "./config/node-flags.ts";
 import { UsageError } from "./process/exit.ts";
 import { printStderr } from "./process/output.ts";
 import { hookNames, type HookName } from "../server/replica/trace/hooks.ts";
@@ -11,62 +17,39 @@ import type { NodeObserver } from "../server/replica/trace/observer.ts";
 import type { NodeSetup } from "./prepare-node.ts";
 import type { EmbeddedNodeOptions } from "./options.ts";
 
-type Name = keyof EmbeddedNodeOptions;
+type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
+  ? `${First}${Capitalize<CamelCase<Rest>>}`
+  : Name;
 
-const optionOfFlag: Readonly<Record<NodeFlag, Name>> = {
-  nodeid: "id",
-  cluster: "cluster",
-  "data-dir": "dataDir",
-  http: "http",
-  raft: "raft",
-  "plain-http": "plainHttp",
-  "tls-cert": "tlsCert",
-  "tls-key": "tlsKey",
-  "tls-client-ca": "tlsClientCa",
-  "secret-file": "secretFile",
-  "allowed-hosts": "allowedHosts",
-  "allowed-origins": "allowedOrigins",
-  "log-level": "logLevel",
-  "log-format": "logFormat",
-  audit: "audit",
-  follow: "follow",
-  "follow-rate": "followRate",
-  discard: "discard",
-  limits: "limits",
-  "memory-bytes": "memoryBytes",
-  "snapshot-entries": "snapshotEntries",
-  "snapshot-bytes": "snapshotBytes",
-  "snapshot-tail-bytes": "snapshotTailBytes",
-};
+/** The options that the flags declare. `flagsOf` does not compile if `EmbeddedNodeOptions` lacks one of them. */
+type FlagOption = {
+  [Name in NodeFlag]: NodeFlags[Name] extends { option: infer Option }
+    ? Option & string
+    : CamelCase<Name>;
+}[NodeFlag];
 
-const otherOptions: readonly string[] = [
+const flagOptions = nodeFlagList.flatMap(([flag, { option = camelCase(flag), value }]) =>
+  option === null ? [] : [{ flag, option: option as FlagOption, isSwitch: value === undefined }],
+);
+
+const otherOptions: readonly Exclude<keyof EmbeddedNodeOptions, FlagOption>[] = [
   "secret",
-  "bootstrap",
-  "open",
   "log",
   "observe",
   "network",
   "logStore",
   "clock",
-] satisfies Name[];
+];
+
+/** A node in another program has no prompt, so `--no-repl` changes nothing. */
+const noPrompt = { KV_NO_REPL: "1" };
 
 export function setupOf(options: EmbeddedNodeOptions): NodeSetup {
-  const {
-    bootstrap = false,
-    open: isOpen = false,
-    http,
-    log = printStderr,
-    secret,
-    observe,
-    network,
-    logStore,
-    clock,
-  } = options;
-  const more = { prompt: false, bootstrap, isOpen, environment: { KV_SECRET: secret } };
+  const { http, log = printStderr, secret, observe, network, logStore, clock } = options;
   return {
     config: () => {
       if (observe) checkObserver(observe);
-      return nodeConfig(flagsOf(options), more);
+      return nodeConfig(flagsOf(options), { KV_SECRET: secret, ...noPrompt });
     },
     hasHttp: http !== false,
     print: log,
@@ -88,17 +71,7 @@ function checkObserver(observe: NodeObserver): void {
 /** For a program that takes the flags and environment variables of `kv --nodeid`. */
 export function setupOfCommandLine(): NodeSetup {
   return {
-    config: () => {
-      const { bootstrap, open, ...flags } = flagsIn(process.argv.slice(2));
-      return nodeConfig(flags, {
-        ...{
-          prompt: false,
-          bootstrap: isSet("KV_BOOTSTRAP") || bootstrap === true,
-          isOpen: isSet("KV_OPEN") || open === true,
-        },
-        environment: process.env,
-      });
-    },
+    config: () => nodeConfig(flagsIn(process.argv.slice(2)), { ...process.env, ...noPrompt }),
     hasHttp: true,
     print: printStderr,
     warnings: unknownVariables(process.env).map(({ warning }) => warning),
@@ -107,15 +80,12 @@ export function setupOfCommandLine(): NodeSetup {
   };
 }
 
-/** A service has no prompt, so `--no-repl` changes nothing. */
-const bareFlags = ["bootstrap", "open", "no-repl"];
-
-function flagsIn(
-  words: readonly string[],
-): NodeFlagValues & { readonly bootstrap?: boolean; readonly open?: boolean } {
-  const names = Object.keys(nodeFlags).map((name) => [name, { type: "string" }] as const);
-  const bare = bareFlags.map((name) => [name, { type: "boolean" }] as const);
-  const options = Object.fromEntries<{ type: "string" | "boolean" }>([...names, ...bare]);
+function flagsIn(words: readonly string[]): NodeFlagValues {
+  const options = Object.fromEntries(
+    nodeFlagList.map(
+      ([name, { value }]) => [name, { type: value === undefined ? "boolean" : "string" }] as const,
+    ),
+  );
   // A long flag may have one dash.
   const args = words.map((word) =>
     Object.hasOwn(options, /^-([^=]+)/.exec(word)?.[1] ?? "") ? `-${word}` : word,
@@ -130,15 +100,16 @@ function flagsIn(
 
 /** The values of the flags that mean the same as `options`. Throws if an option does not exist. */
 function flagsOf(options: EmbeddedNodeOptions): NodeFlagValues {
-  const names: readonly string[] = [...Object.values(optionOfFlag), ...otherOptions];
+  const names: readonly string[] = [...flagOptions.map(({ option }) => option), ...otherOptions];
   const unknown = Object.keys(options).find((name) => !names.includes(name));
   if (unknown !== undefined) {
     throw new UsageError(`there is no option \`${unknown}\`; use ${names.join(", ")}`);
   }
-  const flags: NodeFlagValues = {};
-  for (const [flag, option] of Object.entries(optionOfFlag)) {
+  const flags: Record<string, string | true> = {};
+  for (const { flag, option, isSwitch } of flagOptions) {
     const value: unknown = options[option];
-    if (value !== undefined && value !== false) flags[flag as NodeFlag] = textOf(value);
+    if (isSwitch && value) flags[flag] = true;
+    if (!isSwitch && value !== undefined && value !== false) flags[flag] = textOf(value);
   }
   return flags;
 }
@@ -152,8 +123,9 @@ function textOf(value: unknown): string {
 
 /** `sentence` with the names of the options in place of the flags, such as `dataDir` for `--data-dir`. */
 function withOptionNames(sentence: string): string {
-  const named = sentence.replaceAll(/--([a-z][a-z-]*)/g, (text, flag: string) =>
-    Object.hasOwn(optionOfFlag, flag) ? optionOfFlag[flag as NodeFlag] : text,
+  const named = sentence.replaceAll(
+    /--([a-z][a-z-]*)/g,
+    (text, name: string) => flagOptions.find(({ flag }) => flag === name)?.option ?? text,
   );
   return named.replaceAll("KV_SECRET", "secret");
 }

@@ -34,7 +34,8 @@ import {
 } from "../server/app/app.ts";
 import { RequestCounts } from "../server/api/metrics/request-counts.ts";
 import { withCorsHeaders } from "../server/api/access/web-guard.ts";
-import { addressOf, type NodeConfig } from "./config/node-config.ts";
+import { addressOf } from "./config/flag-parsers.ts";
+import type { NodeConfig } from "./config/node-config.ts";
 import type { Log } from "./process/log.ts";
 import { localTokenVariable } from "./process/input.ts";
 import { systemRandom } from "./process/system.ts";

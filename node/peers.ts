@@ -20,7 +20,8 @@ import { Roster, type RosterOptions } from "../server/replica/members/roster.ts"
 import type { SocketAddress } from "../server/socket/socket.ts";
 import { formationListenMs } from "../server/replica/peers/transport-limits.ts";
 import { PeerTransport } from "../server/replica/peers/transport.ts";
-import { addressOf, type NodeConfig } from "./config/node-config.ts";
+import { addressOf } from "./config/flag-parsers.ts";
+import type { NodeConfig } from "./config/node-config.ts";
 import { StartError } from "./process/exit.ts";
 import { RepeatedWarnings } from "../server/replica/peers/repeated-warnings.ts";
 import type { Hooks } from "../server/replica/trace/hooks.ts";

@@ -16,6 +16,8 @@ import { write } from "../../node/process/output.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { Load, type LoadOptions } from "./load.ts";
 import { benchReport, renderProgress, renderReport } from "./report.ts";
+import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
+import { subcommand } from "../command-line/subcommand.ts";
 
 const clientsMax = 16_384;
 const keyCountMax = 1_000_000_000;
@@ -24,39 +26,45 @@ const perSecondMax = 1_000_000;
 /** Time between two updates of the progress line. */
 const progressMs = 500;
 
-export const benchFlags = {
+const benchFlags = {
   clients: {
-    usage: "--clients <N>",
+    value: "N",
     help: "Number of clients; each sends one request at a time (default: 64)",
   },
-  size: { usage: "--size <BYTES>", help: "Size of each value (default: 100)" },
-  keys: {
-    usage: "--keys <N>",
-    help: "Number of different keys, chosen at random (default: 100000)",
-  },
+  size: { value: "BYTES", help: "Size of each value (default: 100)" },
+  keys: { value: "N", help: "Number of different keys, chosen at random (default: 100000)" },
   prefix: {
-    usage: "--prefix <TEXT>",
+    value: "TEXT",
     help: "Prefix of the keys, which are overwritten and not deleted (default: bench-)",
   },
   reads: {
-    usage: "--reads <PERCENT>",
+    value: "PERCENT",
     help: "Percentage of reads; the other requests are writes (default: 50)",
   },
-  local: { usage: "--local", help: "Read from the local state of each node (level=local)" },
-  fill: { usage: "--fill", help: "Write every key once before measuring" },
+  local: { help: "Read from the local state of each node (level=local)" },
+  fill: { help: "Write every key once before measuring" },
   rate: {
-    usage: "--rate <N>",
+    value: "N",
     help: "Requests per second, even if earlier ones are still pending (default: no fixed rate)",
   },
-  duration: { usage: "--duration <SECONDS>", help: "Duration of the measurement (default: 10)" },
+  duration: { value: "SECONDS", help: "Duration of the measurement (default: 10)" },
 } as const;
 
 export type BenchFlag = keyof typeof benchFlags;
 
-/** The flags that take a value. */
-export const benchValueFlags = Object.entries(benchFlags).flatMap(([name, { usage }]) =>
-  usage.includes("<") ? [name] : [],
-);
+export const benchCommand = subcommand({
+  usage: "bench",
+  help: "Measure the latency and throughput of a running cluster",
+  flags: { ...benchFlags, ...clientFlags },
+  example: "kv bench --clients 64 --reads 90 --duration 30",
+  run: ({ flags }) =>
+    runBench({
+      endpoints: endpointsOf(flags.endpoints),
+      format: parseMode(flags.output) === "json" ? "json" : "text",
+      text: (flag) => flags[flag]?.toString(),
+      isSet: (flag) => flags[flag] === true,
+    }),
+});
 
 export interface BenchOptions {
   /** Each endpoint has the form `http://HOST:PORT`. */

@@ -16,8 +16,9 @@ import {
 } from "../../server/socket/certificates/certificate.ts";
 import type { KeyPair } from "../../server/socket/socket.ts";
 import { exitCodes, StartError, UsageError, type Report } from "../../node/process/exit.ts";
-import { printStderr } from "../../node/process/output.ts";
+import { printStderr, report } from "../../node/process/output.ts";
 import { readGivenFile } from "../../node/process/private-file.ts";
+import { subcommand } from "../command-line/subcommand.ts";
 
 const dayMs = 86_400_000;
 /** Clocks of clients may be slow. */
@@ -31,24 +32,37 @@ const soonDays = 21;
 const caNames = { certificate: "ca.pem", key: "ca-key.pem" } as const;
 const nodeNames = { certificate: "cert.pem", key: "key.pem" } as const;
 
-export const certActions = {
-  ca: "Create a CA, valid for 10 years; keep its key off the nodes",
-  node: "Create a certificate for a node, valid for one year",
-  show: "Show the names and dates of a certificate, and what is wrong with it",
-} as const;
+const certActions = {
+  ca: { help: "Create a CA, valid for 10 years; keep its key off the nodes" },
+  node: { help: "Create a certificate for a node, valid for one year" },
+  show: { help: "Show the names and dates of a certificate, and what is wrong with it" },
+};
 
-export const certFlags = {
-  out: { usage: "--out <DIR>", help: "Directory for the new files" },
-  ca: {
-    usage: "--ca <DIR>",
-    help: "node: the directory with ca.pem and ca-key.pem, as `kv cert ca` creates it",
+export const certCommand = subcommand({
+  usage: "cert <action> [file]",
+  help: "Create and show certificates for HTTPS: ca, node, show",
+  flags: {
+    out: { value: "DIR", help: "Directory for the new files", actions: ["ca", "node"] },
+    ca: {
+      value: "DIR",
+      help: "node: the directory with ca.pem and ca-key.pem, as `kv cert ca` creates it",
+      actions: ["node"],
+    },
+    host: {
+      value: "LIST",
+      help: "node: host names and IP addresses that clients use, separated by commas",
+      actions: ["node"],
+    },
+    force: { help: "Replace existing files", actions: ["ca", "node"] },
   },
-  host: {
-    usage: "--host <LIST>",
-    help: "node: host names and IP addresses that clients use, separated by commas",
-  },
-  force: { usage: "--force", help: "Replace existing files" },
-} as const;
+  actions: certActions,
+  example:
+    "kv cert ca --out kv-ca\n" +
+    "  kv cert node --ca kv-ca --host 10.0.0.1,kv-1.example.org,localhost --out tls\n" +
+    "  kv cert show tls/cert.pem",
+  run: ({ words, flags: { out, ca, host, force } }) =>
+    report(runCert(words, { out, ca, host, isForced: force === true })),
+});
 
 export interface CertSettings {
   readonly out: string | undefined;

@@ -3,18 +3,23 @@
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { exitCodes, StartError, UsageError, type Report } from "../../node/process/exit.ts";
+import { report } from "../../node/process/output.ts";
+import { subcommand } from "../command-line/subcommand.ts";
 
-export const secretFlags = {
-  out: {
-    usage: "--out <FILE>",
-    help: "Store the secret in a new file that other users cannot read",
+export const secretCommand = subcommand({
+  usage: "secret",
+  help: "Make a secret for the nodes of a cluster",
+  flags: {
+    out: { value: "FILE", help: "Store the secret in a new file that other users cannot read" },
   },
-} as const;
+  example: "kv secret --out /etc/kv/secret",
+  run: ({ flags }) => report(runSecret(flags.out)),
+});
 
 const secretBytes = 32;
 
 /** Prints a new secret, or stores it in the file `out`. Throws a `StartError` if the file exists. */
-export function runSecret(out: string | undefined): Report {
+function runSecret(out: string | undefined): Report {
   const secret = randomBytes(secretBytes).toString("base64url");
   if (out === undefined) return { lines: [secret], code: exitCodes.done };
   if (out === "") throw new UsageError("--out is empty; name a new file");

@@ -1,6 +1,7 @@
 /** Prepares the arguments for the parser `cac`, so that values stay exactly as they were typed. */
 
 import { UsageError } from "../../node/process/exit.ts";
+import type { FlagTable } from "../../node/config/flag.ts";
 
 /** The names of all flags, without dashes. */
 export interface KnownFlags {
@@ -12,6 +13,17 @@ export interface KnownFlags {
   readonly short: ReadonlyMap<string, string>;
   /** Flags that may be given several times. A NUL then separates their values. */
   readonly lists?: ReadonlySet<string>;
+}
+
+/** The parser reads flags before it knows the command, so it gets the flags of all commands. */
+export function knownFlagsOf(tables: readonly FlagTable[]): KnownFlags {
+  const flags = tables.flatMap((table) => Object.entries(table));
+  return {
+    values: new Set(flags.flatMap(([name, { value }]) => (value === undefined ? [] : [name]))),
+    bare: new Set(flags.flatMap(([name, { value }]) => (value === undefined ? [name] : []))),
+    lists: new Set(flags.flatMap(([name, { isList }]) => (isList ? [name] : []))),
+    short: new Map(flags.flatMap(([name, { short }]) => (short ? [[short, name]] : []))),
+  };
 }
 
 const longFlag = /^(--?)([^=]+)(?:=([\s\S]*))?$/;

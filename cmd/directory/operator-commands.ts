@@ -10,115 +10,97 @@
 
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
-import { unreachable } from "../../server/raft/assert.ts";
 import { UsageError, StartError, type Report } from "../../node/process/exit.ts";
 import { backup } from "./backup.ts";
 import { check } from "./check.ts";
 import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
 import { standardInputName } from "../../node/process/input.ts";
-import {
-  builtInCluster,
-  defaultDataDir,
-  nodeFlags,
-  parseCluster,
-  type Setting,
-} from "../../node/config/node-config.ts";
+import type { Setting } from "../../node/config/flag.ts";
+import { nodeFlags, type NodeFlagValues } from "../../node/config/node-flags.ts";
+import { NodeSettings } from "../../node/config/node-settings.ts";
 import { report } from "../../node/process/output.ts";
 import { recover } from "./recover.ts";
-import { restore } from "./restore.ts";
+import { restore, type RestoreOptions } from "./restore.ts";
 import { withTemporaryFile } from "../process/temporary-file.ts";
+import { subcommand } from "../command-line/subcommand.ts";
 
-const force = (help: string) => ({ usage: "--force", help });
+const backupCommand = subcommand({
+  usage: "backup <file>",
+  help: "Write a backup of the running cluster to a file (-: standard output)",
+  flags: { ...connectionFlags, force: { help: "Replace the file if it exists" } },
+  example: "kv backup monday.sqlite",
+  run: ({ words, flags: { endpoints, force } }) =>
+    backup({
+      file: backupName(words),
+      endpoints: endpointsOf(endpoints),
+      replaces: force === true,
+    }).then(report),
+});
 
-export const operatorCommands = {
-  backup: {
-    usage: "backup <file>",
-    help: "Write a backup of the running cluster to a file (-: standard output)",
-    flags: [...Object.values(connectionFlags), force("Replace the file if it exists")],
-    example: "kv backup monday.sqlite",
+const restoreCommand = subcommand({
+  usage: "restore <file>",
+  help: "Create the data directories of a new cluster from a backup (-: standard input)",
+  flags: {
+    "data-dir": nodeFlags["data-dir"],
+    cluster: nodeFlags.cluster,
+    "no-tokens": { help: "Leave out the access tokens of the backup" },
   },
-  restore: {
-    usage: "restore <file>",
-    help: "Create the data directories of a new cluster from a backup (-: standard input)",
-    flags: [
-      nodeFlags["data-dir"],
-      nodeFlags.cluster,
-      { usage: "--no-tokens", help: "Leave out the access tokens of the backup" },
-    ],
-    example: "kv restore monday.sqlite --data-dir new-data",
+  example: "kv restore monday.sqlite --data-dir new-data",
+  run: ({ words, flags }) => {
+    const options = {
+      dataDir: dataDirOf(flags),
+      file: backupName(words),
+      plan: new NodeSettings(flags, process.env).value("cluster"),
+      keepsTokens: flags["no-tokens"] !== true,
+    };
+    return (options.file === standardInputName ? restoreInput : restore)(options).then(report);
   },
-  check: {
-    usage: "check",
-    help: "Verify the data directories of stopped nodes, without changing them",
-    flags: [nodeFlags["data-dir"]],
-    example: "kv check --data-dir kv-data",
-  },
-  recover: {
-    usage: "recover",
-    help: "Create a new cluster from one node after the majority is lost for good",
-    flags: [
-      nodeFlags.nodeid,
-      nodeFlags["data-dir"],
-      force("Execute the recovery; without this flag, only print what would be lost"),
-    ],
-    example: "kv recover --nodeid 2",
-  },
-} as const;
+});
 
-export type OperatorCommandName = keyof typeof operatorCommands;
+const checkCommand = subcommand({
+  usage: "check",
+  help: "Verify the data directories of stopped nodes, without changing them",
+  flags: { "data-dir": nodeFlags["data-dir"] },
+  example: "kv check --data-dir kv-data",
+  run: ({ flags }) => check(dataDirOf(flags)).then(report),
+});
 
-export interface OperatorSettings {
-  readonly dataDir: Setting | null;
-  readonly cluster: Setting | null;
-  readonly nodeid: Setting | null;
-  /** The value of `--endpoints`, without `KV_ENDPOINTS`. */
-  readonly endpoints: string | undefined;
-  readonly isForced: boolean;
-  readonly keepsTokens: boolean;
+const recoverCommand = subcommand({
+  usage: "recover",
+  help: "Create a new cluster from one node after the majority is lost for good",
+  flags: {
+    nodeid: nodeFlags.nodeid,
+    "data-dir": nodeFlags["data-dir"],
+    force: { help: "Execute the recovery; without this flag, only print what would be lost" },
+  },
+  example: "kv recover --nodeid 2",
+  run: ({ flags }) =>
+    recover({
+      dataDir: dataDirOf(flags),
+      nodeId: survivorOf(new NodeSettings(flags, process.env).given("nodeid")),
+      isForced: flags.force === true,
+    }).then(report),
+});
+
+export const operatorCommands = [backupCommand, restoreCommand, checkCommand, recoverCommand];
+
+const dataDirOf = (flags: NodeFlagValues): string =>
+  new NodeSettings(flags, process.env).value("data-dir").text;
+
+function backupName([file = ""]: readonly string[]): string {
+  if (file === "") throw new UsageError("the name of the backup is empty; name a file");
+  return file;
 }
 
-/** Runs the command, prints its report and ends the process with its exit code. */
-export async function runOperatorCommand(
-  name: OperatorCommandName,
-  [file = ""]: readonly string[],
-  settings: OperatorSettings,
-): Promise<void> {
-  await report(await resultOf(name, file, settings));
-}
-
-function resultOf(
-  name: OperatorCommandName,
-  file: string,
-  settings: OperatorSettings,
-): Promise<Report> {
-  const dataDir = settings.dataDir?.text ?? defaultDataDir;
-  const { isForced, keepsTokens } = settings;
-  if (file === "" && (name === "backup" || name === "restore")) {
-    throw new UsageError("the name of the backup is empty; name a file");
-  }
-  switch (name) {
-    case "backup":
-      return backup({ file, endpoints: endpointsOf(settings.endpoints), replaces: isForced });
-    case "restore": {
-      const spec = settings.cluster ?? { text: builtInCluster, from: "--cluster" };
-      const plan = parseCluster(spec);
-      if (file !== standardInputName) return restore({ file, dataDir, plan, keepsTokens });
-      return withTemporaryFile(async (path) => {
-        await pipeline(process.stdin, createWriteStream(path));
-        return restore({ file: path, dataDir, plan, keepsTokens }).catch((error: unknown) => {
-          if (!(error instanceof StartError)) throw error;
-          const message = error.message.replaceAll(path, "standard input");
-          throw new StartError(message, error.exitCode);
-        });
-      });
-    }
-    case "check":
-      return check(dataDir);
-    case "recover":
-      return recover({ nodeId: survivorOf(settings.nodeid), dataDir, isForced });
-    default:
-      return unreachable(name);
-  }
+/** Restores the backup from standard input. */
+function restoreInput(options: RestoreOptions): Promise<Report> {
+  return withTemporaryFile(async (path) => {
+    await pipeline(process.stdin, createWriteStream(path));
+    return restore({ ...options, file: path }).catch((error: unknown) => {
+      if (!(error instanceof StartError)) throw error;
+      throw new StartError(error.message.replaceAll(path, "standard input"), error.exitCode);
+    });
+  });
 }
 
 function survivorOf(given: Setting | null): number {

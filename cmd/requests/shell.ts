@@ -9,6 +9,16 @@ import { cleanOnSignal } from "../process/interruption.ts";
 import { OutputError, write } from "../../node/process/output.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
+import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
+import { subcommand } from "../command-line/subcommand.ts";
+
+export const shellCommand = subcommand({
+  usage: "shell",
+  help: "Open a prompt for a running cluster; from a pipe, each line is a command",
+  flags: connectionFlags,
+  example: "kv shell --endpoints 10.0.0.1:8001,10.0.0.2:8001",
+  run: ({ flags }) => runShell(endpointsOf(flags.endpoints)),
+});
 
 /** In the home directory, like the histories of other shells. */
 const historyName = ".kv_history";
@@ -17,7 +27,7 @@ const historyName = ".kv_history";
  * Runs a prompt until the user leaves it. If standard input is not a terminal, its lines are commands.
  * The exit code is then the highest one of the commands that have failed. Throws a `StartError` if no node answers.
  */
-export async function runShell(endpoints: readonly string[]): Promise<never> {
+async function runShell(endpoints: readonly string[]): Promise<never> {
   const store = new RemoteStore(endpoints);
   const answer = await store.status();
   if (!answer.ok) throw new StartError(answer.detail, exitCodeOf(answer));

@@ -13,14 +13,10 @@ import { must } from "../../server/raft/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { runPipe, runTerminal, type TerminalPrompt } from "../../repl/repl.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
-import {
-  defaultDataDir,
-  nodeConfig,
-  type NodeFlag,
-  type NodeFlagValues,
-  builtInCluster,
-  parseCluster,
-} from "../../node/config/node-config.ts";
+import { builtInCluster, parseCluster } from "../../node/config/cluster-plan.ts";
+import { nodeConfig } from "../../node/config/node-config.ts";
+import { nodeFlagList, type NodeFlagValues } from "../../node/config/node-flags.ts";
+import { NodeSettings } from "../../node/config/node-settings.ts";
 import { type LogFormat, type LogLevel, createLog, type Log } from "../../node/process/log.ts";
 import { unknownVariables } from "../../node/config/environment.ts";
 import { exitCodes, StartError } from "../../node/process/exit.ts";
@@ -28,11 +24,17 @@ import { lifelineVariable, localTokenVariable, standardInput } from "../../node/
 import { endsWithTerminal, shutdownSignals } from "../process/signals.ts";
 import { printStderr } from "../../node/process/output.ts";
 import { systemClock } from "../../node/process/system.ts";
+import { requireRuntime } from "../../node/process/version.ts";
+import { subcommand } from "../command-line/subcommand.ts";
 
-interface ClusterOptions {
-  readonly flags: NodeFlagValues;
-  readonly prompt: boolean;
-}
+export const clusterCommand = subcommand({
+  usage: "cluster",
+  help: "Start all nodes of the cluster on this machine, with one prompt",
+  flags: Object.fromEntries(nodeFlagList.filter(([, { isPerNode }]) => !isPerNode)),
+  example: "kv cluster",
+  startsNodes: true,
+  run: ({ flags }) => runCluster(flags),
+});
 
 interface Child {
   readonly id: NodeId;
@@ -46,18 +48,15 @@ const endGraceMs = 4_000;
 const leaderWaitMs = 30_000;
 const leaderPollMs = 50;
 
-export async function runCluster({ flags, prompt }: ClusterOptions): Promise<void> {
-  const spec = flags.cluster ?? process.env["KV_CLUSTER"] ?? builtInCluster;
+async function runCluster(flags: NodeFlagValues): Promise<void> {
+  requireRuntime();
+  const settings = new NodeSettings(flags, process.env);
+  const spec = settings.text("cluster") ?? builtInCluster;
   const plan = parseCluster({ text: spec, from: "--cluster" });
   // Wrong flags and a missing SQLite are reported once here, and not by every node.
-  const configs = plan.map(({ id }) =>
-    nodeConfig(
-      { ...flags, nodeid: String(id) },
-      { prompt, bootstrap: false, environment: process.env },
-    ),
-  );
+  const configs = plan.map(({ id }) => nodeConfig({ ...flags, nodeid: String(id) }, process.env));
   await loadSqlite();
-  const { logLevel, logFormat } = must(configs[0], "a cluster has members");
+  const { logLevel, logFormat, prompt } = must(configs[0], "a cluster has members");
   const cluster = new LocalCluster(logLevel, logFormat);
   for (const { name, warning } of unknownVariables(process.env)) {
     cluster.warn(warning);
@@ -78,7 +77,7 @@ export async function runCluster({ flags, prompt }: ClusterOptions): Promise<voi
   });
   if (reloads) process.on("SIGHUP", () => cluster.reloadFiles());
   const failed = cluster.firstFailure();
-  const left = runPrompt({ store, cluster, prompt, dataDir: flags["data-dir"] });
+  const left = runPrompt({ store, cluster, prompt, dataDir: settings.value("data-dir").text });
   const why = await Promise.race([ending, failed, left]);
   await cluster.end();
   if (typeof why === "object") throw new StartError(why.message, why.code);
@@ -90,7 +89,7 @@ async function runPrompt(options: {
   store: RemoteStore;
   cluster: LocalCluster;
   prompt: boolean;
-  dataDir: string | undefined;
+  dataDir: string;
 }): Promise<"exit"> {
   const { store, cluster, prompt, dataDir } = options;
   const input = prompt ? standardInput() : "none";
@@ -104,11 +103,10 @@ async function runPrompt(options: {
     monotonicMs: () => systemClock.monotonicMs(),
   };
   if (input === "terminal") {
-    const directory = dataDir ?? process.env["KV_DATA_DIR"] ?? defaultDataDir;
     const terminal = runTerminal({
       ...talk,
       prompt: () => "kv[cluster]> ",
-      historyPath: join(directory, "history"),
+      historyPath: join(dataDir, "history"),
     });
     cluster.showAbove(terminal);
     return terminal.ended;
@@ -151,7 +149,8 @@ class LocalCluster {
   /** `token` is that of the prompt. */
   start(id: NodeId, flags: NodeFlagValues, token: string): void {
     const words = ["--nodeid", String(id), "--no-repl"];
-    for (const name of Object.keys(flags) as NodeFlag[]) words.push(`--${name}=${flags[name]}`);
+    for (const [name, value] of Object.entries(flags))
+      words.push(value === true ? `--${name}` : `--${name}=${value}`);
     const [program, ...before] = ownCommand();
     // `detached`: Ctrl-C in the terminal only signals this process, which then stops the nodes.
     const child = spawn(program, [...before, ...words], {

@@ -7,16 +7,41 @@ import { join } from "node:path";
 import { NodeServer } from "../../node/node-server.ts";
 import { lineBytesMax } from "../../repl/parse/words.ts";
 import { runPipe, runTerminal, nodePrompt, type TerminalPrompt } from "../../repl/repl.ts";
-import { unknownVariables } from "../../node/config/environment.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
+import { misspellingWarnings, unknownVariables } from "../../node/config/environment.ts";
+import { nodeConfig, type NodeConfig } from "../../node/config/node-config.ts";
+import { nodeFlags } from "../../node/config/node-flags.ts";
 import { endAtOnce, exitCodes } from "../../node/process/exit.ts";
 import { reportFatal } from "../../node/process/fatal-error.ts";
 import { lifelineEnd, standardInput } from "../../node/process/input.ts";
 import { printStderr } from "../../node/process/output.ts";
 import { endsWithTerminal, shutdownSignals } from "../process/signals.ts";
 import { systemClock } from "../../node/process/system.ts";
+import { requireRuntime } from "../../node/process/version.ts";
+import { subcommand } from "../command-line/subcommand.ts";
 
-export async function runNode(config: NodeConfig): Promise<void> {
+export const nodeCommand = subcommand({
+  usage: "",
+  help: "Start a node of a replicated key-value store, or send a request to running nodes",
+  flags: nodeFlags,
+  choices: "commands",
+  example: "kv --nodeid 1",
+  footer:
+    "Every flag with a value can also be set as an environment variable: --data-dir as KV_DATA_DIR.\n" +
+    "kv COMMAND --help shows the flags of a command.",
+  startsNodes: true,
+  run: ({ flags, warn }) => {
+    requireRuntime();
+    try {
+      return runNode(nodeConfig(flags, process.env));
+    } catch (error) {
+      // A misspelled variable may be the cause.
+      misspellingWarnings(process.env).forEach(warn);
+      throw error;
+    }
+  },
+});
+
+async function runNode(config: NodeConfig): Promise<void> {
   // Deno soon hides whether SIGHUP was ignored, so this comes before the start.
   const signals = shutdownSignals();
   const hasPrompt = config.prompt && standardInput() === "terminal";

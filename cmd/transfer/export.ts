@@ -12,20 +12,25 @@ import { StoreRefused } from "./batches.ts";
 import { lineOf, type Exported } from "./entry.ts";
 import { JobClock } from "./jobs.ts";
 import { TransferProgress } from "./progress.ts";
+import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
+import { subcommand } from "../command-line/subcommand.ts";
 
 const pageRowsMax = 1_000;
 
-export const exportFlags = {
-  after: { usage: "--after <KEY>", help: "Continue an export after this key" },
-} as const;
+export const exportCommand = subcommand({
+  usage: "export [prefix]",
+  help: "Print all keys with a prefix as lines of JSON, for kv import",
+  flags: { after: { value: "KEY", help: "Continue an export after this key" }, ...connectionFlags },
+  example: "kv export user/ > users.ndjson",
+  run: ({ words: [prefix = ""], flags }) =>
+    runExport(prefix, flags.after, endpointsOf(flags.endpoints)),
+});
 
-export interface ExportOptions {
-  readonly prefix: string;
-  readonly after: string | undefined;
-  readonly endpoints: readonly string[];
-}
-
-export async function runExport({ prefix, after, endpoints }: ExportOptions): Promise<never> {
+async function runExport(
+  prefix: string,
+  after: string | undefined,
+  endpoints: readonly string[],
+): Promise<never> {
   if (after !== undefined && !after.startsWith(prefix)) {
     throw new UsageError("--after does not begin with the prefix; use the last key of the export");
   }

@@ -2,22 +2,19 @@
 
 import { isPair } from "../../server/socket/certificates/certificate.ts";
 import type { KeyPair, TlsClient } from "../../server/socket/socket.ts";
-import { variableOf } from "./node-config.ts";
+import { variableOf } from "./flag.ts";
 import { UsageError } from "../process/exit.ts";
 import { readGivenFile, readPrivateFile } from "../process/private-file.ts";
 import { printStderr } from "../process/output.ts";
 
 export const certificateFlags = {
-  "ca-file": {
-    usage: "--ca-file <FILE>",
-    help: "Trust the nodes' certificates of this CA (or KV_CA_FILE)",
-  },
+  "ca-file": { value: "FILE", help: "Trust the nodes' certificates of this CA (or KV_CA_FILE)" },
   cert: {
-    usage: "--cert <FILE>",
+    value: "FILE",
     help: "Certificate for nodes that ask for one, with its key (or KV_CERT)",
   },
   "cert-key": {
-    usage: "--cert-key <FILE>",
+    value: "FILE",
     help: "Private key, if it is not in the file of --cert (or KV_CERT_KEY)",
   },
 } as const;

@@ -8,7 +8,7 @@ import { readPrivateFile } from "../process/private-file.ts";
 /** There is no flag for the token itself, because it would be in the list of processes and in the shell's history. */
 export const tokenFlags = {
   "token-file": {
-    usage: "--token-file <FILE>",
+    value: "FILE",
     help: "File with the access token (or KV_TOKEN_FILE, or the token itself in KV_TOKEN)",
   },
 } as const;

@@ -5,12 +5,13 @@ import { formatAddress } from "../../server/socket/address.ts";
 import { UsageError } from "../process/exit.ts";
 import { certificateFlags } from "./client-certificates.ts";
 import { tokenFlags } from "./client-token.ts";
-import { addressOf, builtInCluster, parseCluster } from "./node-config.ts";
+import { builtInCluster, parseCluster } from "./cluster-plan.ts";
+import { addressOf } from "./flag-parsers.ts";
 
 /** How a command reaches the nodes. */
 export const connectionFlags = {
   endpoints: {
-    usage: "--endpoints <LIST>",
+    value: "LIST",
     help: "HTTP addresses of the nodes, separated by commas (or KV_ENDPOINTS)",
   },
   ...certificateFlags,
@@ -20,7 +21,8 @@ export const connectionFlags = {
 export const clientFlags = {
   ...connectionFlags,
   output: {
-    usage: "-o, --output <FORMAT>",
+    short: "o",
+    value: "FORMAT",
     help: "Output format: text, json or table (default: text)",
   },
 } as const;

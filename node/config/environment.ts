@@ -1,8 +1,9 @@
 /** Environment variables: detects misspelled variables of kv, and ignores proxy settings. */
 
 import { editDistance } from "../../server/store/format/edit-distance.ts";
-import { certificateFlags } from "./client-certificates.ts";
-import { nodeFlags, variableOf } from "./node-config.ts";
+import { connectionFlags } from "./endpoints.ts";
+import { variableOf, type Environment } from "./flag.ts";
+import { nodeFlags } from "./node-flags.ts";
 import { lifelineVariable, localTokenVariable } from "../process/input.ts";
 
 /** The environment at the start of the process. Commands that kv runs get it unchanged. */
@@ -25,19 +26,8 @@ export function ignoreProxies(): void {
 }
 
 const variables: readonly string[] = [
-  ...Object.keys(nodeFlags).map(variableOf),
-  ...Object.keys(certificateFlags).map(variableOf),
-  ...[
-    "KV_SECRET",
-    "KV_BOOTSTRAP",
-    "KV_OPEN",
-    "KV_NO_REPL",
-    "KV_ENDPOINTS",
-    "KV_TOKEN",
-    "KV_TOKEN_FILE",
-    lifelineVariable,
-    localTokenVariable,
-  ],
+  ...Object.keys({ ...nodeFlags, ...connectionFlags }).map(variableOf),
+  ...["KV_SECRET", "KV_TOKEN", lifelineVariable, localTokenVariable],
   // kv sets these for a command that runs while a lock is held. The command may run kv.
   ...["KV_LOCK_TOKEN", "KV_LOCK_LEASE", "KV_ELECTION_TOKEN", "KV_ELECTION_LEASE"],
 ];
@@ -57,9 +47,7 @@ export interface UnknownVariable {
 }
 
 /** Variables that begin with `KV_` but have no meaning for kv. */
-export function unknownVariables(
-  environment: Readonly<Record<string, string | undefined>>,
-): UnknownVariable[] {
+export function unknownVariables(environment: Environment): UnknownVariable[] {
   const names = Object.keys(environment).filter(
     (name) => name.startsWith("KV_") && !isKnownVariable(name) && !serviceVariable.test(name),
   );
@@ -70,6 +58,15 @@ export function unknownVariables(
     return { name, warning, isMisspelled: meant !== null };
   });
 }
+
+/** Warns only of variables similar to those of kv. Others may belong to programs around kv. */
+export const misspellingWarnings = (
+  environment: Environment,
+  except: readonly string[] = [],
+): string[] =>
+  unknownVariables(environment)
+    .filter(({ name, isMisspelled }) => isMisspelled && !except.includes(name))
+    .map(({ warning }) => warning);
 
 const misspellingsMax = 2;
 

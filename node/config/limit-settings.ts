@@ -1,8 +1,9 @@
-/** Parses `--limits`: limits that concern one node alone, and may therefore differ between the nodes. */
+/** `--limits` and `--memory-bytes`: limits that concern one node alone, and may therefore differ between the nodes. */
 
 import { UsageError } from "../process/exit.ts";
 import { http1Limits, type Http1Limits } from "../../server/api/http/http-limits.ts";
 import { defaultLimits, type Limits } from "../../server/limits.ts";
+import type { Setting } from "./flag.ts";
 
 interface Bounds {
   readonly min: number;
@@ -46,12 +47,7 @@ export interface LimitSettings {
   readonly http: Partial<Http1Limits>;
 }
 
-export const limitsHelp =
-  `Limits of this node as NAME=N,…, such as watchersMax=${2 * defaultLimits.watchersMax}; ` +
-  "GET /v1/status shows all";
-
-/** `from` is the flag or variable that contains `text`, for error messages. */
-export function parseLimits(text: string, from: string): LimitSettings {
+export function parseLimits({ text, from }: Setting): LimitSettings {
   const limits: Partial<Record<keyof Limits, number>> = {};
   let http: Partial<Http1Limits> = {};
   const seen = new Set<string>();
@@ -81,3 +77,16 @@ export const withHttpLimits = (http: Partial<Http1Limits>): Http1Limits => ({
   ...http1Limits,
   ...http,
 });
+
+/** The total of all queues in `defaultLimits`. */
+export const defaultMemoryBytes = 4 * defaultLimits.pendingWriteBytesMax;
+
+/** Divides the memory among the queues, in the proportion of the defaults. */
+export function queueLimits(bytes: number): Partial<Limits> {
+  const share = (limit: number): number => Math.floor(bytes * (limit / defaultMemoryBytes));
+  return {
+    pendingWriteBytesMax: share(defaultLimits.pendingWriteBytesMax),
+    uncommittedBytesMax: share(defaultLimits.uncommittedBytesMax),
+    inflightBytesMax: Math.max(defaultLimits.appendBytesMax, share(defaultLimits.inflightBytesMax)),
+  };
+}

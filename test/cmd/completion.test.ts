@@ -67,8 +67,7 @@ for (const shell of shells) {
       assert.ok(script.includes(name), name);
       const actions = Object.keys(actionsOf(name)).join(" ");
       if (shell === "bash") assert.ok(script.includes(`first='${actions}`), `${name} ${actions}`);
-      for (const { usage } of flags) {
-        const flag = /--([\w-]+)/.exec(usage)?.[1] ?? "";
+      for (const flag of Object.keys(flags)) {
         assert.ok(script.includes(shell === "fish" ? `-l ${flag} ` : `--${flag}`), flag);
       }
     }

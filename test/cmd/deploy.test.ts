@@ -24,7 +24,7 @@ test("every flag of a node is one of kv", () => {
   const started = files.flatMap(({ text }) => text.match(/^ExecStart=.*$/gm) ?? []);
   const flags = started.flatMap((line) => line.match(/--[a-z-]+/g) ?? []);
   assert.ok(flags.length >= 3, `${flags.length} flags`);
-  const known = commands.get("")?.flags.map(({ usage }) => usage.split(" ")[0]) ?? [];
+  const known = Object.keys(commands.get("")?.flags ?? {}).map((flag) => `--${flag}`);
   assert.equal(
     flags.filter((flag) => !known.includes(flag)),
     [],

@@ -2,16 +2,17 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { commandHelp } from "../../cmd/commands.ts";
+import { commands } from "../../cmd/commands.ts";
+import { commandHelp } from "../../cmd/help.ts";
 import { requireRuntime } from "../../node/process/version.ts";
 
 test("touch says that its time is needed, in either place", () => {
-  assert.match(commandHelp("touch"), /needs \[time\] or --ttl/);
+  assert.match(commandHelp("touch", commands), /needs \[time\] or --ttl/);
 });
 
 test("a read that waits, and a transaction to be done once, have their flags", () => {
-  assert.match(commandHelp("get"), /--wait <TIME>.*\n.*--after <REVISION>/);
-  assert.match(commandHelp("txn"), /--idempotency-key <KEY>/);
+  assert.match(commandHelp("get", commands), /--wait <TIME>.*\n.*--after <REVISION>/);
+  assert.match(commandHelp("txn", commands), /--idempotency-key <KEY>/);
 });
 
 test("a runtime that is too old for a node says which one is not", () => {

@@ -3,7 +3,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import * as client from "../../client/client.ts";
-import { commands, commandHelp } from "../../cmd/commands.ts";
+import { commands } from "../../cmd/commands.ts";
+import { commandHelp } from "../../cmd/help.ts";
+import { flagUsage } from "../../node/config/flag.ts";
 import { exitCodes } from "../../node/process/exit.ts";
 import { commandNames } from "../../repl/parse/usage.ts";
 import { lineBytesMax } from "../../repl/parse/words.ts";
@@ -30,7 +32,7 @@ const unknownIn = (where: string, words: readonly string[]): string[] =>
   words.filter((word) => !isWordIn(word, where));
 
 test("the manual knows every flag of a node, and every command", () => {
-  const help = commandHelp("");
+  const help = commandHelp("", commands);
   const flags = [...help.matchAll(/^ {2}(?:-\w, )?(--[a-z-]+)/gm)].map(([, flag = ""]) => flag);
   const [, listed = ""] = /Commands:\n((?: {2}.*\n)+)/.exec(help) ?? [];
   const words = [...listed.matchAll(/^ {2}([a-z]+)/gm)].map(([, word = ""]) => word);
@@ -55,8 +57,12 @@ test("the flags of the manual's commands exist", () => {
   });
   assert.ok(used.length > 30, `${used.length} flags`);
   const wrong = used.filter(({ name, flag }) => {
-    const known = commands.get(name)?.flags ?? [];
-    return !known.some(({ usage }) => usage.split(/[ ,]+/).includes(flag));
+    const known = Object.entries(commands.get(name)?.flags ?? {});
+    return !known.some((each) =>
+      flagUsage(...each)
+        .split(/[ ,]+/)
+        .includes(flag),
+    );
   });
   assert.equal(wrong, []);
 });

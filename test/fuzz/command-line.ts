@@ -5,12 +5,8 @@ import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { LiteralArguments, type KnownFlags } from "../../cmd/command-line/arguments.ts";
 import { UsageError } from "../../node/process/exit.ts";
-import {
-  nodeConfig,
-  nodeFlags,
-  type NodeFlag,
-  type NodeFlagValues,
-} from "../../node/config/node-config.ts";
+import { nodeFlagList } from "../../node/config/node-flags.ts";
+import { nodeConfig } from "../../node/config/node-config.ts";
 import { fatalMessage } from "../../node/process/fatal-error.ts";
 import { currentRuntime, runtimeCommand } from "../harness/run-file.ts";
 import type { Tape } from "./tape.ts";
@@ -50,7 +46,7 @@ const values = [
   "/",
 ] as const;
 
-const names = Object.keys(nodeFlags) as NodeFlag[];
+const names = nodeFlagList.flatMap(([name, { value }]) => (value === undefined ? [] : [name]));
 
 // oxlint-disable-next-line no-control-regex
 const control = /[\x00-\x1f\x7f-\x9f\u2028\u2029\u202e]/;
@@ -66,7 +62,7 @@ function assertUsageLine(error: unknown): void {
 
 /** The checks of flags and environment, without a process. */
 export function checkConfig(tape: Tape): void {
-  const flags: NodeFlagValues = {};
+  const flags: Record<string, string> = {};
   const environment: Record<string, string> = {};
   for (let count = tape.below(5); count > 0; count--) {
     const name = tape.pick(names);
@@ -76,7 +72,7 @@ export function checkConfig(tape: Tape): void {
   }
   if (tape.once(4)) environment["KV_SECRET"] = tape.pick(values);
   try {
-    const config = nodeConfig(flags, { prompt: false, bootstrap: false, environment });
+    const config = nodeConfig(flags, environment);
     assert.ok(config.plan.some((member) => member.id === config.nodeId));
     for (const { port } of [config.raftListen, config.httpListen]) {
       assert.ok(Number.isInteger(port) && port > 0 && port < 65_536, `port ${port}`);

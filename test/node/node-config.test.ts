@@ -4,10 +4,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { UsageError } from "../../node/process/exit.ts";
 import { parseEndpoints } from "../../node/config/endpoints.ts";
-import { nodeConfig, type NodeConfig, type NodeFlagValues } from "../../node/config/node-config.ts";
+import { nodeConfig, type NodeConfig } from "../../node/config/node-config.ts";
+import type { NodeFlagValues } from "../../node/config/node-flags.ts";
 
 function config(flags: NodeFlagValues, environment: Record<string, string> = {}): NodeConfig {
-  return nodeConfig({ nodeid: "1", ...flags }, { prompt: false, bootstrap: false, environment });
+  return nodeConfig({ nodeid: "1", ...flags }, environment);
 }
 
 function assertRefused(run: () => unknown, names: string): void {

@@ -40,7 +40,7 @@ export async function namesIn(node: ClusterNode, standby: ClusterNode): Promise<
 function commandNames(): string[] {
   return [...commands].flatMap(([name, { flags }]) => {
     const command = `command ${name === "" ? "(start of a node)" : name}`;
-    const long = flags.map(({ usage }) => /--[a-z-]+/.exec(usage)?.[0] ?? usage);
+    const long = Object.keys(flags).map((flag) => `--${flag}`);
     return [command, ...long.map((flag) => `${command} ${flag}`)];
   });
 }

@@ -177,12 +177,12 @@ const shellRooms: Readonly<Record<string, readonly string[]>> = {
   "cmd/process/": [],
   "cmd/command-line/": [],
   "cmd/remote/": [],
-  "cmd/certificates/": ["cmd/process/"],
+  "cmd/certificates/": ["cmd/process/", "cmd/command-line/"],
   "cmd/directory/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
   "cmd/serve/": ["cmd/process/", "cmd/command-line/", "cmd/remote/", "cmd/directory/"],
   "cmd/requests/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
-  "cmd/transfer/": ["cmd/process/", "cmd/remote/"],
-  "cmd/bench/": ["cmd/process/", "cmd/remote/"],
+  "cmd/transfer/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
+  "cmd/bench/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
 };
 
 /** Files beside the rooms put them together. */
