@@ -23,7 +23,7 @@ export const unitTimeoutMs = 300_000;
 export const endToEndTimeoutMs = isLongForm ? 1_500_000 : 420_000;
 
 /** Takes long, and on one runtime is enough; mostly it waits, or needs one core: beside each other. */
-const endToEnd = /^test\/(?:e2e|faults|released|sim\/random-seeds)/;
+const endToEnd = /^test\/(?:e2e|faults|recorded|released|sim\/random-seeds)/;
 /** Those that look at memory and at times under pressure: one after the other. */
 const alone = /^test\/(?:faults\/overload|e2e\/hostile)/;
 /** Take longest, so they begin first: begun last they would be left over, alone. */
