@@ -6,7 +6,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 
-/** The packages that the program imports. They depend on no others while it runs. */
+/** The packages that the program imports, and those that they import. */
 const needed: readonly string[] = [
   "@bufbuild/protobuf",
   "@msgpack/msgpack",
@@ -14,6 +14,9 @@ const needed: readonly string[] = [
   "cac",
   "csv-parse",
   "hono",
+  "valibot",
+  "@valibot/to-json-schema",
+  ...["string-width", "get-east-asian-width", "strip-ansi", "ansi-regex"],
 ];
 
 /** What lies in `directory` by its whole path; nothing where there is no such directory. */

@@ -2,7 +2,7 @@
 
 import type { SeriesPoint } from "../../server/state/commands/series.ts";
 import type { SeriesAnswer } from "../../server/store/series.ts";
-import { columnsOf } from "./display.ts";
+import { columnsOf } from "./text-width.ts";
 import type { Table } from "./table.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 

@@ -1,6 +1,7 @@
 /** Renders tables. Columns are as wide as their content, but the table fits into the terminal. */
 
-import { columnsOf, shortenedTo } from "./display.ts";
+import { shortenedTo } from "./display.ts";
+import { columnsOf } from "./text-width.ts";
 
 export interface Table {
   readonly header: readonly string[];
@@ -57,6 +58,8 @@ function narrow(widths: number[], room: number): void {
 }
 
 function padded(cell: string, width: number): string {
+  const columns = columnsOf(cell);
+  if (columns <= width) return cell + " ".repeat(width - columns);
   const short = shortenedTo(cell, width);
   return short + " ".repeat(Math.max(0, width - columnsOf(short)));
 }

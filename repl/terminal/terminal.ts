@@ -10,7 +10,8 @@
  * differently, and because log lines can only be printed above a row whose content is known.
  */
 
-import { columnsOf, shortenedTo, shown, windowOf } from "../render/display.ts";
+import { shortenedTo, shown, windowOf } from "../render/display.ts";
+import { columnsOf } from "../render/text-width.ts";
 import type { Complete, Completion } from "./completion.ts";
 import { drained } from "./drained.ts";
 import { HistorySearch } from "./history-search.ts";

@@ -2,7 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { columnsOf, windowOf } from "../../../repl/render/display.ts";
+import { windowOf } from "../../../repl/render/display.ts";
+import { columnsOf } from "../../../repl/render/text-width.ts";
 
 test("marks without a width do not make a row longer than it can be drawn at once", () => {
   const line = "\u0301".repeat(1 << 20);

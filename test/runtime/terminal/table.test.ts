@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { columnsOf } from "../../../repl/render/display.ts";
+import { columnsOf } from "../../../repl/render/text-width.ts";
 import { renderTable } from "../../../repl/render/table.ts";
 
 const header = ["key", "value"];
