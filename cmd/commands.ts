@@ -9,7 +9,12 @@ import { actionsOf, commandFlags } from "../repl/parse/usage.ts";
 import { benchCommand } from "./bench/bench.ts";
 import { certCommand } from "./certificates/cert.ts";
 import { secretCommand } from "./certificates/secret.ts";
-import { subcommand, type Subcommand, type Subcommands } from "./command-line/subcommand.ts";
+import {
+  subcommand,
+  type CommandGroup,
+  type Subcommand,
+  type Subcommands,
+} from "./command-line/subcommand.ts";
 import { completionCommand } from "./completion.ts";
 import { operatorCommands } from "./directory/operator-commands.ts";
 import { helpCommand } from "./help.ts";
@@ -36,6 +41,12 @@ const aboutRequests =
   "Exit codes: 0 done; 1 the answer is no, such as not found; 2 wrong usage; 3 no node was reached,\n" +
   "the outcome is unknown, or the answer could not be written.";
 
+function groupOf(name: string): CommandGroup {
+  if (["lease", "lock", "election", "series", "call", "job"].includes(name)) return "coordination";
+  const ofCluster = ["status", "health", "member", "token", "transfer", "compact", "trace"];
+  return ofCluster.includes(name) ? "cluster" : "keys";
+}
+
 /** A command that the prompt also has. It takes its actions and most of its flags from the prompt. */
 function requestCommand(name: ClientCommandName): Subcommand {
   const own: Record<string, FlagDeclaration> = {};
@@ -53,6 +64,7 @@ function requestCommand(name: ClientCommandName): Subcommand {
   );
   return {
     ...clientCommands[name],
+    group: groupOf(name),
     flags: { ...own, ...clientFlags },
     actions: Object.fromEntries(actions),
     details: holdings[name],
@@ -79,6 +91,7 @@ function requestCommand(name: ClientCommandName): Subcommand {
 const standbyCommand = subcommand({
   usage: "standby [action] [argument]",
   help: "Show, change or promote a standby of another cluster",
+  group: "cluster",
   flags: {
     force: { help: "Promote the standby even if its source still answers", actions: ["promote"] },
     ...clientFlags,

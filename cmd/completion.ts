@@ -186,6 +186,7 @@ export const shells: readonly string[] = Object.keys(scripts);
 export const completionCommand = subcommand({
   usage: "completion <shell>",
   help: "Print a completion script for bash, zsh or fish",
+  group: "tools",
   flags: {},
   choices: shells,
   example: "source <(kv completion bash)",

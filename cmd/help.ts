@@ -4,6 +4,7 @@ import { flagHelp, flagUsage } from "../node/config/flag.ts";
 import { UsageError } from "../node/process/exit.ts";
 import { write } from "../node/process/output.ts";
 import {
+  commandGroups,
   namesOfCommands,
   offeredFlags,
   subcommand,
@@ -13,6 +14,7 @@ import {
 export const helpCommand = subcommand({
   usage: "help [command]",
   help: "Show the help of a command",
+  group: "tools",
   flags: {},
   choices: "commands",
   run: ({ words: [name = ""], commands }) => write(process.stdout, commandHelp(name, commands)),
@@ -28,8 +30,7 @@ export function commandHelp(name: string, commands: Subcommands): string {
   const isStart = name === "";
   const usage = isStart ? "  kv --nodeid N [flags]\n  kv COMMAND [flags]" : `  kv ${command.usage}`;
   const parts = [`${command.help}.`, `Usage:\n${usage}`];
-  if (isStart)
-    parts.push(`Commands:\n${table([...commands.values()].filter((each) => each !== command))}`);
+  if (isStart) parts.push(...groupTables(commands));
   const actions = Object.entries(command.actions ?? {}).map(([action, row]) => ({
     usage: action,
     ...row,
@@ -46,7 +47,19 @@ export function commandHelp(name: string, commands: Subcommands): string {
   return `${parts.join("\n\n")}\n`;
 }
 
-function table(rows: readonly { readonly usage: string; readonly help: string }[]): string {
-  const width = Math.max(...rows.map(({ usage }) => usage.length));
+/** The commands under their headings. All tables have the same columns. */
+function groupTables(commands: Subcommands): string[] {
+  const all = [...commands.values()];
+  return Object.entries(commandGroups).map(([name, heading]) => {
+    const rows = all.filter(({ group }) => group === name);
+    return `${heading}:\n${table(rows, all)}`;
+  });
+}
+
+function table(
+  rows: readonly { readonly usage: string; readonly help: string }[],
+  aligned = rows,
+): string {
+  const width = Math.max(...aligned.map(({ usage }) => usage.length));
   return rows.map(({ usage, help }) => `  ${usage.padEnd(width)}  ${help}`).join("\n");
 }

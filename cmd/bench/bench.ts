@@ -55,6 +55,7 @@ export type BenchFlag = keyof typeof benchFlags;
 export const benchCommand = subcommand({
   usage: "bench",
   help: "Measure the latency and throughput of a running cluster",
+  group: "tools",
   flags: { ...benchFlags, ...clientFlags },
   example: "kv bench --clients 64 --reads 90 --duration 30",
   run: ({ flags }) =>

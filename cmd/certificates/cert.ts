@@ -41,6 +41,7 @@ const certActions = {
 export const certCommand = subcommand({
   usage: "cert <action> [file]",
   help: "Create and show certificates for HTTPS: ca, node, show",
+  group: "tools",
   flags: {
     out: { value: "DIR", help: "Directory for the new files", actions: ["ca", "node"] },
     ca: {

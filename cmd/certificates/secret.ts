@@ -9,6 +9,7 @@ import { subcommand } from "../command-line/subcommand.ts";
 export const secretCommand = subcommand({
   usage: "secret",
   help: "Make a secret for the nodes of a cluster",
+  group: "tools",
   flags: {
     out: { value: "FILE", help: "Store the secret in a new file that other users cannot read" },
   },

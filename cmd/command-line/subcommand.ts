@@ -2,10 +2,23 @@
 
 import type { FlagTable, FlagValues } from "../../node/config/flag.ts";
 
+/** The headings of `kv --help`, in their order. */
+export const commandGroups = {
+  keys: "Keys",
+  coordination: "Leases, locks, jobs, series and objects",
+  cluster: "The cluster",
+  data: "Export, backup and repair",
+  tools: "Tools",
+} as const;
+
+export type CommandGroup = keyof typeof commandGroups;
+
 export interface Subcommand<Flags = FlagTable> {
   /** The command as it is typed, with names for its arguments. Empty for the start of a node. */
   readonly usage: string;
   readonly help: string;
+  /** The heading under which `kv --help` lists the command. Null for the start of a node. */
+  readonly group: CommandGroup | null;
   readonly flags: Flags;
   /** The first argument, by name. `usage` is what the help shows in place of the name. */
   readonly actions?: Readonly<Record<string, { readonly usage?: string; readonly help: string }>>;

@@ -27,6 +27,7 @@ import { subcommand } from "../command-line/subcommand.ts";
 const backupCommand = subcommand({
   usage: "backup <file>",
   help: "Write a backup of the running cluster to a file (-: standard output)",
+  group: "data",
   flags: { ...connectionFlags, force: { help: "Replace the file if it exists" } },
   example: "kv backup monday.sqlite",
   run: ({ words, flags: { endpoints, force } }) =>
@@ -40,6 +41,7 @@ const backupCommand = subcommand({
 const restoreCommand = subcommand({
   usage: "restore <file>",
   help: "Create the data directories of a new cluster from a backup (-: standard input)",
+  group: "data",
   flags: {
     "data-dir": nodeFlags["data-dir"],
     cluster: nodeFlags.cluster,
@@ -60,6 +62,7 @@ const restoreCommand = subcommand({
 const checkCommand = subcommand({
   usage: "check",
   help: "Verify the data directories of stopped nodes, without changing them",
+  group: "data",
   flags: { "data-dir": nodeFlags["data-dir"] },
   example: "kv check --data-dir kv-data",
   run: ({ flags }) => check(dataDirOf(flags)).then(report),
@@ -68,6 +71,7 @@ const checkCommand = subcommand({
 const recoverCommand = subcommand({
   usage: "recover",
   help: "Create a new cluster from one node after the majority is lost for good",
+  group: "data",
   flags: {
     nodeid: nodeFlags.nodeid,
     "data-dir": nodeFlags["data-dir"],

@@ -15,6 +15,7 @@ import { subcommand } from "../command-line/subcommand.ts";
 export const shellCommand = subcommand({
   usage: "shell",
   help: "Open a prompt for a running cluster; from a pipe, each line is a command",
+  group: "tools",
   flags: connectionFlags,
   example: "kv shell --endpoints 10.0.0.1:8001,10.0.0.2:8001",
   run: ({ flags }) => runShell(endpointsOf(flags.endpoints)),

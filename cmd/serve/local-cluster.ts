@@ -30,6 +30,7 @@ import { subcommand } from "../command-line/subcommand.ts";
 export const clusterCommand = subcommand({
   usage: "cluster",
   help: "Start all nodes of the cluster on this machine, with one prompt",
+  group: "cluster",
   flags: Object.fromEntries(nodeFlagList.filter(([, { isPerNode }]) => !isPerNode)),
   example: "kv cluster",
   startsNodes: true,

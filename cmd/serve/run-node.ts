@@ -22,6 +22,7 @@ import { subcommand } from "../command-line/subcommand.ts";
 export const nodeCommand = subcommand({
   usage: "",
   help: "Start a node of a replicated key-value store, or send a request to running nodes",
+  group: null,
   flags: nodeFlags,
   choices: "commands",
   example: "kv --nodeid 1",

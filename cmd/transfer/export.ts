@@ -20,6 +20,7 @@ const pageRowsMax = 1_000;
 export const exportCommand = subcommand({
   usage: "export [prefix]",
   help: "Print all keys with a prefix as lines of JSON, for kv import",
+  group: "data",
   flags: { after: { value: "KEY", help: "Continue an export after this key" }, ...connectionFlags },
   example: "kv export user/ > users.ndjson",
   run: ({ words: [prefix = ""], flags }) =>

@@ -55,6 +55,7 @@ const importFlags = {
 export const importCommand = subcommand({
   usage: "import [file]",
   help: "Store the keys of a file: an export, other JSON or CSV, or Deno KV",
+  group: "data",
   flags: { ...importFlags, ...connectionFlags },
   example: "kv import users.csv --key email --prefix user/ --dry-run",
   run: ({ words: [file], flags }) =>

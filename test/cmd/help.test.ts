@@ -15,6 +15,16 @@ test("a read that waits, and a transaction to be done once, have their flags", (
   assert.match(commandHelp("txn", commands), /--idempotency-key <KEY>/);
 });
 
+test("the help lists each command once under a heading, with put and get first", () => {
+  const groups =
+    commandHelp("", commands).split("Flags of a node:")[0]?.trim().split("\n\n").slice(2) ?? [];
+  const listed = groups.map((group) => group.match(/(?<=^ {2})[a-z]+/gm) ?? []);
+  for (const group of groups) assert.match(group, /^[A-Z].*:\n {2}[a-z]/);
+  assert.ok(groups.length > 1);
+  assert.equal(listed[0]?.slice(0, 2), ["put", "get"]);
+  assert.equal(["", ...listed.flat()].sort(), [...commands.keys()].sort());
+});
+
 test("a runtime that is too old for a node says which one is not", () => {
   assert.throws(
     () => requireRuntime({ version: "v20.15.1" }),

@@ -34,7 +34,7 @@ const unknownIn = (where: string, words: readonly string[]): string[] =>
 test("the manual knows every flag of a node, and every command", () => {
   const help = commandHelp("", commands);
   const flags = [...help.matchAll(/^ {2}(?:-\w, )?(--[a-z-]+)/gm)].map(([, flag = ""]) => flag);
-  const [, listed = ""] = /Commands:\n((?: {2}.*\n)+)/.exec(help) ?? [];
+  const [, listed = ""] = /^Keys:\n(.*)^Flags of a node:/ms.exec(help) ?? [];
   const words = [...listed.matchAll(/^ {2}([a-z]+)/gm)].map(([, word = ""]) => word);
   assert.ok(
     flags.length > 15 && words.length > 20,
