@@ -16,9 +16,10 @@ import {
   storeNeeds,
   tokenNeeds,
   type MethodName,
+  type MethodNeeds,
   type NeedsOf,
 } from "./needs.ts";
-import { isRead, mayChange } from "./reads.ts";
+import { mayChange } from "./rights.ts";
 
 /**
  * The port of requests without a token. `ended` aborts when the cluster is closed. Some requests take several calls, such
@@ -39,12 +40,12 @@ export function portUntil(port: ClientPort, ended: AbortSignal, failure: Failure
     of: Port,
     needs: NeedsOf<Port>,
   ): Pick<Port, MethodName<Port>> => {
-    const methods = Object.keys(needs).map((name) => {
+    const methods = Object.entries<MethodNeeds<never>>(needs).map(([name, { effect }]) => {
       const forward = forwarded(of, name);
       const method: AnyMethod = (a, b, c) => (isOver ? Promise.resolve(failure) : forward(a, b, c));
       const read: AnyMethod = (a, b, c) =>
         method(a, b, c).then((answer) => (isOver ? failure : answer));
-      return [name, isRead(name) ? read : method];
+      return [name, effect === "read" ? read : method];
     });
     return Object.fromEntries(methods) as Pick<Port, MethodName<Port>>;
   };
@@ -56,7 +57,7 @@ export function portUntil(port: ClientPort, ended: AbortSignal, failure: Failure
         changeMembersOf(store, change, { revision, endFailure: () => (isOver ? failure : null) }),
       transact: async (transaction, options) => {
         const answer = isOver ? failure : await store.transact(transaction, options);
-        return isOver && !mayChange(storeNeeds.transact(transaction)) ? failure : answer;
+        return isOver && !mayChange(storeNeeds.transact.needs(transaction)) ? failure : answer;
       },
       watch: async (options) => (isOver ? failure : store.watch(until(options))),
       sessions: {

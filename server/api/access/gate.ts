@@ -20,7 +20,6 @@ import { nameOf, type Audit } from "./audit.ts";
 import { denoUntil, operationsUntil, portUntil } from "./ending.ts";
 import { guardedPort, type Guard, type GuardedCall } from "./guard.ts";
 import { denoOf, objectsOf } from "./key-scope.ts";
-import { mayChange } from "./reads.ts";
 import {
   forbidden,
   noFirstToken,
@@ -31,7 +30,7 @@ import {
   tooManyWrong,
   tooPowerful,
 } from "./refusals.ts";
-import { allows, type Need } from "./rights.ts";
+import { mayChange, allows, type Need } from "./rights.ts";
 import { hashOf, hasHash, idIn } from "./token-text.ts";
 import { sourceFor } from "./source-view.ts";
 import { KnownToken, type TokenTable } from "./token-table.ts";

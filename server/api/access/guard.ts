@@ -14,10 +14,10 @@ import {
   storeNeeds,
   tokenNeeds,
   type MethodName,
+  type MethodNeeds,
   type NeedsOf,
 } from "./needs.ts";
-import { onlyShows } from "./reads.ts";
-import type { Need } from "./rights.ts";
+import { mayChange, type Need } from "./rights.ts";
 
 /** A call that has not been made yet. */
 export interface GuardedCall {
@@ -45,9 +45,9 @@ function guarded<Port extends object>(
   needs: NeedsOf<Port>,
   { guard, group = "" }: { readonly guard: Guard; readonly group?: string },
 ): Pick<Port, MethodName<Port>> {
-  const methods = Object.entries(needs).map(([name, needOf]) => {
+  const methods = Object.entries(needs).map(([name, row]) => {
     const method = group + name;
-    const find = needOf as (a?: unknown, b?: unknown, c?: unknown) => Need | readonly Need[];
+    const { effect, needs: find } = row as MethodNeeds;
     const forward = forwarded(port, name);
     const runAny = ({ given: [a, b, c] }: GuardedCall): Promise<unknown> => forward(a, b, c);
     const read = (call: GuardedCall): Promise<unknown> =>
@@ -58,7 +58,9 @@ function guarded<Port extends object>(
           : (failure ?? answer);
       });
     const run = (call: GuardedCall): Promise<unknown> =>
-      onlyShows(name, call.needs) ? read(call) : runAny(call);
+      effect === "read" || (effect === "readOrWrite" && !mayChange(call.needs))
+        ? read(call)
+        : runAny(call);
     const audited = async (call: GuardedCall): Promise<unknown> => {
       const answer = await run(call);
       guard.answered?.(call, answer as AuditedAnswer);

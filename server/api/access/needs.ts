@@ -1,6 +1,6 @@
 /**
- * The right that each method needs. The types make the tables complete: a method, an operation or a condition that is
- * missing here does not compile.
+ * One row for each method: the right that it needs, and what it does. The types make the tables complete: a method, an
+ * operation or a condition that is missing here does not compile.
  */
 
 import type {
@@ -26,12 +26,34 @@ export type MethodName<Port> = {
   [Name in keyof Port]: Port[Name] extends Method ? Name : never;
 }[keyof Port];
 
-/** For each method of `Port`, a function from its arguments to what it needs. */
+/**
+ * A call may wait for a revision or for a leader, and meanwhile the caller can lose its access. The effect says what
+ * happens then:
+ *
+ * - `read`: the access is checked again before the answer is shown.
+ * - `write`: the answer says what has happened, so nothing may take its place.
+ * - `readOrWrite`: a call is a write if its needs allow a change, and otherwise a read.
+ * - `stream`: what follows the answer ends with the access (`ending.ts`).
+ */
+type Effect = "read" | "write" | "readOrWrite" | "stream";
+
+export interface MethodNeeds<Given extends readonly unknown[] = unknown[]> {
+  readonly effect: Effect;
+  /** What a call with these arguments needs. */
+  readonly needs: (...given: Given) => Need | readonly Need[];
+}
+
 export type NeedsOf<Port> = {
-  readonly [Name in MethodName<Port>]: (
-    ...given: Port[Name] extends (...given: infer Given) => unknown ? Given : never
-  ) => Need | readonly Need[];
+  readonly [Name in MethodName<Port>]: MethodNeeds<
+    Port[Name] extends (...given: infer Given) => unknown ? Given : never
+  >;
 };
+
+const row =
+  (effect: Effect) =>
+  <Needs>(needs: Needs) => ({ effect, needs });
+
+const [reads, writes, streams] = [row("read"), row("write"), row("stream")];
 
 const onKey =
   (action: KeyAction) =>
@@ -47,91 +69,93 @@ const one = (kind: "anyWrite" | "monitor" | "admin" | "nothing") => (): Need => 
 export const everyKey = onRange("read")({ prefix: "" });
 
 export const clusterNeeds: NeedsOf<ClusterPort> = {
-  members: one("monitor"),
-  changeMembers: one("admin"),
-  transferLeadership: one("admin"),
-  compact: one("admin"),
+  members: reads(one("monitor")),
+  changeMembers: writes(one("admin")),
+  transferLeadership: writes(one("admin")),
+  compact: writes(one("admin")),
 };
 
 export const storeNeeds: NeedsOf<Store> = {
   ...clusterNeeds,
-  put: onKey("write"),
-  get: onKey("read"),
-  getMany: (keys) => keys.map(onKey("read")),
-  delete: onKey("write"),
-  list: onRange("read"),
-  count: onRange("read"),
-  atomic: ({ key }) => onKey("write")(key),
-  transact: needsOfTransaction,
-  deleteRange: onRange("write"),
-  watch: (options) =>
+  put: writes(onKey("write")),
+  get: reads(onKey("read")),
+  getMany: reads((keys) => keys.map(onKey("read"))),
+  delete: writes(onKey("write")),
+  list: reads(onRange("read")),
+  count: reads(onRange("read")),
+  atomic: writes(({ key }) => onKey("write")(key)),
+  transact: { effect: "readOrWrite", needs: needsOfTransaction },
+  deleteRange: writes(onRange("write")),
+  watch: streams((options) =>
     options.key === undefined ? onRange("watch")(options) : onKey("watch")(options.key),
+  ),
   // The trace names the keys of any write.
-  trace: () => everyKey,
+  trace: reads(() => everyKey),
   // Clients find the other nodes by it. It says nothing about keys.
-  status: one("nothing"),
+  status: reads(one("nothing")),
 };
 
 /** A lease belongs to the name of the token that made it (`owned-sessions.ts`). */
 export const sessionNeeds: NeedsOf<SessionPort> = {
-  grantLease: one("anyWrite"),
-  keepLeaseAlive: one("anyWrite"),
-  lease: one("anyWrite"),
-  revokeLease: one("anyWrite"),
-  enter: ({ name }) => onKey("write")(name),
-  leave: ({ name }) => onKey("write")(name),
-  proclaim: onKey("write"),
-  lockHolder: onKey("read"),
-  leader: onKey("read"),
-  watchLeaders: onKey("watch"),
+  grantLease: writes(one("anyWrite")),
+  keepLeaseAlive: writes(one("anyWrite")),
+  lease: reads(one("anyWrite")),
+  revokeLease: writes(one("anyWrite")),
+  enter: writes(({ name }) => onKey("write")(name)),
+  leave: writes(({ name }) => onKey("write")(name)),
+  proclaim: writes(onKey("write")),
+  lockHolder: reads(onKey("read")),
+  leader: reads(onKey("read")),
+  watchLeaders: streams(onKey("watch")),
 };
 
 export const listNeeds: NeedsOf<SessionLists> = {
-  queues: (_kind, { prefix }) => onRange("read")({ prefix }),
+  queues: reads((_kind, { prefix }) => onRange("read")({ prefix })),
   // Leases of all owners are in one list.
-  leases: one("admin"),
+  leases: reads(one("admin")),
 };
 
 export const tokenNeeds: NeedsOf<TokenPort> = {
-  create: one("admin"),
-  list: one("admin"),
-  self: one("nothing"),
-  revoke: one("admin"),
+  create: writes(one("admin")),
+  list: reads(one("admin")),
+  self: reads(one("nothing")),
+  revoke: writes(one("admin")),
 };
 
 export const operationsNeeds: NeedsOf<OperationsPort> = {
-  metrics: one("monitor"),
-  nodes: one("monitor"),
-  backup: one("admin"),
+  metrics: reads(one("monitor")),
+  nodes: reads(one("monitor")),
+  backup: streams(one("admin")),
   // Only some tokens see all of it (`source-view.ts`).
-  source: one("nothing"),
+  source: reads(one("nothing")),
   // The log shows every key, with its history.
-  follow: () => everyKey,
-  followers: one("monitor"),
-  changeFollower: one("admin"),
-  standby: one("monitor"),
-  changeStandby: one("admin"),
-  promote: one("admin"),
+  follow: streams(() => everyKey),
+  followers: reads(one("monitor")),
+  changeFollower: writes(one("admin")),
+  standby: reads(one("monitor")),
+  changeStandby: writes(one("admin")),
+  promote: writes(one("admin")),
 };
 
 /** The name of a series counts as a key. */
 export const seriesNeeds: NeedsOf<SeriesPort> = {
-  add: (values) => [...new Set(values.map(({ name }) => name))].map(onKey("write")),
-  read: ({ names, prefix = "" }) => names?.map(onKey("read")) ?? onRange("read")({ prefix }),
-  names: onRange("read"),
-  remove: (selection) =>
+  add: writes((values) => [...new Set(values.map(({ name }) => name))].map(onKey("write"))),
+  read: reads(({ names, prefix = "" }) => names?.map(onKey("read")) ?? onRange("read")({ prefix })),
+  names: reads(onRange("read")),
+  remove: writes((selection) =>
     "name" in selection ? onKey("write")(selection.name) : onRange("write")(selection),
+  ),
   // They say nothing about series.
-  levels: one("nothing"),
-  lengthen: one("admin"),
+  levels: reads(one("nothing")),
+  lengthen: writes(one("admin")),
 };
 
 /** A method may write all keys of its object. */
 export const objectNeeds: NeedsOf<ObjectPort> = {
-  call: ({ kind, id }) => [
+  call: writes(({ kind, id }) => [
     onKey("write")(`${kind}/${id}`),
     onRange("write")({ prefix: `${kind}/${id}/` }),
-  ],
+  ]),
 };
 
 /** The rows of a database count as keys below `deno/NAME/`, and those of the unnamed one as keys below `deno//`. */
@@ -141,9 +165,9 @@ const onDatabase =
     onRange(action)({ prefix: `deno/${database}/` });
 
 export const denoNeeds: NeedsOf<DenoPort> = {
-  write: onDatabase("write"),
-  read: onDatabase("read"),
-  watch: onDatabase("watch"),
+  write: writes(onDatabase("write")),
+  read: reads(onDatabase("read")),
+  watch: streams(onDatabase("watch")),
 };
 
 /** Both sides are checked, because the token must not learn from a refusal which of them would run. */

@@ -94,3 +94,10 @@ const isPrefix = (value: unknown): value is string =>
   value.isWellFormed() &&
   !value.includes("\0") &&
   Buffer.byteLength(value) <= keyBytesMax;
+
+/** Whether a call with these needs may change something. */
+export const mayChange = (needs: Need | readonly Need[]): boolean =>
+  "kind" in needs ? isOfChange(needs) : needs.some(isOfChange);
+
+const isOfChange = (need: Need): boolean =>
+  "action" in need ? need.action === "write" : need.kind === "anyWrite" || need.kind === "admin";
