@@ -18,6 +18,8 @@ import { Load, type LoadOptions } from "./load.ts";
 import { benchReport, renderProgress, renderReport } from "./report.ts";
 import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
+import type { FlagDeclaration, FlagValues } from "../../node/config/flag.ts";
+import type { Mode } from "../../server/store/format/mode.ts";
 
 const clientsMax = 16_384;
 const keyCountMax = 1_000_000_000;
@@ -29,17 +31,20 @@ const progressMs = 500;
 const benchFlags = {
   clients: {
     value: "N",
-    help: "Number of clients; each sends one request at a time (default: 64)",
+    help: "Number of clients; each sends one request at a time",
+    default: 64,
   },
-  size: { value: "BYTES", help: "Size of each value (default: 100)" },
-  keys: { value: "N", help: "Number of different keys, chosen at random (default: 100000)" },
+  size: { value: "BYTES", help: "Size of each value", default: 100 },
+  keys: { value: "N", help: "Number of different keys, chosen at random", default: 100000 },
   prefix: {
     value: "TEXT",
-    help: "Prefix of the keys, which are overwritten and not deleted (default: bench-)",
+    help: "Prefix of the keys, which are overwritten and not deleted",
+    default: "bench-",
   },
   reads: {
     value: "PERCENT",
-    help: "Percentage of reads; the other requests are writes (default: 50)",
+    help: "Percentage of reads; the other requests are writes",
+    default: 50,
   },
   local: { help: "Read from the local state of each node (level=local)" },
   fill: { help: "Write every key once before measuring" },
@@ -47,10 +52,10 @@ const benchFlags = {
     value: "N",
     help: "Requests per second, even if earlier ones are still pending (default: no fixed rate)",
   },
-  duration: { value: "SECONDS", help: "Duration of the measurement (default: 10)" },
+  duration: { value: "SECONDS", help: "Duration of the measurement", default: 10 },
 } as const;
 
-export type BenchFlag = keyof typeof benchFlags;
+type BenchFlags = FlagValues<typeof benchFlags & typeof clientFlags>;
 
 export const benchCommand = subcommand({
   usage: "bench",
@@ -58,31 +63,16 @@ export const benchCommand = subcommand({
   group: "tools",
   flags: { ...benchFlags, ...clientFlags },
   example: "kv bench --clients 64 --reads 90 --duration 30",
-  run: ({ flags }) =>
-    runBench({
-      endpoints: endpointsOf(flags.endpoints),
-      format: parseMode(flags.output) === "json" ? "json" : "text",
-      text: (flag) => flags[flag]?.toString(),
-      isSet: (flag) => flags[flag] === true,
-    }),
+  run: ({ flags }) => runBench(flags),
 });
 
-export interface BenchOptions {
-  /** Each endpoint has the form `http://HOST:PORT`. */
-  readonly endpoints: readonly string[];
-  readonly format: "text" | "json";
-  /** The value of a flag; undefined if the flag is not given. */
-  readonly text: (flag: BenchFlag) => string | undefined;
-  readonly isSet: (flag: BenchFlag) => boolean;
-}
-
 function numberOf(
-  options: BenchOptions,
-  flag: BenchFlag,
-  range: { least: number; most: number; otherwise: number; whole?: boolean },
+  flags: BenchFlags,
+  flag: "clients" | "size" | "keys" | "reads" | "rate" | "duration",
+  range: { least: number; most: number; whole?: boolean },
 ): number {
-  const text = options.text(flag);
-  if (text === undefined) return range.otherwise;
+  const declared: FlagDeclaration = benchFlags[flag];
+  const text = flags[flag] ?? String(declared.default);
   const isWhole = range.whole ?? true;
   const form = isWhole ? /^\d{1,15}$/ : /^\d{1,9}(?:\.\d{1,6})?$/;
   const value = form.test(text) ? Number(text) : Number.NaN;
@@ -102,8 +92,8 @@ function addressOf(endpoint: string): BenchEndpoint {
   return { host, port: port === "" ? (isSecure ? 443 : 80) : Number(port), isSecure };
 }
 
-function prefixOf(options: BenchOptions): string {
-  const prefix = options.text("prefix") ?? "bench-";
+function prefixOf(flags: BenchFlags): string {
+  const prefix = flags.prefix ?? benchFlags.prefix.default;
   const room = keyBytesMax - String(keyCountMax).length;
   if (new TextEncoder().encode(prefix).byteLength > room || prefix.includes("\0")) {
     throw new UsageError(`--prefix must have at most ${room} bytes and no NUL character`);
@@ -111,20 +101,18 @@ function prefixOf(options: BenchOptions): string {
   return prefix;
 }
 
-function loadOptions(options: BenchOptions): LoadOptions {
+function loadOptions(flags: BenchFlags, endpoints: readonly string[]): LoadOptions {
   return {
-    endpoints: options.endpoints.map(addressOf),
-    clients: numberOf(options, "clients", { least: 1, most: clientsMax, otherwise: 64 }),
-    valueBytes: numberOf(options, "size", { least: 0, most: valueBytesMax, otherwise: 100 }),
-    keyCount: numberOf(options, "keys", { least: 1, most: keyCountMax, otherwise: 100_000 }),
-    keyPrefix: prefixOf(options),
-    readPercent: numberOf(options, "reads", { least: 0, most: 100, otherwise: 50 }),
-    isLocal: options.isSet("local"),
+    endpoints: endpoints.map(addressOf),
+    clients: numberOf(flags, "clients", { least: 1, most: clientsMax }),
+    valueBytes: numberOf(flags, "size", { least: 0, most: valueBytesMax }),
+    keyCount: numberOf(flags, "keys", { least: 1, most: keyCountMax }),
+    keyPrefix: prefixOf(flags),
+    readPercent: numberOf(flags, "reads", { least: 0, most: 100 }),
+    isLocal: flags.local === true,
     isFill: false,
     perSecond:
-      options.text("rate") === undefined
-        ? null
-        : numberOf(options, "rate", { least: 1, most: perSecondMax, otherwise: 1 }),
+      flags.rate === undefined ? null : numberOf(flags, "rate", { least: 1, most: perSecondMax }),
     clock: systemClock,
     random: systemRandom,
   };
@@ -172,32 +160,29 @@ async function assertReachable(endpoints: readonly string[]): Promise<void> {
 }
 
 /** Runs the measurement and ends the process. The exit code is 0 if at least one request succeeded. */
-export async function runBench(options: BenchOptions): Promise<void> {
-  const plan = loadOptions(options);
-  const seconds = numberOf(options, "duration", {
-    least: 0.1,
-    most: secondsMax,
-    otherwise: 10,
-    whole: false,
-  });
-  await assertReachable(options.endpoints);
+export async function runBench(flags: BenchFlags): Promise<void> {
+  const endpoints = endpointsOf(flags.endpoints);
+  const mode = parseMode(flags.output);
+  const plan = loadOptions(flags, endpoints);
+  const seconds = numberOf(flags, "duration", { least: 0.1, most: secondsMax, whole: false });
+  await assertReachable(endpoints);
   const interruption = interrupted();
-  if (options.isSet("fill")) {
+  if (flags.fill === true) {
     const fill = new Load({ ...plan, isFill: true, perSecond: null });
     const end = await run<unknown>(fill, "filling,", [fill.filled, interruption]);
-    if (end === "interrupted") return finish(fill, options.format);
+    if (end === "interrupted") return finish(fill, mode);
   }
   const load = new Load(plan);
   const over = load.begun.then(
     () => new Promise<void>((resolve) => setTimeout(resolve, 1000 * seconds)),
   );
   await run<unknown>(load, "measuring,", [over, interruption]);
-  await finish(load, options.format);
+  await finish(load, mode);
 }
 
-async function finish(load: Load, format: BenchOptions["format"]): Promise<void> {
+async function finish(load: Load, mode: Mode): Promise<void> {
   const report = benchReport(load);
-  const text = format === "json" ? JSON.stringify(report) : renderReport(report);
+  const text = mode === "json" ? JSON.stringify(report) : renderReport(report);
   await write(process.stdout, `${text}\n`);
   process.exit(report.count > 0 ? exitCodes.done : exitCodes.unreachable);
 }

@@ -30,12 +30,13 @@ const backupCommand = subcommand({
   group: "data",
   flags: { ...connectionFlags, force: { help: "Replace the file if it exists" } },
   example: "kv backup monday.sqlite",
-  run: ({ words, flags: { endpoints, force } }) =>
-    backup({
-      file: backupName(words),
-      endpoints: endpointsOf(endpoints),
-      replaces: force === true,
-    }).then(report),
+  run: ({ words, flags: { endpoints, force } }) => {
+    settingsOf({});
+    const file = backupName(words);
+    return backup({ file, endpoints: endpointsOf(endpoints), replaces: force === true }).then(
+      report,
+    );
+  },
 });
 
 const restoreCommand = subcommand({
@@ -52,7 +53,7 @@ const restoreCommand = subcommand({
     const options = {
       dataDir: dataDirOf(flags),
       file: backupName(words),
-      plan: new NodeSettings(flags, process.env).value("cluster"),
+      plan: settingsOf(flags).value("cluster"),
       keepsTokens: flags["no-tokens"] !== true,
     };
     return (options.file === standardInputName ? restoreInput : restore)(options).then(report);
@@ -81,15 +82,21 @@ const recoverCommand = subcommand({
   run: ({ flags }) =>
     recover({
       dataDir: dataDirOf(flags),
-      nodeId: survivorOf(new NodeSettings(flags, process.env).given("nodeid")),
+      nodeId: survivorOf(settingsOf(flags).given("nodeid")),
       isForced: flags.force === true,
     }).then(report),
 });
 
 export const operatorCommands = [backupCommand, restoreCommand, checkCommand, recoverCommand];
 
-const dataDirOf = (flags: NodeFlagValues): string =>
-  new NodeSettings(flags, process.env).value("data-dir").text;
+/** Throws a `UsageError` if one of these settings is empty, even if the command does not use it. */
+function settingsOf(flags: NodeFlagValues): NodeSettings {
+  const settings = new NodeSettings(flags, process.env);
+  for (const name of ["data-dir", "cluster", "nodeid"] as const) settings.given(name);
+  return settings;
+}
+
+const dataDirOf = (flags: NodeFlagValues): string => settingsOf(flags).value("data-dir").text;
 
 function backupName([file = ""]: readonly string[]): string {
   if (file === "") throw new UsageError("the name of the backup is empty; name a file");

@@ -26,6 +26,7 @@ import { TransferProgress } from "./progress.ts";
 import { TextSource } from "./text-source.ts";
 import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
+import type { FlagValues } from "../../node/config/flag.ts";
 
 const importFlags = {
   format: {
@@ -58,23 +59,10 @@ export const importCommand = subcommand({
   group: "data",
   flags: { ...importFlags, ...connectionFlags },
   example: "kv import users.csv --key email --prefix user/ --dry-run",
-  run: ({ words: [file], flags }) =>
-    runImport({
-      file,
-      endpoints: endpointsOf(flags.endpoints),
-      text: (flag) => flags[flag]?.toString(),
-      isDry: flags["dry-run"] === true,
-    }),
+  run: ({ words: [file], flags }) => runImport(file, flags, endpointsOf(flags.endpoints)),
 });
 
-export type ImportFlag = keyof typeof importFlags;
-
-export interface ImportOptions {
-  readonly file: string | undefined;
-  readonly endpoints: readonly string[];
-  readonly text: (flag: ImportFlag) => string | undefined;
-  readonly isDry: boolean;
-}
+type ImportFlags = FlagValues<typeof importFlags>;
 
 export interface RecordOptions {
   readonly names: EntryNames;
@@ -131,7 +119,12 @@ function causeOf(error: unknown, ending: InputProblem): unknown {
   return isAtEnd ? new InputProblem(line, ending.message) : error;
 }
 
-export async function runImport({ file, endpoints, text, isDry }: ImportOptions): Promise<never> {
+export async function runImport(
+  file: string | undefined,
+  flags: ImportFlags,
+  endpoints: readonly string[],
+): Promise<never> {
+  const isDry = flags["dry-run"] === true;
   const name = file ?? standardInputName;
   if (name === "") throw new UsageError("the name of the file is empty; name a readable file");
   const isStandard = name === standardInputName;
@@ -140,16 +133,16 @@ export async function runImport({ file, endpoints, text, isDry }: ImportOptions)
   }
   if (!isStandard && isSqlite(name)) {
     const { database: _database, "dry-run": _isDry, ...ofText } = importFlags;
-    const other = (Object.keys(ofText) as ImportFlag[]).find((flag) => text(flag) !== undefined);
+    const other = Object.keys(ofText).find((flag) => flag in flags);
     if (other !== undefined) throw new UsageError(`--${other} is for text files, not for SQLite`);
-    return runDenoImport({ file: name, endpoints, database: text("database") ?? "", isDry });
+    return runDenoImport({ file: name, endpoints, database: flags.database ?? "", isDry });
   }
   const shown = isStandard ? "standard input" : name;
-  if (text("database") !== undefined) {
+  if (flags.database !== undefined) {
     throw new UsageError(`--database is for files of Deno KV, and ${shown} is not one`);
   }
-  const options = recordOptions(text, name);
-  const source = new TextSource(bytesOf(name), encodingOf(text));
+  const options = recordOptions(flags, name);
+  const source = new TextSource(bytesOf(name), encodingOf(flags));
   const store = isDry ? null : await patientStore(endpoints);
   const writer =
     store === null ? new Printer() : new JobWriter(store, new BatchWriter(store), Date.now);
@@ -204,29 +197,27 @@ async function* bytesOf(name: string): AsyncGenerator<Uint8Array> {
   yield* name === standardInputName ? process.stdin : createReadStream(name);
 }
 
-function recordOptions(text: ImportOptions["text"], name: string): RecordOptions {
-  const format = text("format") ?? formatOf(name);
+function recordOptions(flags: ImportFlags, name: string): RecordOptions {
+  const format = flags.format ?? formatOf(name);
   if (format !== undefined && !["json", "csv", "plain-json"].includes(format)) {
     throw new UsageError(
       `--format "${format}" is not json or csv, or plain-json; dumps of other stores are json`,
     );
   }
-  const separator = text("separator")?.replace(/^(?:tab|\\t)$/, "\t");
+  const separator = flags.separator?.replace(/^(?:tab|\\t)$/, "\t");
   if (separator?.length === 0) throw new UsageError("--separator is empty; use a character or tab");
-  const fromLine = text("from-line") ?? "1";
+  const fromLine = flags["from-line"] ?? "1";
   if (!/^[1-9]\d{0,14}$/.test(fromLine)) {
     throw new UsageError(`--from-line ${fromLine} is not a line number; the first line is 1`);
   }
   return {
     names: {
-      key: text("key"),
-      value: text("value"),
-      prefix: text("prefix") ?? "",
+      key: flags.key,
+      value: flags.value,
+      prefix: flags.prefix ?? "",
     },
     ...{ format, separator, fromLine: Number(fromLine) },
-    columns: text("columns")
-      ?.split(",")
-      .map((column) => column.trim()),
+    columns: flags.columns?.split(",").map((column) => column.trim()),
     note: (what) => printStderr(`kv: ${what}`),
   };
 }
@@ -237,8 +228,8 @@ function formatOf(name: string): string | undefined {
   return /\.(?:csv|tsv)$/i.test(name) ? "csv" : undefined;
 }
 
-function encodingOf(text: ImportOptions["text"]): string | undefined {
-  const encoding = text("encoding");
+function encodingOf(flags: ImportFlags): string | undefined {
+  const encoding = flags.encoding;
   try {
     return encoding === undefined ? undefined : new TextDecoder(encoding).encoding;
   } catch {

@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type BenchFlag, runBench } from "../../cmd/bench/bench.ts";
+import { runBench } from "../../cmd/bench/bench.ts";
 import { Load, type LoadOptions } from "../../cmd/bench/load.ts";
 import { benchReport, renderReport } from "../../cmd/bench/report.ts";
 import { UsageError } from "../../node/process/exit.ts";
@@ -260,7 +260,7 @@ test("a stopped load counts nothing more", async () => {
 });
 
 test("a measurement that cannot be is refused before a request is sent", async () => {
-  const wrong: [flag: BenchFlag, value: string][] = [
+  const wrong: [flag: string, value: string][] = [
     ["clients", "1.5"],
     ["clients", "20000"],
     ["size", "1048577"],
@@ -272,9 +272,7 @@ test("a measurement that cannot be is refused before a request is sent", async (
     ["prefix", "x".repeat(2_048)],
   ];
   for (const [flag, value] of wrong) {
-    const text = (name: BenchFlag): string | undefined => (name === flag ? value : undefined);
-    const options = { endpoints: ["http://127.0.0.1:1"], format: "text", text } as const;
-    const error: unknown = await runBench({ ...options, isSet: () => false }).catch(
+    const error: unknown = await runBench({ endpoints: "127.0.0.1:1", [flag]: value }).catch(
       (reason: unknown) => reason,
     );
     assert.instance(error, UsageError);

@@ -300,9 +300,9 @@ test("each batch is one transaction, and a refused one counts none of its keys",
 });
 
 test("a text file is not imported into the ordinary keys if a database is named", async () => {
-  const text = (flag: string): string | undefined => (flag === "database" ? "shop" : undefined);
-  const options = { file: "package.json", endpoints: [], text, isDry: false };
-  const error: unknown = await runImport(options).catch((reason: unknown) => reason);
+  const error: unknown = await runImport("package.json", { database: "shop" }, []).catch(
+    (reason: unknown) => reason,
+  );
   assert.instance(error, UsageError);
   assert.match((error as Error).message, "--database is for files of Deno KV, and package.json is");
 });
