@@ -6,6 +6,7 @@ import { UsageError } from "../../node/process/exit.ts";
 import { parseEndpoints } from "../../node/config/endpoints.ts";
 import { nodeConfig, type NodeConfig } from "../../node/config/node-config.ts";
 import type { NodeFlagValues } from "../../node/config/node-flags.ts";
+import { setupOf } from "../../node/flags.ts";
 
 function config(flags: NodeFlagValues, environment: Record<string, string> = {}): NodeConfig {
   return nodeConfig({ nodeid: "1", ...flags }, environment);
@@ -184,6 +185,19 @@ test("HTTPS needs a certificate and its key", () => {
   assertRefused(() => config({ "tls-cert": "c" }), "--tls-cert needs --tls-key");
   assertRefused(() => config({ "tls-key": "k" }), "--tls-key needs --tls-cert");
   assertRefused(() => config({ "plain-http": "127.0.0.1:1" }), "--plain-http needs --tls-cert");
+});
+
+test("a switch is on by its flag, its variable or its option, and otherwise off", () => {
+  const states = ({ bootstrap, isOpen, prompt }: NodeConfig) => [bootstrap, isOpen, !prompt];
+  assert.equal(states(config({})), [false, false, false]);
+  assert.equal(states(config({ bootstrap: true }, { KV_BOOTSTRAP: "0" })), [true, false, false]);
+  assert.equal(states(config({}, { KV_OPEN: "yes", KV_NO_REPL: "" })), [false, true, false]);
+  assert.equal(states(config({ "no-repl": true })), [false, false, true]);
+  assert.throws(() => config({ open: true }, { KV_OPEN: "on" }), /KV_OPEN=on is not 1 or 0/);
+  assert.equal(states(setupOf({ id: 1, open: true }).config()), [false, true, true]);
+  for (const open of [false, undefined, null, 0]) {
+    assert.is(setupOf({ id: 1, open } as never).config().isOpen, false, String(open));
+  }
 });
 
 test.run();
