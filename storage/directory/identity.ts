@@ -6,7 +6,7 @@
 import { crc32 } from "node:zlib";
 import { configuration, decodeMembers, type Member } from "../../server/raft/configuration.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
-import { readFully, writeFully, type Disk } from "../disk/disk.ts";
+import { readSmallFile, replaceFile, type Disk } from "../disk/disk.ts";
 import type { Owner } from "../disk/owner.ts";
 
 export interface Identity {
@@ -54,11 +54,8 @@ const bytesMax = 1 << 20;
 
 export function readIdentity(disk: Disk, directory: string): ReadIdentity {
   const path = `${directory}/${fileName}`;
-  if (!disk.exists(path)) return { kind: "none" };
-  const file = disk.open(path, "read");
-  const bytes = Buffer.alloc(Math.min(file.size(), bytesMax));
-  readFully(file, 0, bytes);
-  file.close();
+  const bytes = readSmallFile(disk, path, bytesMax);
+  if (bytes === null) return { kind: "none" };
   const identity = decodeIdentity(bytes);
   if (identity) return { kind: "found", identity };
   return { kind: "damaged", path, detail: "it does not match its checksum" };
@@ -67,13 +64,7 @@ export function readIdentity(disk: Disk, directory: string): ReadIdentity {
 /** Replaces the whole file. Durable when this returns. */
 export function writeIdentity(disk: Disk, directory: string, identity: Identity): void {
   const path = `${directory}/${fileName}`;
-  const temporary = `${path}.new`;
-  if (disk.exists(temporary)) disk.remove(temporary);
-  const file = disk.open(temporary, "create");
-  writeFully(file, 0, encodeIdentity(identity));
-  file.sync();
-  file.close();
-  disk.rename(temporary, path);
+  replaceFile(disk, { path, temporary: `${path}.new` }, encodeIdentity(identity));
   disk.syncDirectory(directory);
 }
 

@@ -10,7 +10,7 @@ import {
   encodeConfiguration,
   type Configuration,
 } from "../../server/raft/configuration.ts";
-import { isFullDisk, readFully, writeFully, type Disk } from "../disk/disk.ts";
+import { isFullDisk, readSmallFile, replaceFile, type Disk } from "../disk/disk.ts";
 
 const bytesMax = 1 << 16;
 
@@ -49,21 +49,12 @@ export class MemberNote {
     // Compares the whole configuration, because a recovered cluster starts again with revision 1.
     const bytes = encode(committed);
     if (this.#noted && Buffer.compare(bytes, encode(this.#noted)) === 0) return;
-    const path = `${this.#path}-new`;
-    if (this.#disk.exists(path)) this.#disk.remove(path);
     try {
-      const file = this.#disk.open(path, "create");
-      try {
-        writeFully(file, 0, bytes);
-        file.sync();
-      } finally {
-        file.close();
-      }
+      replaceFile(this.#disk, { path: this.#path }, bytes);
     } catch (error) {
       if (isFullDisk(error)) return;
       throw error;
     }
-    this.#disk.rename(path, this.#path);
     this.#disk.syncDirectory(this.#directory);
     this.#noted = committed;
   }
@@ -73,11 +64,8 @@ export class MemberNote {
   }
 
   #read(): Configuration | null {
-    if (!this.#disk.exists(this.#path)) return null;
-    const file = this.#disk.open(this.#path, "read");
-    const bytes = Buffer.alloc(Math.min(file.size(), bytesMax));
-    readFully(file, 0, bytes);
-    file.close();
+    const bytes = readSmallFile(this.#disk, this.#path, bytesMax);
+    if (bytes === null) return null;
     const [text = "", checksum] = bytes.toString().split("\n");
     if (text === "" || checksum !== String(crc32(text))) return null;
     return decodeConfiguration(Buffer.from(text));

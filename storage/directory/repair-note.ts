@@ -5,7 +5,7 @@
  */
 
 import type { Repairs, RepairStore } from "../../server/ports.ts";
-import { isFullDisk, readFully, writeFully, type Disk } from "../disk/disk.ts";
+import { isFullDisk, readSmallFile, replaceFile, type Disk } from "../disk/disk.ts";
 import { deleteSetAside } from "./set-aside.ts";
 
 const bytesMax = 1 << 16;
@@ -42,17 +42,7 @@ export class RepairNote implements RepairStore {
   ensure(part: keyof Repairs, detail: string): void {
     if (this.#current[part] !== null) return;
     const next = { ...this.#current, [part]: detail };
-    const path = `${this.#path}-new`;
-    // A crash or a full disk may have left a part of the file.
-    if (this.#disk.exists(path)) this.#disk.remove(path);
-    const file = this.#disk.open(path, "create");
-    try {
-      writeFully(file, 0, Buffer.from(JSON.stringify(next)));
-      file.sync();
-    } finally {
-      file.close();
-    }
-    this.#disk.rename(path, this.#path);
+    replaceFile(this.#disk, { path: this.#path }, Buffer.from(JSON.stringify(next)));
     this.#disk.syncDirectory(this.#directory);
     this.#current = next;
   }
@@ -70,11 +60,8 @@ export class RepairNote implements RepairStore {
   }
 
   #read(): Repairs {
-    if (!this.#disk.exists(this.#path)) return { log: null, state: null };
-    const file = this.#disk.open(this.#path, "read");
-    const bytes = Buffer.alloc(Math.min(file.size(), bytesMax));
-    readFully(file, 0, bytes);
-    file.close();
+    const bytes = readSmallFile(this.#disk, this.#path, bytesMax);
+    if (bytes === null) return { log: null, state: null };
     return (
       decode(bytes.toString()) ?? {
         log: "the file that describes the damage cannot be read",

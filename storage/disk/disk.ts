@@ -125,3 +125,31 @@ export function readFully(file: DiskFile, offset: number, target: Uint8Array): n
   }
   return done;
 }
+
+/** Reads a file, up to `bytesMax`. Null if it does not exist. */
+export function readSmallFile(disk: Disk, path: string, bytesMax: number): Buffer | null {
+  if (!disk.exists(path)) return null;
+  const file = disk.open(path, "read");
+  const bytes = Buffer.alloc(Math.min(file.size(), bytesMax));
+  readFully(file, 0, bytes);
+  file.close();
+  return bytes;
+}
+
+/** Replaces a file, so that a crash leaves the old content or the new one. The caller syncs the directory. */
+export function replaceFile(
+  disk: Disk,
+  { path, temporary = `${path}-new` }: { readonly path: string; readonly temporary?: string },
+  bytes: Uint8Array,
+): void {
+  // A crash or a full disk may have left a part of the file.
+  if (disk.exists(temporary)) disk.remove(temporary);
+  const file = disk.open(temporary, "create");
+  try {
+    writeFully(file, 0, bytes);
+    file.sync();
+  } finally {
+    file.close();
+  }
+  disk.rename(temporary, path);
+}

@@ -17,6 +17,11 @@ export function removeLarge(path: string): void {
   replaceLarge(path, () => rmSync(path, { force: true }));
 }
 
+/** Removes an SQLite database, and the files that SQLite keeps beside it. */
+export function removeDatabase(path: string): void {
+  for (const end of ["", "-journal", "-wal", "-shm"]) removeLarge(path + end);
+}
+
 /**
  * Runs `replace`, which removes or replaces the file at `path`. Then frees the old file's space in the
  * background.

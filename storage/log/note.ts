@@ -4,7 +4,7 @@
  */
 
 import { crc32 } from "node:zlib";
-import { readFully, writeFully, type Disk } from "../disk/disk.ts";
+import { readSmallFile, writeFully, type Disk } from "../disk/disk.ts";
 import { readUint64, writeUint64 } from "./record.ts";
 
 /** Starts with the name, because some simple byte patterns are equal to their own checksum. */
@@ -37,15 +37,11 @@ export function readNote(
   name: string,
   count: number,
 ): number[] | null {
-  const path = `${directory}/${name}`;
-  if (!disk.exists(path)) return null;
-  const file = disk.open(path, "read");
-  const bytes = Buffer.alloc(8 * count + 4);
-  const length = readFully(file, 0, bytes);
-  file.close();
+  const length = 8 * count + 4;
+  const bytes = readSmallFile(disk, `${directory}/${name}`, length);
   // An incomplete note was never durable, so the change has not begun.
   const isWhole =
-    length === bytes.byteLength && bytes.readUInt32LE(8 * count) === checksumOf(name, bytes);
+    bytes?.byteLength === length && bytes.readUInt32LE(8 * count) === checksumOf(name, bytes);
   return isWhole ? Array.from({ length: count }, (_, i) => readUint64(bytes, 8 * i)) : null;
 }
 

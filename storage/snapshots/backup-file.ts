@@ -14,16 +14,22 @@ import type {
   StateDigest,
   StateView,
 } from "../../server/state/keys/port.ts";
-import { removeLarge, WriteBack } from "../disk/large-file.ts";
+import { removeDatabase, WriteBack } from "../disk/large-file.ts";
 import {
-  SqliteError,
+  isFullDatabase,
   type SqliteDatabase,
   type SqliteDriver,
   type SqliteStatement,
 } from "../sqlite/port.ts";
 import { sizeOf } from "../state/state-replacement.ts";
 import { rowBatches, verifyRows } from "../tables/row-check.ts";
-import { isTruncated, StateDamaged, stateTables, stateTablesSql } from "../tables/schema.ts";
+import {
+  asDamage,
+  isTruncated,
+  StateDamaged,
+  stateTables,
+  stateTablesSql,
+} from "../tables/schema.ts";
 
 /** Increase this number if the meaning of the tables changes. */
 const format = 3;
@@ -48,12 +54,6 @@ export interface BackupHead {
   readonly digest: StateDigest;
 }
 
-function removeFiles(path: string): void {
-  for (const end of ["", "-journal", "-wal", "-shm"]) removeLarge(path + end);
-}
-
-const isFull = (error: unknown): boolean => error instanceof SqliteError && error.isFull;
-
 /**
  * Writes a backup from a view of the state, in small steps. Nothing is synced. If the node crashes, the
  * next start deletes the incomplete file.
@@ -71,7 +71,7 @@ export class BackupWriter {
     const { driver, path, view, head } = options;
     this.#path = path;
     this.#view = view;
-    removeFiles(path);
+    removeDatabase(path);
     this.#database = driver.open(path);
     const database = this.#database;
     database.exec("PRAGMA locking_mode = EXCLUSIVE");
@@ -102,7 +102,7 @@ export class BackupWriter {
       this.#add(batch);
       return "more";
     } catch (error) {
-      if (!isFull(error)) throw error;
+      if (!isFullDatabase(error)) throw error;
       return this.#end("full");
     }
   }
@@ -135,7 +135,7 @@ export class BackupWriter {
 
   #end<Why extends "full" | "lost">(why: Why): Why {
     this.#finish();
-    removeFiles(this.#path);
+    removeDatabase(this.#path);
     return why;
   }
 }
@@ -242,9 +242,4 @@ function readHead(path: string, database: SqliteDatabase): BackupHead {
       bookHash: text("bookHash"),
     },
   };
-}
-
-function asDamage(path: string, error: unknown): unknown {
-  if (!(error instanceof SqliteError) || !error.isDamage) return error;
-  return new StateDamaged(path, error.detail);
 }

@@ -4,7 +4,7 @@ import type { BackupMaking, BackupStore } from "../../server/ports.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { StateMachine } from "../../server/state/keys/port.ts";
 import { readFully, type Disk, type DiskFile } from "../disk/disk.ts";
-import { SqliteError, type SqliteDriver } from "../sqlite/port.ts";
+import { isFullDatabase, type SqliteDriver } from "../sqlite/port.ts";
 import { BackupWriter } from "./backup-file.ts";
 
 export interface BackupFilesOptions {
@@ -46,7 +46,7 @@ export class BackupFiles implements BackupStore {
       });
     } catch (error) {
       view.close();
-      if (error instanceof SqliteError && error.isFull) return "full";
+      if (isFullDatabase(error)) return "full";
       throw error;
     }
   }

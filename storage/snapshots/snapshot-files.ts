@@ -25,7 +25,7 @@ import type { Index } from "../../server/raft/entry.ts";
 import type { StateMachine, StateRecovery, StateView } from "../../server/state/keys/port.ts";
 import { DiskError, readFully, writeFully, type Disk, type DiskFile } from "../disk/disk.ts";
 import type { LogBase } from "../log/reset.ts";
-import { SqliteError } from "../sqlite/port.ts";
+import { isFullDatabase } from "../sqlite/port.ts";
 import { ArrivingBytes, FileSource } from "./chunk-file.ts";
 import type { SnapshotHead } from "./format.ts";
 import { SnapshotReader } from "./reader.ts";
@@ -71,7 +71,7 @@ const chunksPerCheck = 4;
 
 const isFull = (error: unknown): boolean =>
   (error instanceof DiskError && error.code === "ENOSPC" && error.operation !== "fdatasync") ||
-  (error instanceof SqliteError && error.isFull);
+  isFullDatabase(error);
 
 export class SnapshotFiles implements SnapshotStore {
   readonly #options: SnapshotFilesOptions;

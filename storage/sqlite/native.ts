@@ -1,7 +1,4 @@
-/**
- * The common part of the drivers. `better-sqlite3` and `node:sqlite` have the same methods, and the statements of
- * `bun:sqlite` too.
- */
+/** The common part of the drivers. `better-sqlite3`, `node:sqlite` and `bun:sqlite` have nearly the same methods. */
 
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -20,6 +17,8 @@ interface NativeStatement {
   run(...values: SqliteValue[]): unknown;
   get(...values: SqliteValue[]): unknown;
   all(...values: SqliteValue[]): unknown[];
+  /** Without it, the module finalizes the statement when the garbage collector frees it. */
+  finalize?(): void;
 }
 
 interface NativeDatabase {
@@ -30,18 +29,14 @@ interface NativeDatabase {
   close(): unknown;
 }
 
-/** The errors and rows of a module, converted to those of `port.ts`. */
-interface Conversions {
+/** The differences between the modules. */
+export interface NativeModule {
+  readonly name: string;
+  open(path: string): NativeDatabase;
   /** Converts an error of the module to `SqliteError`. Other errors are returned unchanged. */
   failure(path: string, error: unknown): unknown;
   /** Checks a row of the module, which may be changed. */
   row(path: string, row: Record<string, SqliteValue>): SqliteRow;
-}
-
-/** The differences between `better-sqlite3` and `node:sqlite`. */
-export interface NativeModule extends Conversions {
-  readonly name: string;
-  open(path: string): NativeDatabase;
 }
 
 export const driverOf = (module: NativeModule): SqliteDriver => ({
@@ -54,6 +49,8 @@ class OpenDatabase implements SqliteDatabase {
   readonly #module: NativeModule;
   readonly #database: NativeDatabase;
   readonly #release: () => void;
+  /** Statements that keep the connection and its locks until they are finalized. */
+  readonly #unfinalized = new Set<NativeStatement>();
 
   constructor(path: string, module: NativeModule) {
     this.path = path;
@@ -80,27 +77,40 @@ class OpenDatabase implements SqliteDatabase {
 
   prepare(sql: string): SqliteStatement {
     try {
-      return new PreparedStatement(this.path, this.#module, this.#database.prepare(sql));
+      const statement = this.#database.prepare(sql);
+      if (statement.finalize !== undefined) this.#unfinalized.add(statement);
+      const release = (): void => this.#finalize(statement);
+      return new PreparedStatement(statement, { path: this.path, module: this.#module, release });
     } catch (error) {
       throw this.#module.failure(this.path, error);
     }
   }
 
+  #finalize(statement: NativeStatement): void {
+    if (this.#unfinalized.delete(statement)) statement.finalize?.();
+  }
+
   close(): void {
+    for (const statement of this.#unfinalized) this.#finalize(statement);
     if (this.#database.isOpen !== false) this.#database.close();
     this.#release();
   }
 }
 
-export class PreparedStatement implements SqliteStatement {
+class PreparedStatement implements SqliteStatement {
   readonly #path: string;
-  readonly #module: Conversions;
+  readonly #module: NativeModule;
   readonly #statement: NativeStatement;
+  readonly release: () => void;
 
-  constructor(path: string, module: Conversions, statement: NativeStatement) {
-    this.#path = path;
-    this.#module = module;
+  constructor(
+    statement: NativeStatement,
+    owner: { path: string; module: NativeModule; release: () => void },
+  ) {
+    this.#path = owner.path;
+    this.#module = owner.module;
     this.#statement = statement;
+    this.release = owner.release;
   }
 
   run(...values: SqliteValue[]): SqliteChanges {
@@ -130,7 +140,4 @@ export class PreparedStatement implements SqliteStatement {
       throw this.#module.failure(this.#path, error);
     }
   }
-
-  /** The modules finalize statements when the garbage collector frees them. */
-  release(): void {}
 }

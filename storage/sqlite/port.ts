@@ -60,6 +60,9 @@ export class SqliteError extends Error {
   }
 }
 
+export const isFullDatabase = (error: unknown): error is SqliteError =>
+  error instanceof SqliteError && error.isFull;
+
 /** Result of an INSERT, UPDATE or DELETE. */
 export interface SqliteChanges {
   /** Number of changed rows. Rows that triggers changed may be included or not. */

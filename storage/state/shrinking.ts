@@ -7,7 +7,7 @@
  */
 
 import { must } from "../../server/raft/assert.ts";
-import { SqliteError, type SqliteDatabase, type SqliteStatement } from "../sqlite/port.ts";
+import { isFullDatabase, type SqliteDatabase, type SqliteStatement } from "../sqlite/port.ts";
 import { pageBytes } from "../tables/schema.ts";
 
 /**
@@ -54,7 +54,7 @@ export class StateShrinking {
     try {
       this.#database.exec(`PRAGMA main.incremental_vacuum(${pages})`);
     } catch (error) {
-      if (!(error instanceof SqliteError && error.isFull)) throw error;
+      if (!isFullDatabase(error)) throw error;
       return 0;
     }
     return pageBytes * (before - this.freePages);

@@ -11,7 +11,7 @@ import type { CommandResult } from "../../server/state/commands/command.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import { index, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import type { StateView } from "../../server/state/keys/port.ts";
-import { SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
+import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { damageInRow } from "../tables/row-check.ts";
 import {
   asDamage,
@@ -159,7 +159,7 @@ export class StateDatabase {
       this.#statements.commit.run();
     } catch (error) {
       this.#endTransaction();
-      if (isFull(error)) return "full";
+      if (isFullDatabase(error)) return "full";
       this.#rollBack();
       throw asDamage(this.path, error);
     }
@@ -226,7 +226,7 @@ export class StateDatabase {
       this.#statements.commit.run();
     } catch (error) {
       this.#endTransaction();
-      if (isFull(error)) return "full";
+      if (isFullDatabase(error)) return "full";
       throw asDamage(this.path, error);
     } finally {
       this.#database.exec("PRAGMA main.synchronous = NORMAL");
@@ -249,7 +249,7 @@ export class StateDatabase {
       this.#checkpoint.run();
     } catch (error) {
       // Everything that could not be copied is still in the write-ahead log.
-      if (isFull(error)) return this.#checkpointIndex ?? index(0);
+      if (isFullDatabase(error)) return this.#checkpointIndex ?? index(0);
       throw asDamage(this.path, error);
     }
     return this.#checkpointDone();
@@ -262,7 +262,7 @@ export class StateDatabase {
       const isUrgent = this.current.appliedBytes > patientBytesMax;
       if (this.#checkpoint.step(keepsFile, isUrgent) === "more") return "more";
     } catch (error) {
-      if (isFull(error)) return "full";
+      if (isFullDatabase(error)) return "full";
       throw asDamage(this.path, error);
     }
     return this.#checkpointDone();
@@ -347,5 +347,3 @@ export class StateDatabase {
     }
   }
 }
-
-const isFull = (error: unknown): boolean => error instanceof SqliteError && error.isFull;

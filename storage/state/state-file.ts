@@ -2,7 +2,7 @@
 
 import { existsSync, rmSync } from "node:fs";
 import { foreignDetail, type Owner, type Ownership } from "../disk/owner.ts";
-import { SqliteError, type SqliteDatabase, type SqliteDriver } from "../sqlite/port.ts";
+import { isFullDatabase, type SqliteDatabase, type SqliteDriver } from "../sqlite/port.ts";
 import {
   isTruncated,
   openSchema,
@@ -63,7 +63,7 @@ function adopt(database: SqliteDatabase, owner: Owner): boolean {
     saveOwner(database, owner);
     return true;
   } catch (error) {
-    if (!(error instanceof SqliteError && error.isFull)) throw error;
+    if (!isFullDatabase(error)) throw error;
     return false;
   } finally {
     database.exec("PRAGMA main.synchronous = NORMAL");

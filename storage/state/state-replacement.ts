@@ -10,7 +10,7 @@ import { assert } from "../../server/raft/assert.ts";
 import type { RowBatch, StateRecovery } from "../../server/state/keys/port.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
-import { removeLarge, WriteBack } from "../disk/large-file.ts";
+import { removeDatabase, WriteBack } from "../disk/large-file.ts";
 import {
   SqliteError,
   type SqliteDatabase,
@@ -41,9 +41,7 @@ export interface StateRecoveryOptions {
 export const incomingPath = (path: string): string => `${path}-incoming`;
 
 export function removeIncoming(path: string): void {
-  for (const end of ["", "-journal", "-wal", "-shm"]) {
-    removeLarge(incomingPath(path) + end);
-  }
+  removeDatabase(incomingPath(path));
 }
 
 export class SqliteStateRecovery implements StateRecovery {

@@ -318,8 +318,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: "the name of the note about damage is not synced",
     file: "storage/directory/repair-note.ts",
-    find: "    this.#disk.rename(path, this.#path);\n    this.#disk.syncDirectory(this.#directory);\n",
-    replace: "    this.#disk.rename(path, this.#path);\n",
+    find: "    this.#disk.syncDirectory(this.#directory);\n    this.#current = next;\n",
+    replace: "    this.#current = next;\n",
   },
   {
     name: "a log that ends before what was synced is whole",
