@@ -1,5 +1,6 @@
 /** The HTTP side of a node: opens the port, answers requests through the store, and measures them. */
 
+import type { Reach } from "../server/api/operations/operation.ts";
 import { formatAddress } from "../server/socket/address.ts";
 import { Audit } from "../server/api/access/audit.ts";
 import { masterTokenOf } from "../server/api/access/token-text.ts";
@@ -28,10 +29,11 @@ import {
   bodyBytesMax,
   createApp,
   createDirect,
+  routes,
   type DirectHandler,
   type HttpApp,
-  type HttpOptions,
 } from "../server/app/app.ts";
+import type { HttpOptions } from "../server/api/operations/http-options.ts";
 import { RequestCounts } from "../server/api/metrics/request-counts.ts";
 import { withCorsHeaders } from "../server/api/access/web-guard.ts";
 import { addressOf } from "./config/flag-parsers.ts";
@@ -100,7 +102,7 @@ export class HttpService {
   readonly #options: HttpServiceOptions;
   /** Decides what each request can reach. */
   readonly gate: Gate;
-  readonly #requests = new RequestCounts();
+  readonly #requests = new RequestCounts(routes);
   readonly #admission: Admission;
   /** Null without HTTPS. */
   readonly certificates: CertificateFiles | null;
@@ -217,6 +219,11 @@ export class HttpService {
       this.#own = { app: createApp(options), direct: createDirect(options) };
     }
     return this.#own;
+  }
+
+  /** What the prompt of the node can reach: everything. */
+  get reach(): Reach {
+    return { port: this.#port, node: this.#routeOptions() };
   }
 
   /** Null before the port is open. */

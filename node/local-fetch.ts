@@ -36,8 +36,6 @@ export const localFetch =
     return signal ? unlessAborted(Promise.resolve(answer), signal) : answer;
   };
 
-const unknown: Requester = { disconnectSignal: () => never };
-
 export class LocalRequests implements DirectPort {
   readonly #handler: () => DirectHandler;
 
@@ -48,8 +46,22 @@ export class LocalRequests implements DirectPort {
 
   ask(_origin: string, { method, path, headers, body }: PlainRequest): Exchange | null {
     const head = { method, target: path, headers: new LocalHeaders(headers) };
-    const answer = this.#handler()(head, bytesOfBody(body), unknown);
-    return answer === null ? null : new LocalExchange(answer);
+    const requester = new LocalRequester();
+    const answer = this.#handler()(head, bytesOfBody(body), requester);
+    return answer === null ? null : new LocalExchange(answer, requester);
+  }
+}
+
+/** Only requests that wait ask for the signal, so it is made on demand. */
+class LocalRequester implements Requester {
+  #gone: AbortController | null = null;
+
+  disconnectSignal(): AbortSignal {
+    return (this.#gone ??= new AbortController()).signal;
+  }
+
+  disconnect(): void {
+    (this.#gone ??= new AbortController()).abort();
   }
 }
 
@@ -69,7 +81,7 @@ class LocalHeaders {
   }
 }
 
-/** A request that the node has taken. A node answers each request within a few seconds. */
+/** A request that the node has taken. */
 class LocalExchange implements Exchange {
   readonly url = localOrigin;
   readonly ended: Promise<Reply | Silence>;
@@ -77,12 +89,16 @@ class LocalExchange implements Exchange {
   readonly mayBeStale = false;
   readonly #given = Promise.withResolvers<Silence>();
 
-  constructor(answer: HttpAnswer | Promise<HttpAnswer>) {
+  readonly #requester: LocalRequester;
+
+  constructor(answer: HttpAnswer | Promise<HttpAnswer>, requester: LocalRequester) {
+    this.#requester = requester;
     const reply = async (): Promise<Reply> => replyOf(await answer);
     this.ended = Promise.race([reply(), this.#given.promise]);
   }
 
   giveUp(): void {
+    this.#requester.disconnect();
     this.#given.resolve(silenceOf(new Error("the client has ended the request"), true, true));
   }
 }

@@ -130,23 +130,26 @@ export class NodeServer {
       secretsChanged: () => this.#http.gate.secretsChanged(),
       asksForTokens: () => !this.#http.gate.isOpen,
     });
-    this.#store = new PromptStore({
-      self: config.nodeId,
-      version,
-      limits: config.limits,
-      otherLimits: {
-        ...shownHttp1Limits(limits),
-        ...admissionLimits,
-        ...programLimits,
+    this.#store = new PromptStore(
+      {
+        self: config.nodeId,
+        version,
+        limits: config.limits,
+        otherLimits: {
+          ...shownHttp1Limits(limits),
+          ...admissionLimits,
+          ...programLimits,
+        },
+        clock,
+        plan: config.plan,
+        identityOf: (peer) => this.#peers.transport.identityOf(peer),
+        failed: (error) => this.#keeper.failed(error),
+        onBug: bugs.report,
+        random: systemRandom,
+        standbyFailure: () => this.#following.failure,
       },
-      clock,
-      plan: config.plan,
-      identityOf: (peer) => this.#peers.transport.identityOf(peer),
-      failed: (error) => this.#keeper.failed(error),
-      onBug: bugs.report,
-      random: systemRandom,
-      standbyFailure: () => this.#following.failure,
-    });
+      () => this.#http.reach,
+    );
     this.#offer = new Offer({
       clock,
       running: () => this.#keeper.offered,

@@ -1,6 +1,6 @@
 /** Executes the lines of one terminal or pipe. A transaction may have several lines, other commands one. */
 
-import type { JobStore } from "../server/store/jobs.ts";
+import type { CommandStore } from "../server/store/command-store.ts";
 import { executeLine, refusedLine, type ExecutedLine } from "./execute/execute.ts";
 import { defaultSettings, type ExecuteOptions } from "./execute/options.ts";
 import { endOfJson } from "./parse/transaction-line.ts";
@@ -9,14 +9,14 @@ import { lineBytesMax, type Problem } from "./parse/words.ts";
 const noOutput: ExecutedLine = { text: null, exit: false };
 
 export class LineExecutor {
-  readonly #store: JobStore;
+  readonly #store: CommandStore;
   readonly #monotonicMs: (() => number) | undefined;
   readonly #settings = defaultSettings();
   /** The lines of an incomplete transaction; null if there is none. */
   #open: string | null = null;
 
   /** `monotonicMs` is the clock for `.timing`. */
-  constructor(store: JobStore, monotonicMs?: () => number) {
+  constructor(store: CommandStore, monotonicMs?: () => number) {
     this.#store = store;
     this.#monotonicMs = monotonicMs;
   }

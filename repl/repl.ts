@@ -13,7 +13,7 @@
  */
 
 import { lineTooLong, type Problem } from "./parse/words.ts";
-import type { JobStore } from "../server/store/jobs.ts";
+import type { CommandStore } from "../server/store/command-store.ts";
 import type { Failure } from "../server/store/failure.ts";
 import type { ExecutedLine } from "./execute/execute.ts";
 import { completer } from "./terminal/completion.ts";
@@ -28,7 +28,7 @@ import { TextInput } from "./parse/text-input.ts";
 export const waitingLinesMax = 1_000;
 
 export interface RunTerminalOptions {
-  readonly store: JobStore;
+  readonly store: CommandStore;
   /** Returns the text before the line, such as `nodePrompt(…)`. It is called for each redraw. */
   readonly prompt: () => string;
   readonly input: TerminalInput;
@@ -163,7 +163,7 @@ export interface PipeOutput extends Drainable {
 }
 
 export interface RunPipeOptions {
-  readonly store: JobStore;
+  readonly store: CommandStore;
   /** For example `process.stdin`. */
   readonly input: AsyncIterable<Uint8Array>;
   readonly output: PipeOutput;

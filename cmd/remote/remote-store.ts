@@ -28,7 +28,7 @@ import { pathOfKey } from "../../server/store/format/key-path.ts";
 import { resultOfJson, transactionJson } from "../../server/store/format/transaction-json.ts";
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../../server/store/cluster.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import type { JobAccess, JobStore } from "../../server/store/jobs.ts";
+import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type { SeriesPort } from "../../server/store/series.ts";
 import type { SessionPort } from "../../server/store/sessions.ts";
 import type {
@@ -65,7 +65,8 @@ import {
 } from "../../node/outbound/answers.ts";
 import { directClient } from "./direct-client.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
-import { RemoteJobs } from "./remote-jobs.ts";
+import { takeRemoteJob } from "./remote-jobs.ts";
+import type { Taking } from "../../server/store/jobs.ts";
 import { RemoteSessions } from "./remote-sessions.ts";
 import { RemoteSeries } from "./remote-series.ts";
 import { RemoteTokens } from "./remote-tokens.ts";
@@ -80,11 +81,10 @@ export interface RemoteOptions {
   readonly eachNodeOnce?: boolean;
 }
 
-export class RemoteStore implements JobStore {
+export class RemoteStore implements CommandStore {
   readonly sessions: SessionPort;
   readonly tokens: TokenPort;
   readonly series: SeriesPort;
-  readonly jobs: JobAccess;
   readonly #kv: Client;
   readonly #transport = new HttpTransport();
 
@@ -101,13 +101,27 @@ export class RemoteStore implements JobStore {
     this.#kv = directClient(endpoints, options, this.#transport);
     this.sessions = new RemoteSessions(this.#kv);
     this.tokens = new RemoteTokens(this.#kv);
-    this.jobs = new RemoteJobs(this.#kv);
     this.series = new RemoteSeries(this.#kv, (...asked) => this.#read(...asked));
   }
 
   /** Closes the idle connections. The store can be used again. */
   close(): void {
     this.#transport.close();
+  }
+
+  send(request: SentRequest, { signal, idempotencyKey }: SendOptions) {
+    const options = {
+      ...untilOf(signal),
+      ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
+    };
+    return answered(async () => {
+      const { status, headers, bytes } = await this.#kv.request(request, options);
+      return { status, headers, bytes };
+    });
+  }
+
+  takeJob(queue: string, asked: Taking) {
+    return takeRemoteJob(this.#kv, queue, asked);
   }
 
   put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {

@@ -18,7 +18,8 @@ import { parseWords } from "../../repl/parse/parser.ts";
 import { type Question, type ReplCommand } from "../../repl/parse/question.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
 import { ask } from "../../repl/execute/reply.ts";
-import { renderReplyData, renderReply, type ReplyForms } from "../../repl/render/reply-forms.ts";
+import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
+import { renderReplyData, renderReply } from "../../repl/render/reply-text.ts";
 import { TextInput } from "../../repl/parse/text-input.ts";
 import { typedTransaction } from "../../repl/parse/content-type.ts";
 import { UsageError, exitCodeOf, exitCodes, type ExitCode } from "../../node/process/exit.ts";
@@ -31,7 +32,7 @@ import { runCall } from "./call.ts";
 import type { CommandWords } from "./child-command.ts";
 import { runHealth } from "./health.ts";
 import { runHolding, type HoldQuestion } from "./hold.ts";
-import { runJob, type TakeQuestion } from "./job.ts";
+import { runJob, type TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { runLeaderWatch, runWatch } from "./watch.ts";
@@ -84,7 +85,7 @@ export async function runClientCommand(
   try {
     if (said !== null) await write(process.stdout, said);
   } catch (error) {
-    const isLost = error instanceof OutputError && changing.has(command.name);
+    const isLost = error instanceof OutputError && isChanging(command);
     throw isLost ? error.afterWrite(answer.text(null) ?? answer.remark ?? "") : error;
   }
   if (mode !== "json" && answer.remark !== null) printStderr(answer.remark);
@@ -208,8 +209,8 @@ async function hold(
   }
   // `cutCommand` returns a command only for these questions.
   const ended =
-    question.name === "job"
-      ? await runJob(question as TakeQuestion, command, endpoints)
+    question.name === "declared" && question.family.family === "job"
+      ? await runJob(question.values as TakeValues, command, endpoints)
       : await runHolding(question as HoldQuestion, command, endpoints);
   if (typeof ended !== "number") refuse(ended, mode);
   process.exit(ended);
@@ -218,8 +219,14 @@ async function hold(
 /** Commands that change data. If standard output fails, their answer is part of the error message. */
 const changing: ReadonlySet<string> = new Set([
   ...["put", "del", "atomic", "delrange", "txn"],
-  ...["lease", "lock", "election", "job", "trace", "series"],
+  ...["lease", "lock", "election", "trace", "series"],
 ]);
+
+/** The answers about the cluster are left out, because one of them is a secret. */
+const isChanging = (question: ClientCommand): boolean =>
+  question.name === "declared"
+    ? question.command.isWrite && question.family.subject !== "cluster"
+    : changing.has(question.name);
 
 type ClientCommand = Question | Extract<ReplCommand, { readonly name: "watch" | "leaders" }>;
 

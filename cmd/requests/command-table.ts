@@ -1,9 +1,19 @@
 /** The commands that send a request to a running cluster: usage, help text and example. */
 
+import type { Family } from "../../server/api/operations/command.ts";
+import { actionsOf, familyNamed } from "../../repl/parse/usage.ts";
+
 interface RequestUsage {
   readonly usage: string;
   readonly help: string;
   readonly example: string;
+}
+
+function declaredRequest(name: string): RequestUsage {
+  const { help: atPrompt, example: typed, inShell } = familyNamed(name) as Family;
+  const { usage, help = atPrompt, example = `kv ${typed}` } = inShell;
+  const actions = Object.keys(actionsOf(name)).join(", ");
+  return { usage, help: actions === "" ? help : `${help}: ${actions}`, example };
 }
 
 export const clientCommands = {
@@ -121,11 +131,7 @@ export const clientCommands = {
     help: "Discard the history up to a revision, on every node of --endpoints",
     example: "kv compact 1200 --endpoints 127.0.0.1:8001,127.0.0.1:8002",
   },
-  job: {
-    usage: "job <action> [...words]",
-    help: "Add jobs to a queue, and do them: add, take, finish, back, show",
-    example: "kv job add mail 'to Ada' --delay 5m\n  kv job take mail --wait 1h -- ./send.sh",
-  },
+  job: declaredRequest("job"),
   trace: {
     usage: "trace <revision> [...words]",
     help: "Show what each node did for a write, and when; put and del write first",

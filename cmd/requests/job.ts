@@ -1,7 +1,8 @@
 /** `kv job take QUEUE -- COMMAND`: does one job with a command, which reads the value from standard input. */
 
 import type { Job } from "../../client/client.ts";
-import type { JobQuestion } from "../../repl/parse/job-words.ts";
+import type { ValuesOf } from "../../server/api/operations/field.ts";
+import type { jobTakeCommand } from "../../server/features/jobs/operations.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { exitCodes } from "../../node/process/exit.ts";
 import { printStderr } from "../../node/process/output.ts";
@@ -16,11 +17,11 @@ import {
   type CommandWords,
 } from "./child-command.ts";
 
-export type TakeQuestion = Extract<JobQuestion, { readonly action: "take" }>;
+export type TakeValues = ValuesOf<typeof jobTakeCommand.fields>;
 
 /** Returns the exit code of the command, or that of kv if there is no job. */
 export async function runJob(
-  { queue, leaseMs: ttl, waitMs: wait }: TakeQuestion,
+  { queue, ttl, wait }: TakeValues,
   command: CommandWords,
   endpoints: readonly string[],
 ): Promise<number | Failure> {

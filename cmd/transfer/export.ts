@@ -4,7 +4,7 @@
  */
 
 import { counted } from "../../server/store/format/counted.ts";
-import type { JobStore } from "../../server/store/jobs.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { patientStore } from "./patient-store.ts";
@@ -75,7 +75,7 @@ async function runExport(
 }
 
 /** The data below `prefix` that is not in keys. A node does not tell which databases of Deno KV it has. */
-async function leftOut(store: JobStore, prefix: string): Promise<string[]> {
+async function leftOut(store: CommandStore, prefix: string): Promise<string[]> {
   const answer = await store.status();
   const has = (feature: string): boolean =>
     !answer.ok || answer.status.features?.includes(feature) === true;

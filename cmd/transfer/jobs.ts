@@ -4,10 +4,12 @@
  * adds the time that remains, and an import makes a new key of it.
  */
 
+import { countJobs } from "../../server/features/jobs/operations.ts";
+import { sendOperation } from "../../server/api/operations/sending.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { dueKey, duePrefix, jobToken, partsOfToken } from "../../server/state/commands/job-rows.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
-import type { JobStore } from "../../server/store/jobs.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
 import type { Exported } from "./entry.ts";
 
@@ -31,21 +33,21 @@ export function jobIn(key: string): JobKey | null {
 
 /** The time of the log. It is read once, so that the jobs keep their order. */
 export class JobClock {
-  readonly #store: Pick<JobStore, "jobs">;
+  readonly #store: Pick<CommandStore, "send">;
   #timeMs: number | null | undefined;
 
-  constructor(store: Pick<JobStore, "jobs">) {
+  constructor(store: Pick<CommandStore, "send">) {
     this.#store = store;
   }
 
   /** Null if the node is of an older version, or if the token has no right to the whole queue. Throws a `StoreRefused`. */
   async timeMs(queue: string): Promise<number | null> {
     if (this.#timeMs !== undefined) return this.#timeMs;
-    const answer = await this.#store.jobs.count(queue);
+    const answer = await sendOperation(this.#store, countJobs, { queue });
     if (!answer.ok && answer.code !== "forbidden" && answer.code !== "not_found") {
       throw new StoreRefused(answer);
     }
-    this.#timeMs = answer.ok ? (answer.timeMs ?? null) : null;
+    this.#timeMs = answer.ok ? (answer.answer.timeMs ?? null) : null;
     return this.#timeMs;
   }
 
@@ -67,7 +69,7 @@ interface HeldJob extends JobKey {
  * kept, because a second key would make two jobs of it.
  */
 export class JobWriter implements Batches {
-  readonly #store: Pick<JobStore, "jobs" | "list">;
+  readonly #store: Pick<CommandStore, "send" | "list">;
   readonly #batches: Batches;
   readonly #clock: JobClock;
   readonly #wallMs: () => number;
@@ -75,7 +77,7 @@ export class JobWriter implements Batches {
   /** Jobs that the cluster had already, and jobs whose remaining time is not known. */
   readonly #counts = { kept: 0, untimed: 0 };
 
-  constructor(store: Pick<JobStore, "jobs" | "list">, batches: Batches, wallMs: () => number) {
+  constructor(store: Pick<CommandStore, "send" | "list">, batches: Batches, wallMs: () => number) {
     this.#store = store;
     this.#batches = batches;
     this.#clock = new JobClock(store);

@@ -1,15 +1,27 @@
-/** The store of a node with what only its prompt needs. Programs add jobs over HTTP, with the rights of their tokens. */
+/** The store of a node with what only its prompt needs. */
 
-import { JobIds, JobQueues } from "../../server/features/jobs/job-queues.ts";
+import type { Reach } from "../../server/api/operations/operation.ts";
+import { sendLocally } from "../../server/app/local-send.ts";
 import { NodeStore, type NodeStoreOptions } from "../../server/app/node-store.ts";
-import type { JobAccess, JobStore } from "../../server/store/jobs.ts";
+import { jobsOf } from "../../server/features/jobs/job-queues.ts";
+import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
+import type { Taking } from "../../server/store/jobs.ts";
 
-export class PromptStore extends NodeStore implements JobStore {
-  readonly jobs: JobAccess;
+export class PromptStore extends NodeStore implements CommandStore {
+  readonly #reach: () => Reach;
 
-  constructor(options: NodeStoreOptions) {
+  /** `reach` is first called with the first command. */
+  constructor(options: NodeStoreOptions, reach: () => Reach) {
     super(options);
-    const { random } = options;
-    this.jobs = new JobQueues(this, new JobIds(random), { time: () => this.logTime, random });
+    let known: Reach | undefined;
+    this.#reach = () => (known ??= reach());
+  }
+
+  send(request: SentRequest, options: SendOptions) {
+    return sendLocally(this.#reach(), request, options);
+  }
+
+  takeJob(queue: string, asked: Taking) {
+    return jobsOf(this.#reach()).take(queue, asked);
   }
 }

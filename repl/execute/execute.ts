@@ -7,7 +7,7 @@
  * `watch` prints while it runs, so it has its own path in `watch.ts`.
  */
 
-import type { JobStore } from "../../server/store/jobs.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { renderFailure, type FailureOf } from "../render/answers.ts";
 import { renderProblem, type Problem } from "../parse/words.ts";
@@ -18,8 +18,8 @@ import { type Question, type ReplCommand } from "../parse/question.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { printPages } from "./listing.ts";
 import { ask } from "./reply.ts";
-import { renderReply, type ReplyForms } from "../render/reply-forms.ts";
-import { unknownJobOutcome } from "../parse/job-words.ts";
+import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
+import { renderReply } from "../render/reply-text.ts";
 import { unknownSessionOutcome } from "../parse/session-words.ts";
 import { defaultSettings, type ExecuteOptions } from "./options.ts";
 import { printChanges, printLeaders } from "./watch.ts";
@@ -37,7 +37,7 @@ export interface ExecutedLine {
 }
 
 export async function executeLine(
-  store: JobStore,
+  store: CommandStore,
   line: string,
   options: ExecuteOptions,
 ): Promise<ExecutedLine> {
@@ -57,7 +57,7 @@ export function refusedLine(problem: Problem, mode: Mode): ExecutedLine {
 }
 
 async function executeCommand(
-  store: JobStore,
+  store: CommandStore,
   command: ReplCommand,
   options: ExecuteOptions,
 ): Promise<ExecutedLine> {
@@ -103,7 +103,7 @@ const failed = (text: string, failure: Failure["code"], mode: Mode): ExecutedLin
 });
 
 async function answerTo(
-  store: JobStore,
+  store: CommandStore,
   question: Question,
   options: ExecuteOptions & { readonly mode: Mode },
 ): Promise<ReplyForms | Failure> {
@@ -115,9 +115,12 @@ async function answerTo(
   return signal === undefined ? answer : Promise.race([answer, interrupted(signal, question)]);
 }
 
-function refusedIn(mode: Mode, failure: Failure, { name }: Question): string {
+function refusedIn(mode: Mode, failure: Failure, question: Question): string {
   if (mode === "json") return jsonLine(failure);
-  return renderFailure(failure, failureOf(name));
+  return renderFailure(
+    failure,
+    question.name === "declared" ? question.family.subject : failureOf(question.name),
+  );
 }
 
 function failureOf(name: Question["name"]): FailureOf {
@@ -130,7 +133,6 @@ function failureOf(name: Question["name"]): FailureOf {
     case "lease":
     case "lock":
     case "election":
-    case "job":
       return "session";
     default:
       return "key";
@@ -168,8 +170,13 @@ function unknownOutcomeOf(question: Question): string {
       return question.action === "add" || question.action === "delete"
         ? "; it may have happened: check with series get"
         : "";
-    case "job":
-      return unknownJobOutcome(question);
+    case "declared": {
+      const { command, family } = question;
+      const what = family.subject === "key" ? "the write" : "it";
+      const advice =
+        command.ifInterrupted ?? `${what} may have happened: check with ${family.checkWith}`;
+      return command.isWrite ? `; ${advice}` : "";
+    }
     case "lease":
     case "lock":
     case "election":

@@ -8,7 +8,7 @@ import type { Failure } from "../../server/store/failure.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
 import { renderCounts, renderList } from "../render/answers.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
-import { reply, type ReplyForms } from "../render/reply-forms.ts";
+import { reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { TableLines } from "../render/table.ts";
 import type { ExecuteOptions } from "./options.ts";
 import { tableOf } from "./reply.ts";

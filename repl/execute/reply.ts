@@ -18,7 +18,7 @@ import type {
 } from "../../server/store/options.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import { deleteInSteps } from "../../server/store/delete-steps.ts";
-import type { JobStore } from "../../server/store/jobs.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
 import type { MembersAnswer } from "../../server/store/cluster.ts";
 import { getChanged, type Wait } from "../../server/store/long-poll.ts";
 import { keyJson, rowJson, valueJson } from "../../server/store/format/json-row.ts";
@@ -48,18 +48,17 @@ import {
   renderLine,
   renderListedValue,
 } from "../../server/store/format/terminal-text.ts";
-import { nothing, reply, type ReplyForms } from "../render/reply-forms.ts";
-import { askJob } from "./job-reply.ts";
+import { nothing, reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { askSession } from "./session-reply.ts";
 import { askSeries } from "./series-reply.ts";
 import { askToken } from "./token-reply.ts";
-import type { Table } from "../render/table.ts";
+import type { Table } from "../../server/store/format/reply-forms.ts";
 
 type Good<T extends { readonly ok: boolean }> = Extract<T, { readonly ok: true }>;
 
 /** Returns the answer of the store. Aborting `signal` ends the wait. */
 export async function ask(
-  store: JobStore,
+  store: CommandStore,
   question: Question,
   signal?: AbortSignal,
 ): Promise<ReplyForms | Failure> {
@@ -138,8 +137,8 @@ export async function ask(
       return askToken(store, question);
     case "series":
       return askSeries(store, question);
-    case "job":
-      return askJob(store, question, signal);
+    case "declared":
+      return question.command.run(store, question.values, signal);
     case "lease":
     case "lock":
     case "election":

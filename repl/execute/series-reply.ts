@@ -4,7 +4,7 @@ import { levelsJson, seriesJson } from "../../server/store/format/series-json.ts
 import type { Failure } from "../../server/store/failure.ts";
 import type { Store } from "../../server/store/store.ts";
 import type { SeriesQuestion } from "../parse/series-words.ts";
-import { nothing, reply, type ReplyForms } from "../render/reply-forms.ts";
+import { nothing, reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderSeries, seriesTable } from "../render/series.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 

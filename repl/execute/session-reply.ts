@@ -8,7 +8,7 @@ import type { ElectionLeader, LeaderEvent, QueueKind } from "../../server/store/
 import { counted } from "../../server/store/format/counted.ts";
 import { renderTime } from "../render/answers.ts";
 import { renderListedValue } from "../../server/store/format/terminal-text.ts";
-import { nothing, reply, type ReplyForms } from "../render/reply-forms.ts";
+import { nothing, reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import type { SessionQuestion } from "../parse/session-words.ts";
 
 /** Returns the answer of the store. Aborting `signal` ends the wait. */

@@ -4,9 +4,9 @@ import type { Store } from "../../server/store/store.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import { rightsText } from "../../server/store/format/rights-text.ts";
 import type { CreatedToken, Rights, TokenInfo } from "../../server/store/tokens.ts";
-import { nothing, reply, type ReplyForms } from "../render/reply-forms.ts";
+import { nothing, reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import type { TokenQuestion } from "../parse/token-words.ts";
-import type { Table } from "../render/table.ts";
+import type { Table } from "../../server/store/format/reply-forms.ts";
 import { renderKey, renderLine } from "../../server/store/format/terminal-text.ts";
 
 export async function askToken(

@@ -12,7 +12,6 @@ import type {
 import { parseDuration, parsePause } from "../../server/store/format/duration.ts";
 import type { Wait } from "../../server/store/long-poll.ts";
 import type { Entering } from "../../server/store/sessions.ts";
-import { retriesMax } from "../../server/state/commands/job-rows.ts";
 import { requestKeyBytesMax, waitMsMax } from "../../server/state/commands/command.ts";
 import { keyBytesMax } from "../../server/state/commands/row.ts";
 import { parseInteger, revisionOfText } from "../../server/state/commands/integer.ts";
@@ -88,20 +87,6 @@ export class FlagReader {
   entering(): Partial<Pick<Entering, "lease" | "ttlMs" | "waitMs">> {
     const form = "0 or a time of at most 3650d, such as 30s or 2h";
     return { ...this.#lease(), ...this.ttl(), ...this.#value("wait", "waitMs", waitOf, form) };
-  }
-
-  /** Options of jobs, except for the lease, which is `ttl`. */
-  job(): {
-    readonly delayMs?: number;
-    readonly retryMs?: readonly number[];
-    readonly waitMs?: number;
-  } {
-    const form = "0 or a time of at most 3650d, such as 30s or 2h";
-    return {
-      ...this.#value("delay", "delayMs", parsePause, form),
-      ...this.#value("retry", "retryMs", pausesOf, "times with commas, such as 1s,10s,1m"),
-      ...this.#value("wait", "waitMs", waitOf, form),
-    };
   }
 
   #lease(): { readonly lease?: number } {
@@ -234,12 +219,6 @@ const limitMax = 10_000;
 
 /** In other programs, a wait of -1 has no end. So it must not count as 0. */
 const waitOf = (text: string): number | null => (text.startsWith("-") ? null : parsePause(text));
-
-function pausesOf(text: string): readonly number[] | null {
-  const pauses = text.split(",").map(parsePause);
-  const isList = pauses.length <= retriesMax && pauses.every((ms) => ms !== null);
-  return isList ? pauses : null;
-}
 
 function changeWaitOf(text: string): number | null {
   const waitMs = parseDuration(text);

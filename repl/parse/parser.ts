@@ -19,7 +19,7 @@ import { transactionOfJson } from "../../server/store/format/transaction-json.ts
 import { contentTypeOf, typedTransaction } from "./content-type.ts";
 import { readFlags, type FlagReader, type GivenFlags } from "./flags.ts";
 import { nearestCommand } from "./misspellings.ts";
-import { actionForms, commandNames, exampleOf, type CommandName } from "./usage.ts";
+import { actionForms, commandNames, exampleOf, familyNamed, type CommandName } from "./usage.ts";
 import {
   readCompactWords,
   readMemberWords,
@@ -29,7 +29,7 @@ import {
 import { modes } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import type { ReplCommand, TracedWrite } from "./question.ts";
-import { parseJob } from "./job-words.ts";
+import { parseDeclared } from "./declared-words.ts";
 import { parseSession } from "./session-words.ts";
 import { parseSeries } from "./series-words.ts";
 import { slipProblem, slipWarning } from "./slips.ts";
@@ -80,6 +80,8 @@ export function parseWords(
 
 function parseCommand(words: WordArguments): Parsed {
   const { name } = words;
+  const family = familyNamed(name);
+  if (family !== undefined) return parseDeclared(words, family);
   switch (name) {
     case "put":
       return parsePut(words);
@@ -139,8 +141,6 @@ function parseCommand(words: WordArguments): Parsed {
       return parseToken(words);
     case "series":
       return parseSeries(words);
-    case "job":
-      return parseJob(words);
     case "help":
       return parseHelp(words);
     case ".mode":
@@ -150,7 +150,7 @@ function parseCommand(words: WordArguments): Parsed {
     case "exit":
       return withFlags(words, 0, () => ({ name }));
     default:
-      return unreachable(name);
+      return unreachable(name as never);
   }
 }
 

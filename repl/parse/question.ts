@@ -14,7 +14,7 @@ import type { WatchOptions } from "../../server/store/watching.ts";
 import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
-import type { JobQuestion } from "./job-words.ts";
+import type { DeclaredQuestion } from "./declared-words.ts";
 import type { LeadersQuestion, SessionQuestion } from "./session-words.ts";
 import type { SeriesQuestion } from "./series-words.ts";
 import type { TokenQuestion } from "./token-words.ts";
@@ -59,7 +59,7 @@ export type Question =
   | { readonly name: "compact"; readonly revision: number | undefined }
   | { readonly name: "trace"; readonly of: TracedWrite }
   | TokenQuestion
-  | JobQuestion
+  | DeclaredQuestion
   | SeriesQuestion
   | SessionQuestion;
 

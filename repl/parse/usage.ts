@@ -3,6 +3,64 @@
  * texts, completion and `kv COMMAND --help` read this table, so a command is described only here.
  */
 
+import type { DeclaredCommand, Family } from "../../server/api/operations/command.ts";
+import { traitsOf, type Field } from "../../server/api/operations/field.ts";
+import { declared } from "../../server/app/operations.ts";
+
+export const familyNamed = (name: string): Family | undefined =>
+  declared.families.find(({ family }) => family === name);
+
+/** The actions of a family, or its only command. */
+export const commandsOf = (family: string): DeclaredCommand[] =>
+  declared.commands.filter(({ name }) => name.split(" ")[0] === family);
+
+export const flagNameOf = (field: string): string =>
+  field.replaceAll("_", "-").replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+
+/** The words of a command as its help shows them, such as `QUEUE TOKEN`. */
+export const wordsUsage = ({ words = [], fields }: DeclaredCommand): string =>
+  words
+    .map((name) => traitsOf(fields[name] as Field))
+    .map(({ label, isRepeated }) => (isRepeated ? `${label} …` : label))
+    .join(" ");
+
+/** The command of a family that has all of its flags. Null if several commands have flags. */
+export function flagOwner(family: string): string | null {
+  const [owner, other] = commandsOf(family).filter(({ flags }) => flags !== undefined);
+  return owner !== undefined && other === undefined ? owner.name : null;
+}
+
+/** The flags of all commands of a family. If several commands have flags, the help of each flag names its actions. */
+function declaredFlags(family: string): Flags {
+  const flags: Record<string, Flag> = {};
+  const commands = commandsOf(family);
+  for (const { flags: own = {}, fields } of commands) {
+    for (const [name, help = ""] of Object.entries(own)) {
+      const { label = null, isRepeated } = traitsOf(fields[name] as Field);
+      const takers = commands.filter((each) => each.flags?.[name] !== undefined);
+      const actions = takers.map((each) => each.name.slice(family.length + 1)).join(", ");
+      const meaning = flagOwner(family) === null ? `${actions}: ${help}` : help;
+      flags[flagNameOf(name)] ??= { value: label, meaning, ...(isRepeated && { isList: true }) };
+    }
+  }
+  return flags;
+}
+
+function declaredActions(family: string): Readonly<Record<string, Action>> {
+  const actions = commandsOf(family)
+    .filter(({ name }) => name !== family)
+    .map((command) => [
+      command.name.slice(family.length + 1),
+      { words: wordsUsage(command), meaning: command.help ?? "" },
+    ]);
+  return Object.fromEntries(actions) as Record<string, Action>;
+}
+
+function declaredUsage(name: string): Usage {
+  const { usage, help, example } = familyNamed(name) as Family;
+  return { usage, meaning: help, example };
+}
+
 export interface Flag {
   /** A name for the flag's value; null if the flag has no value. */
   readonly value: string | null;
@@ -101,11 +159,7 @@ const usages = {
     meaning: "Elect a leader among your programs",
     example: "election campaign primary 10.0.0.7:9000",
   },
-  job: {
-    usage: "job ACTION QUEUE …",
-    meaning: "Add jobs to a queue, and do them",
-    example: "job add mail 'to Ada' --delay 5m",
-  },
+  job: declaredUsage("job"),
   series: {
     usage: "series ACTION …",
     meaning: "Add numbers over time, and show them",
@@ -204,13 +258,6 @@ const actions = {
     replace: { words: "ID=RAFT/HTTP", meaning: "Replace a lost member by a new machine" },
     update: { words: "ID=RAFT/HTTP", meaning: "Change the addresses of a member" },
   },
-  job: {
-    add: { words: "QUEUE VALUE", meaning: "Add a job" },
-    take: { words: "QUEUE", meaning: "Take the job that is due first" },
-    finish: { words: "QUEUE TOKEN", meaning: "End a job that was taken, or cancel another one" },
-    back: { words: "QUEUE TOKEN", meaning: "Give a job back, so that it is done later" },
-    show: { words: "QUEUE", meaning: "Show how many jobs there are" },
-  },
   series: {
     add: { words: "NAME NUMBER", meaning: "Add a value" },
     get: { words: "NAME …", meaning: "Show series; NAME/ shows all that begin with it" },
@@ -231,7 +278,9 @@ export const isSessionName = (name: string): name is SessionName =>
 
 /** The actions of a command, by name; an empty object if the command has none. */
 export const actionsOf = (command: string): Readonly<Record<string, Action>> =>
-  Object.hasOwn(actions, command) ? actions[command as keyof typeof actions] : {};
+  Object.hasOwn(actions, command)
+    ? actions[command as keyof typeof actions]
+    : declaredActions(command);
 
 /** The actions of a command in one line, such as `acquire NAME, show NAME, release NAME TOKEN`. */
 export const actionForms = (command: string): string =>
@@ -277,6 +326,7 @@ const entering: Flags = {
 
 /** The flags of each command; a command that is not listed has none. */
 export const commandFlags: Readonly<Record<string, Flags>> = {
+  ...Object.fromEntries(declared.families.map(({ family }) => [family, declaredFlags(family)])),
   put: {
     ttl: { value: "TIME", meaning: "Expire after this time, such as 30s" },
     lease: { value: "ID", meaning: "Expire with this lease" },
@@ -326,12 +376,6 @@ export const commandFlags: Readonly<Record<string, Flags>> = {
     monitor: { value: null, meaning: "Allow metrics and the list of members" },
     admin: { value: null, meaning: "Allow everything" },
     ttl: { value: "TIME", meaning: "Expire after this time, such as 90d (default: ten years)" },
-  },
-  job: {
-    delay: { value: "TIME", meaning: "add, back: the job can be taken after this time" },
-    retry: { value: "LIST", meaning: "add: the pauses between the tries, such as 1s,10s,1m" },
-    ttl: { value: "TIME", meaning: "take: the job returns after this time (default: 30s)" },
-    wait: { value: "TIME", meaning: "take: maximum time to wait for a job (default: 0)" },
   },
   series: {
     count: { value: null, meaning: "add: the series counts events, so missing time is zero" },

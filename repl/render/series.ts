@@ -2,8 +2,8 @@
 
 import type { SeriesPoint } from "../../server/state/commands/series.ts";
 import type { SeriesAnswer } from "../../server/store/series.ts";
+import type { Table } from "../../server/store/format/reply-forms.ts";
 import { columnsOf } from "./text-width.ts";
-import type { Table } from "./table.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 
 type Found = Extract<SeriesAnswer, { readonly ok: true }>;

@@ -1,13 +1,8 @@
 /** Renders tables. Columns are as wide as their content, but the table fits into the terminal. */
 
+import type { Table } from "../../server/store/format/reply-forms.ts";
 import { shortenedTo } from "./display.ts";
 import { columnsOf } from "./text-width.ts";
-
-export interface Table {
-  readonly header: readonly string[];
-  /** Each row has one cell for each title. Control characters must be escaped already. */
-  readonly rows: readonly (readonly string[])[];
-}
 
 const gap = "  ";
 /** The minimum width of a truncated column. A table with many columns can exceed the terminal. */

@@ -46,10 +46,16 @@ export function jsonIn(
 ): Result<Write & { readonly value: unknown }> {
   const write = writeIn(call, names);
   if (!write.ok) return write;
-  const type = call.head.headers.get("content-type") ?? "";
-  if (!/^application\/json\s*(;|$)/i.test(type)) return notJson;
-  const json = parseJson(write.bytes);
+  const json = jsonOfBody(call.head, write.bytes);
   return json.ok ? { ...write, value: json.value } : json;
+}
+
+export function jsonOfBody(
+  { headers }: RequestHead,
+  body: Uint8Array,
+): Result<{ readonly value: unknown }> {
+  const isJson = /^application\/json\s*(;|$)/i.test(headers.get("content-type") ?? "");
+  return isJson ? parseJson(body) : notJson;
 }
 
 /** Reads a write without a body. */

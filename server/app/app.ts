@@ -10,7 +10,6 @@
  *     /v1/watch                      watch.ts
  *     /v1/leases                     lease.ts
  *     /v1/locks, /v1/elections       queue.ts
- *     /v1/jobs/QUEUE                 jobs.ts
  *     /v1/series                     series.ts       values over time
  *     /v1/objects/KIND/ID/METHOD     objects.ts      calls a method of a replicated object
  *     /v1/members, /v1/transfer, /v1/compact         cluster.ts
@@ -32,6 +31,10 @@
 
 import type { HttpEnv } from "../api/http/server.ts";
 import { type Context, Hono } from "hono";
+import { HttpDispatcher, foreignFailure, mayNameAnyHost } from "../api/operations/dispatcher.ts";
+import type { HttpOptions } from "../api/operations/http-options.ts";
+import { Routes, type Resource } from "../api/operations/routes.ts";
+import { declared } from "./operations.ts";
 import {
   batchReadPath,
   isWrite,
@@ -41,16 +44,10 @@ import {
   type RequestHead,
 } from "../api/http/answer.ts";
 import type { ClientPort, OperationsPort } from "../api/access/client-port.ts";
-import type { GateAnswer, Gate } from "../api/access/gate.ts";
-import type { NodeId } from "../raft/entry.ts";
+import type { GateAnswer } from "../api/access/gate.ts";
 import type { Store } from "../store/store.ts";
-import { type Failure, badRequest, bugFailure } from "../store/failure.ts";
-import {
-  type ClusterGuardOptions,
-  namesCluster,
-  otherCluster,
-  withClusterId,
-} from "../api/access/cluster-guard.ts";
+import { type Failure, bugFailure } from "../store/failure.ts";
+import { namesCluster, otherCluster, withClusterId } from "../api/access/cluster-guard.ts";
 import {
   answerCompact,
   answerMember,
@@ -64,11 +61,10 @@ import { writeIn, type JsonCall } from "../api/json-request.ts";
 import { answerKey, type KeyRequest } from "../features/keys/key.ts";
 import { answerToken, answerTokens } from "../features/tokens/operations.ts";
 import { methodNotAllowed, problemResponse, problemAnswer } from "../api/http/problem.ts";
-import { answerWebPage, type WebPage } from "../api/http/web-page.ts";
+import { answerWebPage } from "../api/http/web-page.ts";
 import { answerFolder } from "../features/keys/folder.ts";
 import {
   isFolderPath,
-  jobPathPrefix,
   keyPathPrefix,
   pathOf,
   queryOf,
@@ -77,10 +73,8 @@ import {
 } from "../store/format/key-path.ts";
 import { answerLease, answerLeases } from "../features/leases/lease.ts";
 import { defaultLimits } from "../limits.ts";
-import { answerJobs } from "../features/jobs/operations.ts";
-import { JobIds, JobQueues, type JobQueuesOptions } from "../features/jobs/job-queues.ts";
 import { metricsContentType } from "../api/metrics/metrics.ts";
-import { openApi } from "./openapi/openapi.ts";
+import { openApi } from "./openapi.ts";
 import { answerObject } from "../features/objects/operations.ts";
 import {
   answerData,
@@ -104,33 +98,11 @@ import {
 } from "../features/standby/routes.ts";
 import { answerTransaction } from "../features/keys/transaction.ts";
 import { itemMethods, targetOfBase } from "../features/keys/unstorage.ts";
-import {
-  addCorsHeaders,
-  preflight,
-  foreignRequest,
-  type WebGuardOptions,
-} from "../api/access/web-guard.ts";
+import { addCorsHeaders, preflight } from "../api/access/web-guard.ts";
 
-export interface HttpOptions extends WebGuardOptions, ClusterGuardOptions {
-  readonly gate: Pick<Gate, "admit" | "isOpen">;
-  /** The id of this node. */
-  readonly nodeId: NodeId;
-  /** Whether the process works. If not, it should be restarted. */
-  live(): boolean;
-  /** Why the node cannot answer requests without a delay. Null if it can. */
-  notReady(): Failure | null;
-  readonly version: string;
-  /** Whether the addresses of the members are for HTTPS. Default: they are not. */
-  usesHttps?(): boolean;
-  /** Milliseconds since 1970. */
-  wallMs(): number;
-  /** The time by which jobs are due, and random numbers for their ids. */
-  readonly jobs: JobQueuesOptions;
-  /** Loads the web page at `/`. Null if it was not built. Default: there is none. */
-  page?(): Promise<WebPage | null>;
-  /** Called with each error that a route throws. Each is a bug. */
-  onBug?(error: unknown): void;
-}
+export const routes = new Routes(declared.operations, declared.prefixes);
+
+const isDeclared = ({ metricLabel }: Resource): boolean => metricLabel !== "other";
 
 export type HttpApp = Hono<{ Bindings: HttpEnv }>;
 
@@ -174,7 +146,6 @@ const noPage: Failure = {
   detail: "this checkout has no console, because it was not built; run `npm run ready`",
 };
 const allMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
-const notOriginForm = badRequest("the request target is not a path; it must begin with `/`");
 
 function json(value: unknown): Response {
   const headers = { "Content-Type": "application/json", "Cache-Control": "no-store" };
@@ -203,21 +174,13 @@ function readOnly(answer: Handler): Handler {
   };
 }
 
-/**
- * No foreign page has a valid token. A token that is not valid is refused in any case, and the answer has to say so: a
- * program behind a proxy sends its next token then.
- */
-const mayNameAnyHost = ({ headers }: RequestHead, admission: GateAnswer): boolean =>
-  admission.ok ? admission.hasToken : headers.has("authorization");
-
 /** Returns the failure if a request is rejected before its path is looked at, otherwise null. */
 function rejectionOf(
   head: RequestHead,
   target: string,
   { options, isTrusted }: { readonly options: HttpOptions; readonly isTrusted: boolean },
 ): Failure | null {
-  const isPath = target.startsWith("/") || (target === "*" && head.method === "OPTIONS");
-  return foreignRequest(head, options, isTrusted) ?? (isPath ? null : notOriginForm);
+  return foreignFailure({ head, target }, options, isTrusted);
 }
 
 /**
@@ -283,7 +246,7 @@ async function answerPage(
   { options, answer }: { readonly options: HttpOptions; readonly answer: FreeHandler },
 ): Promise<Response> {
   const asks = request.method === "OPTIONS" && request.headers.has("access-control-request-method");
-  const response = asks ? preflight(allMethods) : await answer(request);
+  const response = asks ? responseOf(preflight(allMethods)) : await answer(request);
   addCorsHeaders(request, response, options);
   return response;
 }
@@ -327,8 +290,10 @@ const unknownRequester: Requester = { disconnectSignal: () => never };
 
 /** The maximum length of a body. Most bodies are a value, or shorter. In JSON, a value takes up to six times its size. */
 export function bodyBytesMax(target: string): number {
+  const resource = routes.resourceOf(target);
+  if (isDeclared(resource)) return resource.bodyBytesMax;
   const path = pathOf(target);
-  const hasValueInJson = path.startsWith(jobPathPrefix) || path.startsWith(queuePaths.election);
+  const hasValueInJson = path.startsWith(queuePaths.election);
   if (path === transactionPath || hasValueInJson) return defaultLimits.transactionBytesMax;
   return isBatch(path) ? defaultLimits.batchBytesMax : defaultLimits.valueBytesMax;
 }
@@ -434,8 +399,20 @@ export function createDirect(options: HttpOptions): DirectHandler {
       return failed(error, head.method, target);
     }
   };
+  const dispatcher = new HttpDispatcher(options);
   return (head, body, requester) => {
     const { target } = head;
+    const resource = routes.resourceOf(target);
+    if (isDeclared(resource)) {
+      const operation = resource.operations.get(head.method);
+      if (operation === undefined ? !resource.isData : operation.mayStream === true) return null;
+      return dispatcher.answer(resource, {
+        head,
+        target,
+        body,
+        requester,
+      }) as ReturnType<DirectHandler>;
+    }
     // The answer to a watch has no end, so it needs the standard classes.
     const path =
       target.startsWith("/v2/") || target.startsWith("/deno/") ? denoPathOf(target) : null;
@@ -458,6 +435,16 @@ export function createApp(options: HttpOptions): HttpApp {
   // The path for routing is taken from the target, because a URL parser may change it.
   const app: HttpApp = new Hono<{ Bindings: HttpEnv }>({
     getPath: (request, context) => pathOf(targetOf(request, context?.env?.target)),
+  });
+  const dispatcher = new HttpDispatcher(options);
+  app.use(async (c, next) => {
+    const { target, body, requester = unknownRequester } = envOf(c);
+    const resource = routes.resourceOf(target);
+    if (!isDeclared(resource)) return next();
+    const head = c.req.raw;
+    const bytes = body ?? new Uint8Array(await head.arrayBuffer());
+    const answer = await dispatcher.answer(resource, { head, target, body: bytes, requester });
+    return answer instanceof Response ? answer : responseOf(answer);
   });
   const route = (path: string, handler: Handler) => {
     const answer = guarded(options, handler);
@@ -526,19 +513,6 @@ export function createApp(options: HttpOptions): HttpApp {
   );
   route("/v1/locks/*", withQueue("lock"));
   route("/v1/elections/*", withQueue("election"));
-  const ids = new JobIds(options.jobs.random);
-  /** Each token has its own view of the store. */
-  const queues = new WeakMap<Store, JobQueues>();
-  route("/v1/jobs/*", async (request, { target, body, requester = unknownRequester }, port) => {
-    const { store } = port;
-    const known = queues.get(store) ?? new JobQueues(store, ids, options.jobs);
-    queues.set(store, known);
-    const bytes = body ?? new Uint8Array(await request.arrayBuffer());
-    const disconnected = requester.disconnectSignal();
-    return responseOf(
-      await answerJobs({ head: request, target, body: bytes, disconnected }, known),
-    );
-  });
   route("/v1/objects/*", async (request, { target, body }, { objects }) => {
     const bytes = body ?? new Uint8Array(await request.arrayBuffer());
     return responseOf(await answerObject({ head: request, target, body: bytes }, objects));

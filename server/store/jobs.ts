@@ -4,7 +4,6 @@ import type { Row } from "../state/commands/row.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Result } from "./failure.ts";
 import type { WriteOptions } from "./options.ts";
-import type { Store } from "./store.ts";
 
 export interface NewJob {
   readonly value: Uint8Array;
@@ -45,23 +44,3 @@ export type JobCountAnswer = Result<{
   readonly timeMs?: number;
   readonly revision: Index;
 }>;
-
-export interface JobAccess {
-  add(queue: string, job: NewJob, once: JobWrite): Promise<MovedAnswer>;
-  /** Resolves to null if no job is due within `waitMs`. */
-  take(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>>;
-  /** Gives the job to another taker, after a pause. Without `delayMs`, the job says how long. */
-  giveBack(
-    queue: string,
-    token: string,
-    asked: { readonly delayMs: number | undefined; readonly once: JobWrite },
-  ): Promise<MovedAnswer>;
-  /** Deletes the job. Without a taker, this cancels it. */
-  finish(queue: string, token: string, once: JobWrite): Promise<MovedAnswer>;
-  count(queue: string): Promise<JobCountAnswer>;
-}
-
-/** The store of a prompt and of the commands. HTTP routes have one for each token. */
-export interface JobStore extends Store {
-  readonly jobs: JobAccess;
-}

@@ -13,7 +13,7 @@ import { admissionLimits } from "../../server/api/http/admission-limit.ts";
 import { http1Limits, shownHttp1Limits } from "../../server/api/http/http-limits.ts";
 import { failureCodes } from "../../server/store/failure.ts";
 import { defaultLimits } from "../../server/limits.ts";
-import { paths } from "../../server/app/openapi/openapi.ts";
+import { documentOf } from "../server/api/access/described-operations.ts";
 import { schemas } from "../../server/app/openapi/schemas.ts";
 import { codeBlocks, manualPages, manualText } from "../style/manual.ts";
 
@@ -30,6 +30,8 @@ const isWordIn = (word: string, where: string): boolean =>
 
 const unknownIn = (where: string, words: readonly string[]): string[] =>
   words.filter((word) => !isWordIn(word, where));
+
+const { operations } = await documentOf();
 
 test("the manual knows every flag of a node, and every command", () => {
   const help = commandHelp("", commands);
@@ -68,13 +70,14 @@ test("the flags of the manual's commands exist", () => {
 });
 
 test("the manual knows every route and parameter of the HTTP API", () => {
-  const shown = Object.keys(paths).map((path) => path.replaceAll(/\/?\{.*$/g, ""));
+  const shown = operations
+    .map(({ template }) => template)
+    .map((path) => path.replaceAll(/\/?\{.*$/g, ""));
   assert.equal(
     shown.filter((path) => !text.includes(path)),
     [],
   );
-  const parameters = Object.values(paths)
-    .flatMap((item) => Object.values(item))
+  const parameters = operations
     .flatMap(({ parameters: each = [] }) => each)
     .filter(({ in: place }) => place !== "path");
   const names = parameters.map(({ name }) => name);

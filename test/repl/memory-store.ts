@@ -1,5 +1,8 @@
 /** A store in memory behind the client port, for the tests of the prompt. */
 
+import { sendLocally } from "../../server/app/local-send.ts";
+import type { Taking } from "../../server/store/jobs.ts";
+import type { Reach } from "../../server/api/operations/operation.ts";
 import type {
   DeleteAnswer,
   GetAnswer,
@@ -15,8 +18,8 @@ import type {
   MembersAnswer,
   MemberChange,
 } from "../../server/store/cluster.ts";
-import { JobIds, JobQueues } from "../../server/features/jobs/job-queues.ts";
-import type { JobAccess, JobStore } from "../../server/store/jobs.ts";
+import { jobsOf } from "../../server/features/jobs/job-queues.ts";
+import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type { TraceAnswer } from "../../server/store/trace.ts";
 import { exampleTrace } from "../server/example-trace.ts";
 import { RowsClient } from "../server/rows-client.ts";
@@ -71,11 +74,11 @@ export const exampleMembers: readonly MemberInfo[] = [
 
 const zeros = { bytes: (length: number) => new Uint8Array(length) };
 
-export class MemoryStore extends RowsClient implements JobStore {
-  readonly jobs: JobAccess = new JobQueues(this, new JobIds(zeros), {
-    time: () => ({ ms: this.timeMs, isRecent: true }),
-    random: zeros,
-  });
+export class MemoryStore extends RowsClient implements CommandStore {
+  readonly #reach = {
+    port: { store: this },
+    node: { jobs: { time: () => ({ ms: this.timeMs, isRecent: true }), random: zeros } },
+  } as unknown as Reach;
   /** What was asked for, oldest first. */
   readonly calls: string[] = [];
   /** Writes wait for it while it is set. */
@@ -91,6 +94,14 @@ export class MemoryStore extends RowsClient implements JobStore {
     },
     keys: (): Iterable<string> => this.rows.keys(),
   };
+
+  send(request: SentRequest, options: SendOptions) {
+    return sendLocally(this.#reach, request, options);
+  }
+
+  takeJob(queue: string, asked: Taking) {
+    return jobsOf(this.#reach).take(queue, asked);
+  }
 
   override async put(key: string, value: Uint8Array, options?: WriteOptions): Promise<PutAnswer> {
     this.calls.push(`put ${key}`);

@@ -1,6 +1,6 @@
 /** Asks the routes over a store in memory, without a network. */
 
-import type { HttpOptions } from "../../server/app/app.ts";
+import type { HttpOptions } from "../../server/api/operations/http-options.ts";
 import { appOf } from "./raw-http.ts";
 import { MapStore } from "./map-store.ts";
 

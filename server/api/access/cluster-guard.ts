@@ -37,6 +37,12 @@ export function otherCluster(
 export const namesCluster = (target: string): boolean =>
   /^\/v1\/(?:kv(?:$|\?|\/[^?]*\?(?:.*&)?wait=)|watch|leases|locks|elections)/.test(target);
 
+/** The header that names the cluster of this node, if it has one. */
+export function clusterHeaders({ clusterId }: ClusterGuardOptions): Record<string, string> {
+  const own = clusterId?.() ?? null;
+  return own === null ? {} : { [clusterIdHeader]: own };
+}
+
 export function withClusterId(response: Response, { clusterId }: ClusterGuardOptions): Response {
   const own = clusterId?.() ?? null;
   if (own !== null) response.headers.set(clusterIdHeader, own);

@@ -92,7 +92,7 @@ const exposedHeaders =
   "ETag, X-KV-Revision, X-KV-Create-Revision, X-KV-Level, X-KV-Age, X-KV-Min-Revision, X-KV-Cluster, X-TTL, X-Lease, Retry-After";
 
 /** The headers that let a page of an allowed origin read an answer. Null for all other requests. */
-function corsHeaders(request: RequestHead, { origins }: WebGuardOptions) {
+export function corsHeaders(request: RequestHead, { origins }: WebGuardOptions) {
   const origin = request.headers.get("origin");
   if (origin === null || !origins.has(origin)) return null;
   return {
@@ -129,11 +129,11 @@ const allowedHeaders =
   "X-KV-Cluster, X-Lease, X-TTL";
 
 /** The answer to a preflight request: which methods and headers a page may use. */
-export function preflight(methods: string): Response {
+export function preflight(methods: string): HttpAnswer {
   const headers = {
     "Access-Control-Allow-Methods": methods,
     "Access-Control-Allow-Headers": allowedHeaders,
     "Access-Control-Max-Age": "600",
   };
-  return new Response(null, { status: 204, headers });
+  return { status: 204, headers, body: null };
 }

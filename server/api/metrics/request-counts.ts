@@ -3,10 +3,10 @@
  * paths and methods count as `other`, so that clients cannot make the counters use more and more memory.
  */
 
+import type { Routes } from "../operations/routes.ts";
 import {
   basePathPrefix,
   isFolderPath,
-  jobPathPrefix,
   keyPathPrefix,
   objectPathPrefix,
   pathOf,
@@ -77,21 +77,11 @@ const prefixes = [
   ["/v1/elections/", "/v1/elections/{name}"],
 ] as const;
 
-/** Requests for a job may wait long, so they have a name of their own. */
-function routeOfJob(path: string): string {
-  const [, token, ...action] = path.slice(jobPathPrefix.length).split("/");
-  const known = ["renew", "back"].includes(action.join("/")) ? `/${action[0]}` : "";
-  if (token === undefined) return "/v1/jobs/{queue}";
-  if (token === "take" || token === "due") return `/v1/jobs/{queue}/${token}`;
-  return `/v1/jobs/{queue}/{token}${known}`;
-}
-
 /** The name of the route of `target` in the metrics. */
 export function routeOf(target: string): string {
   const path = pathOf(target);
   if (path.startsWith(keyPathPrefix) && isFolderPath(path)) return "/v1/kv/{folder}/:";
   if (path.startsWith(basePathPrefix) && isFolderPath(path)) return "/v1/unstorage/{base}/:";
-  if (path.startsWith(jobPathPrefix)) return routeOfJob(path);
   if (routes.has(path)) return path;
   return prefixes.find(([prefix]) => path.startsWith(prefix))?.[1] ?? "other";
 }
@@ -107,13 +97,20 @@ export class RequestCounts {
   readonly #data = { read: 0, write: 0, failed: 0 };
   readonly #dataDurations = new Histogram();
 
+  readonly #paths: Routes;
+
+  constructor(paths: Routes) {
+    this.#paths = paths;
+  }
+
   /** `ms` is the time from the complete request to the beginning of its answer. */
   answered(
     asked: { readonly method: string; readonly target: string },
     status: number,
     ms: number,
   ) {
-    const name = routeOf(asked.target);
+    const { metricLabel } = this.#paths.resourceOf(asked.target);
+    const name = metricLabel === "other" ? routeOf(asked.target) : metricLabel;
     let route = this.#routes.get(name);
     if (route === undefined) {
       route = { counts: new Map(), durations: new Histogram() };

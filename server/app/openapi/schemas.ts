@@ -1,6 +1,5 @@
 /** The JSON of requests and answers, as JSON Schema 2020-12. */
 
-import { failureCodes } from "../../store/failure.ts";
 import { traceStepKinds } from "../../store/trace.ts";
 import { conditionsMax, operationsMax, rangeRowsMax } from "../../state/commands/transaction.ts";
 import { contentTypeBytesMax } from "../../state/commands/row.ts";
@@ -223,49 +222,6 @@ export const schemas = {
     },
     revision: indexSchema,
   }),
-  NewJob: object(
-    {
-      ...{ ...valueFields, contentType: { type: "string", maxLength: contentTypeBytesMax } },
-      ...{ delay: ttl, retry: list(ttl), keysIfFailed: list(textSchema) },
-    },
-    { optional: ["value", "valueBase64", "contentType", "delay", "retry", "keysIfFailed"] },
-  ),
-  MovedJob: object({ token: { type: ["string", "null"] }, revision: indexSchema }),
-  Take: object({ ttl, wait: ttl }, { optional: ["ttl", "wait"] }),
-  TakenJob: object({
-    job: {
-      oneOf: [
-        { type: "null" },
-        object(
-          {
-            token: textSchema,
-            attempt: { ...positive, description: "1 for the first taker." },
-            ...{ ...valueFields, contentType: textSchema },
-          },
-          { optional: ["value", "valueBase64", "contentType"] },
-        ),
-      ],
-    },
-  }),
-  FinishedJob: object({ finished: { const: true }, revision: indexSchema }),
-  Renew: object({ ttl }, { optional: ["ttl"] }),
-  Back: object(
-    {
-      delay: ttl,
-      tried: {
-        type: "boolean",
-        description: "If false, this try does not count, and the job is due first.",
-      },
-    },
-    { optional: ["delay", "tried"] },
-  ),
-  DueJob: object({ isDue: { type: "boolean" } }),
-  JobCounts: object({
-    queue: textSchema,
-    due: { ...indexSchema, description: "Jobs that can be taken now." },
-    later: { ...indexSchema, description: "Jobs that are taken, or wait for their time." },
-    timeMs: { ...indexSchema, description: "The time of the cluster, by which jobs are due." },
-  }),
   NewLease: object({ ttl }),
   Lease: object({ id: indexSchema, ttlMs: indexSchema }),
   LeaseLeft: object({ id: indexSchema, ttlMs: indexSchema, remainingMs: indexSchema }),
@@ -466,25 +422,4 @@ export const schemas = {
   Tokens: object({ tokens: { type: "array", items: ref("Token") } }),
   OwnToken: object({ token: { oneOf: [ref("Token"), { type: "null" }] } }),
   RevokedToken: object({ revoked: ref("Token"), waitingFor }),
-  Problem: object(
-    {
-      type: textSchema,
-      title: textSchema,
-      status: { type: "integer", minimum: 400, maximum: 599 },
-      code: { enum: failureCodes },
-      detail: {
-        type: "string",
-        description: "The error, and how to correct it, for people to read.",
-      },
-      outcome: {
-        enum: ["not_applied", "unknown"],
-        description: "In every failed write: it was not executed, or it is unknown whether it was.",
-      },
-      field: { type: "string", description: "The field, parameter or header that is wrong." },
-      revision: indexSchema,
-      oldestRevision: indexSchema,
-      leader: member.id,
-    },
-    { optional: ["outcome", "field", "revision", "oldestRevision", "leader"], open: true },
-  ),
 };

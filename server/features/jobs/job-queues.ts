@@ -13,6 +13,8 @@
  * A job is due by the time of the log, not by a wall clock. Each node knows that time to some milliseconds.
  */
 
+import type { Reach } from "../../api/operations/operation.ts";
+import type { JobSurroundings } from "../../api/operations/http-options.ts";
 import { Buffer } from "node:buffer";
 import {
   dueKey,
@@ -29,7 +31,6 @@ import type { Random } from "../../ports.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type {
   JobCountAnswer,
-  JobAccess,
   JobWrite,
   MovedAnswer,
   NewJob,
@@ -40,12 +41,6 @@ import type { ListAnswer, Store } from "../../store/store.ts";
 import { additionOf, claimOf, lastMoveOf, finishOf, moveOf } from "./job-moves.ts";
 import { jobStateIn } from "./job-state.ts";
 import { untilDue } from "./until-due.ts";
-
-export interface JobQueuesOptions {
-  /** The time of the log. If it is not `isRecent`, this node may be behind. */
-  readonly time: () => { readonly ms: number; readonly isRecent: boolean };
-  readonly random: Pick<Random, "bytes">;
-}
 
 /** Makes ids. Jobs that one node adds in the same millisecond are taken in the order of their ids. */
 export class JobIds {
@@ -94,16 +89,27 @@ const lost: Failure = {
 
 const unapplied = (failure: Failure): Failure => ({ ...failure, outcome: "not_applied" });
 
-export class JobQueues implements JobAccess {
+/** The ids of a node, and its queues for each view of the store. Each token has its own view. */
+const ofNodes = new WeakMap<JobSurroundings, { ids: JobIds; queues: WeakMap<Store, JobQueues> }>();
+
+export function jobsOf({ port: { store }, node: { jobs } }: Reach): JobQueues {
+  const known = ofNodes.get(jobs) ?? { ids: new JobIds(jobs.random), queues: new WeakMap() };
+  ofNodes.set(jobs, known);
+  const queues = known.queues.get(store) ?? new JobQueues(store, known.ids, jobs);
+  known.queues.set(store, queues);
+  return queues;
+}
+
+export class JobQueues {
   readonly #store: Store;
-  readonly #options: JobQueuesOptions;
+  readonly #options: JobSurroundings;
   readonly #ids: JobIds;
   /** The keys of jobs that this node is claiming for a taker. */
   readonly #claiming = new Set<string>();
   /** Listings that have not begun, by queue. */
   readonly #looks = new Map<string, Promise<ListAnswer>>();
 
-  constructor(store: Store, ids: JobIds, options: JobQueuesOptions) {
+  constructor(store: Store, ids: JobIds, options: JobSurroundings) {
     this.#store = store;
     this.#ids = ids;
     this.#options = options;

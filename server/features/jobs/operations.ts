@@ -1,16 +1,32 @@
-/**
- * `/v1/jobs/QUEUE`: jobs that one program adds and another one does (`server/features/jobs/job-queues.ts`).
- *
- *     POST    /v1/jobs/QUEUE                adds a job
- *     GET     /v1/jobs/QUEUE                how many jobs are due, and how many later
- *     GET     /v1/jobs/QUEUE/due            waits until a job can be taken, without taking it
- *     POST    /v1/jobs/QUEUE/take           takes the job that is due first, or waits for one
- *     POST    /v1/jobs/QUEUE/TOKEN/renew    renews the lease of a job
- *     POST    /v1/jobs/QUEUE/TOKEN/back     gives a job back, for another try
- *     DELETE  /v1/jobs/QUEUE/TOKEN          finishes a job, or cancels it
- */
+/** `/v1/jobs` and `job`: jobs that one program adds and another one does (`job-queues.ts`). */
 
 import { Buffer } from "node:buffer";
+import * as v from "valibot";
+import { jsonKind, readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
+import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
+import {
+  booleanField,
+  contentTypeField,
+  durationField,
+  heldAtMost,
+  listField,
+  longWaitField,
+  nameSegment,
+  natural,
+  pauseField,
+  timeField,
+  timeParameter,
+  valueField,
+  valueProperties,
+} from "../../api/operations/common-fields.ts";
+import {
+  component,
+  documented,
+  refusedIf,
+  withTraits,
+  type CommandForm,
+} from "../../api/operations/field.ts";
+import { defaultLimits } from "../../limits.ts";
 import {
   isOfQueue,
   jobLeaseMsDefault,
@@ -19,227 +35,317 @@ import {
   retryMsDefault,
 } from "../../state/commands/job-rows.ts";
 import { keyBytesMax, valueBytesMax } from "../../state/commands/row.ts";
-import { waitMsMax } from "../../state/commands/command.ts";
-import { Fields, reading } from "../../store/format/json-fields.ts";
-import { durationOfJson, parsePause, pauseForm } from "../../store/format/duration.ts";
+import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
+import { parsePause, pauseForm } from "../../store/format/duration.ts";
 import { valueJson } from "../../store/format/json-row.ts";
-import { decodedPath, jobPathPrefix, pathOf, queryOf } from "../../store/format/key-path.ts";
+import { nothing, reply } from "../../store/format/reply-forms.ts";
+import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
 import { queueNameProblem } from "../../store/format/transaction-json.ts";
-import type { HttpAnswer } from "../../api/http/answer.ts";
-import { methodNotAllowed, problemAnswer } from "../../api/http/problem.ts";
-import type { JobQueues } from "./job-queues.ts";
-import { badRequest, type Failure, type Result } from "../../store/failure.ts";
-import type { MovedAnswer, NewJob } from "../../store/jobs.ts";
-import { bareIn, jsonAnswer, jsonIn, readAnswer, type JsonCall } from "../../api/json-request.ts";
-import { parseQuery, parseTime } from "../../api/query.ts";
+import type { TakenJob } from "../../store/jobs.ts";
+import { jobsOf } from "./job-queues.ts";
 
-const asWrite = { write: true };
+const queueName = withTraits(
+  documented(nameSegment("a queue"), "The name of the queue, percent-encoded: %2F for each slash."),
+  {
+    label: "QUEUE",
+    missingWord: ({ name, actions }) => [`${name} needs the name of a queue`, actions],
+    wrongWord: (_, text) => [
+      `the name of the queue ${queueNameProblem(text)}`,
+      "for example: job show mail",
+    ],
+  },
+);
 
-export interface JobCall extends JsonCall {
-  /** Aborts when the client disconnects. */
-  readonly disconnected: AbortSignal;
-}
+const needsToken = ({ name }: CommandForm) =>
+  [`${name} needs the token of a job`, "job take prints it"] as const;
+
+const tokenOfJob = withTraits(
+  v.pipe(
+    documented(v.string(), "The `token` of the job, from the last answer about it."),
+    refusedIf(
+      (text) => partsOfToken(text) === null,
+      (field) =>
+        badRequest("the path does not name a job; use the `token` that POST has returned", field),
+    ),
+  ),
+  { label: "TOKEN", missingWord: needsToken, wrongWord: needsToken },
+);
+
+const ofQueue = { queue: queueName };
+const ofJob = { ...ofQueue, token: tokenOfJob };
+
+const lease = v.optional(durationField, `${jobLeaseMsDefault / 1_000}s`);
+const ttlHelp = `the job returns after this time (default: ${lease.default})`;
+const delayHelp = "the job can be taken after this time";
+
+const pauses = withTraits(
+  listField(timeField(parsePause, `a JSON array; each element is ${pauseForm}`), retriesMax),
+  {
+    label: "LIST",
+    wordForm: "times with commas, such as 1s,10s,1m",
+    fromText: (text) => text.split(","),
+    toWire: (list) => list.map((ms) => `${ms}ms`),
+  },
+);
+
+/** `token` is null if the job has failed for good. */
+const movedJob = component(
+  "MovedJob",
+  v.object({ token: v.nullable(v.string()), revision: natural }),
+);
+const lost = { 409: "The job has another token now, or is finished." };
 
 /** Maximum number of keys that get the value of a failed job. */
 const failedKeysMax = 16;
 
-const noSuchPath: Failure = {
-  ok: false,
-  code: "not_found",
-  detail:
-    "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
-};
+const addJob = operation({
+  id: "addJob",
+  summary: "Adds a job",
+  description:
+    "The job is given to one taker at a time until one of them finishes it. `retry` has the pauses between the " +
+    "tries. After the last one, the value goes to the keys in `keysIfFailed`, or the job to the queue `QUEUE/failed`.",
+  route: "POST /v1/jobs/{queue}",
+  path: ofQueue,
+  body: {
+    component: "NewJob",
+    fields: {
+      value: valueField,
+      contentType: v.optional(contentTypeField),
+      delay: v.optional(pauseField),
+      retry: v.nullish(pauses),
+      keysIfFailed: v.nullish(
+        withTraits(listField(v.unknown(), failedKeysMax), {
+          jsonSchema: { type: "array", items: { type: "string" } },
+        }),
+      ),
+    },
+  },
+  answer: writtenKind("The job is added.", movedJob, 201),
+  errors: { 413: "The value is too large." },
+  async run(_, { queue, value, contentType = null, delay = 0, retry, ...more }, call) {
+    const keysIfFailed = failedKeysIn(more.keysIfFailed ?? [], queue, value);
+    if ("ok" in keysIfFailed) return keysIfFailed;
+    const retryMs = retry === undefined ? retryMsDefault : (retry ?? []);
+    const job = { value, contentType, delayMs: delay, retryMs, keysIfFailed };
+    return jobsOf(call).add(queue, job, call.once);
+  },
+  command: {
+    name: "job add",
+    help: "Add a job",
+    example: "job add mail 'to Ada'",
+    words: ["queue", "value"],
+    flags: { delay: delayHelp, retry: "the pauses between the tries, such as 1s,10s,1m" },
+    reply: (added) => reply(() => `added, revision ${added.revision}`, added),
+  },
+});
 
-export async function answerJobs(call: JobCall, queues: JobQueues): Promise<HttpAnswer> {
-  const { method } = call.head;
-  const [raw = "", token, action, ...rest] = pathOf(call.target)
-    .slice(jobPathPrefix.length)
-    .split("/");
-  const named = queueIn(raw);
-  const write = method !== "GET" && method !== "HEAD";
-  if (!named.ok) return problemAnswer(named, { write });
-  const { queue } = named;
-  if (token === undefined) {
-    if (method === "POST") return add(call, queue, queues);
-    if (method === "GET" || method === "HEAD") return show(call, queue, queues);
-    return methodNotAllowed(method, "GET, HEAD, POST");
+function failedKeysIn(keys: unknown[], queue: string, value: Uint8Array): string[] | Failure {
+  const field = "keysIfFailed";
+  const isOwn = (key: unknown): key is string =>
+    typeof key === "string" &&
+    key.isWellFormed() &&
+    !key.includes("\0") &&
+    Buffer.byteLength(key) <= keyBytesMax &&
+    isOfQueue(queue, key);
+  if (!keys.every(isOwn)) {
+    return invalidValue(field, keys, `a JSON array of keys that begin with ${queue}/`);
   }
-  if (token === "due" && action === undefined) {
-    return write ? methodNotAllowed(method, "GET, HEAD") : awaitDue(call, queue, queues);
-  }
-  if (token === "take" && action === undefined) {
-    return method === "POST" ? take(call, queue, queues) : methodNotAllowed(method, "POST");
-  }
-  const isPath = action === undefined || action === "renew" || action === "back";
-  if (!isPath || rest.length > 0) return problemAnswer(noSuchPath, { write });
-  const allowed = action === undefined ? "DELETE" : "POST";
-  if (method !== allowed) return methodNotAllowed(method, allowed);
-  if (partsOfToken(token) === null) {
-    const detail = "the path does not name a job; use the `token` that POST has returned";
-    return problemAnswer(badRequest(detail, "token"), asWrite);
-  }
-  if (action === undefined) return finish(call, { queue, token }, queues);
-  return action === "renew"
-    ? renew(call, { queue, token }, queues)
-    : giveBack(call, { queue, token }, queues);
+  if (value.byteLength * keys.length <= valueBytesMax) return keys;
+  const detail = `\`${field}\` are too many for this value: together they would get more than ${valueBytesMax} bytes`;
+  return { ok: false, code: "too_large", detail, field };
 }
 
-function queueIn(raw: string): Result<{ readonly queue: string }> {
-  const decoded = decodedPath(raw);
-  if (!decoded.ok) return { ...decoded, field: "queue" };
-  const problem = queueNameProblem(decoded.text);
-  return problem === null
-    ? { ok: true, queue: decoded.text }
-    : badRequest(`the name of a queue ${problem}`, "queue");
-}
+const awaitJob = operation({
+  id: "awaitJob",
+  summary: "Waits until a job can be taken, without taking it",
+  route: "GET /v1/jobs/{queue}/due",
+  path: ofQueue,
+  query: {
+    wait: documented(
+      v.optional(heldAtMost(timeParameter)),
+      "Maximum time to wait. Default: not at all.",
+    ),
+  },
+  answer: jsonKind("Whether a job is due.", component("DueJob", v.object({ isDue: v.boolean() }))),
+  run: (_, { queue, wait = 0 }, call) =>
+    jobsOf(call).awaitDue(queue, { waitMs: wait, gone: call.requester.disconnectSignal() }),
+});
 
-// ------------------------------------------------------------------ adding and counting
+const takenJob = v.object({
+  token: v.string(),
+  attempt: documented(natural, "1 for the first taker."),
+  ...valueProperties,
+  contentType: v.optional(v.string()),
+});
 
-async function add(call: JobCall, queue: string, queues: JobQueues): Promise<HttpAnswer> {
-  const read = jsonIn(call);
-  if (!read.ok) return problemAnswer(read, asWrite);
-  const asked = reading(() => newJobIn(new Fields(read.value, ""), queue));
-  if (!asked.ok) return problemAnswer(asked, asWrite);
-  return movedAnswer(await queues.add(queue, asked.value, read.idempotency), 201);
-}
+const takenJson = ({ token, attempt, value: { value, contentType } }: TakenJob) => ({
+  token,
+  attempt,
+  ...valueJson(value),
+  contentType: contentType ?? undefined,
+});
 
-function newJobIn(fields: Fields, queue: string): NewJob {
-  const value = fields.value();
-  const contentType = fields.contentType();
-  const delayMs = pauseIn(fields, "delay") ?? 0;
-  const pauses = fields.list("retry", retriesMax).map((pause) => durationOfJson(pause, parsePause));
-  if (!pauses.every((ms) => ms !== null)) return fields.wrong("retry", pausesForm);
-  const retryMs = fields.has("retry") ? pauses : retryMsDefault;
-  const isOwn = (key: unknown): key is string => isKey(key) && isOfQueue(queue, key);
-  const keysIfFailed = fields.list("keysIfFailed", failedKeysMax);
-  if (!keysIfFailed.every(isOwn)) {
-    return fields.wrong("keysIfFailed", `a JSON array of keys that begin with ${queue}/`);
-  }
-  fields.end();
-  if (value.byteLength * keysIfFailed.length > valueBytesMax) {
-    const detail = `are too many for this value: together they would get more than ${valueBytesMax} bytes`;
-    fields.fail("keysIfFailed", detail, "too_large");
-  }
-  return { value, contentType, delayMs, retryMs, keysIfFailed };
-}
+const takeJob = operation({
+  id: "takeJob",
+  summary: "Takes the job that is due first, or waits for one",
+  description: "The job returns to the queue after `ttl`, unless it is renewed or finished.",
+  route: "POST /v1/jobs/{queue}/take",
+  path: ofQueue,
+  body: { component: "Take", fields: { ttl: lease, wait: v.optional(heldAtMost(pauseField)) } },
+  refusesKey:
+    "this request takes no idempotency key; without an answer, the job returns after its lease",
+  answer: jsonKind(
+    "The job, or `null` if there is none in time.",
+    component("TakenJob", v.object({ job: v.nullable(takenJob) })),
+  ),
+  async run(_, { queue, ttl, wait = 0 }, call) {
+    const gone = call.requester.disconnectSignal();
+    const taken = await jobsOf(call).take(queue, { leaseMs: ttl, waitMs: wait, gone });
+    return taken.ok ? { ok: true, job: taken.job && takenJson(taken.job) } : taken;
+  },
+});
 
-const pausesForm = `a JSON array; each element is ${pauseForm}`;
+/** The command may wait longer than one request. */
+export const jobTakeCommand = ownCommand({
+  name: "job take",
+  help: "Take the job that is due first",
+  fields: { ...ofQueue, ttl: lease, wait: v.optional(longWaitField, "0") },
+  words: ["queue"],
+  flags: { ttl: ttlHelp, wait: "maximum time to wait for a job (default: 0)" },
+  isWrite: true,
+  ifInterrupted: "a job that was taken returns after its lease",
+  withProgram: [
+    "the prompt cannot do a job with a command",
+    "in a shell: kv job take QUEUE -- COMMAND",
+  ],
+  async run(store, { queue, ttl, wait }, gone = new AbortController().signal) {
+    const taken = await store.takeJob(queue, { leaseMs: ttl, waitMs: wait, gone });
+    if (!taken.ok) return taken;
+    const { job } = taken;
+    if (job === null) return nothing("no job", { job });
+    const more = { bytes: job.value.value, remark: `token ${job.token}, try ${job.attempt}` };
+    return reply(() => renderValue(more.bytes), { job: takenJson(job) }, more);
+  },
+});
 
-function pauseIn(fields: Fields, name: string): number | undefined {
-  const value = fields.get(name);
-  if (value === undefined) return undefined;
-  return durationOfJson(value, parsePause) ?? fields.wrong(name, pauseForm);
-}
+const finishJob = operation({
+  id: "finishJob",
+  summary: "Finishes a job, or cancels one that no client has taken",
+  route: "DELETE /v1/jobs/{queue}/{token}",
+  path: ofJob,
+  answer: writtenKind(
+    "The job is gone.",
+    component("FinishedJob", v.object({ finished: v.boolean(), revision: natural })),
+  ),
+  errors: lost,
+  run: async (_, { queue, token }, call) => ({
+    ...(await jobsOf(call).finish(queue, token, call.once)),
+    finished: true,
+  }),
+  command: {
+    name: "job finish",
+    help: "End a job that was taken, or cancel another one",
+    reply: (finished) => reply(() => `finished, revision ${finished.revision}`, finished),
+  },
+});
 
-const isKey = (value: unknown): value is string =>
-  typeof value === "string" &&
-  value.isWellFormed() &&
-  !value.includes("\0") &&
-  Buffer.byteLength(value) <= keyBytesMax;
+const renewJob = operation({
+  id: "renewJob",
+  summary: "Renews the lease of a job, which gets another token",
+  route: "POST /v1/jobs/{queue}/{token}/renew",
+  path: ofJob,
+  body: { component: "Renew", fields: { ttl: lease }, isOptional: true },
+  answer: writtenKind("The new token.", movedJob),
+  errors: lost,
+  run: (_, { queue, token, ttl }, call) => jobsOf(call).renew(queue, token, ttl, call.once),
+});
 
-async function show({ target }: JobCall, queue: string, queues: JobQueues): Promise<HttpAnswer> {
-  const parsed = parseQuery(queryOf(target), []);
-  if (!parsed.ok) return problemAnswer(parsed);
-  const counted = await queues.count(queue);
-  if (!counted.ok) return problemAnswer(counted);
-  const { due, later, timeMs, revision } = counted;
-  return readAnswer({ queue, due, later, timeMs }, revision);
-}
+const giveJobBack = operation({
+  id: "giveJobBack",
+  summary: "Gives a job back, for another try after `delay`",
+  route: "POST /v1/jobs/{queue}/{token}/back",
+  path: ofJob,
+  body: {
+    component: "Back",
+    fields: {
+      delay: v.optional(pauseField),
+      tried: documented(
+        v.nullish(booleanField),
+        "If false, this try does not count, and the job is due first.",
+      ),
+    },
+    isOptional: true,
+  },
+  answer: writtenKind("The new token, or `null` if the job has failed.", movedJob),
+  errors: lost,
+  run: (_, { queue, token, delay, tried }, call) =>
+    jobsOf(call).giveBack(queue, token, {
+      delayMs: delay,
+      wasTried: tried ?? true,
+      once: call.once,
+    }),
+  command: {
+    name: "job back",
+    help: "Give a job back, so that it is done later",
+    flags: { delay: delayHelp },
+    reply: (moved) =>
+      reply(() => (moved.token === null ? "failed: it has no try left" : "given back"), moved),
+  },
+});
 
-// ------------------------------------------------------------------ taking
+export const countJobs = operation({
+  id: "jobs",
+  summary: "Counts the jobs of a queue",
+  route: "GET /v1/jobs/{queue}",
+  path: ofQueue,
+  answer: readKind(
+    "The numbers.",
+    component(
+      "JobCounts",
+      v.object({
+        queue: v.string(),
+        due: documented(natural, "Jobs that can be taken now."),
+        later: documented(natural, "Jobs that are taken, or wait for their time."),
+        timeMs: documented(v.optional(natural), "The time of the cluster, by which jobs are due."),
+      }),
+    ),
+  ),
+  run: async (_, { queue }, call) => ({ ...(await jobsOf(call).count(queue)), queue }),
+  command: {
+    name: "job show",
+    help: "Show how many jobs there are",
+    reply({ queue, due, later }) {
+      const rows = [[renderKey(queue), String(due), String(later)]];
+      const table = () => ({ header: ["queue", "due", "later"], rows });
+      return reply(() => `${due} due, ${later} later`, { queue, due, later }, { table });
+    },
+  },
+});
 
-async function awaitDue(call: JobCall, queue: string, queues: JobQueues): Promise<HttpAnswer> {
-  const parsed = parseQuery(queryOf(call.target), ["wait"]);
-  if (!parsed.ok) return problemAnswer(parsed);
-  const wait = parseTime(parsed.parameters, "wait", waitMsMax);
-  if (!wait.ok) return problemAnswer(wait);
-  const found = await queues.awaitDue(queue, { waitMs: wait.ms ?? 0, gone: call.disconnected });
-  return found.ok ? jsonAnswer(200, { isDue: found.isDue }) : problemAnswer(found);
-}
-
-async function take(call: JobCall, queue: string, queues: JobQueues): Promise<HttpAnswer> {
-  const read = jsonIn(call);
-  if (!read.ok) return problemAnswer(read, asWrite);
-  if (read.idempotency.idempotencyKey !== undefined) {
-    const detail =
-      "this request takes no idempotency key; without an answer, the job returns after its lease";
-    return problemAnswer(badRequest(detail, "idempotency-key"), asWrite);
-  }
-  const asked = reading(() => {
-    const fields = new Fields(read.value, "");
-    const leaseMs = fields.duration("ttl") ?? jobLeaseMsDefault;
-    const waitMs = pauseIn(fields, "wait") ?? 0;
-    if (waitMs > waitMsMax) fields.wrong("wait", `at most ${waitMsMax / 1_000}s`);
-    fields.end();
-    return { leaseMs, waitMs };
-  });
-  if (!asked.ok) return problemAnswer(asked, asWrite);
-  const taken = await queues.take(queue, { ...asked.value, gone: call.disconnected });
-  if (!taken.ok) return problemAnswer(taken, asWrite);
-  if (taken.job === null) return jsonAnswer(200, { job: null });
-  const { token, attempt, value } = taken.job;
-  const contentType = value.contentType ?? undefined;
-  return jsonAnswer(200, { job: { token, attempt, ...valueJson(value.value), contentType } });
-}
-
-// ------------------------------------------------------------------ what a taker does with its job
-
-interface Held {
-  readonly queue: string;
-  readonly token: string;
-}
-
-async function renew(
-  call: JobCall,
-  { queue, token }: Held,
-  queues: JobQueues,
-): Promise<HttpAnswer> {
-  const read = optionalBodyIn(call, (fields) => fields.duration("ttl"));
-  if (!read.ok) return problemAnswer(read, asWrite);
-  const { value: ms = jobLeaseMsDefault, idempotency } = read;
-  return movedAnswer(await queues.renew(queue, token, ms, idempotency));
-}
-
-async function giveBack(
-  call: JobCall,
-  { queue, token }: Held,
-  queues: JobQueues,
-): Promise<HttpAnswer> {
-  const read = optionalBodyIn(call, (fields) => ({
-    delayMs: pauseIn(fields, "delay"),
-    wasTried: fields.boolean("tried", true),
-  }));
-  if (!read.ok) return problemAnswer(read, asWrite);
-  const asked = { ...read.value, once: read.idempotency };
-  return movedAnswer(await queues.giveBack(queue, token, asked));
-}
-
-async function finish(call: JobCall, { queue, token }: Held, queues: JobQueues) {
-  const read = bareIn(call);
-  if (!read.ok) return problemAnswer(read, asWrite);
-  const done = await queues.finish(queue, token, read.idempotency);
-  if (!done.ok) return problemAnswer(done, asWrite);
-  const { revision } = done;
-  return jsonAnswer(200, { finished: true, revision }, { "X-KV-Revision": String(revision) });
-}
-
-/** Reads a body whose fields are all optional. The body may be missing. */
-function optionalBodyIn<T>(call: JobCall, fieldsIn: (fields: Fields) => T) {
-  const isBare = call.body instanceof Uint8Array && call.body.byteLength === 0;
-  const read = isBare ? bareIn(call) : jsonIn(call);
-  if (!read.ok) return read;
-  const asked = reading(() => {
-    const fields = new Fields("value" in read ? read.value : {}, "");
-    const value = fieldsIn(fields);
-    fields.end();
-    return value;
-  });
-  return asked.ok ? { ...asked, idempotency: read.idempotency } : asked;
-}
-
-/** `token` is null if the job has failed for good. */
-function movedAnswer(moved: MovedAnswer, status = 200): HttpAnswer {
-  if (!moved.ok) return problemAnswer(moved, asWrite);
-  const { token, revision } = moved;
-  return jsonAnswer(status, { token, revision }, { "X-KV-Revision": String(revision) });
-}
+export const jobDeclarations: readonly Declaration[] = [
+  {
+    family: "job",
+    usage: "job ACTION QUEUE …",
+    help: "Add jobs to a queue, and do them",
+    example: "job add mail 'to Ada' --delay 5m",
+    inShell: {
+      usage: "job <action> [...words]",
+      example: "kv job add mail 'to Ada' --delay 5m\n  kv job take mail --wait 1h -- ./send.sh",
+    },
+    subject: "session",
+    checkWith: "job show",
+  },
+  ...[addJob, awaitJob, takeJob, jobTakeCommand, finishJob, renewJob, giveJobBack, countJobs],
+  {
+    below: "/v1/jobs/",
+    // In JSON, a value takes up to six times its size.
+    bodyBytesMax: defaultLimits.transactionBytesMax,
+    metricLabel: "/v1/jobs/{queue}/{token}",
+    failure: {
+      ok: false,
+      code: "not_found",
+      detail:
+        "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+    },
+  },
+];

@@ -131,7 +131,7 @@ export const pathOfKey = (key: string): string => keyPathPrefix + pathOfName(key
  * names `.` and `..` are escaped for clients that send the path unchanged. A `URL` object would still remove
  * them.
  */
-function pathOfName(name: string): string {
+export function pathOfName(name: string): string {
   const escaped = encodeURIComponent(name);
   return /^\.{1,2}$/.test(name) ? escaped.replaceAll(".", "%2E") : escaped;
 }

@@ -8,7 +8,7 @@ import { connect } from "../../../client/client.ts";
 import { systemClock } from "../../../node/process/system.ts";
 import { Audit } from "../../../server/api/access/audit.ts";
 import { listen } from "../../../server/api/http/server.ts";
-import type { HttpOptions } from "../../../server/app/app.ts";
+import type { HttpOptions } from "../../../server/api/operations/http-options.ts";
 import type { Rights } from "../../../server/store/tokens.ts";
 import { MapStore } from "../../server/map-store.ts";
 import { gateOf, listenOptions } from "../../server/raw-http.ts";

@@ -1,13 +1,14 @@
 /** Figures of requests, and the text they are given in. */
 
 import { test } from "uvu";
+import { routes } from "../../../server/app/app.ts";
 import * as assert from "uvu/assert";
 import { Histogram } from "../../../server/histogram.ts";
 import { NodeMeasures } from "../../../server/replica/loop/node-info.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { gauge, histogram, metricsText } from "../../../server/api/metrics/metrics.ts";
-import { paths } from "../../../server/app/openapi/openapi.ts";
-import { RequestCounts, routeOf } from "../../../server/api/metrics/request-counts.ts";
+import { openApi } from "../../../server/app/openapi.ts";
+import { RequestCounts } from "../../../server/api/metrics/request-counts.ts";
 import { client } from "../asker.ts";
 
 const get = (target: string) => ({ method: "GET", target });
@@ -22,7 +23,7 @@ test("each metric has its help, its type and its samples", () => {
 });
 
 test("requests are counted by method, route and status", () => {
-  const counts = new RequestCounts();
+  const counts = new RequestCounts(routes);
   counts.answered(get("/v1/kv/a"), 200, 1);
   counts.answered(get("/v1/kv/b?level=local"), 200, 1);
   counts.answered(get("/v1/kv/b"), 404, 1);
@@ -35,7 +36,7 @@ test("requests are counted by method, route and status", () => {
 });
 
 test("a histogram's buckets hold all that took no longer, in seconds", () => {
-  const counts = new RequestCounts();
+  const counts = new RequestCounts(routes);
   for (const ms of [0.1, 1, 1.1, 60_000]) counts.answered(get("/livez"), 200, ms);
   const valueOf = (suffix: string, le?: string) =>
     counts.durations.find((sample) => sample.suffix === suffix && sample.labels?.["le"] === le)
@@ -73,7 +74,7 @@ test("each election after the first known leader is a change", () => {
 });
 
 test("no client can make more series than there are routes, methods and statuses", () => {
-  const counts = new RequestCounts();
+  const counts = new RequestCounts(routes);
   for (let turn = 0; turn < 1_000; turn++) {
     counts.answered({ method: `M${turn}`, target: `/p${turn}` }, 404, 1);
     counts.answered(get(`/v1/kv/${turn}`), 404, 1);
@@ -82,9 +83,14 @@ test("no client can make more series than there are routes, methods and statuses
 });
 
 test("every route that is described has a name of its own", () => {
-  for (const path of Object.keys(paths)) {
+  for (const path of Object.keys((openApi("1") as { paths: object }).paths)) {
     const example = path.replace("{key}", "k").replace("{folder}", "a").replace("{id}", "2");
-    assert.is(routeOf(example), path.replace(/([}])[/](?:promote|keepalive)$/, "$1"));
+    const counts = new RequestCounts(routes);
+    counts.answered(get(example), 200, 1);
+    assert.is(
+      counts.totals[0]?.labels?.["route"],
+      path.replace(/([}])[/](?:promote|keepalive)$/, "$1"),
+    );
   }
 });
 
@@ -95,7 +101,7 @@ test("/metrics is plain text", async () => {
 });
 
 test("requests on data are totals of their own, without waits and without what is no data", () => {
-  const counts = new RequestCounts();
+  const counts = new RequestCounts(routes);
   counts.answered({ method: "GET", target: "/v1/kv/a" }, 200, 2);
   counts.answered({ method: "GET", target: "/v1/kv?prefix=a" }, 503, 2);
   counts.answered({ method: "PUT", target: "/v1/kv/a" }, 201, 20);

@@ -1,7 +1,7 @@
 /** Requests that wait for something give up a hundred times earlier than usual. */
 
 import { systemClock, systemRandom } from "../../../../node/process/system.ts";
-import type { JobQueuesOptions } from "../../../../server/features/jobs/job-queues.ts";
+import type { JobSurroundings } from "../../../../server/api/operations/http-options.ts";
 import type { Clock } from "../../../../server/ports.ts";
 
 export const fastClock: Clock = {
@@ -14,7 +14,7 @@ export const fastClock: Clock = {
   },
 };
 
-export const fastJobs: JobQueuesOptions = {
+export const fastJobs: JobSurroundings = {
   time: () => ({ ms: Math.floor(fastClock.monotonicMs()), isRecent: true }),
   random: systemRandom,
 };

@@ -1,8 +1,10 @@
-/** An answer that can be shown in every output format, and the function that chooses the format. */
+/** An answer of a command that can be shown in every output format. */
 
-import type { Mode } from "../../server/store/format/mode.ts";
-import { jsonLine } from "../../server/store/format/terminal-text.ts";
-import { renderTable, type Table } from "./table.ts";
+export interface Table {
+  readonly header: readonly string[];
+  /** Each row has one cell for each title. Control characters must be escaped already. */
+  readonly rows: readonly (readonly string[])[];
+}
 
 export interface ReplyForms {
   readonly ok: true;
@@ -31,20 +33,3 @@ export const reply = (
 /** An answer without data. `remark` says why. */
 export const nothing = (remark: string, json: unknown): ReplyForms =>
   reply(() => null, json, { remark, isNo: true });
-
-/** The data and the remark, as the prompt prints them. */
-export function renderReply(mode: Mode, answer: ReplyForms, columns: number | null): string {
-  if (mode === "json") return jsonLine(answer.json);
-  const text = renderReplyData(mode, answer, columns);
-  return [text, answer.remark].filter((part) => part !== null).join("\n");
-}
-
-/** The data without the remark; null if there is none. */
-export function renderReplyData(
-  mode: Exclude<Mode, "json">,
-  answer: ReplyForms,
-  columns: number | null,
-): string | null {
-  const table = mode === "table" ? answer.table?.() : undefined;
-  return table === undefined ? answer.text(columns) : renderTable(table, columns);
-}

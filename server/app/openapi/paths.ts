@@ -5,7 +5,6 @@
  *     batches.ts     the paths of batches
  *     cluster.ts     the paths of the cluster: status, members, traces, backups
  *     leases.ts      the paths of leases, locks and elections
- *     jobs.ts        the paths of jobs
  *     tokens.ts      the paths of access tokens
  *     objects.ts     the path of replicated objects
  *     series.ts      the path of series
@@ -19,7 +18,7 @@
 
 import { defaultLimits } from "../../limits.ts";
 import { atomicOperations } from "../../store/options.ts";
-import { duration, flag, indexSchema, positive, ref, schemas, textSchema } from "./schemas.ts";
+import { duration, flag, indexSchema, positive, ref, textSchema } from "./schemas.ts";
 import {
   answer,
   anyBytes,
@@ -45,7 +44,6 @@ import { batchPaths } from "./batches.ts";
 import { clusterPaths } from "./cluster.ts";
 import { denoPaths } from "./deno.ts";
 import { objectPaths } from "./objects.ts";
-import { jobPaths } from "./jobs.ts";
 import { leasePaths } from "./leases.ts";
 import { standbyPaths } from "./standby.ts";
 import { seriesPaths } from "./series.ts";
@@ -396,7 +394,6 @@ export const paths: Paths = {
   "/v1/watch": { get: watching },
   ...leasePaths,
   ...denoPaths,
-  ...jobPaths,
   ...objectPaths,
   ...clusterPaths,
   ...tokenPaths,
@@ -430,11 +427,6 @@ export const paths: Paths = {
   },
 };
 
-const anyProblem =
-  "Any request may fail with 400 (invalid), 401 (no valid token), 403 (missing right, or web page of another origin), 405, 414 (key too long), 421 " +
-  "(another host name or cluster), 429 and 503 (not executed; see `Retry-After`), 500, 501, or 504 (it is " +
-  "unknown whether a write was executed).";
-
 /** Paths without HEAD, because their headers say nothing about the data. */
 const headless: ReadonlySet<string> = new Set([
   ...["/v1/backup", "/v1/watch", "/v1/log", "/v1/log/copy"],
@@ -457,27 +449,6 @@ function withHead(path: string, item: PathItem): PathItem {
   return { ...item, head };
 }
 
-const served: Paths = Object.fromEntries(
+export const served: Paths = Object.fromEntries(
   Object.entries(paths).map(([path, item]) => [path, withHead(path, item)]),
 );
-
-export function openApi(version: string): object {
-  const description =
-    "A strongly consistent, replicated key-value store. Every node answers every request: a follower asks the " +
-    "leader. A revision is the number of the log entry that made a change. `X-KV-Cluster` names the cluster " +
-    "that a request is meant for, by the `clusterId` of the status. Nodes of other clusters reject the request. " +
-    "Lists, watches, reads that wait, leases, locks and elections name their cluster in this header of the answer.";
-  return {
-    openapi: "3.1.0",
-    info: { title: "kv", version, description, license: { name: "MIT", identifier: "MIT" } },
-    servers: [{ url: "/" }],
-    // An empty requirement: without tokens, the cluster is open.
-    security: [{ token: [] }, {}],
-    paths: served,
-    components: {
-      schemas,
-      securitySchemes: { token: { type: "http", scheme: "bearer" } },
-      responses: { Problem: { description: anyProblem, content: problemBody } },
-    },
-  };
-}

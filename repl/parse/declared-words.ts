@@ -1,0 +1,169 @@
+/** Reads the words and flags of a declared command by its fields. */
+
+import * as v from "valibot";
+import type { DeclaredCommand, Family } from "../../server/api/operations/command.ts";
+import {
+  firstIssue,
+  inputOfText,
+  isOptional,
+  traitsOf,
+  type CommandForm,
+  type Field,
+  type WordProblem,
+} from "../../server/api/operations/field.ts";
+import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
+import { actionForms, commandsOf, flagNameOf, flagOwner, wordsUsage } from "./usage.ts";
+import type { WordArguments } from "./word-arguments.ts";
+import type { Problem } from "./words.ts";
+
+/** A declared command with the values of its fields. */
+export interface DeclaredQuestion {
+  readonly name: "declared";
+  readonly family: Family;
+  readonly command: DeclaredCommand;
+  readonly values: Readonly<Record<string, unknown>>;
+}
+
+type ParsedWords = { readonly ok: true; readonly command: DeclaredQuestion } | Problem;
+type ReadValue = { readonly ok: true; readonly value: unknown } | Problem;
+
+export function parseDeclared(words: WordArguments, family: Family): ParsedWords {
+  const name = family.family;
+  const commands = commandsOf(name);
+  const [action = family.defaultAction] = words.texts();
+  const command = commands.find((each) => each.name === name || each.name === `${name} ${action}`);
+  const actions = `the actions are: ${actionForms(name)}`;
+  if (command === undefined) {
+    const detail = action === undefined ? `${name} needs an action` : `${name} has no such action`;
+    return words.wrong({ position: 0, detail, advice: actions });
+  }
+  const { example = family.example } = command;
+  const usage = `${command.name} ${wordsUsage(command)}`.trimEnd();
+  const reader = new CommandReader(words, command, { name: command.name, usage, example, actions });
+  const values = reader.read();
+  if (!values.ok) return values;
+  return { ok: true, command: { name: "declared", family, command, values: values.value } };
+}
+
+class CommandReader {
+  readonly #words: WordArguments;
+  readonly #command: DeclaredCommand;
+  readonly #form: CommandForm;
+  /** The fields that are words. */
+  readonly #names: readonly string[];
+  /** The position of the first word after the action. */
+  readonly #first: number;
+
+  constructor(words: WordArguments, command: DeclaredCommand, form: CommandForm) {
+    this.#words = words;
+    this.#command = command;
+    this.#form = form;
+    this.#names = command.words ?? [];
+    this.#first = command.name === words.name ? 0 : 1;
+  }
+
+  read(): { readonly ok: true; readonly value: Record<string, unknown> } | Problem {
+    const stray = this.#strayFlag();
+    if (stray !== null) return stray;
+    const values: Record<string, unknown> = {};
+    for (const [at, name] of this.#names.entries()) {
+      const read = this.#word(this.#field(name), this.#first + at);
+      if (!read.ok) return read;
+      values[name] = read.value;
+    }
+    const extra = this.#extraWord();
+    if (extra !== null) return extra;
+    for (const name of Object.keys(this.#command.flags ?? {})) {
+      const read = this.#flag(this.#field(name), flagNameOf(name));
+      if (!read.ok) return read;
+      values[name] = read.value;
+    }
+    const wrong = this.#command.check?.(values) ?? null;
+    if (wrong === null) return { ok: true, value: values };
+    const at = this.#names.indexOf(wrong.at);
+    return at < 0
+      ? this.#atFlag(flagNameOf(wrong.at), wrong.problem)
+      : this.#atWord(this.#first + at, wrong.problem);
+  }
+
+  #field(name: string): Field {
+    return this.#command.fields[name] as Field;
+  }
+
+  /** A flag of another action of the family. */
+  #strayFlag(): Problem | null {
+    const own = Object.keys(this.#command.flags ?? {}).map(flagNameOf);
+    const flag = [...this.#words.flags.keys()].find((each) => !own.includes(each));
+    if (flag === undefined) return null;
+    const owner = flagOwner(this.#words.name);
+    const advice = owner === null ? "remove it" : `use it with ${owner}`;
+    return this.#atFlag(flag, [`${this.#form.name} has no flag --${flag}`, advice]);
+  }
+
+  #extraWord(): Problem | null {
+    if (this.#names.some((name) => traitsOf(this.#field(name)).isRepeated)) return null;
+    const count = this.#first + this.#names.length;
+    const { withProgram } = this.#command;
+    const isProgram = withProgram !== undefined && this.#words.texts()[count] === "--";
+    return isProgram ? this.#atWord(count, withProgram) : this.#words.tooMany(count);
+  }
+
+  #word(field: Field, position: number): ReadValue {
+    const words = this.#words;
+    const { word, label = "", isRepeated, missingWord, wrongWord, wordForm } = traitsOf(field);
+    const form = this.#form;
+    if (!words.has(position)) {
+      if (isOptional(field)) return { ok: true, value: v.parse(field, undefined) };
+      const problem = [`${form.name} needs ${label}`, `usage: ${form.usage}`] as const;
+      return this.#atWord(position, missingWord?.(form) ?? problem);
+    }
+    if (word === "bytes")
+      return checked(field, words.bytes(position), () => words.tooMany(0) as Problem);
+    const texts = words.texts().slice(position, isRepeated ? undefined : position + 1);
+    const key =
+      word === undefined ? "" : word === "key" ? words.keyAt(position) : words.text(position);
+    if (typeof key !== "string") return key;
+    const input = isRepeated ? texts : inputOfText(field, texts[0] ?? "");
+    return checked(field, input, ({ message, path }) => {
+      const at = isRepeated ? Number(path?.[0].key ?? 0) : 0;
+      const text = texts[at] ?? "";
+      const problem = invalid(text, label, wordForm ?? message);
+      return this.#atWord(position + at, wrongWord?.(form, text) ?? problem);
+    });
+  }
+
+  #flag(field: Field, flag: string): ReadValue {
+    const given = this.#words.flags.get(flag);
+    if (given === undefined && !isOptional(field)) return { ok: true, value: undefined };
+    const { isRepeated, wrongWord, wordForm } = traitsOf(field);
+    const text = String(given);
+    const input =
+      typeof given !== "string" ? given : isRepeated ? text.split("\0") : inputOfText(field, text);
+    return checked(field, input, ({ message }) => {
+      const problem = invalid(text, `--${flag}`, wordForm ?? message);
+      return this.#atFlag(flag, wrongWord?.(this.#form, text) ?? problem);
+    });
+  }
+
+  #atWord(position: number, [detail, advice]: WordProblem): Problem {
+    return this.#words.wrong({ position, detail, advice });
+  }
+
+  #atFlag(flag: string, [detail, advice]: WordProblem): Problem {
+    return this.#words.wrongFlag({ ok: false, flag, detail, advice });
+  }
+}
+
+function checked(
+  field: Field,
+  input: unknown,
+  problem: (issue: v.GenericIssue) => Problem,
+): ReadValue {
+  const result = v.safeParse(field, input, firstIssue);
+  return result.success ? { ok: true, value: result.output } : problem(result.issues[0]);
+}
+
+const invalid = (text: string, name: string, form: string): WordProblem => [
+  `${renderKey(shorten(text))} is not a valid ${name}`,
+  `use ${form}`,
+];

@@ -1,0 +1,71 @@
+/** The JSON answers of operations. The schema of an answer also selects its fields from the result of `run`. */
+
+import * as v from "valibot";
+import type { HttpAnswer } from "../http/answer.ts";
+import { jsonAnswer } from "../json-request.ts";
+import { natural } from "./common-fields.ts";
+import { documented, type Field } from "./field.ts";
+
+export interface AnswerKind<Schema extends Field> {
+  readonly status: number;
+  readonly description: string;
+  readonly schema: Schema;
+  /** The headers that the OpenAPI document names. */
+  readonly headers: Readonly<Record<string, Field>>;
+  make(result: object): HttpAnswer;
+}
+
+/** An object with a closed schema has its fields, in their order. An open one has all fields of the result. */
+function bodyOf(schema: Field, result: object): object {
+  const { ok: _, ...fields } = result as Readonly<Record<string, unknown>>;
+  if (!v.isOfType("object", schema)) return fields;
+  const { entries } = schema as v.ObjectSchema<v.ObjectEntries, undefined>;
+  return Object.fromEntries(Object.keys(entries).map((name) => [name, fields[name]]));
+}
+
+const revisionOf = (result: object): string => String("revision" in result && result.revision);
+
+const kind =
+  (
+    headers: AnswerKind<Field>["headers"],
+    answer: (status: number, body: object, result: object) => HttpAnswer,
+  ) =>
+  <Schema extends Field>(
+    description: string,
+    schema: Schema,
+    status = 200,
+  ): AnswerKind<Schema> => ({
+    status,
+    description,
+    schema,
+    headers,
+    make: (result) => answer(status, bodyOf(schema, result), result),
+  });
+
+export const revisionHeaders = {
+  "X-KV-Revision": documented(natural, "The revision of the row or the write."),
+};
+
+/** An answer without a revision. */
+export const jsonKind = kind({}, (status, body) => jsonAnswer(status, body));
+
+/** The answer to a write. The result has a `revision`. */
+export const writtenKind = kind(revisionHeaders, (status, body, result) =>
+  jsonAnswer(status, body, { "X-KV-Revision": revisionOf(result) }),
+);
+
+/** The answer to a linearizable read. The result has a `revision`. */
+export const readKind = kind(
+  { ...revisionHeaders, "X-KV-Level": v.literal("linearizable") },
+  (status, body, result) =>
+    jsonAnswer(status, body, { "X-KV-Revision": revisionOf(result), "X-KV-Level": "linearizable" }),
+);
+
+/** An answer about a node or the cluster. It has no data of users, so it needs no headers that protect browsers. */
+export const plainKind = kind({}, (status, body) => plainJson(body, status));
+
+export const plainJson = (value: unknown, status = 200): HttpAnswer => ({
+  status,
+  headers: { "Content-Type": "application/json", "Cache-Control": "no-store" },
+  body: JSON.stringify(value),
+});

@@ -1,0 +1,134 @@
+/**
+ * The declarations of features: operations, and the commands that send them. The prompt, the commands of a shell, their help
+ * and their completion read the commands (`repl/parse/usage.ts`).
+ *
+ * Most commands send one request, and stand inside the declaration of their operation. `ownCommand` declares the others.
+ */
+
+import type * as v from "valibot";
+import type { CommandStore } from "../../store/command-store.ts";
+import type { Failure } from "../../store/failure.ts";
+import type { ReplyForms } from "../../store/format/reply-forms.ts";
+import type { Field, FieldSet, ValuesOf, WordProblem } from "./field.ts";
+import { methodOf, type HttpOperation, type PathPrefix } from "./operation.ts";
+import { sendOperation } from "./sending.ts";
+
+/** A first word such as `job`. Either it has actions, which are commands named `job …`, or one command has its name. */
+export interface Family {
+  readonly family: string;
+  /** The line in `help` at the prompt. */
+  readonly usage: string;
+  readonly help: string;
+  readonly example: string;
+  /** The texts of `kv NAME --help`, where they differ. The help of a family with actions is followed by their names. */
+  readonly inShell: { readonly usage: string; readonly help?: string; readonly example?: string };
+  /** What its writes change. Messages about a failed write depend on it. */
+  readonly subject: "key" | "session" | "cluster";
+  /** The command that shows whether a write has happened. */
+  readonly checkWith: string;
+  /** The action if the line has none. */
+  readonly defaultAction?: string;
+}
+
+/** A problem that concerns several words or flags. `at` is the name of the field that the message points to. */
+export interface CommandProblem {
+  readonly at: string;
+  readonly problem: WordProblem;
+}
+
+interface CommandText<Set extends FieldSet> {
+  /** Such as `job back`. */
+  readonly name: string;
+  /** Default: the help of the family. */
+  readonly help?: string;
+  /** Default: the example of the family. */
+  readonly example?: string;
+  /** The fields that are words, in their order. */
+  readonly words?: readonly (keyof Set & string)[];
+  /** The fields that are flags, with their help. The flag of `min_revision` is `--min-revision`. */
+  readonly flags?: { readonly [Name in keyof Set]?: string };
+  check?(values: ValuesOf<Set>): CommandProblem | null;
+  /** Replaces the advice to check the outcome if the user interrupts a write. */
+  readonly ifInterrupted?: string;
+  /** In a shell, a program may follow `--`. This is the error for that at the prompt. */
+  readonly withProgram?: WordProblem;
+}
+
+export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends CommandText<Set> {
+  readonly fields: Set;
+  readonly isWrite: boolean;
+  /** Aborting `signal` ends the wait. */
+  run(
+    store: CommandStore,
+    values: ValuesOf<Set>,
+    signal?: AbortSignal,
+  ): Promise<ReplyForms | Failure>;
+}
+
+export const ownCommand = <Set extends FieldSet>(
+  command: DeclaredCommand<Set>,
+): DeclaredCommand<Set> => command;
+
+/** The command that sends an operation. Its words are the fields of the path, unless `words` names others. */
+interface SendingCommand<
+  Set extends FieldSet,
+  More extends FieldSet,
+  Answer extends Field,
+> extends CommandText<Set & More> {
+  /** Fields that only the command has, or that it reads in another way. `idempotencyKey` becomes the header. */
+  readonly fields?: More;
+  reply(answer: v.InferOutput<Answer>, values: ValuesOf<Set & More>): ReplyForms;
+}
+
+/** No fields. */
+// oxlint-disable-next-line typescript/no-generated-empty-object-type
+type None = Record<never, never>;
+
+export function operation<
+  Path extends FieldSet = None,
+  Query extends FieldSet = None,
+  Body extends FieldSet = None,
+  Answer extends Field = Field,
+  More extends FieldSet = None,
+>(
+  declared: HttpOperation<Path, Query, Body, Answer> & {
+    readonly command?: SendingCommand<NoInfer<Path & Query & Body>, More, NoInfer<Answer>>;
+  },
+): HttpOperation<Path, Query, Body, Answer> {
+  return declared;
+}
+
+function commandOf(
+  sent: HttpOperation,
+  command: SendingCommand<FieldSet, None, Field>,
+): DeclaredCommand {
+  const { path = {}, query, body } = sent;
+  return {
+    words: Object.keys(path),
+    ...command,
+    fields: { ...path, ...query, ...body?.fields, ...command.fields },
+    isWrite: methodOf(sent) !== "GET",
+    async run(store, values, signal) {
+      const idempotencyKey = values["idempotencyKey"] as string | undefined;
+      const result = await sendOperation(store, sent, values, { signal, idempotencyKey });
+      return result.ok ? command.reply(result.answer, values) : result;
+    },
+  };
+}
+
+/** The order of a feature's list is that of its commands in the help, and that of its methods in `Allow`. */
+export type Declaration = HttpOperation | DeclaredCommand | Family | PathPrefix;
+
+export function sortedDeclarations(declarations: readonly Declaration[]) {
+  const commands = declarations.flatMap((each): DeclaredCommand[] => {
+    if ("name" in each) return [each];
+    const { command } = each as { readonly command?: SendingCommand<FieldSet, None, Field> };
+    return "route" in each && command !== undefined ? [commandOf(each, command)] : [];
+  });
+  return {
+    operations: declarations.filter((each) => "route" in each),
+    prefixes: declarations.filter((each) => "below" in each),
+    families: declarations.filter((each) => "family" in each),
+    commands,
+  };
+}

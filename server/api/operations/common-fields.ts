@@ -1,0 +1,133 @@
+/** The fields that several features have. */
+
+import * as v from "valibot";
+import { waitMsMax } from "../../state/commands/command.ts";
+import { contentTypeBytesMax } from "../../state/commands/row.ts";
+import { badRequest } from "../../store/failure.ts";
+import { durationForm, parseDuration, parsePause, pauseForm } from "../../store/format/duration.ts";
+import { valueJson } from "../../store/format/json-row.ts";
+import { queueNameProblem } from "../../store/format/transaction-json.ts";
+import { queueNameBytesMax } from "../../state/commands/transaction.ts";
+import { parsedBy, refusedIf, withTraits, type Field } from "./field.ts";
+
+// ------------------------------------------------------------------ numbers and texts
+
+export const countField = (
+  min = 0,
+  max = Number.MAX_SAFE_INTEGER,
+  form = `a whole number from ${min} to ${max}`,
+) => v.message(v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max)), form);
+
+/** A revision, a count or a time in an answer. */
+export const natural = countField();
+
+export const booleanField = v.boolean("true or false");
+
+export const stringField = v.pipe(
+  v.string("a string"),
+  refusedIf(
+    (text) => !text.isWellFormed(),
+    (field) => badRequest(`\`${field}\` is not valid Unicode`, field),
+  ),
+);
+
+/** An array of at most `lengthMax` elements. An error names the array, and has the message of `element`. */
+export const listField = <T>(element: Field<T>, lengthMax: number): Field<T[]> =>
+  v.pipe(
+    v.array(element, "a JSON array"),
+    refusedIf(
+      ({ length }) => length > lengthMax,
+      (field, { length }) => {
+        const detail = `\`${field}\` has ${length} elements; use at most ${lengthMax}`;
+        return { ok: false, code: "too_large", detail, field };
+      },
+    ),
+  );
+
+// ------------------------------------------------------------------ durations
+
+const durationText = { type: "string", pattern: "^[0-9]+(\\.[0-9]+)?(ms|s|m|h|d)?$" };
+
+/** A duration in milliseconds. A request has it as text or, in JSON, as a number of seconds. */
+export const timeField = (parse: (text: string) => number | null, form: string): Field<number> =>
+  withTraits(
+    parsedBy(v.union([v.string(), v.number()]), (input) => parse(String(input)), form),
+    {
+      label: "TIME",
+      toWire: (ms) => (ms === 0 ? 0 : `${ms}ms`),
+      jsonSchema: { oneOf: [{ ...durationText, examples: ["500ms", "30s"] }, { type: "number" }] },
+    },
+  );
+
+const timeWord = { wordForm: "a time, such as 500ms or 30s" };
+const pauseWordForm = "0 or a time of at most 3650d, such as 30s or 2h";
+
+export const durationField = withTraits(timeField(parseDuration, durationForm), timeWord);
+
+/** A duration that may be zero. */
+export const pauseField = withTraits(timeField(parsePause, pauseForm), { wordForm: pauseWordForm });
+
+/** A duration in a query. */
+export const timeParameter = withTraits(
+  timeField(parseDuration, "a time such as 500ms or 30s"),
+  timeWord,
+);
+
+/** Limits the time for which a node holds a request. */
+export const heldAtMost = (time: Field<number>, msMax = waitMsMax): Field<number> =>
+  parsedBy(time, (ms) => (ms > msMax ? null : ms), `at most ${msMax / 1_000}s`);
+
+/** The wait of a command, which sends as many requests as it needs. In other programs, -1 has no end, so it is not 0 here. */
+export const longWaitField = timeField(
+  (text) => (text.startsWith("-") ? null : parsePause(text)),
+  pauseWordForm,
+);
+
+// ------------------------------------------------------------------ values and names
+
+/** The properties in which JSON has a value: text, or any bytes. */
+export const valueProperties = {
+  value: v.optional(v.string()),
+  valueBase64: v.optional(
+    withTraits(v.string(), { jsonSchema: { type: "string", contentEncoding: "base64" } }),
+  ),
+};
+
+/** A value. A body has it as `value` or as `valueBase64`. */
+export const valueField = withTraits(
+  v.custom<Uint8Array>((input) => input instanceof Uint8Array),
+  {
+    inBody: { properties: valueProperties, read: (fields) => fields.value(), write: valueJson },
+    label: "VALUE",
+    word: "bytes",
+    missingWord: ({ name, example }) => [`${name} needs a value`, `for example: ${example}`],
+  },
+);
+
+const contentTypeForm = `1 to ${contentTypeBytesMax} printable ASCII characters`;
+
+export const contentTypeField = withTraits(
+  v.message(
+    v.pipe(stringField, v.regex(/^[ -~]+$/), v.maxLength(contentTypeBytesMax)),
+    contentTypeForm,
+  ),
+  { label: "TYPE", wordForm: "a media type, such as text/plain" },
+);
+
+/** The name of a queue, a lock or an election in a path. `what` is one of these, with its article. */
+export const nameSegment = (what: string) =>
+  withTraits(
+    v.pipe(
+      v.string(),
+      refusedIf(
+        (name) => queueNameProblem(name) !== null,
+        (field, name) => badRequest(`the name of ${what} ${queueNameProblem(name)}`, field),
+      ),
+    ),
+    {
+      jsonSchema: { type: "string", minLength: 1, maxLength: queueNameBytesMax },
+      isEncoded: true,
+      isCheckedFirst: true,
+      word: "name",
+    },
+  );

@@ -1,0 +1,172 @@
+/** Describes operations as the paths and schemas of an OpenAPI 3.1 document. */
+
+import { toJsonSchema, type JsonSchema } from "@valibot/to-json-schema";
+import * as v from "valibot";
+import { requestKeyBytesMax } from "../../state/commands/command.ts";
+import { failureCodes } from "../../store/failure.ts";
+import { natural, countField } from "./common-fields.ts";
+import {
+  component,
+  documented,
+  isOptional,
+  ownTraits,
+  traitsOf,
+  type Field,
+  type FieldSet,
+} from "./field.ts";
+import {
+  methodOf,
+  templateOf,
+  type Content,
+  type JsonBody,
+  type HttpOperation,
+} from "./operation.ts";
+
+const problem = component(
+  "Problem",
+  v.looseObject({
+    type: v.string(),
+    title: v.string(),
+    status: countField(400, 599),
+    code: v.picklist(failureCodes),
+    detail: documented(v.string(), "The error, and how to correct it, for people to read."),
+    outcome: documented(
+      v.optional(v.picklist(["not_applied", "unknown"])),
+      "In every failed write: it was not executed, or it is unknown whether it was.",
+    ),
+    field: documented(v.optional(v.string()), "The field, parameter or header that is wrong."),
+    revision: v.optional(natural),
+    oldestRevision: v.optional(natural),
+    leader: v.optional(countField(1)),
+  }),
+);
+
+export const problemTypes = { "application/problem+json": problem };
+
+const anyProblem =
+  "Any request may fail with 400 (invalid), 401 (no valid token), 403 (missing right, or web page of another origin), 405, 414 (key too long), 421 " +
+  "(another host name or cluster), 429 and 503 (not executed; see `Retry-After`), 500, 501, or 504 (it is " +
+  "unknown whether a write was executed).";
+
+const idempotencyHeader = {
+  "Idempotency-Key": documented(
+    v.pipe(v.string(), v.regex(/^[ -~]+$/), v.minLength(1), v.maxLength(requestKeyBytesMax)),
+    "If a request is sent again with the same key, it is not executed again, and gets the same answer.",
+  ),
+};
+
+const mapValues = <From, To>(record: Readonly<Record<string, From>>, map: (value: From) => To) =>
+  Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value)]));
+
+function bodySchema({ component: name, fields }: JsonBody<FieldSet>): Field {
+  const properties = Object.entries(fields).flatMap(([each, field]) =>
+    Object.entries(traitsOf(field).inBody?.properties ?? { [each]: field }),
+  );
+  return component(name, v.object(Object.fromEntries(properties)));
+}
+
+/** Collects the named schemas while it describes operations. */
+class Description {
+  readonly schemas: Record<string, object> = {};
+
+  schemaOf(field: Field): JsonSchema {
+    const { $schema: _, ...schema } = toJsonSchema(field, {
+      target: "draft-2020-12",
+      // Checks that JSON Schema cannot express are left out.
+      errorMode: "ignore",
+      typeMode: "input",
+      overrideSchema: ({ valibotSchema, jsonSchema }) => this.#final(valibotSchema, jsonSchema),
+    });
+    return schema;
+  }
+
+  #final(source: { readonly type: string }, converted: JsonSchema): JsonSchema {
+    const { component: name, jsonSchema } = ownTraits(source);
+    const { description, ...own } = converted;
+    const closed = source.type === "object" ? { additionalProperties: false } : {};
+    const schema = jsonSchema ?? { ...own, ...closed };
+    const about = description === undefined ? {} : { description };
+    if (name === undefined) return { ...schema, ...about };
+    if (!("$ref" in schema)) this.schemas[name] = schema;
+    return { $ref: `#/components/schemas/${name}`, ...about };
+  }
+
+  /** A parameter or a header has its description beside its schema. */
+  #beside(field: Field): object {
+    const { description, ...schema } = this.schemaOf(field);
+    // It is text, which is the first form of a field that has several in JSON.
+    return { description, schema: schema.oneOf?.[0] ?? schema };
+  }
+
+  #parameters(place: string, fields: FieldSet = {}): object[] {
+    return Object.entries(fields).map(([name, field]) => {
+      const required = place !== "header" && !isOptional(field) ? true : undefined;
+      return { name, in: place, required, ...this.#beside(field) };
+    });
+  }
+
+  content({ description, types, headers }: Content): object {
+    return {
+      description,
+      headers: headers && mapValues(headers, (field) => this.#beside(field)),
+      content: types && mapValues(types, (field) => ({ schema: this.schemaOf(field) })),
+    };
+  }
+
+  operation(operation: HttpOperation, isHead: boolean): object {
+    const { id, summary, description, body, ownBody, answer } = operation;
+    const takesKey =
+      methodOf(operation) !== "GET" && operation.refusesKey === undefined && !operation.isLenient;
+    const errors = {
+      ...(body && { 415: "The body is not `application/json`." }),
+      ...(takesKey && {
+        422: "The idempotency key belongs to another request, or to one that is too old.",
+      }),
+      ...operation.errors,
+    };
+    const answers: Readonly<Record<string, Content>> = {
+      ...(answer && { [answer.status]: { ...answer, types: { [json]: answer.schema } } }),
+      ...mapValues(errors, (text) => ({ description: text, types: problemTypes })),
+      ...operation.ownAnswers,
+    };
+    const requestBody = body === undefined ? ownBody : { types: { [json]: bodySchema(body) } };
+    return {
+      operationId: isHead ? `${id}Head` : id,
+      summary: isHead ? `${summary}: the headers alone` : summary,
+      description,
+      parameters: [
+        ...this.#parameters("path", operation.path),
+        ...this.#parameters("query", operation.query),
+        ...this.#parameters("header", { ...operation.headers, ...(takesKey && idempotencyHeader) }),
+      ],
+      requestBody: requestBody && {
+        ...this.content(requestBody),
+        required: body !== undefined && body.isOptional !== true,
+      },
+      responses: {
+        ...mapValues(answers, ({ types, ...head }) =>
+          this.content(isHead || types === undefined ? head : { ...head, types }),
+        ),
+        default: { $ref: "#/components/responses/Problem" },
+      },
+    };
+  }
+}
+
+const json = "application/json";
+
+export function describeOperations(operations: readonly HttpOperation[]) {
+  const description = new Description();
+  const paths: Record<string, Record<string, object>> = {};
+  for (const operation of operations) {
+    const item = (paths[templateOf(operation)] ??= {});
+    const method = methodOf(operation).toLowerCase();
+    item[method] = description.operation(operation, false);
+    if (method === "get" && !operation.lacksHead)
+      item["head"] = description.operation(operation, true);
+  }
+  const responses = {
+    Problem: description.content({ description: anyProblem, types: problemTypes }),
+  };
+  return { paths, schemas: description.schemas, responses };
+}

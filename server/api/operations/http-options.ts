@@ -1,0 +1,41 @@
+/** What the HTTP interface needs of a node, besides the ports that the gate gives to each request. */
+
+import type { Random } from "../../ports.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import type { Failure } from "../../store/failure.ts";
+import type { ClusterGuardOptions } from "../access/cluster-guard.ts";
+import type { Gate } from "../access/gate.ts";
+import type { WebGuardOptions } from "../access/web-guard.ts";
+import type { WebPage } from "../http/web-page.ts";
+
+/** What every operation may know of the node. It gives no access to data. */
+export interface NodeFacts extends ClusterGuardOptions {
+  readonly gate: Pick<Gate, "isOpen">;
+  /** The id of this node. */
+  readonly nodeId: NodeId;
+  readonly version: string;
+  /** Whether the addresses of the members are for HTTPS. Default: they are not. */
+  usesHttps?(): boolean;
+  /** Milliseconds since 1970. */
+  wallMs(): number;
+  /** The time by which jobs are due, and random numbers for their ids. */
+  readonly jobs: JobSurroundings;
+}
+
+export interface JobSurroundings {
+  /** The time of the log. If it is not `isRecent`, this node may be behind. */
+  readonly time: () => { readonly ms: number; readonly isRecent: boolean };
+  readonly random: Pick<Random, "bytes">;
+}
+
+export interface HttpOptions extends NodeFacts, WebGuardOptions {
+  readonly gate: Pick<Gate, "admit" | "isOpen">;
+  /** Whether the process works. If not, it should be restarted. */
+  live(): boolean;
+  /** Why the node cannot answer requests without a delay. Null if it can. */
+  notReady(): Failure | null;
+  /** Loads the web page at `/`. Null if it was not built. Default: there is none. */
+  page?(): Promise<WebPage | null>;
+  /** Called with each error that an operation throws. Each is a bug. */
+  onBug?(error: unknown): void;
+}

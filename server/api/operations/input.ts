@@ -1,0 +1,134 @@
+/** Checks a request by the fields of its operation, and runs the operation. */
+
+import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import { Fields, reading } from "../../store/format/json-fields.ts";
+import { decodedPath, pathOf, queryOf } from "../../store/format/key-path.ts";
+import { idempotencyOf, unsupportedHeader } from "../headers.ts";
+import { isWrite } from "../http/answer.ts";
+import { problemAnswer } from "../http/problem.ts";
+import { jsonOfBody } from "../json-request.ts";
+import { parseQuery } from "../query.ts";
+import { traitsOf, valueOfField, valueOfText, type FieldSet } from "./field.ts";
+import {
+  fieldOfSegment,
+  methodOf,
+  templateOf,
+  type Admitted,
+  type OperationAnswer,
+  type CheckedCall,
+  type JsonBody,
+  type HttpOperation,
+} from "./operation.ts";
+
+type Values = Record<string, unknown>;
+type Read = Result<{ readonly values: Values }>;
+
+export async function runOperation(
+  operation: HttpOperation,
+  call: Admitted,
+): Promise<OperationAnswer> {
+  const input = inputOf(operation, call);
+  const result = input.ok ? await operation.run?.(call.port, input.values, input.call) : input;
+  if (result instanceof Response || !isResult(result)) return result as OperationAnswer;
+  if (!result.ok) return problemAnswer(result, { write: isWrite(call.head.method, call.target) });
+  return (operation.answer as NonNullable<HttpOperation["answer"]>).make(result);
+}
+
+const isResult = (result: unknown): result is Result<object> => "ok" in (result as object);
+
+/** The first problem of a request is its answer. The order is: path, headers, query, body. */
+function inputOf(
+  operation: HttpOperation,
+  admitted: Admitted,
+): Result<{ readonly values: Values; readonly call: CheckedCall }> {
+  const path = pathValues(operation, admitted.target);
+  if (!path.ok) return path;
+  const { query = {}, body, isLenient = false } = operation;
+  const isIgnored = isLenient && operation.query === undefined;
+  const given = parseQuery(isIgnored ? "" : queryOf(admitted.target), Object.keys(query));
+  if (!given.ok) return given;
+  const checked = methodOf(operation) === "GET" ? asRead(admitted) : asWrite(operation, admitted);
+  if (!checked.ok) return checked;
+  const { call } = checked;
+  const values = path.values;
+  for (const [name, field] of Object.entries(query)) {
+    const read = valueOfText(field, name, given.parameters.get(name));
+    if (!read.ok) return read;
+    values[name] = read.value;
+  }
+  if (body === undefined) return { ok: true, values, call };
+  const read = bodyValues(body, call);
+  return read.ok ? { ok: true, values: { ...values, ...read.values }, call } : read;
+}
+
+/** Checks the fields of the path. With `onlyFirst`, only those that are checked before the method. */
+export function pathValues(operation: HttpOperation, target: string, onlyFirst = false): Read {
+  const segments = pathOf(target).split("/");
+  const values: Values = {};
+  for (const [at, part] of templateOf(operation).split("/").entries()) {
+    const name = fieldOfSegment(part) ?? "";
+    const field = operation.path?.[name];
+    if (field === undefined) continue;
+    const { segment, isEncoded = false, isCheckedFirst = false } = traitsOf(field);
+    if (onlyFirst && !isCheckedFirst) continue;
+    const raw = segment === "rest" ? segments.slice(at).join("/") : (segments[at] ?? "");
+    const decoded = isEncoded ? decodedPath(raw) : ({ ok: true, text: raw } as const);
+    if (!decoded.ok) return { ...decoded, field: name };
+    const read = valueOfText(field, name, decoded.text);
+    if (!read.ok) return read;
+    values[name] = read.value;
+  }
+  return { ok: true, values };
+}
+
+type Checked = Result<{ readonly call: CheckedCall }>;
+
+const noBytes = new Uint8Array();
+
+const asRead = (call: Admitted): Checked => ({
+  ok: true,
+  call: { ...call, body: noBytes, once: {} },
+});
+
+const takesNoBody = badRequest(
+  "this request takes no body; use only the path and the parameters",
+  "body",
+);
+
+function asWrite(operation: HttpOperation, call: Admitted): Checked {
+  const { head, target, body } = call;
+  const { refusesKey, isLenient = false } = operation;
+  if (refusesKey !== undefined && head.headers.has("idempotency-key")) {
+    return badRequest(refusesKey, "idempotency-key");
+  }
+  const takesBody = operation.body !== undefined || operation.ownBody !== undefined;
+  if (isLenient && !takesBody) return asRead(call);
+  const unsupported: Failure | null = isLenient ? null : unsupportedHeader(head);
+  if (unsupported !== null) return unsupported;
+  if (!(body instanceof Uint8Array)) return body;
+  if (isLenient) return { ok: true, call: { ...call, body, once: {} } };
+  const repeated = idempotencyOf(head, { target, body });
+  if (!repeated.ok) return repeated;
+  if (!takesBody && body.byteLength > 0) return takesNoBody;
+  return { ok: true, call: { ...call, body, once: repeated.idempotency } };
+}
+
+function bodyValues({ fields, isOptional }: JsonBody<FieldSet>, call: CheckedCall): Read {
+  const isLeftOut = isOptional === true && call.body.byteLength === 0;
+  const json = isLeftOut ? ({ ok: true, value: {} } as const) : jsonOfBody(call.head, call.body);
+  if (!json.ok) return json;
+  const read = reading((): Read => {
+    const given = new Fields(json.value, "");
+    const values: Values = {};
+    for (const [name, field] of Object.entries(fields)) {
+      const { inBody } = traitsOf(field);
+      const input = inBody === undefined ? given.get(name) : inBody.read(given, name);
+      const checked = valueOfField(field, name, input);
+      if (!checked.ok) return checked;
+      values[name] = checked.value;
+    }
+    given.end();
+    return { ok: true, values };
+  });
+  return read.ok ? read.value : read;
+}

@@ -1,0 +1,147 @@
+/**
+ * One declaration for each operation of the HTTP interface. All other descriptions of the operation follow from it:
+ *
+ *     operation({ route, path, query, body, answer, run, command })
+ *        │
+ *        ├── routes.ts        finds the operation of a request; also `Allow`, the metric label, the body limit, the lane
+ *        ├── dispatcher.ts    checks the token and the origin, and calls the operation
+ *        ├── input.ts         checks the path, the query and the body by their fields (`field.ts`)
+ *        ├── answer-kinds.ts  makes the answer of what `run` returns
+ *        ├── description.ts   describes it in `/openapi.json`
+ *        └── command.ts       the command at the prompt and in a shell, which sends a request (`sending.ts`)
+ *
+ * Each feature lists its declarations in `server/features/NAME/operations.ts`, and `server/app/operations.ts` lists the
+ * features. Rights are not declared here: `run` gets a port that allows only what the token of the request does.
+ */
+
+import type * as v from "valibot";
+import type { Failure, Result } from "../../store/failure.ts";
+import type { ClientPort } from "../access/client-port.ts";
+import type { Idempotency } from "../headers.ts";
+import type { HttpAnswer, Requester, RequestHead } from "../http/answer.ts";
+import type { AnswerKind } from "./answer-kinds.ts";
+import type { Field, FieldSet, ValuesOf } from "./field.ts";
+import type { HttpOptions, NodeFacts } from "./http-options.ts";
+
+/** A `Response` is for a body that arrives over time. */
+export type OperationAnswer = HttpAnswer | Response;
+export type Answering = OperationAnswer | Promise<OperationAnswer>;
+
+/** A request as the server has read it. */
+export interface Arrived {
+  readonly head: RequestHead;
+  /** The path and the query, as the client has sent them. */
+  readonly target: string;
+  /** The body, or why it was not read. */
+  readonly body: Uint8Array | Failure;
+  readonly requester: Requester;
+}
+
+/** What an operation can reach. */
+export interface Reach {
+  readonly port: ClientPort;
+  readonly node: NodeFacts;
+}
+
+/** A request that has passed the gate. */
+export interface Admitted extends Arrived, Reach {}
+
+/** A request whose input is valid. */
+export interface CheckedCall extends Admitted {
+  readonly body: Uint8Array;
+  /** The options with which the store executes the write at most once. */
+  readonly once: Idempotency;
+}
+
+/** A body that is a JSON object. */
+export interface JsonBody<Body extends FieldSet> {
+  /** The name of its schema in the OpenAPI document. */
+  readonly component: string;
+  readonly fields: Body;
+  /** The request may have no body. */
+  readonly isOptional?: boolean;
+}
+
+/** A body that the operation reads or writes itself: its schema for each media type. */
+export interface Content {
+  readonly description?: string;
+  readonly types?: FieldSet;
+  readonly headers?: FieldSet;
+}
+
+export type HttpMethod = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
+
+export interface HttpOperation<
+  Path extends FieldSet = FieldSet,
+  Query extends FieldSet = FieldSet,
+  Body extends FieldSet = FieldSet,
+  Answer extends Field = Field,
+> {
+  /** The name in the OpenAPI document, and so in generated clients. */
+  readonly id: string;
+  readonly summary: string;
+  readonly description?: string;
+  /** Such as `POST /v1/jobs/{queue}/take`. A `GET` also answers `HEAD`. */
+  readonly route: `${HttpMethod} /${string}`;
+  readonly path?: Path;
+  readonly query?: Query;
+  /** The headers that the operation reads itself. */
+  readonly headers?: FieldSet;
+  readonly body?: JsonBody<Body>;
+  readonly ownBody?: Content;
+  readonly answer?: AnswerKind<Answer>;
+  /** Answers that the operation makes itself, by status. */
+  readonly ownAnswers?: Readonly<Record<number, Content>>;
+  /** The failures that are particular to the operation, by status. */
+  readonly errors?: Readonly<Record<number, string>>;
+
+  /** Executes the operation. It may return a whole answer in place of the result that `answer` describes. */
+  run?(
+    port: ClientPort,
+    input: ValuesOf<Path & Query & Body>,
+    call: CheckedCall,
+  ): Promise<Result<v.InferOutput<Answer>> | OperationAnswer>;
+  /** In place of `run`: checks the request itself. For the most frequent requests, and for other protocols. */
+  handle?(call: Admitted): Answering;
+  /** In place of `run`, with `access`: answers without the gate. */
+  serve?(call: Arrived, options: HttpOptions): Answering;
+  /** `public` needs neither a token nor a known host. `own` asks the gate and the guards itself. */
+  readonly access?: "public" | "own";
+
+  /** The write takes no `Idempotency-Key`, and fails with this detail if it has one. */
+  readonly refusesKey?: string;
+  /** Ignores unknown parameters, unsupported headers and an unexpected body, as released versions do. */
+  readonly isLenient?: boolean;
+  /** The answer may be a `Response`. */
+  readonly mayStream?: boolean;
+  /** `HEAD` is not supported, because the headers say nothing about the data. */
+  readonly lacksHead?: boolean;
+  /** A request on data: it is frequent, and an overloaded node rejects it. */
+  readonly isData?: boolean;
+  /** Default: that of the prefix, or the size of the largest value. */
+  readonly bodyBytesMax?: number;
+  /** The label `route` in the metrics. Default: the path of `route`. */
+  readonly metricLabel?: string;
+  /** The patterns for the router, if they do not follow from `route`. */
+  readonly patterns?: readonly string[];
+}
+
+/** What the paths below a prefix share. */
+export interface PathPrefix {
+  /** Such as `/v1/jobs/`. */
+  readonly below: string;
+  /** The answer and the label for each path below it that no operation has. */
+  readonly failure: Failure;
+  readonly metricLabel: string;
+  readonly bodyBytesMax?: number;
+}
+
+export const methodOf = ({ route }: Pick<HttpOperation, "route">): HttpMethod =>
+  route.slice(0, route.indexOf(" ")) as HttpMethod;
+
+export const templateOf = ({ route }: Pick<HttpOperation, "route">): string =>
+  route.slice(route.indexOf(" ") + 1);
+
+/** The name of the field that a segment of a template stands for. Undefined for a fixed segment. */
+export const fieldOfSegment = (segment: string): string | undefined =>
+  /^\{(\w+)\}$/.exec(segment)?.[1];

@@ -1,0 +1,124 @@
+/**
+ * Finds the operations of a path, with the routers of Hono. They match the path as the client has sent it, so dot segments
+ * and escapes stay as they are.
+ */
+
+import { RegExpRouter } from "hono/router/reg-exp-router";
+import { TrieRouter } from "hono/router/trie-router";
+import { defaultLimits } from "../../limits.ts";
+import type { Failure } from "../../store/failure.ts";
+import { pathOf } from "../../store/format/key-path.ts";
+import { traitsOf } from "./field.ts";
+import {
+  fieldOfSegment,
+  methodOf,
+  templateOf,
+  type HttpOperation,
+  type PathPrefix,
+} from "./operation.ts";
+
+/** A path, and the operations on it. */
+export interface Resource {
+  /** By method. Empty for a path that does not exist. */
+  readonly operations: ReadonlyMap<string, HttpOperation>;
+  /** The failure if the path does not exist. */
+  readonly failure: Failure | null;
+  readonly metricLabel: string;
+  readonly bodyBytesMax: number;
+  readonly isData: boolean;
+}
+
+function resourceOf(
+  operations: readonly HttpOperation[],
+  prefixes: readonly PathPrefix[],
+): Resource {
+  const [first] = operations as [HttpOperation];
+  const prefix = prefixes.find(({ below }) => templateOf(first).startsWith(below));
+  const byMethod = new Map<string, HttpOperation>();
+  // `Allow` has this order.
+  const read = operations.find((each) => methodOf(each) === "GET");
+  if (read !== undefined) byMethod.set("GET", read);
+  if (read !== undefined && read.lacksHead !== true) byMethod.set("HEAD", read);
+  for (const each of operations) byMethod.set(methodOf(each), each);
+  return {
+    operations: byMethod,
+    failure: null,
+    metricLabel: first.metricLabel ?? templateOf(first),
+    bodyBytesMax: first.bodyBytesMax ?? prefix?.bodyBytesMax ?? valueBytesMax,
+    isData: operations.some((each) => each.isData),
+  };
+}
+
+const { valueBytesMax } = defaultLimits;
+
+const missing = ({ failure, metricLabel, bodyBytesMax }: Omit<PathPrefix, "below">): Resource => ({
+  operations: new Map(),
+  failure,
+  metricLabel,
+  bodyBytesMax: bodyBytesMax ?? valueBytesMax,
+  isData: false,
+});
+
+const otherwise = missing({
+  metricLabel: "other",
+  failure: {
+    ok: false,
+    code: "not_found",
+    detail: "no such path; keys are under /v1/kv/, and GET /openapi.json describes every path",
+  },
+});
+
+/** A field also matches an empty segment, so that the error names the field. */
+function patternsOf(operation: HttpOperation): readonly string[] {
+  const parts = templateOf(operation).split("/");
+  const pattern = parts.map((part) => {
+    const name = fieldOfSegment(part) ?? "";
+    const field = operation.path?.[name];
+    if (field === undefined) return part;
+    const { segment = "[^/]*" } = traitsOf(field);
+    return segment === "rest" ? "*" : `:${name}{${segment}}`;
+  });
+  return operation.patterns ?? [pattern.join("/")];
+}
+
+/** If several patterns match, the one with fewer variable segments wins: `…/take` before `…/{token}`. */
+const vagueness = (pattern: string): number =>
+  pattern.split("/:").length + (pattern.endsWith("*") ? 100 : 0);
+
+export class Routes {
+  /** The paths of data. This router is ten times as fast as the other one, but has no fixed segment beside a variable one. */
+  readonly #frequent = new RegExpRouter<Resource>();
+  readonly #others = new TrieRouter<Resource>();
+  /** The server asks for the lane, the body limit and the operation of a request in a row. */
+  #lastTarget = "";
+  #last = otherwise;
+
+  constructor(operations: readonly HttpOperation[], prefixes: readonly PathPrefix[]) {
+    const byPattern = new Map<string, HttpOperation[]>();
+    for (const operation of operations) {
+      for (const pattern of patternsOf(operation)) {
+        byPattern.set(pattern, [...(byPattern.get(pattern) ?? []), operation]);
+      }
+    }
+    // `/v1/jobs` lacks the name of the queue, as `/v1/jobs/` does.
+    for (const [pattern, each] of [...byPattern]) {
+      const stem = /^(\/v1\/\w+)\/:\w+\{\[\^\/\]\*\}$/.exec(pattern)?.[1];
+      if (stem !== undefined && !byPattern.has(stem)) byPattern.set(stem, each);
+    }
+    for (const [pattern, each] of [...byPattern].sort(([a], [b]) => vagueness(a) - vagueness(b))) {
+      const resource = resourceOf(each, prefixes);
+      (resource.isData ? this.#frequent : this.#others).add("ALL", pattern, resource);
+    }
+    for (const paths of prefixes) this.#others.add("ALL", `${paths.below}*`, missing(paths));
+  }
+
+  resourceOf(target: string): Resource {
+    if (target === this.#lastTarget) return this.#last;
+    if (!target.startsWith("/")) return otherwise;
+    const path = pathOf(target);
+    const found = this.#frequent.match("GET", path)[0][0] ?? this.#others.match("GET", path)[0][0];
+    this.#lastTarget = target;
+    this.#last = found?.[0] ?? otherwise;
+    return this.#last;
+  }
+}

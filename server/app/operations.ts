@@ -1,0 +1,6 @@
+/** All declarations of the features. The order is that of the commands in the help. */
+
+import { sortedDeclarations } from "../api/operations/command.ts";
+import { jobDeclarations } from "../features/jobs/operations.ts";
+
+export const declared = sortedDeclarations([...jobDeclarations]);

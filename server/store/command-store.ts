@@ -1,0 +1,39 @@
+/**
+ * What the prompt and the commands talk to: a node in the same process, or a cluster through the client library.
+ * Most commands only `send` requests. The other methods are for commands that need more than one.
+ */
+
+import type { Result } from "./failure.ts";
+import type { TakenJob, Taking } from "./jobs.ts";
+import type { Store } from "./store.ts";
+
+export interface SentRequest {
+  readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
+  /** The path with its query. */
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array | string;
+  /** Statuses other than 2xx that are answers and not failures. */
+  readonly also?: readonly number[];
+  /** The request must not run on two nodes at the same time. */
+  readonly isExclusive?: boolean;
+}
+
+export interface SendOptions {
+  /** Aborting it ends the wait. */
+  readonly signal?: AbortSignal | undefined;
+  /** False sends none. Default: one is made, if a write may be sent twice. */
+  readonly idempotencyKey?: string | false | undefined;
+}
+
+export interface NodeAnswer {
+  readonly status: number;
+  readonly headers: Pick<Headers, "get">;
+  readonly bytes: Uint8Array;
+}
+
+export interface CommandStore extends Store {
+  send(request: SentRequest, options: SendOptions): Promise<Result<NodeAnswer>>;
+  /** Waits as long as `asked` says. Resolves to null if no job is due by then. */
+  takeJob(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>>;
+}
