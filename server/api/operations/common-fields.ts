@@ -1,7 +1,7 @@
 /** The fields that several features have. */
 
 import * as v from "valibot";
-import { waitMsMax } from "../../state/commands/command.ts";
+import { requestKeyBytesMax, waitMsMax } from "../../state/commands/command.ts";
 import { contentTypeBytesMax } from "../../state/commands/row.ts";
 import { badRequest } from "../../store/failure.ts";
 import { durationForm, parseDuration, parsePause, pauseForm } from "../../store/format/duration.ts";
@@ -113,6 +113,19 @@ export const contentTypeField = withTraits(
   ),
   { label: "TYPE", wordForm: "a media type, such as text/plain" },
 );
+
+export const requestKeyField = v.message(
+  v.pipe(v.string(), v.regex(/^[ -~]+$/), v.minLength(1), v.maxLength(requestKeyBytesMax)),
+  `1 to ${requestKeyBytesMax} printable ASCII characters`,
+);
+
+/** `--idempotency-key`, for the `fields` and the `flags` of a command. */
+export const onceField = {
+  idempotencyKey: v.optional(withTraits(requestKeyField, { label: "KEY" })),
+};
+export const onceFlag = {
+  idempotencyKey: "Execute the write once, even if it is repeated with this key",
+};
 
 /** The name of a queue, a lock or an election in a path. `what` is one of these, with its article. */
 export const nameSegment = (what: string) =>

@@ -2,9 +2,8 @@
 
 import { toJsonSchema, type JsonSchema } from "@valibot/to-json-schema";
 import * as v from "valibot";
-import { requestKeyBytesMax } from "../../state/commands/command.ts";
 import { failureCodes } from "../../store/failure.ts";
-import { natural, countField } from "./common-fields.ts";
+import { natural, countField, requestKeyField } from "./common-fields.ts";
 import {
   component,
   documented,
@@ -50,7 +49,7 @@ const anyProblem =
 
 const idempotencyHeader = {
   "Idempotency-Key": documented(
-    v.pipe(v.string(), v.regex(/^[ -~]+$/), v.minLength(1), v.maxLength(requestKeyBytesMax)),
+    requestKeyField,
     "If a request is sent again with the same key, it is not executed again, and gets the same answer.",
   ),
 };

@@ -1,0 +1,65 @@
+/** The parameters that select a page of a listing. */
+
+import { Buffer } from "node:buffer";
+import * as v from "valibot";
+import { defaultLimits } from "../../limits.ts";
+import { badRequest, type Result } from "../../store/failure.ts";
+import { textIfUtf8 } from "../../store/format/json-row.ts";
+import type { ListedPart } from "../../store/sessions.ts";
+import { cursorAfter } from "../query.ts";
+import { countField } from "./common-fields.ts";
+import { documented, refusedIf, withTraits } from "./field.ts";
+
+const { listRowsMax, listRowsDefault } = defaultLimits;
+
+export const limitField = withTraits(
+  countField(1, listRowsMax, `a number from 1 to ${listRowsMax}`),
+  { label: "COUNT" },
+);
+
+/** The last key, prefix or name of the page before. Empty if the cursor is invalid. */
+function lastOf(cursor: string): string {
+  const last = textIfUtf8(Buffer.from(cursor, "base64url")) ?? "";
+  return cursorAfter(last) === cursor ? last : "";
+}
+
+/** The value is the text after which the listing continues. */
+const cursorField = withTraits(
+  v.pipe(
+    v.string(),
+    v.transform(lastOf),
+    refusedIf(
+      (last) => last === "",
+      (field) => badRequest("the `cursor` is invalid; use the `cursor` of the page before", field),
+    ),
+  ),
+  { toWire: cursorAfter },
+);
+
+export const pageFields = {
+  limit: documented(v.optional(limitField, listRowsDefault), "Maximum length of the list."),
+  cursor: documented(
+    v.optional(cursorField),
+    "The `cursor` of the page before: continues after it.",
+  ),
+};
+
+/** A page of the names with a prefix. */
+export const namePageFields = {
+  prefix: documented(v.optional(v.string()), "Only names that begin with this text."),
+  ...pageFields,
+};
+
+/** Checks that the cursor belongs to the prefix. */
+export function listedPartOf(page: {
+  readonly prefix?: string | undefined;
+  readonly cursor: string | undefined;
+  readonly limit: number;
+}): Result<ListedPart> {
+  const { prefix = "", cursor: after = null, limit } = page;
+  if (after === null || after.startsWith(prefix)) return { ok: true, prefix, after, limit };
+  return badRequest(
+    "the `cursor` belongs to another `prefix`; use both from one listing",
+    "cursor",
+  );
+}
