@@ -24,7 +24,7 @@ import {
 import { keyBytesMax, type Row } from "../../server/state/commands/row.ts";
 import { readsOnly, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
-import { pathOfKey } from "../../server/store/format/key-path.ts";
+import { pathOfKey, queryOf } from "../../server/store/format/key-path.ts";
 import { resultOfJson, transactionJson } from "../../server/store/format/transaction-json.ts";
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../../server/store/cluster.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
@@ -115,7 +115,8 @@ export class RemoteStore implements CommandStore {
       ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
     };
     return answered(async () => {
-      const { status, headers, bytes } = await this.#kv.request(request, options);
+      const timed = { ...request, timing: timingFor(request.path) };
+      const { status, headers, bytes } = await this.#kv.request(timed, options);
       return { status, headers, bytes };
     });
   }
@@ -315,12 +316,7 @@ export class RemoteStore implements CommandStore {
       max_stale: milliseconds(maxStaleMs),
       timeout: milliseconds(timeoutMs),
     });
-    const recency = {
-      ...(minRevision === undefined ? {} : { minRevision }),
-      ...(maxStaleMs === undefined ? {} : { maxStale: maxStaleMs }),
-    };
-    // Without `timeoutMs`, the client tells each node how long it may wait until it is recent enough.
-    const timing = timeoutMs === undefined ? timingOf(path + query, recency) : undefined;
+    const timing = timingFor(path + query);
     return this.#kv.request({ method: "GET", path: path + query, also, timing }, untilOf(signal));
   }
 
@@ -336,6 +332,14 @@ export class RemoteStore implements CommandStore {
     const once = idempotencyKey === undefined ? {} : { idempotencyKey };
     return this.#kv.request({ ...request, headers }, { ...untilOf(signal), ...once });
   }
+}
+
+/** Unless the query has a `timeout`, the client tells each node how long it may wait until it is recent enough. */
+function timingFor(path: string): RawRequest["timing"] {
+  const query = new URLSearchParams(queryOf(path));
+  const isBounded = query.has("min_revision") || query.has("max_stale");
+  const minRevision = Number(query.get("min_revision"));
+  return isBounded && !query.has("timeout") ? timingOf(path, { minRevision }) : undefined;
 }
 
 const untilOf = (signal: AbortSignal | undefined): { signal?: AbortSignal } =>

@@ -1,0 +1,85 @@
+/** The parameters that say how recent a read must be, their flags, and the headers that say how recent the answer is. */
+
+import * as v from "valibot";
+import { defaultLimits } from "../../limits.ts";
+import type { ReadLevel, ReadMeta, ReadOptions } from "../../store/options.ts";
+import { readHeaders } from "../headers.ts";
+import type { HttpAnswer } from "../http/answer.ts";
+import { jsonAnswer } from "../json-request.ts";
+import { jsonKind, revisionHeaders } from "./answer-kinds.ts";
+import { countField, heldAtMost, natural, timeParameter } from "./common-fields.ts";
+import { documented, withTraits, type Field, type ValuesOf } from "./field.ts";
+
+const levelField = withTraits(
+  v.picklist(["linearizable", "lease", "local"], "linearizable, lease or local"),
+  { label: "LEVEL" },
+);
+
+export const revisionField = withTraits(
+  countField(0, Number.MAX_SAFE_INTEGER, "a revision, such as `X-KV-Revision` of an answer"),
+  { label: "REVISION", wordForm: "a revision, such as 12" },
+);
+
+export const recencyFields = {
+  level: documented(
+    v.optional(levelField),
+    "`local` answers with the data of this node, which may be old. Default: `linearizable`.",
+  ),
+  min_revision: documented(
+    v.optional(revisionField),
+    "Waits until the data includes this revision. 503 `stale` if it takes too long.",
+  ),
+  max_stale: documented(v.optional(timeParameter), "The maximum age of a `local` answer."),
+  timeout: documented(
+    v.optional(heldAtMost(timeParameter, defaultLimits.recencyWaitMsMax)),
+    "Maximum time to wait for `min_revision` and `max_stale`.",
+  ),
+};
+
+/** The help of the flags. Commands have no flag for `timeout`, because the client tells each node how long it may wait. */
+export const recencyFlags = {
+  level: "Consistency: linearizable, lease or local",
+  min_revision: "Read data that includes this revision",
+  max_stale: "Accept data that is at most this old, such as 5s",
+};
+
+export type RecencyValues = Partial<ValuesOf<typeof recencyFields>>;
+
+/** `max_stale` without a `level` asks for a local read. `lease` asks for less than a linearizable read, and gets one. */
+export function readOptionsIn(values: RecencyValues): ReadOptions & { readonly level: ReadLevel } {
+  const { level, min_revision: minRevision, max_stale: maxStaleMs, timeout: timeoutMs } = values;
+  const isLocal = level === undefined ? maxStaleMs !== undefined : level === "local";
+  return {
+    level: isLocal ? "local" : "linearizable",
+    ...(maxStaleMs !== undefined && { maxStaleMs }),
+    ...(timeoutMs !== undefined && { timeoutMs }),
+    ...(minRevision !== undefined && { minRevision }),
+  };
+}
+
+export const recencyHeaders = {
+  ...revisionHeaders,
+  "X-KV-Level": documented(v.picklist(["linearizable", "local"]), "The freshness of the read."),
+  "X-KV-Age": documented(
+    natural,
+    "In a local read: milliseconds since this node last knew that its data was current.",
+  ),
+  "X-KV-Min-Revision": documented(
+    natural,
+    "The `min_revision` of the request. The answer includes it.",
+  ),
+};
+
+/** A JSON answer with `recencyHeaders`. */
+export const recentAnswer = (
+  body: object,
+  read: ReadMeta & { readonly revision: number },
+  asked: ReadOptions,
+): HttpAnswer =>
+  jsonAnswer(200, body, { "X-KV-Revision": String(read.revision), ...readHeaders(read, asked) });
+
+/** Describes the answer of an operation that returns a `recentAnswer`. */
+export const recentKind = <Schema extends Field>(description: string, schema: Schema) => ({
+  ...jsonKind(description, schema),
+  headers: recencyHeaders,
+});
