@@ -9,6 +9,7 @@
 import { isAddressText } from "./socket/address.ts";
 import { membersMax } from "./raft/configuration.ts";
 import { nodeId, type NodeId, isNodeId } from "./raft/entry.ts";
+import { isCount, objectOf } from "./peer-json.ts";
 
 export interface PeerMember {
   readonly id: NodeId;
@@ -48,7 +49,7 @@ export function readPeerIdentity(value: unknown): PeerIdentity | null {
   const { nodeId: id, incarnation, clusterId, members, revision, features } = fields;
   if (!isNodeId(id) || !isHexId(incarnation)) return null;
   if (clusterId !== null && !isHexId(clusterId)) return null;
-  if (!isRevision(revision)) return null;
+  if (!isCount(revision)) return null;
   if (!Array.isArray(members) || members.length > membersMax) return null;
   const read: PeerMember[] = [];
   for (const item of members) {
@@ -99,22 +100,8 @@ export function identityFields({
   return features === undefined ? identity : { ...identity, features };
 }
 
-export function objectOf(value: unknown): Record<string, unknown> | null {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return null;
-  return value as Record<string, unknown>;
-}
-
-/** Returns the properties of a plain object if there are exactly `count`; otherwise null. */
-export function fieldsOf(value: unknown, count: number): Record<string, unknown> | null {
-  const fields = objectOf(value);
-  return fields !== null && Object.keys(fields).length === count ? fields : null;
-}
-
 const isNames = (value: unknown): value is string[] =>
   Array.isArray(value) && value.every((name) => typeof name === "string");
-
-const isRevision = (value: unknown): value is number =>
-  typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
 
 const isHexId = (value: unknown): value is string =>
   typeof value === "string" && /^[0-9a-f]{32}$/.test(value);

@@ -25,7 +25,6 @@
  * counts as one that has not answered.
  */
 
-import { encodeJson, decodeJson } from "../members/cluster-codec.ts";
 import { isNodeId, index, nodeId, type Index, type NodeId } from "../../raft/entry.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock, Network } from "../../ports.ts";
@@ -33,6 +32,7 @@ import { must } from "../../raft/assert.ts";
 import { voters } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
+import { decodeJson, encodeJson, isCount, objectOf } from "../../peer-json.ts";
 
 /** Two checksums of 32 bits as of one index. Equal replicas have equal marks at equal indexes. */
 interface Marks {
@@ -369,8 +369,7 @@ function encodeMessage(message: Message): Uint8Array {
 
 /** Null if `value` is not a message of this file. */
 function readMessage(value: unknown): Message | null {
-  if (typeof value !== "object" || value === null) return null;
-  const { kind, index: at, marks, differing, isDoubted } = value as Record<string, unknown>;
+  const { kind, index: at, marks, differing, isDoubted } = objectOf(value) ?? {};
   if (!isCount(at)) return null;
   if (kind === "compare") return { kind, index: index(at) };
   const read = readMarks(marks);
@@ -382,10 +381,6 @@ function readMessage(value: unknown): Message | null {
 }
 
 function readMarks(value: unknown): Marks | null {
-  if (typeof value !== "object" || value === null) return null;
-  const { history: entryChain, state } = value as Record<string, unknown>;
+  const { history: entryChain, state } = objectOf(value) ?? {};
   return isCount(entryChain) && isCount(state) ? { entryChain, state } : null;
 }
-
-const isCount = (value: unknown): value is number =>
-  typeof value === "number" && Number.isSafeInteger(value) && value >= 0;

@@ -14,8 +14,7 @@ import type { Ask, Answer } from "../../peer-message.ts";
 import type { Clock, Network } from "../../ports.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
-import { fieldsOf } from "../../peer-identity.ts";
-import { decodeJson, encodeJson } from "./cluster-codec.ts";
+import { decodeJson, encodeJson, fieldsOf } from "../../peer-json.ts";
 
 export interface BarriersOptions {
   readonly self: NodeId;

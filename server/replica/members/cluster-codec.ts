@@ -1,22 +1,11 @@
 /** Encodes requests to change the cluster, and their answers, as JSON. Received ones are checked. */
 
 import { isFailureCode, type Failure } from "../../store/failure.ts";
-import { fieldsOf } from "../../peer-identity.ts";
 import { isNodeId, nodeId } from "../../raft/entry.ts";
 import type { MemberChange } from "../../store/cluster.ts";
 import type { ClusterAnswer, ClusterRequest } from "./membership.ts";
 import { decodeConfiguration } from "../../raft/configuration.ts";
-
-export const encodeJson = (value: unknown): Uint8Array =>
-  new TextEncoder().encode(JSON.stringify(value));
-
-export function decodeJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-  } catch {
-    return undefined;
-  }
-}
+import { decodeJson, encodeJson, fieldsOf } from "../../peer-json.ts";
 
 /** Returns null if the bytes are not a valid request. */
 export function decodeClusterRequest(bytes: Uint8Array): ClusterRequest | null {

@@ -9,7 +9,7 @@
  */
 
 import type { Failure } from "../../store/failure.ts";
-import { decodeClusterAnswer, decodeClusterRequest, encodeJson } from "./cluster-codec.ts";
+import { decodeClusterAnswer, decodeClusterRequest } from "./cluster-codec.ts";
 import type { Limits } from "../../limits.ts";
 import type { ClusterAnswer, ClusterRequest, Membership, Verdict } from "./membership.ts";
 import type { Answer, Ask } from "../../peer-message.ts";
@@ -17,6 +17,7 @@ import type { Clock, Network } from "../../ports.ts";
 import { memberOf, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
+import { encodeJson } from "../../peer-json.ts";
 
 export interface ClusterRequestsOptions {
   readonly self: NodeId;

@@ -1,11 +1,10 @@
 /** What a node tells about itself and its load in `/v1/nodes`, as JSON. */
 
 import type { DataRequests } from "../../histogram.ts";
-import { decodeJson } from "./cluster-codec.ts";
-import { objectOf } from "../../peer-identity.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { MemberStatus, Status } from "../../store/store.ts";
 import type { ReceivedReport } from "./node-reports.ts";
+import { decodeJson, encodeJson, objectOf } from "../../peer-json.ts";
 
 export interface NodeReport extends Pick<
   Status,
@@ -25,8 +24,7 @@ export function ownReport(status: Status, data: DataRequests): NodeReport {
   return { role, appliedIndex, disk, version, uptimeSeconds, repairing, residentBytes, ...data };
 }
 
-export const encodeReport = (report: NodeReport): Uint8Array =>
-  new TextEncoder().encode(JSON.stringify(report));
+export const encodeReport = (report: NodeReport): Uint8Array => encodeJson(report);
 
 /** Reads the report of another member. Unknown fields are dropped. Null if a known one is missing or wrong. */
 export function reportIn(bytes: Uint8Array): NodeReport | null {

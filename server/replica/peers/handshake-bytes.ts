@@ -2,6 +2,7 @@
 
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { assert, must } from "../../raft/assert.ts";
+import { decodeJson } from "../../peer-json.ts";
 
 export const nonceBytes = 16;
 export const macBytes = 32;
@@ -90,11 +91,7 @@ export class Transcript {
     if (key === undefined) return wrongMac;
     this.#key = key;
     this.add(mac);
-    try {
-      return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(signed.subarray(2)));
-    } catch {
-      return undefined;
-    }
+    return decodeJson(signed.subarray(2));
   }
 
   #mac(label: string, key: Uint8Array): Uint8Array {

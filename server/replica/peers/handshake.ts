@@ -24,12 +24,7 @@
  */
 
 import { createHash } from "node:crypto";
-import {
-  identityFields,
-  objectOf,
-  readPeerIdentity,
-  type PeerIdentity,
-} from "../../peer-identity.ts";
+import { identityFields, readPeerIdentity, type PeerIdentity } from "../../peer-identity.ts";
 import { isNodeId, type NodeId } from "../../raft/entry.ts";
 import { peerRejectionReasons, type PeerRejection } from "../members/rejection-reasons.ts";
 import { assert } from "../../raft/assert.ts";
@@ -44,6 +39,7 @@ import {
   versionOf,
   wrongMac,
 } from "./handshake-bytes.ts";
+import { objectOf } from "../../peer-json.ts";
 
 const encryptedVersion = 3;
 const plainVersion = 2;

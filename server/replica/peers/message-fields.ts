@@ -3,6 +3,7 @@
 import { keptBytes } from "../../state/commands/msgpack.ts";
 import { index, term, type Index, type Term } from "../../raft/entry.ts";
 import { payloadBytesMax } from "./frame.ts";
+import { isCount } from "../../peer-json.ts";
 
 /** Largest entry or command. It fits into a frame together with the other fields of the message. */
 export const entryDataBytesMax = payloadBytesMax - 256;
@@ -73,7 +74,7 @@ export class MessageFields {
 
 export function readInteger(value: unknown): number {
   // The msgpack decoder rounds larger integers, and the result is not safe either.
-  if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
+  if (isCount(value)) return value;
   throw new MalformedMessage("a field is not an integer below 2^53");
 }
 

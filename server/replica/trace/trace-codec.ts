@@ -1,9 +1,8 @@
 /** What nodes ask each other for a trace, as JSON in the messages `ask` and `answer`. Received ones are checked. */
 
-import { decodeJson, encodeJson } from "../members/cluster-codec.ts";
-import { fieldsOf, objectOf } from "../../peer-identity.ts";
 import { index, isNodeId, nodeId, term, type Index } from "../../raft/entry.ts";
 import { ownSteps, type EntryRecord, type OwnStep } from "./entry-times.ts";
+import { decodeJson, encodeJson, fieldsOf, isCount, objectOf } from "../../peer-json.ts";
 
 /** The record of one node. A node of an older version does not answer. */
 export interface RecordAnswer {
@@ -52,6 +51,3 @@ function recordIn(value: unknown): EntryRecord | null {
 
 const isTime = (value: unknown): value is number =>
   typeof value === "number" && Number.isFinite(value);
-
-const isCount = (value: unknown): value is number =>
-  typeof value === "number" && Number.isSafeInteger(value) && value >= 0;

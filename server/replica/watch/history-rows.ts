@@ -4,6 +4,7 @@ import { index, type Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryRow, SavedHistory, SnapshotValue } from "../../state/keys/port.ts";
 import { ChangeHistory, type RetainedChange, type HistoryBounds } from "./change-history.ts";
+import { isCount } from "../../peer-json.ts";
 
 const rowColumns = 7;
 const columns = 5 + 2 * rowColumns;
@@ -48,7 +49,7 @@ export function restoreHistory(
 
 function changeOf(values: HistoryRow): Omit<RetainedChange, "placeBefore" | "bytes"> | null {
   const [type, key, revision, before = null, createRevision = null, ...rest] = values;
-  if (values.length !== columns || typeof key !== "string" || !isRevision(revision)) return null;
+  if (values.length !== columns || typeof key !== "string" || !isCount(revision)) return null;
   if (type !== "put" && type !== "delete" && type !== "expire") return null;
   const row = rowIn(key, rest.slice(0, rowColumns));
   const rowBefore = rowIn(key, rest.slice(rowColumns));
@@ -56,7 +57,7 @@ function changeOf(values: HistoryRow): Omit<RetainedChange, "placeBefore" | "byt
     return null;
   }
   const isNew = before === null && createRevision === null;
-  if (!isNew && !(isRevision(before) && isRevision(createRevision))) return null;
+  if (!isNew && !(isCount(before) && isCount(createRevision))) return null;
   const revisionsBefore = isNew ? null : ({ revision: before, createRevision } as RowRevisions);
   return { type, key, revision: index(revision), row, revisionsBefore, rowBefore };
 }
@@ -65,7 +66,7 @@ function changeOf(values: HistoryRow): Omit<RetainedChange, "placeBefore" | "byt
 function rowIn(key: string, values: HistoryRow): Row | null | undefined {
   if (values.every((value) => value === null)) return null;
   const [value, contentType, revision, createRevision, expiresMs, ttlMs, lease] = values;
-  if (!(value instanceof Uint8Array) || !isRevision(revision) || !isRevision(createRevision)) {
+  if (!(value instanceof Uint8Array) || !isCount(revision) || !isCount(createRevision)) {
     return undefined;
   }
   if (contentType !== null && typeof contentType !== "string") return undefined;
@@ -78,11 +79,8 @@ function rowIn(key: string, values: HistoryRow): Row | null | undefined {
   };
   const lasting = { expiresMs, ttlMs, lease };
   for (const each of Object.values(lasting)) {
-    if (each !== null && !isRevision(each)) return undefined;
+    if (each !== null && !isCount(each)) return undefined;
   }
   const given = Object.entries(lasting).filter(([, each]) => each !== null);
   return { ...row, ...(Object.fromEntries(given) as Partial<Row>) };
 }
-
-const isRevision = (value: SnapshotValue | undefined): value is number =>
-  Number.isSafeInteger(value) && (value as number) >= 0;
