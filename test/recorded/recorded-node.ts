@@ -49,21 +49,24 @@ const jobToken = /\b\d{14}-[0-9a-f]{20}\b/g;
 /** What differs between runs, in JSON and in text. */
 const varying: readonly (readonly [RegExp, string])[] = [
   [/kv_[0-9a-f]{12}_[\w-]{43}/g, "<token>"],
-  [/\b0(?!0)\d{13}-[0-9a-f]{20}\b/g, "<job>"],
+  [jobToken, "<job>"],
   [/\b[0-9a-f]{32}\b/g, "<id>"],
   [/\b[0-9a-f]{20}\b/g, "<job id>"],
-  [/\b(?!a{11})[0-9a-f]{12}\b(?!-|")/g, "<token id>"],
-  [/("id": ?")(?!a{11})[0-9a-f]{12}"/g, '$1<token id>"'],
-  [/\b20\d\d-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?Z?/g, "<date>"],
+  [/(?<![-:])\b(?!a{11})[0-9a-f]{12}\b(?!-)/g, "<token id>"],
+  [/\b20\d\d-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?Z?)?/g, "<date>"],
   [/\b[12]\d{12}\b/g, "<time>"],
   [/("(?:version|stateHash)": ?)"[^"]*"/g, '$1"…"'],
   [
-    /("(?:uptimeSeconds|freeBytes|residentBytes|ageMs|tookMs|atMs|lagMs|receivedBytes)": ?)[\d.e-]+/g,
+    /("(?:uptimeSeconds|freeBytes|residentBytes|ageMs|tookMs|atMs|lagMs|snapshotIndex|receivedBytes)": ?)[\d.e-]+/g,
     "$1…",
   ],
   [/("(?:counts)": ?)\[[^\]]*\]/g, "$1[…]"],
   [/(x-kv-age: )\d+/g, "$1…"],
-  [/\d+( seconds ahead)/g, "…$1"],
+  [/\d+( seconds ahead| MiB free)/g, "…$1"],
+  [/\b\d+\.\d+ (ms|s|MB)\b/g, "… $1"],
+  [/\b(?:2 h 0 min|1 h 5\d min)/g, "<2h>"],
+  [/\b(?:1 h 0 min|5\d min \d+ s)/g, "<1h>"],
+  [/^(state +|version +|synced +data up to entry ).*/gm, "$1…"],
 ];
 
 /** A time to live in a transcript is a whole number of hours, and a run takes less than ten minutes. */
