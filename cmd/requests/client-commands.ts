@@ -35,7 +35,7 @@ import { runHolding, type HoldQuestion } from "./hold.ts";
 import { runJob, type TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
-import { runLeaderWatch, runWatch } from "./watch.ts";
+import { runLeaderWatch, runStream, runWatch } from "./watch.ts";
 import { OutputError, printStderr, write } from "../../node/process/output.ts";
 
 export interface ClientOptions {
@@ -132,6 +132,8 @@ function answerOf(
       return runWatch(store, command.options, mode);
     case "list":
       return runList(store, command.options, mode);
+    case "stream":
+      return runStream(store, command, mode);
     case "leaders":
       return runLeaderWatch(store, command.election, mode);
     default:
@@ -228,7 +230,9 @@ const isChanging = (question: ClientCommand): boolean =>
     ? question.command.isWrite && question.family.subject !== "cluster"
     : changing.has(question.name);
 
-type ClientCommand = Question | Extract<ReplCommand, { readonly name: "watch" | "leaders" }>;
+type ClientCommand =
+  | Question
+  | Extract<ReplCommand, { readonly name: "watch" | "leaders" | "stream" }>;
 
 async function commandOf(
   name: Exclude<ClientCommandName, "health" | "call">,

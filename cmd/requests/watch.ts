@@ -4,6 +4,9 @@ import { renderEvent } from "../../repl/render/answers.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { leaderLine } from "../../repl/execute/session-reply.ts";
+import { assert } from "../../server/raft/assert.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
+import type { StreamQuestion } from "../../repl/parse/declared-words.ts";
 import type { Store } from "../../server/store/store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { leaderEventJson, eventJson } from "../../server/store/format/event-json.ts";
@@ -47,6 +50,29 @@ export async function runLeaderWatch(
     if (event.type === "over") return event.failure;
     if (mode === "json") await write(process.stdout, `${jsonLine(leaderEventJson(event))}\n`);
     else if (event.type === "leader") await write(process.stdout, `${leaderLine(event)}\n`);
+  }
+  return null;
+}
+
+/** Returns null after an interruption, otherwise the failure. */
+export async function runStream(
+  store: CommandStore,
+  { command, values }: StreamQuestion,
+  mode: Mode,
+): Promise<Failure | null> {
+  const signal = untilInterrupted();
+  assert(command.follow !== undefined, "a stream has `follow`");
+  const answer = await command.follow(store, values, signal);
+  if (signal.aborted) return null;
+  if (!answer.ok) return answer;
+  for await (const batch of answer.batches) {
+    let text = "";
+    for (const event of batch) {
+      if (event.type === "over") return event.failure;
+      const line = mode === "json" ? jsonLine(event.json) : event.text;
+      if (line !== null) text += `${line}\n`;
+    }
+    if (text !== "") await write(process.stdout, text);
   }
   return null;
 }

@@ -22,7 +22,7 @@ import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReply } from "../render/reply-text.ts";
 import { unknownSessionOutcome } from "../parse/session-words.ts";
 import { defaultSettings, type ExecuteOptions } from "./options.ts";
-import { printChanges, printLeaders } from "./watch.ts";
+import { printChanges, printLeaders, printStream } from "./watch.ts";
 
 /** `text` is null if there is nothing to print, as for a blank line or `exit`. */
 export interface ExecutedLine {
@@ -80,6 +80,11 @@ async function executeCommand(
         ? printChanges(store, command.options, { ...options, mode })
         : printLeaders(store, command.election, { ...options, mode }));
       // Without a signal, nothing would end the watch, so it was refused.
+      return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
+    }
+    case "stream": {
+      const text = await printStream(store, command, { ...options, mode });
+      // Without a signal, nothing would end the stream, so it was refused.
       return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
     }
     default: {

@@ -22,7 +22,7 @@ import type { CommandStore } from "../../server/store/command-store.ts";
 import type { MembersAnswer } from "../../server/store/cluster.ts";
 import { getChanged, type Wait } from "../../server/store/long-poll.ts";
 import { keyJson, rowJson, valueJson } from "../../server/store/format/json-row.ts";
-import { unreachable } from "../../server/raft/assert.ts";
+import { assert, unreachable } from "../../server/raft/assert.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { resultJson } from "../../server/store/format/transaction-json.ts";
 import {
@@ -36,7 +36,6 @@ import {
   renderMembers,
   renderPut,
   renderStatus,
-  renderTime,
   renderTransaction,
   renderCompacted,
   renderTransfer,
@@ -48,6 +47,7 @@ import {
   renderLine,
   renderListedValue,
 } from "../../server/store/format/terminal-text.ts";
+import { renderTime } from "../../server/store/format/time-text.ts";
 import { nothing, reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { askSession } from "./session-reply.ts";
 import { askSeries } from "./series-reply.ts";
@@ -138,6 +138,7 @@ export async function ask(
     case "series":
       return askSeries(store, question);
     case "declared":
+      assert(question.command.run !== undefined, "a command has `run` or `follow`");
       return question.command.run(store, question.values, signal);
     case "lease":
     case "lock":

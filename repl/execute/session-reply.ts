@@ -6,7 +6,7 @@ import { leaderJson } from "../../server/store/format/event-json.ts";
 import { unreachable } from "../../server/raft/assert.ts";
 import type { ElectionLeader, LeaderEvent, QueueKind } from "../../server/store/sessions.ts";
 import { counted } from "../../server/store/format/counted.ts";
-import { renderTime } from "../render/answers.ts";
+import { renderTime } from "../../server/store/format/time-text.ts";
 import { renderListedValue } from "../../server/store/format/terminal-text.ts";
 import { nothing, reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import type { SessionQuestion } from "../parse/session-words.ts";

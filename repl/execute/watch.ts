@@ -1,5 +1,8 @@
 /** `watch` at the prompt: prints one line for each change until it is interrupted. */
 
+import { assert } from "../../server/raft/assert.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
+import type { StreamQuestion } from "../parse/declared-words.ts";
 import type { Store } from "../../server/store/store.ts";
 import { leaderEventJson, eventJson } from "../../server/store/format/event-json.ts";
 import type { WatchEvent, WatchOptions } from "../../server/store/watching.ts";
@@ -56,6 +59,29 @@ export async function printLeaders(
     if (event.type === "progress") continue;
     await print(mode === "json" ? jsonLine(leaderEventJson(event)) : leaderLine(event));
     count++;
+  }
+  return changes(count);
+}
+
+/** Returns the last line: the number of changes, or an error. */
+export async function printStream(
+  store: CommandStore,
+  { command, values }: StreamQuestion,
+  { signal, print, mode }: ExecuteOptions & { readonly mode: Mode },
+): Promise<string> {
+  if (signal === undefined || print === undefined) return needsTerminal(`kv ${command.name}`);
+  assert(command.follow !== undefined, "a stream has `follow`");
+  const answer = await command.follow(store, values, signal);
+  if (!answer.ok) return renderFailure(answer);
+  let count = 0;
+  for await (const batch of answer.batches) {
+    const lines: string[] = [];
+    for (const event of batch) {
+      if (event.type === "over") return renderFailure(event.failure);
+      if (event.text !== null) lines.push(mode === "json" ? jsonLine(event.json) : event.text);
+    }
+    if (lines.length > 0) await print(lines.join("\n"));
+    count += lines.length;
   }
   return changes(count);
 }

@@ -24,7 +24,14 @@ export interface DeclaredQuestion {
   readonly values: Readonly<Record<string, unknown>>;
 }
 
-type ParsedWords = { readonly ok: true; readonly command: DeclaredQuestion } | Problem;
+/** A declared command that has `follow`. */
+export interface StreamQuestion extends Omit<DeclaredQuestion, "name"> {
+  readonly name: "stream";
+}
+
+type ParsedWords =
+  | { readonly ok: true; readonly command: DeclaredQuestion | StreamQuestion }
+  | Problem;
 type ReadValue = { readonly ok: true; readonly value: unknown } | Problem;
 
 export function parseDeclared(words: WordArguments, family: Family): ParsedWords {
@@ -40,9 +47,10 @@ export function parseDeclared(words: WordArguments, family: Family): ParsedWords
   const { example = family.example } = command;
   const usage = `${command.name} ${wordsUsage(command)}`.trimEnd();
   const reader = new CommandReader(words, command, { name: command.name, usage, example, actions });
-  const values = reader.read();
+  const values = reader.read(family);
   if (!values.ok) return values;
-  return { ok: true, command: { name: "declared", family, command, values: values.value } };
+  const kind = command.follow === undefined ? "declared" : "stream";
+  return { ok: true, command: { name: kind, family, command, values: values.value } };
 }
 
 class CommandReader {
@@ -62,7 +70,7 @@ class CommandReader {
     this.#first = command.name === words.name ? 0 : 1;
   }
 
-  read(): { readonly ok: true; readonly value: Record<string, unknown> } | Problem {
+  read(family: Family): { readonly ok: true; readonly value: Record<string, unknown> } | Problem {
     const stray = this.#strayFlag();
     if (stray !== null) return stray;
     const values: Record<string, unknown> = {};
@@ -71,7 +79,7 @@ class CommandReader {
       if (!read.ok) return read;
       values[name] = read.value;
     }
-    const extra = this.#extraWord();
+    const extra = this.#extraWord(family);
     if (extra !== null) return extra;
     for (const name of Object.keys(this.#command.flags ?? {})) {
       const read = this.#flag(this.#field(name), flagNameOf(name));
@@ -100,12 +108,14 @@ class CommandReader {
     return this.#atFlag(flag, [`${this.#form.name} has no flag --${flag}`, advice]);
   }
 
-  #extraWord(): Problem | null {
+  #extraWord({ extraWord }: Family): Problem | null {
     if (this.#names.some((name) => traitsOf(this.#field(name)).isRepeated)) return null;
     const count = this.#first + this.#names.length;
     const { withProgram } = this.#command;
-    const isProgram = withProgram !== undefined && this.#words.texts()[count] === "--";
-    return isProgram ? this.#atWord(count, withProgram) : this.#words.tooMany(count);
+    const extra = this.#words.texts()[count];
+    if (withProgram !== undefined && extra === "--") return this.#atWord(count, withProgram);
+    const isUsual = extraWord === undefined || extra === undefined || extra.startsWith("--");
+    return isUsual ? this.#words.tooMany(count) : this.#atWord(count, extraWord(this.#form));
   }
 
   #word(field: Field, position: number): ReadValue {

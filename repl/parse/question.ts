@@ -14,7 +14,7 @@ import type { WatchOptions } from "../../server/store/watching.ts";
 import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
-import type { DeclaredQuestion } from "./declared-words.ts";
+import type { DeclaredQuestion, StreamQuestion } from "./declared-words.ts";
 import type { LeadersQuestion, SessionQuestion } from "./session-words.ts";
 import type { SeriesQuestion } from "./series-words.ts";
 import type { TokenQuestion } from "./token-words.ts";
@@ -78,6 +78,7 @@ export type ReplCommand =
   | Question
   | { readonly name: "watch"; readonly options: WatchOptions }
   | LeadersQuestion
+  | StreamQuestion
   | { readonly name: "help"; readonly command: CommandName | null }
   /** Null shows the current mode. */
   | { readonly name: ".mode"; readonly mode: Mode | null }

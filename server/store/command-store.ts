@@ -17,6 +17,8 @@ export interface SentRequest {
   readonly also?: readonly number[];
   /** The request must not run on two nodes at the same time. */
   readonly isExclusive?: boolean;
+  /** How long the node may hold the request before it answers. */
+  readonly waitMs?: number;
 }
 
 export interface SendOptions {

@@ -7,9 +7,10 @@
 
 import type * as v from "valibot";
 import type { CommandStore } from "../../store/command-store.ts";
-import type { Failure } from "../../store/failure.ts";
+import type { Failure, Result } from "../../store/failure.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
-import type { Field, FieldSet, ValuesOf, WordProblem } from "./field.ts";
+import type { WatchOver } from "../../store/watching.ts";
+import type { CommandForm, Field, FieldSet, ValuesOf, WordProblem } from "./field.ts";
 import { methodOf, type HttpOperation, type PathPrefix } from "./operation.ts";
 import { sendOperation } from "./sending.ts";
 
@@ -28,6 +29,8 @@ export interface Family {
   readonly checkWith: string;
   /** The action if the line has none. */
   readonly defaultAction?: string;
+  /** Replaces the usual error for a word after the last one. */
+  readonly extraWord?: (command: CommandForm) => WordProblem;
 }
 
 /** A problem that concerns several words or flags. `at` is the name of the field that the message points to. */
@@ -58,11 +61,24 @@ export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends Comman
   readonly fields: Set;
   readonly isWrite: boolean;
   /** Aborting `signal` ends the wait. */
-  run(
+  run?(
     store: CommandStore,
     values: ValuesOf<Set>,
     signal?: AbortSignal,
   ): Promise<ReplyForms | Failure>;
+  /** In place of `run`: the command prints lines until `signal` aborts. The lines of a batch are printed together. */
+  follow?(
+    store: CommandStore,
+    values: ValuesOf<Set>,
+    signal: AbortSignal,
+  ): Promise<Result<{ readonly batches: AsyncIterable<readonly (StreamLine | WatchOver)[]> }>>;
+}
+
+/** An event of a stream. Without `text` it only shows progress, and only a shell prints it, as JSON. */
+export interface StreamLine {
+  readonly type: "line";
+  readonly text: string | null;
+  readonly json: object;
 }
 
 export const ownCommand = <Set extends FieldSet>(

@@ -53,7 +53,7 @@ export async function sendOperation<
   operation: HttpOperation<Path, Query, Body, Answer>,
   values: NoInfer<ValuesOf<Path> & Partial<ValuesOf<Query & Body>>>,
   options: SendOptions & Partial<SentRequest> = {},
-): Promise<Result<{ readonly answer: v.InferOutput<Answer> }>> {
+): Promise<Result<{ readonly answer: v.InferOutput<Answer>; readonly status: number }>> {
   const { signal, idempotencyKey, ...more } = options;
   const request = { ...sentRequestOf(operation, values), ...more };
   const key = operation.refusesKey === undefined ? idempotencyKey : false;
@@ -62,7 +62,7 @@ export async function sendOperation<
   const json = parseJson(received.bytes);
   // The answer keeps the fields that a newer node has added.
   if (json.ok && v.is(operation.answer?.schema ?? v.unknown(), json.value)) {
-    return { ok: true, answer: json.value };
+    return { ok: true, answer: json.value, status: received.status };
   }
   return request.method === "GET" ? foreignAnswer : { ...foreignAnswer, outcome: "unknown" };
 }
