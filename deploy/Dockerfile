@@ -4,7 +4,7 @@
 FROM node:24-slim AS build
 WORKDIR /source
 COPY package.json package-lock.json ./
-COPY scripts/ready.js scripts/
+COPY scripts/ready.js scripts/build-inputs.js scripts/
 RUN npm run ready
 COPY tsconfig.json bunfig.toml ./
 COPY scripts scripts

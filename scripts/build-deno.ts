@@ -4,20 +4,25 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { bundledPackages } from "./build-inputs.js";
 
-/** The packages that the program imports, and those that they import. */
-const needed: readonly string[] = [
-  "@bufbuild/protobuf",
-  "@msgpack/msgpack",
-  "better-sqlite3",
-  "cac",
-  "csv-parse",
-  "hono",
-  "valibot",
-  "@valibot/to-json-schema",
-  ...["string-width", "get-east-asian-width", "strip-ansi", "ansi-regex"],
-];
+/** The folder of a package, and those of the packages that it depends on. */
+function withDependencies(home: string): string[] {
+  const { dependencies = {} } = JSON.parse(readFileSync(`${home}/package.json`, "utf8")) as {
+    readonly dependencies?: Readonly<Record<string, string>>;
+  };
+  const others = Object.keys(dependencies).map((name) => {
+    const nested = `${home}/node_modules/${name}`;
+    return existsSync(nested) ? nested : `node_modules/${name}`;
+  });
+  return [home, ...others.flatMap(withDependencies)];
+}
+
+const needed = new Set([
+  "node_modules/better-sqlite3",
+  ...bundledPackages.flatMap((name) => withDependencies(`node_modules/${name}`)),
+]);
 
 /** What lies in `directory` by its whole path; nothing where there is no such directory. */
 function entries(directory: string): string[] {
@@ -30,8 +35,6 @@ function installed(): string[] {
   return entries("node_modules").flatMap((path) => (path.includes("/@") ? entries(path) : [path]));
 }
 
-const isNeeded = (path: string): boolean => needed.includes(path.replace("node_modules/", ""));
-
 /** Of the SQLite addon only its JavaScript and the binary of this platform. */
 function unneededOfSqlite(): string[] {
   const home = "node_modules/better-sqlite3";
@@ -43,7 +46,7 @@ function unneededOfSqlite(): string[] {
   ];
 }
 
-const excluded = [...installed().filter((path) => !isNeeded(path)), ...unneededOfSqlite()];
+const excluded = [...installed().filter((path) => !needed.has(path)), ...unneededOfSqlite()];
 const result = spawnSync(
   "node_modules/.bin/deno",
   [

@@ -8,9 +8,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-
-/** The file has this name on every system. On Windows, `node_modules/.bin` has only scripts that need a shell. */
-export const installedBun = "node_modules/bun/bin/bun.exe";
+import { installedBun } from "./build-inputs.js";
 
 /** Bun would read these files in the current folder. `bunfig.toml` can name code to run, and `.env` other endpoints. */
 const ignoredFiles = ["bunfig", "dotenv", "tsconfig", "package-json"];

@@ -3,7 +3,7 @@
  *
  *   dist/esm      the client library as ES modules, with types
  *   dist/cjs      the client library for `require`, with types
- *   dist/program  the program `kv`, with everything it needs, which `kv.js` starts; and the libraries that run a node
+ *   dist/program  the program `kv`, with everything it needs, which `cmd/bin.js` starts; and the libraries that run a node
  *
  * A checkout exports the client's `.ts` files, so that a folder that is linked into another project works
  * without a build. Node.js and TypeScript refuse `.ts` files in an installed package. So `package.json` is
@@ -15,7 +15,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { statSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
-import { installedBun } from "./executable.ts";
+import { installedBun } from "./build-inputs.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -3,7 +3,7 @@
  * may run it.
  *
  * npm clones a dependency into its cache, installs the tools, runs this and packs the result. Bun clones it
- * into `node_modules` without tools. It runs this only for a trusted package, so `kv.js` runs it too.
+ * into `node_modules` without tools. It runs this only for a trusted package, so `cmd/bin.js` runs it too.
  *
  * Package managers also run this in a checkout, and in one that is linked into another project. There it
  * does nothing.
@@ -15,38 +15,14 @@ import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { bundledPackages, installedBun, packageSources } from "./build-inputs.js";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The packages that `package.ts` needs. */
-const tools = [
-  "typescript",
-  "@bufbuild/protobuf",
-  "@msgpack/msgpack",
-  "cac",
-  "csv-parse",
-  "hono",
-  "valibot",
-  "@valibot/to-json-schema",
-  "string-width",
-];
-/** What `package.ts` reads. */
-const sources = [
-  "client",
-  "cmd",
-  "console",
-  "node",
-  "repl",
-  "server",
-  "scripts",
-  "lab",
-  "storage",
-  "tsconfig.json",
-];
+const tools = ["typescript", ...bundledPackages];
 
 const packageManager = process.env["npm_execpath"] ?? "";
-/** On Windows, the `bun` that npm puts on the path is a script that needs a shell. */
-const installedBun = join(root, "node_modules/bun/bin/bun.exe");
-const otherBun = existsSync(installedBun) ? installedBun : "bun";
+const otherBun = existsSync(join(root, installedBun)) ? join(root, installedBun) : "bun";
 const bun = /bun(?:\.exe)?$/.test(packageManager)
   ? packageManager
   : process.versions["bun"] === undefined
@@ -93,7 +69,9 @@ function buildInCopy() {
   const dependencies = Object.fromEntries(tools.map((name) => [name, devDependencies[name]]));
   writeFileSync(join(copy, "package.json"), JSON.stringify({ dependencies }));
   run(["install", "--no-save"], copy);
-  for (const name of sources) cpSync(join(root, name), join(copy, name), { recursive: true });
+  for (const name of packageSources) {
+    cpSync(join(root, name), join(copy, name), { recursive: true });
+  }
   writeFileSync(join(copy, "package.json"), manifest);
   run(["--bun", "scripts/package.ts"], copy);
   const results = ["dist", "package.json"];

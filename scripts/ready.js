@@ -5,6 +5,7 @@
 
 import { spawnSync } from "node:child_process";
 import { existsSync, statSync, writeFileSync } from "node:fs";
+import { installedBun } from "./build-inputs.js";
 
 const isWindows = process.platform === "win32";
 /** Its time is that of the last install. */
@@ -33,7 +34,5 @@ if (!existsSync(mark) || statSync(mark).mtimeMs <= statSync("package-lock.json")
 
 // The image of `deploy/Dockerfile` installs the tools before it has the source.
 if (existsSync("console")) {
-  requireSuccess(
-    spawnSync("node_modules/bun/bin/bun.exe", ["scripts/console.ts"], { stdio: "inherit" }),
-  );
+  requireSuccess(spawnSync(installedBun, ["scripts/console.ts"], { stdio: "inherit" }));
 }

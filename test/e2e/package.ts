@@ -5,39 +5,19 @@ import { cpSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "no
 import { symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import * as assert from "uvu/assert";
+import { bundledPackages, packageSources } from "../../scripts/build-inputs.js";
 import { cleanEnvironment, root } from "./executable.ts";
 import type { Scope } from "./scope.ts";
 import { inTime } from "./wait.ts";
 
 /** What the package is made from. */
 const sourceNames = [
-  ...[
-    ".gitignore",
-    "client",
-    "cmd",
-    "console",
-    "docs",
-    "lab",
-    "node",
-    "repl",
-    "server",
-    "scripts",
-    "storage",
-  ],
-  ...["LICENSE", "README.md", "package.json", "package-lock.json", "tsconfig.json"],
+  ...packageSources,
+  ...[".gitignore", "docs", "LICENSE", "README.md", "package.json", "package-lock.json"],
 ];
 
 /** The development tools that build the package, and the packages that become a part of it. */
-const buildTools = [
-  ...["bun", "typescript", "cac", "csv-parse", "hono"],
-  ...[
-    "@bufbuild/protobuf",
-    "@msgpack/msgpack",
-    "valibot",
-    "@valibot/to-json-schema",
-    "string-width",
-  ],
-];
+const buildTools = ["bun", "typescript", ...bundledPackages];
 
 /** An install of the development tools, on a busy machine. */
 const commandMs = 200_000;

@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { installedBun, packageSources } from "../../scripts/build-inputs.js";
 import { plantedBugs, type PlantedBug } from "./planted-bugs.ts";
 
 /** Seeds a bug may stay hidden for. */
@@ -25,7 +26,7 @@ const table = join(root, "test/sim/planted-bugs.md");
 /** The runtime and the program of each simulator. A seed of the client is another run on another runtime. */
 const simulators = {
   nodes: [process.execPath, "test/sim/run.ts"],
-  client: [join(root, "node_modules/.bin/bun"), "test/lab/client/run.ts"],
+  client: [join(root, installedBun), "test/lab/client/run.ts"],
 } as const;
 
 interface Found {
@@ -52,17 +53,7 @@ function plant(directory: string, bug: PlantedBug): void {
 function look(bug: PlantedBug): Found {
   const directory = mkdtempSync(join(tmpdir(), "kv-planted-"));
   try {
-    for (const part of [
-      "client",
-      "cmd",
-      "node",
-      "lab",
-      "repl",
-      "server",
-      "storage",
-      "test",
-      "package.json",
-    ]) {
+    for (const part of [...packageSources, "test", "package.json"]) {
       cpSync(join(root, part), join(directory, part), { recursive: true });
     }
     symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
