@@ -93,7 +93,8 @@ scenario("lines that are there before the nodes are up wait for them", async (sc
   assert.equal(await child.endsWithin(formationMs), { code: 0, signal: null });
   assert.match(child.stdout, /^created, revision \d+\nx\n$/);
   await assertNobodyLeft(all);
-  if (whyNoTerminal() !== null) return;
+  const noTerminal = whyNoTerminal();
+  if (noTerminal !== null) return skipped(noTerminal);
   const typed = startOne(scope, all, "terminal");
   typed.write("get early\rexit\r");
   assert.equal(await typed.endsWithin(formationMs), { code: 0, signal: null });

@@ -22,6 +22,7 @@ import { NoRoomForCopy } from "../../storage/directory/state-copy.ts";
 import type { LogSizes } from "../../storage/directory/group-files.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { ReadOnlyDisk } from "../../storage/disk/read-only-disk.ts";
+import { skipped } from "../harness/skipped.ts";
 import { applyAll } from "./apply-all.ts";
 import { newGroup } from "./new-group.ts";
 import { driver } from "./store-scene.ts";
@@ -212,17 +213,19 @@ test("a disk that is not touched keeps every change to itself", () => {
 /** As somebody who may read these files and write none of them. */
 function asReader(path: string, run: () => void): void {
   const isRoot = process.getuid?.() === 0 && process.seteuid !== undefined;
-  for (const name of readdirSync(path, { recursive: true, encoding: "utf8" })) {
-    chmodSync(`${path}/${name}`, statSync(`${path}/${name}`).isDirectory() ? 0o555 : 0o444);
-  }
-  chmodSync(path, 0o555);
+  const setModes = (ofDirectories: number, ofFiles: number): void => {
+    for (const name of [".", ...readdirSync(path, { recursive: true, encoding: "utf8" })]) {
+      const each = join(path, name);
+      chmodSync(each, statSync(each).isDirectory() ? ofDirectories : ofFiles);
+    }
+  };
+  setModes(0o555, 0o444);
   if (isRoot) process.seteuid?.(65_534);
   try {
     run();
   } finally {
     if (isRoot) process.seteuid?.(0);
-    chmodSync(path, 0o755);
-    chmodSync(`${path}/log`, 0o755);
+    setModes(0o755, 0o644);
   }
 }
 
@@ -240,15 +243,14 @@ test("whoever may only read finds the same", () => {
 });
 
 test("where a copy has no room it says how large it is, and where the room is missing", () => {
-  if (process.getuid?.() !== 0) return;
+  if (process.getuid?.() !== 0) return skipped("not root: no file system can be mounted");
   withNode((path) => {
     const scratch = mkdtempSync(join(tmpdir(), "kv-check-small-"));
     const before = process.env["TMPDIR"];
     const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=16k", "tmpfs", scratch]);
     process.env["TMPDIR"] = scratch;
     try {
-      // Where nothing can be mounted there is nothing to see.
-      if (mounted.status !== 0) return;
+      if (mounted.status !== 0) return skipped("no tmpfs can be mounted here");
       const run = (): unknown => checkGroup({ disk, driver, directory: path, group: 0, owner: 0 });
       assert.throws(run, (error: Error) => {
         assert.instance(error, NoRoomForCopy);
