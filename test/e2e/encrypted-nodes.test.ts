@@ -1,6 +1,5 @@
 /** Nodes with a shared secret: what travels between them, and how the secret is replaced. */
 
-import { randomBytes } from "node:crypto";
 import { renameSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
@@ -70,7 +69,7 @@ scenario(
 );
 
 scenario("the secret is replaced while the cluster serves", async (scope) => {
-  const [before, after] = ["an old shared secret", randomBytes(32).toString("base64url")];
+  const [before, after] = ["an old shared secret", "q3Zx_7Lw-0bN5tYcR8uJkA2mVfH9sDgE4iPoW6nT1Xy"];
   const path = secretFile(scope, before);
   const forms = ["executable", "deno", "node"] as const;
   const cluster = await Cluster.start(scope, { forms, flags: ["--secret-file", path] });

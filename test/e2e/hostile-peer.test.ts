@@ -1,9 +1,9 @@
 /** Strangers on the peer port: closed in bounded time and memory, without a change of term. */
 
-import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { SeededRandom } from "../../lab/world/random.ts";
 import { skipped } from "../harness/skipped.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { ScopedConnection } from "./http.ts";
@@ -37,6 +37,9 @@ function peerScenario(name: string, run: (node: ClusterNode, scope: Scope) => Pr
 async function assertClosed(connection: ScopedConnection, what: string): Promise<void> {
   await inTime(`${what} is closed`, closeMs, connection.closed);
 }
+
+const random = new SeededRandom(1);
+const randomBytes = (length: number) => Uint8Array.from({ length }, () => random.below(256));
 
 const garbage: [what: string, bytes: Uint8Array][] = [
   ["random bytes", randomBytes(4_096)],

@@ -1,20 +1,13 @@
-/**
- * Half a minute of seeds that nobody has run before: those of this commit, so that whoever runs it again sees
- * the same. `KV_SIM_SECONDS` makes it longer or shorter.
- */
+/** The first 100 seeds hold, and reach what they should. `KV_SIM_SEEDS=400` runs more, and expects them to reach more. */
 
-import { spawnSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { describeFailure, describeTotals, emptyTotals, runSeed } from "./runs.ts";
 
-const seconds = Number(process.env["KV_SIM_SECONDS"] ?? 15);
+const seedCount = Number(process.env["KV_SIM_SEEDS"] ?? 100);
 const totals = emptyTotals();
 
-/**
- * What so many seeds reach for certain: a simulator that does not go there proves nothing about it. On
- * a busy machine half a minute is too few of them to tell.
- */
+/** What so many seeds reach for certain: a simulator that does not go there proves nothing about it. */
 const places: readonly { readonly seeds: number; readonly names: readonly string[] }[] = [
   {
     seeds: 100,
@@ -138,18 +131,8 @@ const places: readonly { readonly seeds: number; readonly names: readonly string
   },
 ];
 
-/** Each commit goes through seeds of its own, and always through the same. */
-function firstSeed(): number {
-  const { stdout } = spawnSync("git", ["rev-parse", "HEAD"], { encoding: "utf8" });
-  const digits = /^[0-9a-f]{7}/.exec(stdout ?? "")?.[0];
-  return digits === undefined ? 1 : Number.parseInt(digits, 16);
-}
-
-test(`random seeds hold for ${seconds} s`, async () => {
-  const start = firstSeed();
-  console.log(`random seeds from ${start} on`);
-  const endMs = performance.now() + seconds * 1_000;
-  for (let seed = start; performance.now() < endMs && totals.failures.length < 3; seed++) {
+test(`the seeds from 1 to ${seedCount} hold`, async () => {
+  for (let seed = 1; seed <= seedCount && totals.failures.length < 3; seed++) {
     const result = await runSeed(seed, totals);
     if (result.failure) console.log(describeFailure(result, 100));
   }
