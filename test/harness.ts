@@ -4,7 +4,6 @@
  * every file registered tests, ran all of them, and all passed or said why they were skipped.
  */
 
-import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { isLongForm } from "./faults/form.ts";
 import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
@@ -16,37 +15,18 @@ import {
   type RunOptions,
   type TestTally,
 } from "./harness/run-files.ts";
+import { isEndToEnd } from "./harness/selection.ts";
 
 /** Against hangs alone: on a busy machine the longest file takes four times as long as on a free one. */
-export const unitTimeoutMs = 300_000;
+const unitTimeoutMs = 300_000;
 /** A test of the executable may start and kill many processes. */
-export const endToEndTimeoutMs = isLongForm ? 1_500_000 : 420_000;
+const endToEndTimeoutMs = isLongForm ? 1_500_000 : 420_000;
 
-/** Takes long, and on one runtime is enough; mostly it waits, or needs one core: beside each other. */
-const endToEnd = /^test\/(?:e2e|faults|recorded|released|sim\/random-seeds)/;
 /** Those that look at memory and at times under pressure: one after the other. */
 const alone = /^test\/(?:faults\/overload|e2e\/hostile)/;
 /** Take longest, so they begin first: begun last they would be left over, alone. */
 const longest =
-  /^test\/(?:sim\/random-seeds|e2e\/(?:members|web-console|damage|package|client|https|runtimes))/;
-/**
- * Of the text, of the tests' own tools, of pure functions, of drawn requests, of clusters whose world is simulated: no
- * runtime differs there. `lab/runtimes` compares a simulated run on all runtimes.
- */
-const sameEverywhere =
-  /^test\/(?:(?:bench|console|lab|linearizability|raft|sim|style)\/|access\/(?:odd-requests|reach)|standby\/simulation)/;
-const runtimeOfTheSame: Runtime = "bun";
-/** Tests of simulated nodes lie among those of the parts. Some also have a real socket. */
-const isSimulated = (text: string): boolean =>
-  /\/simulated-(?:nodes|store|standby)\.ts"/.test(text) && !/\/http\/server\.ts"/.test(text);
-/**
- * Deno has the engine of Node.js, and `sqlite/conformance` compares their SQLite. So these differ nowhere else, but for
- * those whose seeds are shared among all runtimes.
- */
-const sameOnDeno =
-  /^test\/(?:series|storage\/(?!directory-lock|key-value-store|node-disk|state-files))/;
-const sharesSeeds = (text: string): boolean => text.includes("/harness/share.ts");
-const isEndToEnd = (path: string): boolean => endToEnd.test(path);
+  /^test\/(?:e2e\/(?:package|web-console|damage|members)|released\/(?:upgrade|programs))/;
 
 /** Runs what is selected on one runtime. */
 export async function runSelected(
@@ -65,25 +45,6 @@ export async function runSelected(
   add(tally, await runFiles(waiting, { ...patient, jobs: jobs + 2 }));
   add(tally, await runFiles(slow, { ...patient, jobs: 1 }));
   return tally;
-}
-
-export function unitTests(): string[] {
-  return findTests("test").filter((path) => !isEndToEnd(path));
-}
-
-/** Those that `npm test`, which goes over all runtimes, leaves to this one. */
-export function unitTestsOn(runtime: Runtime): string[] {
-  if (runtime === runtimeOfTheSame) return unitTests();
-  return unitTests().filter((path) => {
-    if (sameEverywhere.test(path)) return false;
-    const text = readFileSync(path, "utf8");
-    if (sharesSeeds(text)) return true;
-    return !isSimulated(text) && (runtime !== "deno" || !sameOnDeno.test(path));
-  });
-}
-
-export function endToEndTests(): string[] {
-  return findTests("test").filter(isEndToEnd);
 }
 
 /** Children run in groups of their own, so a signal from the terminal does not reach them. */
@@ -117,10 +78,9 @@ async function main(): Promise<void> {
   });
   const jobs = Number(values.jobs);
   if (!Number.isInteger(jobs) || jobs < 1) usage(`--jobs ${values.jobs} is not a count`);
-  const chosen =
-    positionals.length === 0
-      ? unitTests()
-      : findTests("test").filter((path) => positionals.some((part) => path.includes(part)));
+  const isChosen = (path: string): boolean =>
+    positionals.length === 0 ? !isEndToEnd(path) : positionals.some((part) => path.includes(part));
+  const chosen = findTests("test").filter(isChosen);
   if (chosen.length === 0) usage("no test file has such a path");
   endChildrenOnSignals();
   const tally: TestTally = { passed: 0, failed: 0, skipped: 0 };

@@ -1,33 +1,45 @@
 /**
- * The plan of `npm test`: checks of the text, the build, the unit tests on every runtime (those that
- * know none on one of them; what is drawn is shared), then the end-to-end tests of the executable.
- * `--quick` is `npm run check`: the checks and the unit tests on one runtime. The last line is
- * `N passed, N failed`; each check counts as one.
+ * Runs the npm script that the argument names. `harness/selection.ts` says which files each has.
+ *
+ *   check      types, lint, format, unit tests
+ *   test       the same, then the build and the end-to-end tests
+ *   test:long  the build, the other runtimes, the long tests
+ *
+ * The last line is `N passed, N failed`. Each check and the build count as one.
  */
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { endChildrenOnSignals, runSelected } from "./harness.ts";
 import {
-  endChildrenOnSignals,
-  endToEndTests,
-  runSelected,
-  unitTests,
-  unitTestsOn,
-} from "./harness.ts";
-import { runtimes } from "./harness/run-file.ts";
-import { add, closingLine, seconds, slowestFiles, type TestTally } from "./harness/run-files.ts";
-import { shareOf } from "./harness/share.ts";
+  add,
+  closingLine,
+  findTests,
+  seconds,
+  slowestFiles,
+  type TestTally,
+} from "./harness/run-files.ts";
+import { isEndToEnd, testGroups } from "./harness/selection.ts";
 
 /** Test files that two cores can run at once. Some unit tests wait, so that there is time for a third file. */
 const unitJobs = 3;
 /** `runSelected` adds two where the files mostly wait. */
 const endToEndJobs = 2;
 
-const checks: Record<string, string[]> = {
-  types: ["tsc", "--project", "tsconfig.json"],
-  lint: ["oxlint", "--type-aware", "--deny-warnings"],
-  format: ["oxfmt", "--check"],
-};
+const commands = {
+  types: ["node_modules/.bin/tsc", "--project", "tsconfig.json"],
+  lint: ["node_modules/.bin/oxlint", "--type-aware", "--deny-warnings"],
+  format: ["node_modules/.bin/oxfmt", "--check"],
+  build: [process.execPath, "scripts/executable.ts"],
+} as const;
+type CommandName = keyof typeof commands;
+
+/** What each script runs before its tests. */
+const commandsOf = {
+  check: ["types", "lint", "format"],
+  test: ["types", "lint", "format", "build"],
+  "test:long": ["build"],
+} as const;
 
 const tally: TestTally = { passed: 0, failed: 0, skipped: 0 };
 const times: string[] = [];
@@ -40,7 +52,8 @@ async function part(name: string, run: () => TestTally | Promise<TestTally>): Pr
   times.push(`${name} ${seconds(performance.now() - started)}`);
 }
 
-function command(name: string, program: string, args: readonly string[]): TestTally {
+function command(name: CommandName): TestTally {
+  const [program, ...args] = commands[name];
   const result = spawnSync(program, args, { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
   const passed = result.status === 0;
   console.log(passed ? `ok   ${name}` : `FAIL ${name}`);
@@ -49,27 +62,17 @@ function command(name: string, program: string, args: readonly string[]): TestTa
 }
 
 async function main(): Promise<void> {
-  const quick = process.argv.includes("--quick");
+  const script = process.argv[2];
+  if (script !== "check" && script !== "test" && script !== "test:long") {
+    console.error("use: test/run.ts check|test|test:long");
+    process.exit(2);
+  }
   process.chdir(fileURLToPath(new URL("..", import.meta.url)));
   endChildrenOnSignals();
-  for (const [name, [tool = "", ...args]] of Object.entries(checks)) {
-    await part(name, () => command(name, `node_modules/.bin/${tool}`, args));
-  }
-  if (!quick) await part("build", () => command("build", "npm", ["run", "--silent", "build"]));
-  if (quick) {
-    await part("unit tests on bun", () =>
-      runSelected(unitTests(), { runtime: "bun", jobs: unitJobs }),
-    );
-  } else {
-    for (const [position, runtime] of runtimes.entries()) {
-      const environment = shareOf(position, runtimes.length);
-      await part(`unit tests on ${runtime}`, () => {
-        return runSelected(unitTestsOn(runtime), { runtime, jobs: unitJobs, environment });
-      });
-    }
-    await part("end-to-end tests", () =>
-      runSelected(endToEndTests(), { runtime: "node", jobs: endToEndJobs }),
-    );
+  for (const name of commandsOf[script]) await part(name, () => command(name));
+  for (const { name, paths, ...options } of testGroups(findTests("test"))[script]) {
+    const jobs = paths.some(isEndToEnd) ? endToEndJobs : unitJobs;
+    await part(name, () => runSelected(paths, { ...options, jobs }));
   }
   console.log(`--- slowest files:\n${slowestFiles(10)}`);
   console.log(`--- times: ${times.join(", ")}`);

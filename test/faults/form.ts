@@ -1,4 +1,4 @@
-/** Which of the two forms of the fault tests runs: the short one of `npm test`, or the long one. */
+/** Which of the two forms of the fault tests runs: the short one of the tests, or the long one of `npm run soak -- faults`. */
 
 export const isLongForm = process.env["KV_FAULTS"] === "long";
 

@@ -10,9 +10,11 @@ export interface TestTally {
   skipped: number;
 }
 
-export interface RunOptions extends FileOptions {
+export interface RunOptions extends Omit<FileOptions, "environment"> {
   /** How many files run at once. */
   jobs: number;
+  /** The variables of a file, besides those of this process. */
+  environmentOf?: (path: string) => Readonly<Record<string, string>>;
 }
 
 /** Each file that has run in this process. */
@@ -71,7 +73,8 @@ export async function runFiles(paths: readonly string[], options: RunOptions): P
   const waiting = [...paths];
   const work = async () => {
     for (let path = waiting.shift(); path !== undefined; path = waiting.shift()) {
-      const run = await runFile(resolve(path), options);
+      const environment = options.environmentOf?.(path) ?? {};
+      const run = await runFile(resolve(path), { ...options, environment });
       console.log(describe(path, options.runtime, run));
       runs.push({ name: `${options.runtime} ${path}`, durationMs: run.durationMs });
       add(tally, run);

@@ -1,7 +1,6 @@
 /**
- * Numbers a test goes through one by one (seeds, places of a fault) are shared where the same file runs on
- * every runtime: `KV_SHARE=2/3` takes the second of three shares, and `npm test` takes all three, each on a
- * runtime of its own. Without it, as where one runtime is asked for, a run takes all of them.
+ * A file named `NAME.seeds.test.ts` shares the numbers that it goes through (seeds, places of a fault) among the
+ * runtimes: `KV_SHARE=2/3` takes the second of three shares. Without the variable, as in `npm run unit`, a run takes all.
  */
 
 const [, part = "1", parts = "1"] = /^(\d+)\/(\d+)$/.exec(process.env["KV_SHARE"] ?? "") ?? [];

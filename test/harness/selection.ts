@@ -1,0 +1,66 @@
+/**
+ * Which command runs a test file, and on which runtime. The path alone decides:
+ *
+ *   path                npm test                     npm run test:long
+ *   NAME.test.ts        runs it
+ *   NAME.long.test.ts                                runs it
+ *   NAME.seeds.test.ts  a third of its seeds         the other thirds, on Node.js and on Deno
+ *   test/runtime/       as its name says             repeats it on Node.js and on Deno
+ *
+ * End-to-end tests run on Node.js and start the executable. All others are unit tests, and run on Bun, because the
+ * executable does.
+ */
+
+import type { Runtime } from "./run-file.ts";
+import { shareOf } from "./share.ts";
+
+/** Test files that run together. */
+export interface TestGroup {
+  readonly name: string;
+  readonly runtime: Runtime;
+  readonly paths: readonly string[];
+  /** The variables of a file, besides those of the harness. */
+  readonly environmentOf?: (path: string) => Readonly<Record<string, string>>;
+}
+
+const endToEndFolders = ["test/e2e/", "test/faults/", "test/recorded/", "test/released/"];
+/** In the order of their shares of the seeds. */
+const unitRuntimes = ["bun", "node", "deno"] as const;
+
+export const isEndToEnd = (path: string): boolean =>
+  endToEndFolders.some((folder) => path.startsWith(folder));
+const isLong = (path: string): boolean => path.endsWith(".long.test.ts");
+const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
+
+function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
+  const share = shareOf(unitRuntimes.indexOf(runtime), unitRuntimes.length);
+  return {
+    name: `unit tests on ${runtime}`,
+    runtime,
+    paths: paths.filter((path) => !isEndToEnd(path)),
+    environmentOf: (path) => (sharesSeeds(path) ? share : {}),
+  };
+}
+
+function endToEndGroup(paths: readonly string[]): TestGroup {
+  return { name: "end-to-end tests", runtime: "node", paths: paths.filter(isEndToEnd) };
+}
+
+/** The groups that each npm script runs, given all test files. */
+export function testGroups(
+  all: readonly string[],
+): Record<"check" | "test" | "test:long", TestGroup[]> {
+  const short = all.filter((path) => !isLong(path));
+  const long = all.filter(isLong);
+  const repeated = all.filter((path) => path.startsWith("test/runtime/") || sharesSeeds(path));
+  return {
+    check: [unitGroup("bun", short)],
+    test: [unitGroup("bun", short), endToEndGroup(short)],
+    "test:long": [
+      unitGroup("node", repeated),
+      unitGroup("deno", repeated),
+      unitGroup("bun", long),
+      endToEndGroup(long),
+    ],
+  };
+}
