@@ -114,7 +114,7 @@ export class KvProcess {
       await this.kill();
       this.#assertSilent([...new Set([...first, ...secretsOf(options)])]);
       // A node continues after such a bug, so a test may not notice it.
-      const bug = /.*because of a bug in kv[^]{0,2000}/.exec(this.stderr + this.stdout);
+      const bug = /^.*because of a bug in kv[^]{0,2000}/m.exec(this.stderr + this.stdout);
       if (bug !== null) throw new Error(`${this.name}: ${bug[0]}`);
     });
   }
