@@ -25,8 +25,19 @@ const endToEndTimeoutMs = isLongForm ? 1_500_000 : 420_000;
 /** Those that look at memory and at times under pressure: one after the other. */
 const alone = /^test\/(?:faults\/overload|e2e\/hostile)/;
 /** Take longest, so they begin first: begun last they would be left over, alone. */
-const longest =
-  /^test\/(?:e2e\/(?:package|web-console|damage|members)|released\/(?:upgrade|programs))/;
+const longest = [
+  ...["e2e/package", "e2e/web-console", "e2e/damage.long", "e2e/members.long", "released/upgrade"],
+  ...[
+    "e2e/operator",
+    "e2e/standby",
+    "e2e/no-quorum",
+    "e2e/wrong-use",
+    "released/stored-data",
+    "recorded/",
+  ],
+];
+const isLongest = (path: string): boolean =>
+  longest.some((start) => path.startsWith(`test/${start}`));
 
 /** Runs what is selected on one runtime. */
 export async function runSelected(
@@ -37,7 +48,7 @@ export async function runSelected(
   const unit = selected.filter((path) => !isEndToEnd(path));
   const waiting = selected
     .filter((path) => isEndToEnd(path) && !alone.test(path))
-    .sort((a, b) => Number(longest.test(b)) - Number(longest.test(a)));
+    .sort((a, b) => Number(isLongest(b)) - Number(isLongest(a)));
   const slow = selected.filter((path) => alone.test(path));
   const tally = await runFiles(unit, { ...options, timeoutMs: unitTimeoutMs });
   // Two more than there are cores, because they also wait.

@@ -1,4 +1,4 @@
-/** `kv/client/deno-kv`. `originals/deno-kv.test.ts` compares it with Deno's own database. */
+/** `kv/client/deno-kv`. `originals/deno-kv.long.test.ts` compares it with Deno's own database. */
 
 import * as library from "@deno/kv";
 import { test } from "uvu";

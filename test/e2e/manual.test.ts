@@ -1,10 +1,10 @@
-/** The manual's programs do what their comments say, on every runtime. */
+/** The manual's programs do what their comments say. `manual.long.test.ts` has the other runtimes. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster } from "./cluster.ts";
 import { assertPrograms, readmePrograms } from "./readme-programs.ts";
-import { scenario, shared } from "./scope.ts";
+import { scenario } from "./scope.ts";
 
 const programs = readmePrograms("ts");
 
@@ -20,12 +20,9 @@ test("the manual shows a lock without syntax that Node 22 does not have", () => 
   assert.ok(locking.some(({ code }) => !/\busing\b/.test(code)));
 });
 
-for (const runtime of ["node", "bun", "deno"] as const) {
-  const cluster = shared((scope) => Cluster.start(scope));
-
-  scenario(`the manual's programs print on ${runtime} what they say`, async (scope) => {
-    await assertPrograms(scope, programs, { runtime, nodes: cluster().nodes });
-  });
-}
+scenario("the manual's programs print on bun what they say", async (scope) => {
+  const { nodes } = await Cluster.start(scope);
+  await assertPrograms(scope, programs, { runtime: "bun", nodes });
+});
 
 test.run();

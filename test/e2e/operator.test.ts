@@ -1,40 +1,16 @@
 /** Backup, restore, check and recover, as the person who runs a cluster uses them. */
 
 import { createHash } from "node:crypto";
-import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, type ClusterNode, formationMs } from "./cluster.ts";
-import { commandLineOf } from "./executable.ts";
 import { CheckedLoad } from "./load.ts";
-import { KvProcess } from "./process.ts";
-import { type Scope, scenario } from "./scope.ts";
-import { until } from "./wait.ts";
+import { backUp, kvElsewhere } from "./operator-scene.ts";
+import { scenario } from "./scope.ts";
 
 const commandMs = 20_000;
-
-interface Ran {
-  readonly code: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-async function kv(scope: Scope, ...words: string[]): Promise<Ran> {
-  const child = new KvProcess(scope, {
-    name: `kv ${words.join(" ")}`,
-    command: [...commandLineOf("executable"), ...words],
-    directory: scope.temporaryDirectory(),
-  });
-  const { code } = await child.endsWithin(commandMs);
-  return { code, stdout: child.stdout, stderr: child.stderr };
-}
-
-const endpointsOf = (cluster: Cluster): string =>
-  cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`).join(",");
-
-const backUp = (scope: Scope, cluster: Cluster, file: string, ...more: string[]): Promise<Ran> =>
-  kv(scope, "backup", file, "--endpoints", endpointsOf(cluster), ...more);
 
 /** What a client remembers of a cluster that is lost afterwards. */
 interface Remembered {
@@ -102,14 +78,14 @@ scenario(
     load.assertClean();
     const remembered = await remember(leader);
     const fresh = await Cluster.prepare(scope);
-    const restored = await kv(
+    const restored = await kvElsewhere(
       scope,
       ...["restore", file, "--data-dir", fresh.dataDirectory, "--cluster", fresh.spec],
     );
     assert.is(restored.code, 0, restored.stderr);
-    const checked = await kv(scope, "check", "--data-dir", fresh.dataDirectory);
+    const checked = await kvElsewhere(scope, "check", "--data-dir", fresh.dataDirectory);
     assert.is(checked.code, 0, checked.stdout);
-    const asked = await kv(
+    const asked = await kvElsewhere(
       scope,
       ...["recover", "--nodeid", "1", "--data-dir", fresh.dataDirectory],
     );
@@ -127,7 +103,7 @@ scenario(
     const [{ clusterId }, before] = [await fresh.node(1).status(), await leader.status()];
     assert.ok(clusterId !== null && clusterId !== before.clusterId);
     await assertForgotten(fresh.node(2), remembered);
-    const again = await kv(
+    const again = await kvElsewhere(
       scope,
       ...["restore", file, "--data-dir", fresh.dataDirectory, "--cluster", fresh.spec],
     );
@@ -137,75 +113,17 @@ scenario(
 );
 
 scenario(
-  "a backup never replaces a file unasked, and a failed one leaves nothing",
-  async (scope) => {
-    const cluster = await Cluster.start(scope, { size: 1 });
-    await cluster.node(1).mustPut("a", "1".repeat(3_000));
-    const directory = scope.temporaryDirectory();
-    const file = join(directory, "backup");
-    writeFileSync(file, "precious");
-    const refused = await backUp(scope, cluster, file);
-    assert.equal([refused.code, readFileSync(file, "utf8")], [1, "precious"]);
-    assert.match(refused.stderr, /^kv: .* already exists; use another name, or --force .*\n$/);
-    const forced = await backUp(scope, cluster, file, "--force");
-    assert.is(forced.code, 0, forced.stderr);
-    assert.is(readFileSync(file).subarray(0, 15).toString(), "SQLite format 3");
-    writeFileSync(`${file}.tmp`, "precious");
-    const same = join(directory, "same");
-    const rivals = await Promise.all([1, 2, 3].map(() => backUp(scope, cluster, same)));
-    assert.is(rivals.filter(({ code }) => code === 0).length, 1, "one of them takes the name");
-    assert.is(readFileSync(same).subarray(0, 15).toString(), "SQLite format 3");
-    await cluster.killAll();
-    const nobody = await backUp(scope, cluster, join(directory, "other"));
-    assert.is(nobody.code, 3, nobody.stderr);
-    assert.equal(readdirSync(directory).sort(), ["backup", "backup.tmp", "same"]);
-    assert.is(readFileSync(`${file}.tmp`, "utf8"), "precious");
-    const bytes = readFileSync(file);
-    bytes[bytes.indexOf("1".repeat(1_000))] = 0x32;
-    writeFileSync(file, bytes);
-    const target = join(directory, "data");
-    const damaged = await kv(scope, "restore", file, "--data-dir", target);
-    assert.is(damaged.code, 1, damaged.stderr);
-    assert.match(damaged.stderr, /^kv: .*cannot be restored.*\n$/);
-    assert.not.ok(existsSync(target));
-  },
-);
-
-scenario("a restore that is interrupted leaves nothing", async (scope) => {
-  const cluster = await Cluster.start(scope, { size: 1 });
-  for (let i = 0; i < 40; i++) await cluster.node(1).mustPut(`k${i}`, "v".repeat(1_000_000));
-  const file = join(scope.temporaryDirectory(), "backup");
-  assert.is((await backUp(scope, cluster, file)).code, 0);
-  const target = join(scope.temporaryDirectory(), "new");
-  const restoring = join(target, ".restoring");
-  for (const signal of ["SIGINT", "SIGKILL"] as const) {
-    const child = new KvProcess(scope, {
-      name: `kv restore until ${signal}`,
-      command: [...commandLineOf("executable"), "restore", file, "--data-dir", target],
-    });
-    await until("it has begun", commandMs, async () => existsSync(restoring) || null);
-    child.signal(signal);
-    const { code } = await child.endsWithin(commandMs);
-    if (signal === "SIGINT") assert.equal([code, existsSync(target)], [130, false]);
-  }
-  assert.ok(existsSync(restoring), "a killed process removes nothing");
-  const again = await kv(scope, "restore", file, "--data-dir", target);
-  assert.is(again.code, 0, again.stderr);
-  assert.equal(readdirSync(target).sort(), ["node-1", "node-2", "node-3"]);
-});
-
-scenario(
   "check finds killed nodes whole and damaged ones not, and changes neither",
   async (scope) => {
     const cluster = await Cluster.start(scope);
-    const running = await kv(scope, "check", "--data-dir", cluster.dataDirectory);
+    const running = await kvElsewhere(scope, "check", "--data-dir", cluster.dataDirectory);
     assert.is(running.code, 1);
     assert.match(running.stdout, /node-1: in use by a running node/);
     const leader = await cluster.leader();
     for (let i = 0; i < 100; i++) await leader.mustPut(`k${i}`, "v".repeat(500));
     await cluster.killAll();
     const before = contents(cluster.dataDirectory);
-    const whole = await kv(scope, "check", "--data-dir", cluster.dataDirectory);
+    const whole = await kvElsewhere(scope, "check", "--data-dir", cluster.dataDirectory);
     assert.is(whole.code, 0, whole.stdout);
     assert.is(whole.stdout.trim().split("\n").length, 3);
     assert.equal(contents(cluster.dataDirectory), before);
@@ -217,7 +135,7 @@ scenario(
       const damaged = Buffer.from(bytes);
       damaged[30] = (damaged[30] ?? 0) ^ 1;
       writeFileSync(path, damaged);
-      const found = await kv(scope, "check", "--data-dir", cluster.dataDirectory);
+      const found = await kvElsewhere(scope, "check", "--data-dir", cluster.dataDirectory);
       assert.is(found.code, 1, found.stdout);
       const line = found.stdout.split("\n").find((text) => text.includes(path));
       assert.ok(line?.includes("; "), `${path}: ${found.stdout}`);
@@ -243,12 +161,12 @@ scenario(
     cpSync(leader.directory, dead, { recursive: true });
     const words = ["recover", "--nodeid", String(survivor.id), "--data-dir", cluster.dataDirectory];
     const before = contents(cluster.dataDirectory);
-    const asked = await kv(scope, ...words);
+    const asked = await kvElsewhere(scope, ...words);
     assert.is(asked.code, 2, asked.stderr);
     assert.match(asked.stdout, /LOST FOR GOOD/);
     assert.match(asked.stdout, /Nothing was changed/);
     assert.equal(contents(cluster.dataDirectory), before);
-    const forced = await kv(scope, ...words, "--force");
+    const forced = await kvElsewhere(scope, ...words, "--force");
     assert.is(forced.code, 0, forced.stderr);
     survivor.start();
     await survivor.mustPut("after", "x", formationMs);

@@ -1,12 +1,11 @@
 /** Commands through a pipe: lines in, answers out, and the node goes on serving. */
 
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { skipped } from "../harness/skipped.ts";
+import { assertClosedOutput } from "./closed-output.ts";
 import { Cluster, type ClusterNode, stopMs } from "./cluster.ts";
-import { commandLineOf, type ProgramForm } from "./executable.ts";
+import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";
 import { type Scope, scenario, shared } from "./scope.ts";
 import { until } from "./wait.ts";
@@ -250,35 +249,8 @@ scenario("a command of the shell is answered with its exit code", async (scope) 
   assert.is((await one("put", "one-word")).ending?.code, 2);
 });
 
-scenario(
-  "an answer that cannot be written is a failure, a reader that left is none",
-  async (scope) => {
-    if (!existsSync("/dev/full")) return skipped("no /dev/full");
-    const node = cluster().node(1);
-    await node.mustPut("large", "x".repeat(1 << 20));
-    const endpoints = ["--endpoints", `127.0.0.1:${node.httpPort}`];
-    const runIn = async (form: ProgramForm, shell: string, words: string[]): Promise<KvProcess> => {
-      const command = ["bash", "-c", shell, "-", ...commandLineOf(form), ...words, ...endpoints];
-      const child = new KvProcess(scope, { name: `${form}: kv ${words.join(" ")}`, command });
-      await child.endsWithin(10_000);
-      return child;
-    };
-    for (const form of ["executable", "bun", "deno", "node"] as const) {
-      for (const words of [
-        ["get", "large"],
-        ["put", "k", "v"],
-        ["list", "lar"],
-      ]) {
-        const full = await runIn(form, '"$@" > /dev/full', words);
-        assert.is(full.ending?.code, 3, full.name);
-        assert.is(full.errorLines.length, 1, full.stderr);
-        assert.match(full.stderr, /cannot be written.*ENOSPC/);
-        if (words[0] === "put") assert.match(full.stderr, /revision/);
-      }
-      const left = await runIn(form, '"$@" | head -c 1; exit ${PIPESTATUS[0]}', ["get", "large"]);
-      assert.equal([left.ending?.code, left.stdout, left.stderr], [0, "x", ""], left.name);
-    }
-  },
+scenario("an answer that cannot be written is a failure, a reader that left is none", (scope) =>
+  assertClosedOutput(scope, cluster().node(1), ["executable"]),
 );
 
 scenario("a command that reaches nobody ends with 3", async (scope) => {

@@ -6,7 +6,7 @@ import { Search } from "./search.ts";
 import { explainViolation, smallestViolation } from "./violation.ts";
 
 /**
- * For each key, and again for each of the dozen searches that shorten a violation. `cost.test.ts` holds
+ * For each key, and again for each of the dozen searches that shorten a violation. `cost.long.test.ts` holds
  * 10,000 operations of ten clients to 100,000 steps.
  */
 const stepsMaxDefault = 2_000_000;
