@@ -29,13 +29,18 @@ function decode(text: string): string | undefined {
   }
 }
 
-/** Parses `query`, without its question mark. `names` are the parameters that the route takes. */
+/**
+ * Parses `query`, without its question mark. `names` are the parameters that the route takes once. One more parameter,
+ * `listName`, may be given several times, and `list` has its values.
+ */
 export function parseQuery(
   query: string,
   names: readonly string[],
-): Result<{ readonly parameters: Parameters }> {
+  listName?: string,
+): Result<{ readonly parameters: Parameters; readonly list?: readonly string[] }> {
   if (query === "") return { ok: true, parameters: none };
   const parameters = new Map<string, string>();
+  const list: string[] = [];
   for (const pair of query.split("&")) {
     if (pair === "") continue;
     const equals = pair.indexOf("=");
@@ -44,14 +49,15 @@ export function parseQuery(
     if (name === undefined) {
       return badRequest("the name of a parameter has an invalid escape; write `%` as %25");
     }
-    if (!names.includes(name)) return unknownParameter(shownName(name), names);
+    if (!names.includes(name) && name !== listName) return unknownParameter(shownName(name), names);
     if (value === undefined) {
       return badRequest(`the value of \`${name}\` has an invalid escape; write \`%\` as %25`, name);
     }
     if (parameters.has(name)) return badRequest(`\`${name}\` is given twice; give it once`, name);
-    parameters.set(name, value);
+    if (name === listName) list.push(value);
+    else parameters.set(name, value);
   }
-  return { ok: true, parameters };
+  return listName === undefined ? { ok: true, parameters } : { ok: true, parameters, list };
 }
 
 function unknownParameter(name: string, names: readonly string[]) {

@@ -60,6 +60,8 @@ interface CommandText<Set extends FieldSet> {
 export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends CommandText<Set> {
   readonly fields: Set;
   readonly isWrite: boolean;
+  /** For a write: with these values, the command only shows something. */
+  onlyShows?(values: ValuesOf<Set>): boolean;
   /** Aborting `signal` ends the wait. */
   run?(
     store: CommandStore,

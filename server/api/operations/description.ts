@@ -115,7 +115,10 @@ class Description {
   operation(operation: HttpOperation, isHead: boolean): object {
     const { id, summary, description, body, ownBody, answer } = operation;
     const takesKey =
-      methodOf(operation) !== "GET" && operation.refusesKey === undefined && !operation.isLenient;
+      methodOf(operation) !== "GET" &&
+      operation.refusesKey === undefined &&
+      !operation.ignoresKey &&
+      !operation.isLenient;
     const errors = {
       ...(body && { 415: "The body is not `application/json`." }),
       ...(takesKey && {

@@ -60,7 +60,7 @@ export interface Traits<T = never> {
   readonly label?: string;
   /** A word of this kind gets the checks of keys, or stays bytes. Completion offers keys for `key` and `prefix`. */
   readonly word?: "key" | "prefix" | "name" | "bytes";
-  /** A flag may be given several times, and a word takes all words that follow. The schema gets an array. */
+  /** A flag or a parameter may be given several times, and a word takes all words that follow. The schema gets an array. */
   readonly isRepeated?: boolean;
   /** Replaces the message of the schema in commands. */
   readonly wordForm?: string;

@@ -45,14 +45,19 @@ function inputOf(
   if (!path.ok) return path;
   const { query = {}, body, isLenient = false } = operation;
   const isIgnored = isLenient && operation.query === undefined;
-  const given = parseQuery(isIgnored ? "" : queryOf(admitted.target), Object.keys(query));
+  const listName = Object.entries(query).find(([, field]) => traitsOf(field).isRepeated)?.[0];
+  const names = Object.keys(query).filter((name) => name !== listName);
+  const given = parseQuery(isIgnored ? "" : queryOf(admitted.target), names, listName);
   if (!given.ok) return given;
   const checked = methodOf(operation) === "GET" ? asRead(admitted) : asWrite(operation, admitted);
   if (!checked.ok) return checked;
   const { call } = checked;
   const values = path.values;
   for (const [name, field] of Object.entries(query)) {
-    const read = valueOfText(field, name, given.parameters.get(name));
+    const read =
+      name === listName
+        ? valueOfField(field, name, given.list)
+        : valueOfText(field, name, given.parameters.get(name));
     if (!read.ok) return read;
     values[name] = read.value;
   }

@@ -110,6 +110,8 @@ export interface HttpOperation<
 
   /** The write takes no `Idempotency-Key`, and fails with this detail if it has one. */
   readonly refusesKey?: string;
+  /** The write accepts an `Idempotency-Key`, but is executed again with it. So the document does not name the header. */
+  readonly ignoresKey?: boolean;
   /** Ignores unknown parameters, unsupported headers and an unexpected body, as released versions do. */
   readonly isLenient?: boolean;
   /** The answer may be a `Response`. */
