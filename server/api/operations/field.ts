@@ -1,5 +1,5 @@
 /**
- * A field is a valibot schema. The same field is read from a JSON body, from a path, from a query and from the words of
+ * A field is a valibot schema. One field can be read from a JSON body, from a path, from a query and from the words of
  * a command. The message of a schema says which values are valid, and follows "use" in an error:
  *
  *     const limit = v.message(v.pipe(v.number(), v.minValue(1)), "a number from 1 on");
