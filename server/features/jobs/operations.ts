@@ -258,6 +258,12 @@ const renewJob = operation({
   answer: writtenKind("The new token.", movedJob),
   errors: lost,
   run: (_, { queue, token, ttl }, call) => jobsOf(call).renew(queue, token, ttl, call.once),
+  command: {
+    name: "job renew",
+    help: "Keep a job for longer; it gets a new token",
+    flags: { ttl: ttlHelp },
+    reply: (moved) => reply(() => moved.token, moved),
+  },
 });
 
 const giveJobBack = operation({
