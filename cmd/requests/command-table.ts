@@ -1,7 +1,7 @@
 /** The commands that send a request to a running cluster: usage, help text and example. */
 
 import type { Family } from "../../server/api/operations/command.ts";
-import { actionsOf, familyNamed } from "../../repl/parse/usage.ts";
+import { actionsOf, commandsOf, familyNamed } from "../../repl/parse/usage.ts";
 
 interface RequestUsage {
   readonly usage: string;
@@ -13,7 +13,8 @@ function declaredRequest(name: string): RequestUsage {
   const { help: atPrompt, example: typed, inShell } = familyNamed(name) as Family;
   const { usage, help = atPrompt, example = `kv ${typed}` } = inShell;
   const actions = Object.keys(actionsOf(name)).join(", ");
-  return { usage, help: actions === "" ? help : `${help}: ${actions}`, example };
+  const needsAction = commandsOf(name).every((command) => command.name !== name);
+  return { usage, help: needsAction ? `${help}: ${actions}` : help, example };
 }
 
 export const clientCommands = {

@@ -41,7 +41,8 @@ export function parseDeclared(words: WordArguments, family: Family): ParsedWords
   const command = commands.find((each) => each.name === name || each.name === `${name} ${action}`);
   const actions = `the actions are: ${actionForms(name)}`;
   if (command === undefined) {
-    const detail = action === undefined ? `${name} needs an action` : `${name} has no such action`;
+    const { wrongAction = () => `${name} has no such action` } = family;
+    const detail = action === undefined ? `${name} needs an action` : wrongAction(action);
     return words.wrong({ position: 0, detail, advice: actions });
   }
   const { example = family.example } = command;

@@ -125,7 +125,8 @@ export class WordArguments {
   }
 
   wrongFlag({ flag, detail, advice }: WrongFlag): Problem {
-    return problemAt(this.#line, this.#flagStarts.get(flag) ?? 0, [detail, advice]);
+    const start = this.#flagStarts.get(flag) ?? this.#line.trimEnd().length;
+    return problemAt(this.#line, start, [detail, advice]);
   }
 
   /** The first argument as a key of 1 to `keyBytesMax` bytes. */

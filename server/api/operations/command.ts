@@ -31,6 +31,8 @@ export interface Family {
   readonly defaultAction?: string;
   /** Replaces the usual error for a word after the last one. */
   readonly extraWord?: (command: CommandForm) => WordProblem;
+  /** Replaces the error for an action that does not exist. */
+  readonly wrongAction?: (action: string) => string;
 }
 
 /** A problem that concerns several words or flags. `at` is the name of the field that the message points to. */

@@ -99,8 +99,8 @@ class Description {
 
   #parameters(place: string, fields: FieldSet = {}): object[] {
     return Object.entries(fields).map(([name, field]) => {
-      const required = place !== "header" && !isOptional(field) ? true : undefined;
-      return { name, in: place, required, ...this.#beside(field) };
+      const isRequired = place === "header" ? traitsOf(field).isRequired : !isOptional(field);
+      return { name, in: place, ...(isRequired && { required: true }), ...this.#beside(field) };
     });
   }
 

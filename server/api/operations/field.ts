@@ -56,6 +56,8 @@ export interface Traits<T = never> {
   readonly isEncoded?: boolean;
   /** In a path: an invalid value is reported before a method that the path does not support. */
   readonly isCheckedFirst?: boolean;
+  /** In the headers: the request must have it. */
+  readonly isRequired?: boolean;
   /** The name of the value in usage texts, such as `TIME`. A flag without one takes no value. */
   readonly label?: string;
   /** A word of this kind gets the checks of keys, or stays bytes. Completion offers keys for `key` and `prefix`. */

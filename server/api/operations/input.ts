@@ -44,10 +44,10 @@ function inputOf(
   const path = pathValues(operation, admitted.target);
   if (!path.ok) return path;
   const { query = {}, body, isLenient = false } = operation;
-  const isIgnored = isLenient && operation.query === undefined;
+  const text = isLenient && operation.query === undefined ? "" : queryOf(admitted.target);
   const listName = Object.entries(query).find(([, field]) => traitsOf(field).isRepeated)?.[0];
   const names = Object.keys(query).filter((name) => name !== listName);
-  const given = parseQuery(isIgnored ? "" : queryOf(admitted.target), names, listName);
+  const given = parseQuery(isLenient ? withoutRepeats(text) : text, names, listName);
   if (!given.ok) return given;
   const checked = methodOf(operation) === "GET" ? asRead(admitted) : asWrite(operation, admitted);
   if (!checked.ok) return checked;
@@ -64,6 +64,13 @@ function inputOf(
   if (body === undefined) return { ok: true, values, call };
   const read = bodyValues(body, call);
   return read.ok ? { ok: true, values: { ...values, ...read.values }, call } : read;
+}
+
+/** Keeps the first value of each parameter. */
+function withoutRepeats(query: string): string {
+  const given = new URLSearchParams(query);
+  for (const name of new Set(given.keys())) given.set(name, given.get(name) ?? "");
+  return given.toString();
 }
 
 /** Checks the fields of the path. With `onlyFirst`, only those that are checked before the method. */

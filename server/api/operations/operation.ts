@@ -112,6 +112,8 @@ export interface HttpOperation<
   readonly refusesKey?: string;
   /** The write accepts an `Idempotency-Key`, but is executed again with it. So the document does not name the header. */
   readonly ignoresKey?: boolean;
+  /** A command sends the request to one node at a time, because it must not run twice. */
+  readonly isExclusive?: boolean;
   /** Ignores unknown parameters, unsupported headers and an unexpected body, as released versions do. */
   readonly isLenient?: boolean;
   /** The answer may be a `Response`. */

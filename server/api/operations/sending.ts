@@ -54,9 +54,15 @@ export async function sendOperation<
   values: NoInfer<ValuesOf<Path> & Partial<ValuesOf<Query & Body>>>,
   options: SendOptions & Partial<SentRequest> = {},
 ): Promise<Result<{ readonly answer: v.InferOutput<Answer>; readonly status: number }>> {
-  const { signal, idempotencyKey, ...more } = options;
-  const request = { ...sentRequestOf(operation, values), ...more };
-  const key = operation.refusesKey === undefined ? idempotencyKey : false;
+  const { signal, idempotencyKey, headers, ...more } = options;
+  const { isExclusive, refusesKey } = operation;
+  const request = {
+    ...sentRequestOf(operation, values),
+    ...(isExclusive && { isExclusive }),
+    ...more,
+  };
+  if (headers !== undefined) request.headers = { ...request.headers, ...headers };
+  const key = refusesKey === undefined ? idempotencyKey : false;
   const received = await store.send(request, { signal, idempotencyKey: key });
   if (!received.ok) return received;
   const json = parseJson(received.bytes);
