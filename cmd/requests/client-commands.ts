@@ -21,7 +21,7 @@ import { ask } from "../../repl/execute/reply.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReplyData, renderReply } from "../../repl/render/reply-text.ts";
 import { TextInput } from "../../repl/parse/text-input.ts";
-import { typedTransaction } from "../../repl/parse/content-type.ts";
+import { typedTransaction } from "../../server/store/format/content-type.ts";
 import { UsageError, exitCodeOf, exitCodes, type ExitCode } from "../../node/process/exit.ts";
 import { readInput, standardInputName, standardInput } from "../../node/process/input.ts";
 import { masterTokenIn, safeForSecrets } from "../command-line/master-token.ts";

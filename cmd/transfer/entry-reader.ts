@@ -1,6 +1,6 @@
 /** Turns the records of an import into keys, and remembers what the user has to know about that. */
 
-import { contentTypeOf } from "../../repl/parse/content-type.ts";
+import { contentTypeOf } from "../../server/store/format/content-type.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { compareKeys } from "../../server/state/commands/key-range.ts";

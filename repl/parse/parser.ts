@@ -16,7 +16,7 @@ import { valueBytesMax } from "../../server/state/commands/row.ts";
 import { parseDuration } from "../../server/store/format/duration.ts";
 import { parseInteger } from "../../server/state/commands/integer.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
-import { contentTypeOf, typedTransaction } from "./content-type.ts";
+import { contentTypeOf, typedTransaction } from "../../server/store/format/content-type.ts";
 import { readFlags, type FlagReader, type GivenFlags } from "./flags.ts";
 import { nearestCommand } from "./misspellings.ts";
 import { actionForms, commandNames, exampleOf, familyNamed, type CommandName } from "./usage.ts";

@@ -13,7 +13,7 @@ import { executeLine } from "../../repl/execute/execute.ts";
 import { KeyDecoder, type KeyEvent } from "../../repl/terminal/keys.ts";
 import { LineEditor, type EditorKey } from "../../repl/terminal/line-editor.ts";
 import { LineSplitter } from "../../repl/parse/line-splitter.ts";
-import { contentTypeOf } from "../../repl/parse/content-type.ts";
+import { contentTypeOf } from "../../server/store/format/content-type.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
 import {
   jsonLine,

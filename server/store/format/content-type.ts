@@ -1,7 +1,7 @@
 /** The default content type of values that are typed at the prompt or passed to a shell command. */
 
-import { textIfUtf8 } from "../../server/store/format/json-row.ts";
-import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
+import { textIfUtf8 } from "./json-row.ts";
+import type { TransactionCommand } from "../../state/commands/transaction.ts";
 
 const text = "text/plain; charset=utf-8";
 
