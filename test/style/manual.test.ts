@@ -99,9 +99,16 @@ test("the manual lists every top folder of the source, and every layer of the se
   const { text = "" } = pages.find(({ path }) => path === "docs/architecture.md") ?? {};
   const parts = codeFiles().map(({ path }) => /^(?:server\/(?=\w+\/))?\w+/.exec(path)?.[0]);
   assert.equal(
-    [...new Set(parts)].filter((part) => !text.includes(`\`${part}`)),
+    [...new Set(parts)].filter((part) => !new RegExp(`[ \`]${part}[ \`]`).test(text)),
     [],
   );
+});
+
+test("the declaration that the manual shows is that of the source", () => {
+  const { text = "" } = pages.find(({ path }) => path === "docs/architecture.md") ?? {};
+  const [, shown = "missing"] = /## Add an operation[^]*?```ts\n([^]*?)```/.exec(text) ?? [];
+  const source = codeFiles().find(({ path }) => path === "server/features/jobs/operations.ts");
+  assert.ok(source?.text.includes(shown), shown);
 });
 
 test.run();
