@@ -29,7 +29,6 @@ import { resultOfJson, transactionJson } from "../../server/store/format/transac
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../../server/store/cluster.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
-import type { SeriesPort } from "../../server/store/series.ts";
 import type { SessionPort } from "../../server/store/sessions.ts";
 import type {
   AtomicAnswer,
@@ -68,7 +67,6 @@ import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { takeRemoteJob } from "./remote-jobs.ts";
 import type { Taking } from "../../server/store/jobs.ts";
 import { RemoteSessions } from "./remote-sessions.ts";
-import { RemoteSeries } from "./remote-series.ts";
 import { RemoteTokens } from "./remote-tokens.ts";
 import { watchRemote } from "./remote-watch.ts";
 
@@ -84,7 +82,6 @@ export interface RemoteOptions {
 export class RemoteStore implements CommandStore {
   readonly sessions: SessionPort;
   readonly tokens: TokenPort;
-  readonly series: SeriesPort;
   readonly #kv: Client;
   readonly #transport = new HttpTransport();
 
@@ -101,7 +98,6 @@ export class RemoteStore implements CommandStore {
     this.#kv = directClient(endpoints, options, this.#transport);
     this.sessions = new RemoteSessions(this.#kv);
     this.tokens = new RemoteTokens(this.#kv);
-    this.series = new RemoteSeries(this.#kv, (...asked) => this.#read(...asked));
   }
 
   /** Closes the idle connections. The store can be used again. */

@@ -221,7 +221,7 @@ async function hold(
 /** Commands that change data. If standard output fails, their answer is part of the error message. */
 const changing: ReadonlySet<string> = new Set([
   ...["put", "del", "atomic", "delrange", "txn"],
-  ...["lease", "lock", "election", "trace", "series"],
+  ...["lease", "lock", "election", "trace"],
 ]);
 
 /** The answers about the cluster are left out, because one of them is a secret. */

@@ -92,11 +92,7 @@ export const clientCommands = {
     help: "Elect a leader: campaign, show, watch, proclaim, resign",
     example: "kv election campaign primary 10.0.0.7:9000 --wait 5m",
   },
-  series: {
-    usage: "series <action> [...words]",
-    help: "Numbers over time: add, get, list, delete, levels",
-    example: "kv series get cpu/web1 --from -1h",
-  },
+  series: declaredRequest("series"),
   call: {
     usage: "call <object> <method> [...arguments]",
     help: "Call a method of a replicated object, KIND/ID",

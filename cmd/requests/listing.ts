@@ -7,7 +7,8 @@ import { listingPages } from "../../repl/execute/listing.ts";
 import { tableOf } from "../../repl/execute/reply.ts";
 import { TableLines } from "../../repl/render/table.ts";
 import { keyJson, rowJson } from "../../server/store/format/json-row.ts";
-import type { Store, ListAnswer } from "../../server/store/store.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
+import type { ListAnswer } from "../../server/store/store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
 import { printStderr, write } from "../../node/process/output.ts";
@@ -16,7 +17,7 @@ type Page = Extract<ListAnswer, { readonly ok: true }>;
 
 /** Returns null after the last row, or if the reader of the output is gone. */
 export async function runList(
-  store: Store,
+  store: CommandStore,
   options: ListRowsOptions,
   mode: Mode,
 ): Promise<Failure | null> {

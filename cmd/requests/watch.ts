@@ -7,7 +7,6 @@ import { leaderLine } from "../../repl/execute/session-reply.ts";
 import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { StreamQuestion } from "../../repl/parse/declared-words.ts";
-import type { Store } from "../../server/store/store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { leaderEventJson, eventJson } from "../../server/store/format/event-json.ts";
 import type { WatchEvent, WatchOptions } from "../../server/store/watching.ts";
@@ -16,7 +15,7 @@ import { write } from "../../node/process/output.ts";
 
 /** Returns null after an interruption, otherwise the failure. */
 export async function runWatch(
-  store: Store,
+  store: CommandStore,
   options: WatchOptions,
   mode: Mode,
 ): Promise<Failure | null> {
@@ -38,7 +37,7 @@ export async function runWatch(
 
 /** `kv election watch`: prints one line for each new leader. Returns null after an interruption. */
 export async function runLeaderWatch(
-  store: Store,
+  store: CommandStore,
   election: string,
   mode: Mode,
 ): Promise<Failure | null> {

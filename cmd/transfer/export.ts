@@ -3,6 +3,8 @@
  * and keys that are written in the meantime may be missing.
  */
 
+import { sendOperation } from "../../server/api/operations/sending.ts";
+import { readSeriesNames } from "../../server/features/series/commands.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
@@ -79,10 +81,11 @@ async function leftOut(store: CommandStore, prefix: string): Promise<string[]> {
   const answer = await store.status();
   const has = (feature: string): boolean =>
     !answer.ok || answer.status.features?.includes(feature) === true;
-  const series = has("series") ? await store.series.names({ prefix, after: null, limit: 1 }) : null;
+  const firstName = { names: true, prefix, limit: 1 };
+  const series = has("series") ? await sendOperation(store, readSeriesNames, firstName) : null;
   const isOfDeno = prefix.startsWith("deno/") || "deno/".startsWith(prefix);
   return [
-    ...(series?.ok === true && series.names.length > 0 ? ["series"] : []),
+    ...(series?.ok === true && series.answer.names.length > 0 ? ["series"] : []),
     ...(has("deno-kv") && isOfDeno ? ["any databases of Deno KV (except their queues)"] : []),
     ...(has("tokens") && prefix === "" ? ["any tokens, leases and locks"] : []),
   ];

@@ -168,13 +168,6 @@ function unknownOutcomeOf(question: Question): string {
       return "; it may have happened: check with status";
     case "token":
       return "; it may have happened: check with token list";
-    case "series":
-      if (question.action === "levels" && question.levels.length > 0) {
-        return "; it may have happened: check with series levels";
-      }
-      return question.action === "add" || question.action === "delete"
-        ? "; it may have happened: check with series get"
-        : "";
     case "declared": {
       const { command, family } = question;
       const what = family.subject === "key" ? "the write" : "it";

@@ -3,7 +3,8 @@
  * Rows that are written in the meantime may be missing.
  */
 
-import type { Store, ListAnswer } from "../../server/store/store.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
+import type { ListAnswer } from "../../server/store/store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
 import { renderCounts, renderList } from "../render/answers.ts";
@@ -33,7 +34,7 @@ export interface ListPage {
 
 /** Ends after the last row, after `options.limit` rows, or with a failure. */
 export async function* listingPages(
-  store: Store,
+  store: CommandStore,
   options: ListRowsOptions,
 ): AsyncGenerator<ListPage | Failure, void> {
   let [rows, prefixes] = [0, 0];
@@ -60,7 +61,7 @@ export interface PrintPagesOptions extends ExecuteOptions {
 
 /** Prints every page but the last. Returns the last page, with the number of all rows as its remark. */
 export async function printPages(
-  store: Store,
+  store: CommandStore,
   options: ListRowsOptions,
   { mode, columns, print, signal }: PrintPagesOptions,
 ): Promise<ReplyForms | Failure> {

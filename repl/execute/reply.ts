@@ -3,7 +3,6 @@
 import { counted } from "../../server/store/format/counted.ts";
 import type {
   AtomicAnswer,
-  Store,
   DeleteRangeAnswer,
   GetAnswer,
   ListAnswer,
@@ -50,7 +49,6 @@ import {
 import { renderTime } from "../../server/store/format/time-text.ts";
 import { nothing, reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { askSession } from "./session-reply.ts";
-import { askSeries } from "./series-reply.ts";
 import { askToken } from "./token-reply.ts";
 import type { Table } from "../../server/store/format/reply-forms.ts";
 
@@ -135,8 +133,6 @@ export async function ask(
       return askTrace(store, question.of);
     case "token":
       return askToken(store, question);
-    case "series":
-      return askSeries(store, question);
     case "declared":
       assert(question.command.run !== undefined, "a command has `run` or `follow`");
       return question.command.run(store, question.values, signal);
@@ -153,7 +149,7 @@ export async function ask(
  * Deletes the keys in one transaction or, if there are too many for it, in several. A `limit` is that of one transaction, and an idempotency key belongs to one request.
  */
 async function deleteAll(
-  store: Store,
+  store: CommandStore,
   selection: RowSelection,
   options: DeleteRowsOptions,
 ): Promise<DeleteRangeAnswer> {
@@ -167,7 +163,7 @@ async function deleteAll(
 }
 
 /** Executes the write that is to be traced, if it is a new one. */
-async function askTrace(store: Store, of: TracedWrite): Promise<ReplyForms | Failure> {
+async function askTrace(store: CommandStore, of: TracedWrite): Promise<ReplyForms | Failure> {
   const written = await revisionOf(store, of);
   if (!written.ok) return written;
   const { revision } = written;
@@ -179,7 +175,7 @@ async function askTrace(store: Store, of: TracedWrite): Promise<ReplyForms | Fai
 }
 
 async function revisionOf(
-  store: Store,
+  store: CommandStore,
   of: TracedWrite,
 ): Promise<Result<{ readonly revision: number }>> {
   switch (of.kind) {
@@ -206,7 +202,7 @@ function withCondition(failure: Failure, { ifMatch, ifNoneMatch }: WriteOptions)
 }
 
 async function askWaiting(
-  store: Store,
+  store: CommandStore,
   key: string,
   { wait, options }: { readonly wait: Wait; readonly options: ReadOptions },
 ): Promise<ReplyForms | Failure> {

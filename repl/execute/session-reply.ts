@@ -1,6 +1,6 @@
 /** Sends questions about leases, locks and elections, and prepares the answers for every format. */
 
-import type { Store } from "../../server/store/store.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { leaderJson } from "../../server/store/format/event-json.ts";
 import { unreachable } from "../../server/raft/assert.ts";
@@ -13,7 +13,7 @@ import type { SessionQuestion } from "../parse/session-words.ts";
 
 /** Returns the answer of the store. Aborting `signal` ends the wait. */
 export async function askSession(
-  { sessions }: Store,
+  { sessions }: CommandStore,
   question: SessionQuestion,
   until: { readonly signal?: AbortSignal },
 ): Promise<ReplyForms | Failure> {
@@ -71,7 +71,7 @@ export async function askSession(
   }
 }
 
-type Sessions = Store["sessions"];
+type Sessions = CommandStore["sessions"];
 type Until = { readonly signal?: AbortSignal };
 
 async function showLease(

@@ -1,6 +1,6 @@
 /** Sends questions about access tokens, and prepares the answers for every format. */
 
-import type { Store } from "../../server/store/store.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import { rightsText } from "../../server/store/format/rights-text.ts";
 import type { CreatedToken, Rights, TokenInfo } from "../../server/store/tokens.ts";
@@ -10,7 +10,7 @@ import type { Table } from "../../server/store/format/reply-forms.ts";
 import { renderKey, renderLine } from "../../server/store/format/terminal-text.ts";
 
 export async function askToken(
-  { tokens }: Store,
+  { tokens }: Pick<CommandStore, "tokens">,
   question: TokenQuestion,
 ): Promise<ReplyForms | Failure> {
   switch (question.action) {
@@ -54,7 +54,10 @@ function createdReply({ token, text, waitingFor }: CreatedToken): ReplyForms {
  * `which` is an id of 12 hex digits, or else a name, which may have several tokens. The text of a token has its id: after a
  * slip, the token in the history of the shell is not valid any more.
  */
-async function revoke(tokens: Store["tokens"], which: string): Promise<ReplyForms | Failure> {
+async function revoke(
+  tokens: CommandStore["tokens"],
+  which: string,
+): Promise<ReplyForms | Failure> {
   const name = /^kv_([0-9a-f]{12})_[\w-]{43}$/.exec(which)?.[1] ?? which;
   const ids = /^[0-9a-f]{12}$/.test(name) ? [name] : await idsOf(tokens, name);
   if ("ok" in ids) return ids;
@@ -73,7 +76,7 @@ async function revoke(tokens: Store["tokens"], which: string): Promise<ReplyForm
   return reply(() => text, { revoked: ids, waitingFor });
 }
 
-async function idsOf(tokens: Store["tokens"], name: string): Promise<string[] | Failure> {
+async function idsOf(tokens: CommandStore["tokens"], name: string): Promise<string[] | Failure> {
   const answer: Result<{ readonly tokens: readonly TokenInfo[] }> = await tokens.list();
   return answer.ok
     ? answer.tokens.filter((each) => each.name === name).map(({ id }) => id)

@@ -3,7 +3,6 @@
 import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { StreamQuestion } from "../parse/declared-words.ts";
-import type { Store } from "../../server/store/store.ts";
 import { leaderEventJson, eventJson } from "../../server/store/format/event-json.ts";
 import type { WatchEvent, WatchOptions } from "../../server/store/watching.ts";
 import { renderEvent, renderFailure } from "../render/answers.ts";
@@ -23,7 +22,7 @@ const needsTerminal = (inShell: string): string =>
 
 /** Returns the last line: the number of changes, or an error. */
 export async function printChanges(
-  store: Store,
+  store: CommandStore,
   options: WatchOptions,
   { signal, print, mode }: ExecuteOptions & { readonly mode: Mode },
 ): Promise<string> {
@@ -46,7 +45,7 @@ export async function printChanges(
 
 /** `election watch`: prints one line for each new leader. */
 export async function printLeaders(
-  store: Store,
+  store: CommandStore,
   election: string,
   { signal, print, mode }: ExecuteOptions & { readonly mode: Mode },
 ): Promise<string> {

@@ -51,7 +51,8 @@ export function parseDeclared(words: WordArguments, family: Family): ParsedWords
   const values = reader.read(family);
   if (!values.ok) return values;
   const kind = command.follow === undefined ? "declared" : "stream";
-  return { ok: true, command: { name: kind, family, command, values: values.value } };
+  const typed = command.onlyShows?.(values.value) ? { ...command, isWrite: false } : command;
+  return { ok: true, command: { name: kind, family, command: typed, values: values.value } };
 }
 
 class CommandReader {

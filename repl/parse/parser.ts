@@ -31,7 +31,6 @@ import { renderKey, renderLine, shorten } from "../../server/store/format/termin
 import type { ReplCommand, TracedWrite } from "./question.ts";
 import { parseDeclared } from "./declared-words.ts";
 import { parseSession } from "./session-words.ts";
-import { parseSeries } from "./series-words.ts";
 import { slipProblem, slipWarning } from "./slips.ts";
 import { parseToken } from "./token-words.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
@@ -139,8 +138,6 @@ function parseCommand(words: WordArguments): Parsed {
       return parseSession(words);
     case "token":
       return parseToken(words);
-    case "series":
-      return parseSeries(words);
     case "help":
       return parseHelp(words);
     case ".mode":

@@ -16,7 +16,6 @@ import type { NodeId } from "../../server/raft/entry.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import type { DeclaredQuestion, StreamQuestion } from "./declared-words.ts";
 import type { LeadersQuestion, SessionQuestion } from "./session-words.ts";
-import type { SeriesQuestion } from "./series-words.ts";
 import type { TokenQuestion } from "./token-words.ts";
 import type { CommandName } from "./usage.ts";
 
@@ -60,7 +59,6 @@ export type Question =
   | { readonly name: "trace"; readonly of: TracedWrite }
   | TokenQuestion
   | DeclaredQuestion
-  | SeriesQuestion
   | SessionQuestion;
 
 /** The write of which the trace is shown: a new one, or one that happened before. */

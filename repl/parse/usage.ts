@@ -160,11 +160,7 @@ const usages = {
     example: "election campaign primary 10.0.0.7:9000",
   },
   job: declaredUsage("job"),
-  series: {
-    usage: "series ACTION …",
-    meaning: "Add numbers over time, and show them",
-    example: "series get cpu/web1 --from -1h",
-  },
+  series: declaredUsage("series"),
   status: {
     usage: "status",
     meaning: "Show the state of this node and of the cluster",
@@ -257,13 +253,6 @@ const actions = {
     remove: { words: "ID", meaning: "Remove a member for good" },
     replace: { words: "ID=RAFT/HTTP", meaning: "Replace a lost member by a new machine" },
     update: { words: "ID=RAFT/HTTP", meaning: "Change the addresses of a member" },
-  },
-  series: {
-    add: { words: "NAME NUMBER", meaning: "Add a value" },
-    get: { words: "NAME …", meaning: "Show series; NAME/ shows all that begin with it" },
-    list: { words: "PREFIX", meaning: "List the names of series" },
-    delete: { words: "NAME", meaning: "Delete a series; NAME/ deletes all that begin with it" },
-    levels: { words: "STEP:TIME …", meaning: "Show the levels, or keep some for longer: 10s:7d" },
   },
   trace: {
     put: { words: "KEY VALUE", meaning: "Store a value, and show its trace" },
@@ -376,13 +365,6 @@ export const commandFlags: Readonly<Record<string, Flags>> = {
     monitor: { value: null, meaning: "Allow metrics and the list of members" },
     admin: { value: null, meaning: "Allow everything" },
     ttl: { value: "TIME", meaning: "Expire after this time, such as 90d (default: ten years)" },
-  },
-  series: {
-    count: { value: null, meaning: "add: the series counts events, so missing time is zero" },
-    time: { value: "TIME", meaning: "add: the time of the value, such as -5m (default: now)" },
-    from: { value: "TIME", meaning: "get: from this time on, such as -7d (default: -1h)" },
-    to: { value: "TIME", meaning: "get: up to this time, such as -1d (default: now)" },
-    points: { value: "COUNT", meaning: "get: maximum number of lines (default: 60)" },
   },
   lease: once,
   lock: entering,

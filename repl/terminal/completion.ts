@@ -1,6 +1,6 @@
 /** Tab completion: commands, actions, flags and keys. The keys come from a local read of this node. */
 
-import type { Store } from "../../server/store/store.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
 import {
   commandFlags,
   commandNames,
@@ -58,7 +58,7 @@ const levels = ["linearizable", "lease", "local"];
 
 /** `deadline` returns the signal that ends the wait for keys. */
 export function completer(
-  store: Store,
+  store: CommandStore,
   deadline: () => AbortSignal = () => AbortSignal.timeout(completionTimeoutMs),
 ): Complete {
   return async (before) => {
@@ -138,7 +138,7 @@ function partialWord(before: string): PartialWord | null {
 }
 
 async function keysFrom(
-  store: Store,
+  store: CommandStore,
   prefix: string,
   signal: AbortSignal,
 ): Promise<{ keys: string[]; more: boolean } | null> {

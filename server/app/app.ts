@@ -10,7 +10,6 @@
  *     /v1/watch                      watch.ts
  *     /v1/leases                     lease.ts
  *     /v1/locks, /v1/elections       queue.ts
- *     /v1/series                     series.ts       values over time
  *     /v1/objects/KIND/ID/METHOD     objects.ts      calls a method of a replicated object
  *     /v1/members, /v1/transfer, /v1/compact         cluster.ts
  *     /v1/tokens                     tokens.ts
@@ -88,7 +87,6 @@ import {
 import { idempotencyOf } from "../api/headers.ts";
 import { answerQueue, answerQueues } from "../features/leases/queue.ts";
 import { answerRange } from "../features/keys/range.ts";
-import { answerSeries, answerSeriesLevels } from "../features/series/operations.ts";
 import { answerWatch } from "../features/keys/watch.ts";
 import {
   answerFollowers,
@@ -517,8 +515,6 @@ export function createApp(options: HttpOptions): HttpApp {
     const bytes = body ?? new Uint8Array(await request.arrayBuffer());
     return responseOf(await answerObject({ head: request, target, body: bytes }, objects));
   });
-  route("/v1/series", withBody(answerSeries));
-  route("/v1/series/levels", withBody(answerSeriesLevels));
   route("/v1/members", withBody(answerMembers));
   route("/v1/members/*", withBody(answerMember));
   route("/v1/transfer", withBody(answerTransfer));

@@ -2,5 +2,6 @@
 
 import { sortedDeclarations } from "../api/operations/command.ts";
 import { jobDeclarations } from "../features/jobs/operations.ts";
+import { seriesDeclarations } from "../features/series/commands.ts";
 
-export const declared = sortedDeclarations([...jobDeclarations]);
+export const declared = sortedDeclarations([...jobDeclarations, ...seriesDeclarations]);

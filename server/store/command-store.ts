@@ -34,7 +34,7 @@ export interface NodeAnswer {
   readonly bytes: Uint8Array;
 }
 
-export interface CommandStore extends Store {
+export interface CommandStore extends Omit<Store, "series"> {
   send(request: SentRequest, options: SendOptions): Promise<Result<NodeAnswer>>;
   /** Waits as long as `asked` says. Resolves to null if no job is due by then. */
   takeJob(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>>;

@@ -23,11 +23,11 @@ export interface SeriesReading extends ReadOptions {
   readonly names?: readonly string[];
   readonly prefix?: string;
   /** Default: an hour ago. */
-  readonly from?: number;
+  readonly from?: number | undefined;
   /** Default: now. */
-  readonly to?: number;
+  readonly to?: number | undefined;
   /** Maximum number of buckets for each series. There is one more if `from` lies within a bucket. */
-  readonly points?: number;
+  readonly points?: number | undefined;
 }
 
 export interface SeriesPart extends ReadOptions {

@@ -8,6 +8,9 @@ import { systemClock } from "../../node/process/system.ts";
 import { patientStore } from "../../cmd/transfer/patient-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
+import { executeLine } from "../../repl/execute/execute.ts";
+import { sendOperation } from "../../server/api/operations/sending.ts";
+import { readSeries } from "../../server/features/series/operations.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import { serveRows } from "../server/raw-http.ts";
 
@@ -51,14 +54,13 @@ function failed(answer: { readonly ok: boolean }): Failure {
 test("the time of a value can be relative to now", async () => {
   const { store: rows, port, listener } = await serveRows();
   rows.timeMs = Date.UTC(2026, 0, 1, 12);
-  const { series } = new RemoteStore([url(port)]);
-  const one = { count: 1, min: 2, max: 2, sum: 2, squares: 4 };
-  for (const timeMs of [-300_000, 0]) {
-    const added = await series.add([{ name: "a", timeMs, isCount: false, bucket: one }]);
-    assert.ok(added.ok, JSON.stringify(added));
+  const store = new RemoteStore([url(port)]);
+  for (const time of ["-5m", "now"]) {
+    const added = await executeLine(store, `series add a 2 --time ${time}`, { columns: null });
+    assert.is(added.failure, undefined, JSON.stringify(added));
   }
-  const found = await series.read({ names: ["a"] });
-  const [, points] = (found.ok && found.series[0]) || [];
+  const found = await sendOperation(store, readSeries, { name: ["a"] });
+  const points = found.ok && "series" in found.answer ? found.answer.series["a"] : null;
   assert.equal(
     points?.map(({ time }) => time - rows.timeMs),
     [-300_000, 0],

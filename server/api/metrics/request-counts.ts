@@ -38,8 +38,6 @@ const routes: ReadonlySet<string> = new Set([
   "/v1/leases",
   "/v1/locks",
   "/v1/elections",
-  "/v1/series",
-  "/v1/series/levels",
   "/v1/status",
   "/v1/nodes",
   "/v1/members",

@@ -143,7 +143,7 @@ class Description {
       ],
       requestBody: requestBody && {
         ...this.content(requestBody),
-        required: body !== undefined && body.isOptional !== true,
+        required: body === undefined ? ownBody?.isRequired === true : body.isOptional !== true,
       },
       responses: {
         ...mapValues(answers, ({ types, ...head }) =>

@@ -88,7 +88,7 @@ export interface HttpOperation<
   /** The headers that the operation reads itself. */
   readonly headers?: FieldSet;
   readonly body?: JsonBody<Body>;
-  readonly ownBody?: Content;
+  readonly ownBody?: Content & { readonly isRequired?: boolean };
   readonly answer?: AnswerKind<Answer>;
   /** Answers that the operation makes itself, by status. */
   readonly ownAnswers?: Readonly<Record<number, Content>>;

@@ -7,7 +7,6 @@
  *     leases.ts      the paths of leases, locks and elections
  *     tokens.ts      the paths of access tokens
  *     objects.ts     the path of replicated objects
- *     series.ts      the path of series
  *     deno.ts        databases of Deno KV
  *     nodes.ts       the paths of the nodes' figures, and of the console
  *     schemas.ts     the JSON of requests and answers
@@ -46,7 +45,6 @@ import { denoPaths } from "./deno.ts";
 import { objectPaths } from "./objects.ts";
 import { leasePaths } from "./leases.ts";
 import { standbyPaths } from "./standby.ts";
-import { seriesPaths } from "./series.ts";
 import { tokenPaths } from "./tokens.ts";
 import { nodePaths } from "./nodes.ts";
 import { keyBytesMax, valueBytesMax } from "../../state/commands/row.ts";
@@ -397,7 +395,6 @@ export const paths: Paths = {
   ...objectPaths,
   ...clusterPaths,
   ...tokenPaths,
-  ...seriesPaths,
   ...standbyPaths,
   ...nodePaths,
   "/livez": simple("live", "Whether the process works", "live", { const: true }),

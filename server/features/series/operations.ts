@@ -1,122 +1,90 @@
-/**
- * `/v1/series`: values over time, summed up.
- *
- *     POST                                       adds values, as JSON or as lines (`series-body.ts`)
- *     GET ?name=A&name=B&from=-1h&points=60      the buckets of these series
- *     GET ?prefix=cpu/&from=-7d                  the buckets of all series whose names begin with it
- *     GET ?prefix=cpu/&names                     only the names
- *     DELETE ?name=A, DELETE ?prefix=cpu/        deletes series
- *
- * `/v1/series/levels`: how long the buckets are kept.
- *
- *     GET                                        the levels
- *     POST {"levels": {"10s": "7d"}}             keeps a level for longer
- */
+/** `/v1/series`: values over time, summed up (`node-series.ts`). `commands.ts` has the command `series`. */
 
-import { queryOf } from "../../store/format/key-path.ts";
+import * as v from "valibot";
+import type { RequestHead } from "../../api/http/answer.ts";
+import { writtenKind } from "../../api/operations/answer-kinds.ts";
+import { operation } from "../../api/operations/command.ts";
+import { booleanField, countField, natural } from "../../api/operations/common-fields.ts";
+import { documented, parsedBy, withTraits, type ValuesOf } from "../../api/operations/field.ts";
+import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";
+import {
+  readOptionsIn,
+  recencyFields,
+  recentAnswer,
+  recentKind,
+} from "../../api/operations/read-fields.ts";
+import { cursorIf } from "../../api/query.ts";
+import { defaultLimits } from "../../limits.ts";
+import { seriesValuesMax, type SeriesLevel } from "../../state/commands/series.ts";
+import { badRequest, type Failure } from "../../store/failure.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
 import { levelsJson, seriesJson } from "../../store/format/series-json.ts";
-import { parseTimePoint, timePointForm } from "../../store/format/time-point.ts";
-import type { HttpAnswer } from "../../api/http/answer.ts";
-import { methodNotAllowed, problemAnswer } from "../../api/http/problem.ts";
+import { parseTimePoint, timePointForm, timePointText } from "../../store/format/time-point.ts";
+import {
+  seriesPointsDefault,
+  seriesPointsMax,
+  seriesReadMax,
+  type SeriesPort,
+} from "../../store/series.ts";
+import {
+  foundSeriesSchema,
+  seriesLevelsSchema,
+  seriesNameField,
+  seriesNamesSchema,
+  seriesValueTypes,
+} from "./schemas.ts";
 import {
   lineOrder,
-  seriesLevelsInJson,
+  seriesLevelsIn,
   seriesValuesInJson,
   seriesValuesInText,
 } from "./series-body.ts";
-import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
-import type { SeriesPort, SeriesReading } from "../../store/series.ts";
-import { seriesPointsDefault, seriesPointsMax } from "../../store/series.ts";
-import type { Store } from "../../store/store.ts";
-import { readHeaders } from "../../api/headers.ts";
-import { bareIn, jsonAnswer, jsonIn, writeIn, type JsonCall } from "../../api/json-request.ts";
-import {
-  afterOf,
-  cursorIf,
-  parseCount,
-  parseFlag,
-  parseQuery,
-  readOptionsOf,
-  readParameters,
-  type Parameters,
-} from "../../api/query.ts";
-import { defaultLimits } from "../../limits.ts";
 
-const asWrite = { write: true };
-const pointParameters = ["from", "to", "points"];
-const nameParameters = ["names", "limit", "cursor"];
+const notYet = { 409: "A member runs an older version, which has no series." };
 
-export async function answerSeries(call: JsonCall, { series }: Store): Promise<HttpAnswer> {
-  switch (call.head.method) {
-    case "POST":
-      return add(call, series);
-    case "DELETE":
-      return remove(call, series);
-    case "GET":
-    case "HEAD":
-      return read(call, series);
-    default:
-      return methodNotAllowed(call.head.method, "GET, HEAD, POST, DELETE");
-  }
-}
+const prefixField = documented(v.optional(v.string()), "All series whose names begin with it.");
 
-export async function answerSeriesLevels(call: JsonCall, { series }: Store): Promise<HttpAnswer> {
-  switch (call.head.method) {
-    case "POST":
-      return lengthen(call, series);
-    case "GET":
-    case "HEAD":
-      return showLevels(call, series);
-    default:
-      return methodNotAllowed(call.head.method, "GET, HEAD, POST");
-  }
-}
+export const timePointField = withTraits(parsedBy(v.string(), parseTimePoint, timePointForm), {
+  label: "TIME",
+  toWire: timePointText,
+  jsonSchema: { type: "string", examples: ["-1h", "now", "2026-01-31T12:00Z", "1735689600000"] },
+});
 
-async function showLevels({ target }: JsonCall, series: SeriesPort): Promise<HttpAnswer> {
-  const parsed = parseQuery(queryOf(target), readParameters);
-  const recency = parsed.ok ? readOptionsOf(parsed.parameters) : parsed;
-  if (!recency.ok) return problemAnswer(recency);
-  const answer = await series.levels(recency.options);
-  if (!answer.ok) return problemAnswer(answer);
-  const { levels, revision } = answer;
-  const headers = { "X-KV-Revision": String(revision), ...readHeaders(answer, recency.options) };
-  return jsonAnswer(200, levelsJson(levels), headers);
-}
+// ------------------------------------------------------------------ values
 
-async function lengthen(call: JsonCall, series: SeriesPort): Promise<HttpAnswer> {
-  const write = jsonIn(call);
-  const levels = write.ok ? seriesLevelsInJson(write.value) : write;
-  if (!levels.ok) return problemAnswer(levels, asWrite);
-  const done = await series.lengthen(levels.value);
-  if (!done.ok) return problemAnswer(done, asWrite);
-  const { revision } = done;
-  return jsonAnswer(200, { revision }, { "X-KV-Revision": String(revision) });
-}
+export const addToSeries = operation({
+  id: "addToSeries",
+  summary: "Adds values to series",
+  description: "Adds all values or, if one of them is invalid, none.",
+  route: "POST /v1/series",
+  ownBody: { types: seriesValueTypes, isRequired: true },
+  answer: writtenKind(
+    "The values were added.",
+    v.object({ added: natural, revision: natural, warning: v.optional(v.string()) }),
+  ),
+  errors: {
+    ...notYet,
+    413: `There are more than ${seriesValuesMax} values.`,
+    415: "The body is neither `application/json` nor `text/plain`.",
+  },
+  async run({ store }, _, { head, body, once }) {
+    const values = valuesIn(head, body);
+    if (!values.ok) return values;
+    const done = await store.series.add(values.value, once);
+    if (done.ok) return { ...done, warning: values.warning };
+    const isTimeOfLine = hasLines(head) && done.field?.endsWith(".time") === true;
+    return isTimeOfLine ? { ...done, detail: `${done.detail}; ${lineOrder}` } : done;
+  },
+});
 
-async function add(call: JsonCall, series: SeriesPort): Promise<HttpAnswer> {
-  const write = writeIn(call);
-  const values = write.ok ? valuesIn(call, write.bytes) : write;
-  if (!write.ok || !values.ok) return problemAnswer(values as Failure, asWrite);
-  const done = await series.add(values.value, write.idempotency);
-  if (!done.ok) {
-    const isTimeOfLine = hasLines(call) && done.field?.endsWith(".time") === true;
-    const detail = isTimeOfLine ? `${done.detail}; ${lineOrder}` : done.detail;
-    return problemAnswer({ ...done, detail }, asWrite);
-  }
-  const { added, revision } = done;
-  const { warning } = values;
-  return jsonAnswer(200, { added, revision, warning }, { "X-KV-Revision": String(revision) });
-}
+const hasLines = ({ headers }: RequestHead): boolean =>
+  /^text\/plain\s*(;|$)/i.test(headers.get("content-type") ?? "");
 
-const hasLines = ({ head }: JsonCall): boolean =>
-  /^text\/plain\s*(;|$)/i.test(head.headers.get("content-type") ?? "");
-
-function valuesIn(call: JsonCall, bytes: Uint8Array) {
-  if (hasLines(call)) return seriesValuesInText(new TextDecoder().decode(bytes));
-  const type = call.head.headers.get("content-type") ?? "";
+function valuesIn(head: RequestHead, body: Uint8Array) {
+  if (hasLines(head)) return seriesValuesInText(new TextDecoder().decode(body));
+  const type = head.headers.get("content-type") ?? "";
   if (!/^application\/json\s*(;|$)/i.test(type)) return neitherForm;
-  const json = parseJson(bytes);
+  const json = parseJson(body);
   return json.ok ? seriesValuesInJson(json.value) : json;
 }
 
@@ -128,115 +96,122 @@ const neitherForm: Failure = {
   field: "content-type",
 };
 
-async function remove(call: JsonCall, series: SeriesPort): Promise<HttpAnswer> {
-  const write = bareIn(call, ["name", "prefix"]);
-  if (!write.ok) return problemAnswer(write, asWrite);
-  const [name, prefix] = [write.parameters.get("name"), write.parameters.get("prefix")];
-  if ((name === undefined) === (prefix === undefined)) {
-    const detail = "say which series to delete: give either `name` or `prefix`";
-    return problemAnswer(badRequest(detail, "name"), asWrite);
+const readingFields = {
+  name: documented(
+    v.optional(withTraits(v.array(seriesNameField), { isRepeated: true }), []),
+    `A series. Can be repeated, at most ${seriesReadMax} times.`,
+  ),
+  prefix: prefixField,
+  from: documented(v.optional(timePointField), "Default: `-1h`, an hour ago."),
+  to: documented(v.optional(timePointField), "The end, which is not included. Default: `now`."),
+  points: documented(
+    v.optional(countField(1, seriesPointsMax, `a number from 1 to ${seriesPointsMax}`)),
+    `Maximum number of buckets for each series. Default: ${seriesPointsDefault}.`,
+  ),
+  names: documented(
+    v.optional(booleanField),
+    "Returns only the names of the series that begin with `prefix`.",
+  ),
+  limit: documented(v.optional(limitField), "With `names`: maximum number of names."),
+  cursor: documented(pageFields.cursor, "With `names`: the `cursor` of the page before."),
+  ...recencyFields,
+};
+
+type Reading = ValuesOf<typeof readingFields>;
+
+export const readSeries = operation({
+  id: "series",
+  summary: "Reads series",
+  description:
+    "The answer comes from the finest level of buckets that reaches back to `from`. Buckets are joined until " +
+    "there are at most `points`.",
+  route: "GET /v1/series",
+  query: readingFields,
+  answer: recentKind(
+    "The series, or their names.",
+    v.union([foundSeriesSchema, seriesNamesSchema]),
+  ),
+  async run({ store }, asked) {
+    if (asked.name.length > 0 && asked.prefix !== undefined) {
+      return badRequest("`name` and `prefix` are both given; give one of them", "prefix");
+    }
+    return asked.names ? readNames(store.series, asked) : readBuckets(store.series, asked);
+  },
+});
+
+async function readBuckets(series: SeriesPort, asked: Reading) {
+  const { name: names, prefix = "", from, to, points } = asked;
+  const byName = asked.prefix === undefined && asked.names === undefined;
+  // If no series is named, the store reports that.
+  const isSelected = !byName || names.length > 0;
+  const odd = (["limit", "cursor"] as const).find((name) => asked[name] !== undefined);
+  if (odd !== undefined && isSelected) {
+    return badRequest(`\`${odd}\` needs \`names\`; add it, or use \`points\``, "names");
   }
-  const done = await series.remove(name === undefined ? { prefix: prefix ?? "" } : { name });
-  if (!done.ok) return problemAnswer(done, asWrite);
-  const { deleted, revision } = done;
-  return jsonAnswer(200, { deleted, revision }, { "X-KV-Revision": String(revision) });
+  const options = readOptionsIn(asked);
+  const selection = byName ? { names } : { prefix };
+  const found = await series.read({ ...options, ...selection, from, to, points });
+  return found.ok ? recentAnswer(seriesJson(found), found, options) : found;
 }
 
-async function read({ target }: JsonCall, series: SeriesPort): Promise<HttpAnswer> {
-  const asked = readingIn(queryOf(target));
-  if (!asked.ok) return problemAnswer(asked);
-  const { reading, parameters } = asked;
-  const onlyNames = parseFlag(parameters, "names");
-  if (!onlyNames.ok) return problemAnswer(onlyNames);
-  if (onlyNames.flag) return list(asked, series);
-  const odd = ["limit", "cursor"].find((name) => parameters.has(name));
-  if (odd !== undefined && reading.names?.length !== 0) {
-    return problemAnswer(
-      badRequest(`\`${odd}\` needs \`names\`; add it, or use \`points\``, "names"),
-    );
-  }
-  const answer = await series.read(reading);
-  if (!answer.ok) return problemAnswer(answer);
-  const headers = { "X-KV-Revision": String(answer.revision), ...readHeaders(answer, reading) };
-  return jsonAnswer(200, seriesJson(answer), headers);
+async function readNames(series: SeriesPort, asked: Reading) {
+  const odd = (["from", "to", "points"] as const).find((name) => asked[name] !== undefined);
+  if (odd !== undefined)
+    return badRequest(`\`${odd}\` has no effect with \`names\`; remove it`, odd);
+  const part = listedPartOf({ ...asked, limit: asked.limit ?? defaultLimits.listRowsDefault });
+  if (!part.ok) return part;
+  const options = readOptionsIn(asked);
+  const found = await series.names({ ...options, ...part });
+  if (!found.ok) return found;
+  const { names, more } = found;
+  return recentAnswer({ names, ...cursorIf(more ? (names.at(-1) ?? null) : null) }, found, options);
 }
 
-async function list(
-  { reading, parameters, limit }: Asked,
-  series: SeriesPort,
-): Promise<HttpAnswer> {
-  const odd = ["name", ...pointParameters].find((name) => parameters.has(name));
-  if (odd !== undefined || reading.names !== undefined) {
-    const detail = `\`${odd ?? "name"}\` has no effect with \`names\`; remove it`;
-    return problemAnswer(badRequest(detail, odd ?? "name"));
-  }
-  const cursor = afterOf(parameters);
-  if (!cursor.ok) return problemAnswer(cursor);
-  const { prefix = "" } = reading;
-  const part = { ...reading, prefix, after: cursor.after, limit };
-  const answer = await series.names(part);
-  if (!answer.ok) return problemAnswer(answer);
-  const { names, more, revision } = answer;
-  const headers = { "X-KV-Revision": String(revision), ...readHeaders(answer, reading) };
-  return jsonAnswer(200, { names, ...cursorIf(more ? (names.at(-1) ?? null) : null) }, headers);
-}
+export const deleteSeries = operation({
+  id: "deleteSeries",
+  summary: "Deletes a series, or all series whose names begin with a prefix",
+  route: "DELETE /v1/series",
+  query: { name: documented(v.optional(seriesNameField), "The series."), prefix: prefixField },
+  ignoresKey: true,
+  answer: writtenKind(
+    "The series were deleted.",
+    v.object({ deleted: natural, revision: natural }),
+  ),
+  errors: notYet,
+  async run({ store }, { name, prefix }) {
+    if (prefix === undefined && name !== undefined) return store.series.remove({ name });
+    if (prefix !== undefined && name === undefined) return store.series.remove({ prefix });
+    return badRequest("say which series to delete: give either `name` or `prefix`", "name");
+  },
+});
 
-interface Asked {
-  readonly reading: SeriesReading;
-  readonly parameters: Parameters;
-  /** Maximum number of names. */
-  readonly limit: number;
-}
+// ------------------------------------------------------------------ levels
 
-/** Unlike the other parameters, `name` can be given more than once. */
-function readingIn(query: string): Result<Asked> {
-  const isName = (pair: string): boolean => /^name(=|$)/.test(pair);
-  const pairs = query.split("&");
-  const names: string[] = [];
-  for (const pair of pairs.filter(isName)) {
-    const parsed = parseQuery(pair, ["name"]);
-    if (!parsed.ok) return parsed;
-    names.push(parsed.parameters.get("name") ?? "");
-  }
-  const others = pairs.filter((pair) => !isName(pair)).join("&");
-  const known = ["prefix", ...pointParameters, ...nameParameters, ...readParameters];
-  const parsed = parseQuery(others, known);
-  if (!parsed.ok) return parsed;
-  const { parameters } = parsed;
-  const prefix = parameters.get("prefix");
-  if (names.length > 0 && prefix !== undefined) {
-    return badRequest("`name` and `prefix` are both given; give one of them", "prefix");
-  }
-  const { listRowsMax: max, listRowsDefault: otherwise } = defaultLimits;
-  const limit = parseCount(parameters, "limit", { max, otherwise });
-  if (!limit.ok) return limit;
-  const recency = readOptionsOf(parameters);
-  if (!recency.ok) return recency;
-  const from = timeIn(parameters, "from");
-  if (!from.ok) return from;
-  const to = timeIn(parameters, "to");
-  if (!to.ok) return to;
-  const count = { max: seriesPointsMax, otherwise: seriesPointsDefault };
-  const points = parseCount(parameters, "points", count);
-  if (!points.ok) return points;
-  const selection =
-    prefix === undefined && !parameters.has("names") ? { names } : { prefix: prefix ?? "" };
-  const range = { ...from.time, ...to.time, points: points.count };
-  return {
-    ok: true,
-    parameters,
-    limit: limit.count,
-    reading: { ...recency.options, ...selection, ...range },
-  };
-}
+export const showSeriesLevels = operation({
+  id: "seriesLevels",
+  summary: "Shows how long the buckets of series are kept",
+  route: "GET /v1/series/levels",
+  query: recencyFields,
+  answer: recentKind("The levels.", seriesLevelsSchema),
+  async run({ store }, asked) {
+    const options = readOptionsIn(asked);
+    const found = await store.series.levels(options);
+    return found.ok ? recentAnswer(levelsJson(found.levels), found, options) : found;
+  },
+});
 
-function timeIn<Name extends "from" | "to">(
-  parameters: Parameters,
-  name: Name,
-): Result<{ readonly time: { readonly [Key in Name]?: number } }> {
-  const text = parameters.get(name);
-  if (text === undefined) return { ok: true, time: {} };
-  const time = parseTimePoint(text);
-  if (time === null) return invalidValue(name, text, timePointForm);
-  return { ok: true, time: { [name]: time } as { readonly [Key in Name]: number } };
-}
+const levelsField = withTraits(v.custom<readonly SeriesLevel[]>(Array.isArray), {
+  inBody: { properties: seriesLevelsSchema.entries, read: seriesLevelsIn, write: levelsJson },
+});
+
+export const lengthenSeries = operation({
+  id: "lengthenSeries",
+  summary: "Keeps the buckets of some levels for longer",
+  description: "The other levels do not change. A level cannot be shortened.",
+  route: "POST /v1/series/levels",
+  body: { component: "SeriesLevels", fields: { levels: levelsField } },
+  ignoresKey: true,
+  answer: writtenKind("The levels are lengthened.", v.object({ revision: natural })),
+  errors: notYet,
+  run: ({ store }, { levels }) => store.series.lengthen(levels),
+});

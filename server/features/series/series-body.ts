@@ -41,20 +41,15 @@ export const seriesValuesInJson = (json: unknown): SeriesValues =>
   });
 
 /** Reads a change of levels, such as `{"levels": {"10s": "7d"}}`. */
-export const seriesLevelsInJson = (
-  json: unknown,
-): Result<{ readonly value: readonly SeriesLevel[] }> =>
-  reading(() => {
-    const fields = new Fields(json, "");
-    const times = fields.object("levels");
-    const asked = levels.flatMap(({ stepMs }) => {
-      const keptMs = times.duration(stepText(stepMs));
-      return keptMs === undefined ? [] : [{ stepMs, keptMs }];
-    });
-    times.end();
-    fields.end();
-    return asked;
+export function seriesLevelsIn(fields: Fields, name: string): SeriesLevel[] {
+  const times = fields.object(name);
+  const asked = levels.flatMap(({ stepMs }) => {
+    const keptMs = times.duration(stepText(stepMs));
+    return keptMs === undefined ? [] : [{ stepMs, keptMs }];
   });
+  times.end();
+  return asked;
+}
 
 function valueOf(json: unknown, at: number): SeriesValue {
   const fields = new Fields(json, `values[${at}]`);

@@ -1,4 +1,4 @@
-/** The JSON of series, as `GET /v1/series` and the commands answer with it. */
+/** The JSON of series, as `/v1/series` has it. */
 
 import type { SeriesLevel } from "../../state/commands/series.ts";
 import type { SeriesAnswer } from "../series.ts";

@@ -32,3 +32,7 @@ function dateIn(text: string): number | null {
 
 /** Whether a number is a time of this century or the next ones in seconds since 1970. */
 export const isLikeSeconds = (number: number): boolean => number >= 1e9 && number < 1e10;
+
+/** The text that `parseTimePoint` reads as this time. */
+export const timePointText = (time: number): string =>
+  time > 0 ? String(time) : time === 0 ? "now" : `${time}ms`;

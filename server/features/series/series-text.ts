@@ -1,12 +1,16 @@
 /** Renders series: one line for each bucket, on a terminal with a bar. */
 
-import type { SeriesPoint } from "../../server/state/commands/series.ts";
-import type { SeriesAnswer } from "../../server/store/series.ts";
-import type { Table } from "../../server/store/format/reply-forms.ts";
-import { columnsOf } from "./text-width.ts";
-import { renderKey } from "../../server/store/format/terminal-text.ts";
+import type { SeriesPoint } from "../../state/commands/series.ts";
+import type { Table } from "../../store/format/reply-forms.ts";
+import { renderKey } from "../../store/format/terminal-text.ts";
 
-type Found = Extract<SeriesAnswer, { readonly ok: true }>;
+type Point = Omit<SeriesPoint, "squares">;
+
+interface Found {
+  readonly series: readonly (readonly [name: string, points: readonly Point[] | null])[];
+  readonly events: readonly string[];
+  readonly stepMs: number;
+}
 
 const barColumnsMax = 40;
 const minuteMs = 60_000;
@@ -32,7 +36,7 @@ export function renderSeries({ series, events, stepMs }: Found, columns: number 
   return parts.join("\n");
 }
 
-function valueTexts(point: SeriesPoint): string[] {
+function valueTexts(point: Point): string[] {
   const { count, min, max } = point;
   const amount = `${count} ${count === 1 ? "value" : "values"}`;
   return [`avg ${averageText(point)}`, `min ${numberText(min)}`, `max ${numberText(max)}`, amount];
@@ -49,7 +53,7 @@ function inColumns(rows: readonly (readonly string[])[]): string[] {
   );
 }
 
-const averageOf = ({ sum, count }: SeriesPoint): number => (count === 0 ? 0 : sum / count);
+const averageOf = ({ sum, count }: Point): number => (count === 0 ? 0 : sum / count);
 
 /** At least `digits` digits and two decimal places, without zeros at the end. Whole numbers are never rounded. */
 function roundedText(number: number, digits: number): string {
@@ -60,7 +64,7 @@ function roundedText(number: number, digits: number): string {
 /** Further digits of a sum are errors of floating-point additions. */
 const numberText = (number: number): string => roundedText(number, 12);
 
-const averageText = (point: SeriesPoint): string => roundedText(averageOf(point), 4);
+const averageText = (point: Point): string => roundedText(averageOf(point), 4);
 
 /** In UTC, in a form that `--from` takes. The first bucket may begin within a minute. */
 function timeText(timeMs: number, stepMs: number): string {
@@ -70,17 +74,17 @@ function timeText(timeMs: number, stepMs: number): string {
 
 /**
  * Adds a bar to each line. The longest one stands for the greatest number. Bars begin at 0 or, if there are negative
- * numbers, at the smallest one.
+ * numbers, at the smallest one. The lines have only ASCII characters.
  */
 function withBars(lines: readonly string[], heights: readonly number[], columns: number): string[] {
-  const textColumns = Math.max(...lines.map(columnsOf));
+  const textColumns = Math.max(...lines.map((line) => line.length));
   const room = Math.min(barColumnsMax, columns - textColumns - 3);
   const base = Math.min(0, ...heights);
   const span = Math.max(...heights) - base;
   if (room < 1 || span === 0) return [...lines];
   return lines.map((line, at) => {
     const length = Math.round((((heights[at] ?? 0) - base) / span) * room);
-    const gap = " ".repeat(textColumns - columnsOf(line) + 2);
+    const gap = " ".repeat(textColumns - line.length + 2);
     return (line + gap + "█".repeat(length)).trimEnd();
   });
 }
