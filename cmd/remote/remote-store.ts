@@ -8,7 +8,7 @@
  * 2. `http-transport.ts` sends its requests over `node:http`.
  * 3. `answers.ts` translates its results and errors. A `KvError` becomes a `Failure`.
  *
- * `remote-watch.ts` has the watches, and `remote-sessions.ts` the leases, locks and elections.
+ * `remote-watch.ts` has the watches.
  */
 
 import { Buffer } from "node:buffer";
@@ -29,7 +29,6 @@ import { resultOfJson, transactionJson } from "../../server/store/format/transac
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../../server/store/cluster.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
-import type { SessionPort } from "../../server/store/sessions.ts";
 import type {
   AtomicAnswer,
   CountAnswer,
@@ -66,9 +65,8 @@ import { directClient } from "./direct-client.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { takeRemoteJob } from "./remote-jobs.ts";
 import type { Taking } from "../../server/store/jobs.ts";
-import { RemoteSessions } from "./remote-sessions.ts";
 import { RemoteTokens } from "./remote-tokens.ts";
-import { watchRemote } from "./remote-watch.ts";
+import { watchRemote, watchRemoteLeaders } from "./remote-watch.ts";
 
 export interface RemoteOptions {
   /** The maximum time of one call, over all nodes that are asked. Default: 10 s. */
@@ -80,7 +78,9 @@ export interface RemoteOptions {
 }
 
 export class RemoteStore implements CommandStore {
-  readonly sessions: SessionPort;
+  readonly sessions: CommandStore["sessions"] = {
+    watchLeaders: (name, { signal }) => watchRemoteLeaders(this.#kv, name, signal),
+  };
   readonly tokens: TokenPort;
   readonly #kv: Client;
   readonly #transport = new HttpTransport();
@@ -96,7 +96,6 @@ export class RemoteStore implements CommandStore {
       ...(idempotencyKeys === undefined ? {} : { idempotencyKeys }),
     };
     this.#kv = directClient(endpoints, options, this.#transport);
-    this.sessions = new RemoteSessions(this.#kv);
     this.tokens = new RemoteTokens(this.#kv);
   }
 

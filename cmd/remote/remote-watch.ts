@@ -5,7 +5,7 @@ import { after } from "../../client/values/time.ts";
 import { watchPath } from "../../client/watch/watch.ts";
 import { WatchPlace } from "../../client/watch/watch-place.ts";
 import { valueOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
-import { pathOfQueue } from "../../server/store/format/key-path.ts";
+import { pathOfName } from "../../server/store/format/key-path.ts";
 import { eventOfJson } from "../../server/store/format/event-json.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { ElectionLeader, LeaderEvent, LeaderEvents } from "../../server/store/sessions.ts";
@@ -53,7 +53,7 @@ export async function watchRemoteLeaders(
   name: string,
   signal: AbortSignal | undefined,
 ): Promise<Result<{ readonly events: LeaderEvents }>> {
-  const path = `${pathOfQueue("election", name)}?watch`;
+  const path = `/v1/elections/${pathOfName(name)}?watch`;
   let told: string | null = null;
   const read = (json: Json): LeaderEvent | null => {
     const event = leaderEventOfJson(json);
@@ -123,7 +123,7 @@ function leaderEventOfJson({ type, revision: number, leader: about }: Json): Lea
 }
 
 /** Null if there is no leader. Undefined if `json` says neither. */
-export function leaderOfJson(json: unknown): ElectionLeader | null | undefined {
+function leaderOfJson(json: unknown): ElectionLeader | null | undefined {
   if (json === null) return null;
   if (typeof json !== "object") return undefined;
   const { token, ...value } = json as Partial<JsonRow> & { readonly token?: unknown };

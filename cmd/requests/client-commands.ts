@@ -12,6 +12,8 @@ import { defaultLimits } from "../../server/limits.ts";
 import { valueBytesMax } from "../../server/state/commands/row.ts";
 import { parseJson } from "../../server/store/format/json-fields.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
+import type { EnterValues } from "../../server/features/leases/entering.ts";
+import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import { readFlags, type GivenFlags } from "../../repl/parse/flags.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { parseWords } from "../../repl/parse/parser.ts";
@@ -31,11 +33,11 @@ import type { ClientCommandName } from "./command-table.ts";
 import { runCall } from "./call.ts";
 import type { CommandWords } from "./child-command.ts";
 import { runHealth } from "./health.ts";
-import { runHolding, type HoldQuestion } from "./hold.ts";
+import { runHolding } from "./hold.ts";
 import { runJob, type TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
-import { runLeaderWatch, runStream, runWatch } from "./watch.ts";
+import { runStream, runWatch } from "./watch.ts";
 import { OutputError, printStderr, write } from "../../node/process/output.ts";
 
 export interface ClientOptions {
@@ -134,8 +136,6 @@ function answerOf(
       return runList(store, command.options, mode);
     case "stream":
       return runStream(store, command, mode);
-    case "leaders":
-      return runLeaderWatch(store, command.election, mode);
     default:
       return ask(store, command);
   }
@@ -210,10 +210,14 @@ async function hold(
     throw new UsageError(`--${other} cannot be combined with a command, which gets its own lease`);
   }
   // `cutCommand` returns a command only for these questions.
+  const {
+    family: { family: kind },
+    values,
+  } = question as DeclaredQuestion;
   const ended =
-    question.name === "declared" && question.family.family === "job"
-      ? await runJob(question.values as TakeValues, command, endpoints)
-      : await runHolding(question as HoldQuestion, command, endpoints);
+    kind === "lock" || kind === "election"
+      ? await runHolding({ ...(values as EnterValues), kind }, command, endpoints)
+      : await runJob(values as TakeValues, command, endpoints);
   if (typeof ended !== "number") refuse(ended, mode);
   process.exit(ended);
 }
@@ -221,7 +225,7 @@ async function hold(
 /** Commands that change data. If standard output fails, their answer is part of the error message. */
 const changing: ReadonlySet<string> = new Set([
   ...["put", "del", "atomic", "delrange", "txn"],
-  ...["lease", "lock", "election", "trace"],
+  "trace",
 ]);
 
 /** The answers about the cluster are left out, because one of them is a secret. */
@@ -230,9 +234,7 @@ const isChanging = (question: ClientCommand): boolean =>
     ? question.command.isWrite && question.family.subject !== "cluster"
     : changing.has(question.name);
 
-type ClientCommand =
-  | Question
-  | Extract<ReplCommand, { readonly name: "watch" | "leaders" | "stream" }>;
+type ClientCommand = Question | Extract<ReplCommand, { readonly name: "watch" | "stream" }>;
 
 async function commandOf(
   name: Exclude<ClientCommandName, "health" | "call">,

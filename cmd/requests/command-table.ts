@@ -77,21 +77,9 @@ export const clientCommands = {
     help: "Run a transaction: JSON, a file, or standard input (-)",
     example: "kv txn transaction.json",
   },
-  lease: {
-    usage: "lease <action> [...words]",
-    help: "Manage leases: grant, keepalive, show, revoke",
-    example: "kv lease grant 30s",
-  },
-  lock: {
-    usage: "lock <action> [...words]",
-    help: "Manage locks: acquire, show, release",
-    example: "kv lock acquire deploy --wait 1m -- ./deploy.sh",
-  },
-  election: {
-    usage: "election <action> [...words]",
-    help: "Elect a leader: campaign, show, watch, proclaim, resign",
-    example: "kv election campaign primary 10.0.0.7:9000 --wait 5m",
-  },
+  lease: declaredRequest("lease"),
+  lock: declaredRequest("lock"),
+  election: declaredRequest("election"),
   series: declaredRequest("series"),
   call: {
     usage: "call <object> <method> [...arguments]",

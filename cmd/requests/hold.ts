@@ -3,8 +3,12 @@
 import type { ChildProcess } from "node:child_process";
 import { connect, KvError, type Lock } from "../../client/client.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import { withFlag } from "../../repl/execute/session-reply.ts";
-import type { SessionQuestion } from "../../repl/parse/session-words.ts";
+import {
+  holdMsDefault,
+  withFlag,
+  type EnterValues,
+} from "../../server/features/leases/entering.ts";
+import type { QueueKind } from "../../server/store/sessions.ts";
 import { accessToken } from "../../node/outbound/access-token.ts";
 import { failureOf } from "../../node/outbound/answers.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
@@ -19,7 +23,7 @@ import {
   type CommandWords,
 } from "./child-command.ts";
 
-export type HoldQuestion = Extract<SessionQuestion, { readonly action: "enter" }>;
+type HoldQuestion = EnterValues & { readonly kind: QueueKind };
 
 /**
  * Returns the exit code of the command, or that of kv if the command was not started or the lock was lost.
@@ -69,16 +73,16 @@ export async function runHolding(
 
 function enter(
   kv: ReturnType<typeof connect>,
-  { name, queue, asked }: HoldQuestion,
+  { kind, name, value = new Uint8Array(), ttl = holdMsDefault, wait = 0 }: HoldQuestion,
   signal: AbortSignal,
 ): Promise<Lock> {
-  const options = { ttl: asked.ttlMs, wait: asked.waitMs, signal };
-  return name === "lock" ? kv.lock(queue, options) : kv.campaign(queue, asked.value, options);
+  const options = { ttl, wait, signal };
+  return kind === "lock" ? kv.lock(name, options) : kv.campaign(name, value, options);
 }
 
 /** The command can use the token for fencing, and the lease for keys that expire with the lock. */
-function variablesOf({ name }: HoldQuestion, { token, lease }: Lock): NodeJS.ProcessEnv {
-  const prefix = name === "lock" ? "KV_LOCK" : "KV_ELECTION";
+function variablesOf({ kind }: HoldQuestion, { token, lease }: Lock): NodeJS.ProcessEnv {
+  const prefix = kind === "lock" ? "KV_LOCK" : "KV_ELECTION";
   return { [`${prefix}_TOKEN`]: `${token}`, [`${prefix}_LEASE`]: `${lease}` };
 }
 

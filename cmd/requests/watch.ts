@@ -3,12 +3,11 @@
 import { renderEvent } from "../../repl/render/answers.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
-import { leaderLine } from "../../repl/execute/session-reply.ts";
 import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { StreamQuestion } from "../../repl/parse/declared-words.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import { leaderEventJson, eventJson } from "../../server/store/format/event-json.ts";
+import { eventJson } from "../../server/store/format/event-json.ts";
 import type { WatchEvent, WatchOptions } from "../../server/store/watching.ts";
 import { shutdownSignals } from "../process/signals.ts";
 import { write } from "../../node/process/output.ts";
@@ -31,24 +30,6 @@ export async function runWatch(
       if (line !== null) text += `${line}\n`;
     }
     if (text !== "") await write(process.stdout, text);
-  }
-  return null;
-}
-
-/** `kv election watch`: prints one line for each new leader. Returns null after an interruption. */
-export async function runLeaderWatch(
-  store: CommandStore,
-  election: string,
-  mode: Mode,
-): Promise<Failure | null> {
-  const signal = untilInterrupted();
-  const answer = await store.sessions.watchLeaders(election, { signal });
-  if (signal.aborted) return null;
-  if (!answer.ok) return answer;
-  for await (const event of answer.events) {
-    if (event.type === "over") return event.failure;
-    if (mode === "json") await write(process.stdout, `${jsonLine(leaderEventJson(event))}\n`);
-    else if (event.type === "leader") await write(process.stdout, `${leaderLine(event)}\n`);
   }
   return null;
 }

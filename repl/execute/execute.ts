@@ -20,9 +20,8 @@ import { printPages } from "./listing.ts";
 import { ask } from "./reply.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReply } from "../render/reply-text.ts";
-import { unknownSessionOutcome } from "../parse/session-words.ts";
 import { defaultSettings, type ExecuteOptions } from "./options.ts";
-import { printChanges, printLeaders, printStream } from "./watch.ts";
+import { printChanges, printStream } from "./watch.ts";
 
 /** `text` is null if there is nothing to print, as for a blank line or `exit`. */
 export interface ExecutedLine {
@@ -75,15 +74,10 @@ async function executeCommand(
       settings.showsTime = command.isOn ?? settings.showsTime;
       return print(`timing ${settings.showsTime ? "on" : "off"}`);
     case "watch":
-    case "leaders": {
+    case "stream": {
       const text = await (command.name === "watch"
         ? printChanges(store, command.options, { ...options, mode })
-        : printLeaders(store, command.election, { ...options, mode }));
-      // Without a signal, nothing would end the watch, so it was refused.
-      return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
-    }
-    case "stream": {
-      const text = await printStream(store, command, { ...options, mode });
+        : printStream(store, command, { ...options, mode }));
       // Without a signal, nothing would end the stream, so it was refused.
       return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
     }
@@ -135,10 +129,6 @@ function failureOf(name: Question["name"]): FailureOf {
     case "compact":
     case "token":
       return "cluster";
-    case "lease":
-    case "lock":
-    case "election":
-      return "session";
     default:
       return "key";
   }
@@ -175,10 +165,6 @@ function unknownOutcomeOf(question: Question): string {
         command.ifInterrupted ?? `${what} may have happened: check with ${family.checkWith}`;
       return command.isWrite ? `; ${advice}` : "";
     }
-    case "lease":
-    case "lock":
-    case "election":
-      return unknownSessionOutcome(question);
     default:
       return "";
   }

@@ -48,7 +48,6 @@ import {
 } from "../../server/store/format/terminal-text.ts";
 import { renderTime } from "../../server/store/format/time-text.ts";
 import { nothing, reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
-import { askSession } from "./session-reply.ts";
 import { askToken } from "./token-reply.ts";
 import type { Table } from "../../server/store/format/reply-forms.ts";
 
@@ -136,10 +135,6 @@ export async function ask(
     case "declared":
       assert(question.command.run !== undefined, "a command has `run` or `follow`");
       return question.command.run(store, question.values, signal);
-    case "lease":
-    case "lock":
-    case "election":
-      return askSession(store, question, until);
     default:
       return unreachable(question);
   }

@@ -3,14 +3,13 @@
 import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { StreamQuestion } from "../parse/declared-words.ts";
-import { leaderEventJson, eventJson } from "../../server/store/format/event-json.ts";
+import { eventJson } from "../../server/store/format/event-json.ts";
 import type { WatchEvent, WatchOptions } from "../../server/store/watching.ts";
 import { renderEvent, renderFailure } from "../render/answers.ts";
 import { renderProblem } from "../parse/words.ts";
 import type { ExecuteOptions } from "./options.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
-import { leaderLine } from "./session-reply.ts";
 
 const needsTerminal = (inShell: string): string =>
   renderProblem({
@@ -39,25 +38,6 @@ export async function printChanges(
     }
     if (lines.length > 0) await print(lines.join("\n"));
     count += lines.length;
-  }
-  return changes(count);
-}
-
-/** `election watch`: prints one line for each new leader. */
-export async function printLeaders(
-  store: CommandStore,
-  election: string,
-  { signal, print, mode }: ExecuteOptions & { readonly mode: Mode },
-): Promise<string> {
-  if (signal === undefined || print === undefined) return needsTerminal("kv election watch");
-  const answer = await store.sessions.watchLeaders(election, { signal });
-  if (!answer.ok) return renderFailure(answer);
-  let count = 0;
-  for await (const event of answer.events) {
-    if (event.type === "over") return renderFailure(event.failure);
-    if (event.type === "progress") continue;
-    await print(mode === "json" ? jsonLine(leaderEventJson(event)) : leaderLine(event));
-    count++;
   }
   return changes(count);
 }

@@ -9,9 +9,8 @@ import type {
   RowSelection,
   WriteOptions,
 } from "../../server/store/options.ts";
-import { parseDuration, parsePause } from "../../server/store/format/duration.ts";
+import { parseDuration } from "../../server/store/format/duration.ts";
 import type { Wait } from "../../server/store/long-poll.ts";
-import type { Entering } from "../../server/store/sessions.ts";
 import { requestKeyBytesMax, waitMsMax } from "../../server/state/commands/command.ts";
 import { keyBytesMax } from "../../server/state/commands/row.ts";
 import { parseInteger, revisionOfText } from "../../server/state/commands/integer.ts";
@@ -81,12 +80,6 @@ export class FlagReader {
 
   ttl(): { readonly ttlMs?: number } {
     return this.#value("ttl", "ttlMs", parseDuration, "a time, such as 500ms or 30s");
-  }
-
-  /** Options for entering the queue of a lock or an election. */
-  entering(): Partial<Pick<Entering, "lease" | "ttlMs" | "waitMs">> {
-    const form = "0 or a time of at most 3650d, such as 30s or 2h";
-    return { ...this.#lease(), ...this.ttl(), ...this.#value("wait", "waitMs", waitOf, form) };
   }
 
   #lease(): { readonly lease?: number } {
@@ -216,9 +209,6 @@ export class FlagReader {
 }
 
 const limitMax = 10_000;
-
-/** In other programs, a wait of -1 has no end. So it must not count as 0. */
-const waitOf = (text: string): number | null => (text.startsWith("-") ? null : parsePause(text));
 
 function changeWaitOf(text: string): number | null {
   const waitMs = parseDuration(text);

@@ -30,7 +30,6 @@ import { modes } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import type { ReplCommand, TracedWrite } from "./question.ts";
 import { parseDeclared } from "./declared-words.ts";
-import { parseSession } from "./session-words.ts";
 import { slipProblem, slipWarning } from "./slips.ts";
 import { parseToken } from "./token-words.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
@@ -132,10 +131,6 @@ function parseCommand(words: WordArguments): Parsed {
     }
     case "trace":
       return parseTrace(words);
-    case "lease":
-    case "lock":
-    case "election":
-      return parseSession(words);
     case "token":
       return parseToken(words);
     case "help":

@@ -15,7 +15,6 @@ import type { TransactionCommand } from "../../server/state/commands/transaction
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import type { DeclaredQuestion, StreamQuestion } from "./declared-words.ts";
-import type { LeadersQuestion, SessionQuestion } from "./session-words.ts";
 import type { TokenQuestion } from "./token-words.ts";
 import type { CommandName } from "./usage.ts";
 
@@ -58,8 +57,7 @@ export type Question =
   | { readonly name: "compact"; readonly revision: number | undefined }
   | { readonly name: "trace"; readonly of: TracedWrite }
   | TokenQuestion
-  | DeclaredQuestion
-  | SessionQuestion;
+  | DeclaredQuestion;
 
 /** The write of which the trace is shown: a new one, or one that happened before. */
 export type TracedWrite =
@@ -75,7 +73,6 @@ export type TracedWrite =
 export type ReplCommand =
   | Question
   | { readonly name: "watch"; readonly options: WatchOptions }
-  | LeadersQuestion
   | StreamQuestion
   | { readonly name: "help"; readonly command: CommandName | null }
   /** Null shows the current mode. */

@@ -144,21 +144,9 @@ const usages = {
     meaning: "Run a transaction; the JSON may continue over several lines",
     example: 'txn {"then": [{"op": "incr", "key": "visits"}]}',
   },
-  lease: {
-    usage: "lease ACTION …",
-    meaning: "Manage leases: keys that expire together",
-    example: "lease grant 30s",
-  },
-  lock: {
-    usage: "lock ACTION …",
-    meaning: "Acquire, show or release a lock",
-    example: "lock acquire deploy --wait 10s",
-  },
-  election: {
-    usage: "election ACTION …",
-    meaning: "Elect a leader among your programs",
-    example: "election campaign primary 10.0.0.7:9000",
-  },
+  lease: declaredUsage("lease"),
+  lock: declaredUsage("lock"),
+  election: declaredUsage("election"),
   job: declaredUsage("job"),
   series: declaredUsage("series"),
   status: {
@@ -217,29 +205,8 @@ export const usageOf = (command: CommandName): Usage => usages[command];
 
 export const exampleOf = (command: CommandName): string => usages[command].example;
 
-/** Commands about leases and what is built on them. */
-export type SessionName = "lease" | "lock" | "election";
-
 /** The first action is the one that takes the flags of the command. */
 const actions = {
-  lease: {
-    grant: { words: "TTL", meaning: "Create a lease; put KEY VALUE --lease ID attaches a key" },
-    keepalive: { words: "ID", meaning: "Renew a lease for its whole time" },
-    show: { words: "ID", meaning: "Show the time that remains" },
-    revoke: { words: "ID", meaning: "End a lease and delete its keys" },
-  },
-  lock: {
-    acquire: { words: "NAME", meaning: "Acquire a lock; it is held until released or expired" },
-    show: { words: "NAME", meaning: "Show the holder and the number of waiting clients" },
-    release: { words: "NAME TOKEN", meaning: "Release a lock" },
-  },
-  election: {
-    campaign: { words: "NAME VALUE", meaning: "Become the leader and publish a value" },
-    show: { words: "NAME", meaning: "Show the leader" },
-    watch: { words: "NAME", meaning: "Show the leader and every later one, until Ctrl-C" },
-    proclaim: { words: "NAME TOKEN VALUE", meaning: "Publish another value as the leader" },
-    resign: { words: "NAME TOKEN", meaning: "Stop being the leader" },
-  },
   token: {
     create: { words: "NAME", meaning: "Make a token, which is shown only once" },
     list: { words: "", meaning: "List the tokens" },
@@ -261,9 +228,6 @@ const actions = {
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Action>>>>;
 
 export type MemberAction = keyof (typeof actions)["member"];
-
-export const isSessionName = (name: string): name is SessionName =>
-  name === "lease" || name === "lock" || name === "election";
 
 /** The actions of a command, by name; an empty object if the command has none. */
 export const actionsOf = (command: string): Readonly<Record<string, Action>> =>
@@ -302,15 +266,6 @@ const once: Flags = {
     value: "KEY",
     meaning: "Execute the write once, even if it is repeated with this key",
   },
-};
-const entering: Flags = {
-  ttl: {
-    value: "TIME",
-    meaning: "The lock expires if it is not renewed for this time (default: 30s)",
-  },
-  wait: { value: "TIME", meaning: "Maximum time to wait for the lock (default: 0)" },
-  lease: { value: "ID", meaning: "Use this lease instead of a new one" },
-  ...once,
 };
 
 /** The flags of each command; a command that is not listed has none. */
@@ -365,15 +320,5 @@ export const commandFlags: Readonly<Record<string, Flags>> = {
     monitor: { value: null, meaning: "Allow metrics and the list of members" },
     admin: { value: null, meaning: "Allow everything" },
     ttl: { value: "TIME", meaning: "Expire after this time, such as 90d (default: ten years)" },
-  },
-  lease: once,
-  lock: entering,
-  election: {
-    ...entering,
-    ttl: {
-      value: "TIME",
-      meaning: "The leadership expires if it is not renewed for this time (default: 30s)",
-    },
-    wait: { value: "TIME", meaning: "Maximum time to wait for the leadership (default: 0)" },
   },
 };

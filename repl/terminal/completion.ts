@@ -6,7 +6,8 @@ import {
   commandNames,
   type CommandName,
   actionsOf,
-  isSessionName,
+  familyNamed,
+  flagOwner,
 } from "../parse/usage.ts";
 import { modes } from "../../server/store/format/mode.ts";
 import { renderKey, renderKeyStart } from "../../server/store/format/terminal-text.ts";
@@ -100,8 +101,10 @@ const takesRevision = (command: string, flag: string): boolean =>
   command === "get" && flag === "--after";
 
 /** Only the first action of leases, locks and elections takes flags. */
-const takesNoFlags = (command: string, action: string): boolean =>
-  isSessionName(command) && action !== Object.keys(actionsOf(command))[0];
+function takesNoFlags(command: string, action: string): boolean {
+  const owner = familyNamed(command)?.subject === "session" ? flagOwner(command) : null;
+  return owner !== null && owner !== `${command} ${action}`;
+}
 
 /** Completes to the shortest command: `get` stays `get`, although `getdel` also begins with it. */
 function commandsFrom(start: string): readonly string[] {

@@ -10,8 +10,6 @@ import { type Result, badRequest, invalidValue, shownName } from "../store/failu
 import { textIfUtf8 } from "../store/format/json-row.ts";
 import { durationForm, parseDuration } from "../store/format/duration.ts";
 import { defaultLimits } from "../limits.ts";
-import { queryOf } from "../store/format/key-path.ts";
-import type { ListedPart } from "../store/sessions.ts";
 import { revisionOfText } from "../state/commands/integer.ts";
 import { keyBytesMax } from "../state/commands/row.ts";
 import { compareKeys } from "../state/commands/key-range.ts";
@@ -149,24 +147,6 @@ export function afterOf(parameters: Parameters): Result<{ readonly after: string
 /** The `cursor` of an answer if the list continues after `last`. */
 export const cursorIf = (last: string | null): { readonly cursor?: string } =>
   last === null ? {} : { cursor: cursorAfter(last) };
-
-/** Which part of a list of locks, elections or leases `target` asks for. `names` are its parameters. */
-export function partOf(target: string, names: readonly string[]): Result<ListedPart> {
-  const parsed = parseQuery(queryOf(target), names);
-  if (!parsed.ok) return parsed;
-  const { parameters } = parsed;
-  const { listRowsMax: max, listRowsDefault: otherwise } = defaultLimits;
-  const limit = parseCount(parameters, "limit", { max, otherwise });
-  if (!limit.ok) return limit;
-  const cursor = afterOf(parameters);
-  if (!cursor.ok) return cursor;
-  return {
-    ok: true,
-    prefix: parameters.get("prefix") ?? "",
-    after: cursor.after,
-    limit: limit.count,
-  };
-}
 
 // ------------------------------------------------------------------ how long a key lives
 

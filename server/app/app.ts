@@ -8,8 +8,6 @@
  *     /v1/txn                        transaction.ts
  *     /v1/batch, /v1/batch/read      ../batch/       many plain writes or reads in one request
  *     /v1/watch                      watch.ts
- *     /v1/leases                     lease.ts
- *     /v1/locks, /v1/elections       queue.ts
  *     /v1/objects/KIND/ID/METHOD     objects.ts      calls a method of a replicated object
  *     /v1/members, /v1/transfer, /v1/compact         cluster.ts
  *     /v1/tokens                     tokens.ts
@@ -67,10 +65,8 @@ import {
   keyPathPrefix,
   pathOf,
   queryOf,
-  queuePaths,
   targetOf,
 } from "../store/format/key-path.ts";
-import { answerLease, answerLeases } from "../features/leases/lease.ts";
 import { defaultLimits } from "../limits.ts";
 import { metricsContentType } from "../api/metrics/metrics.ts";
 import { openApi } from "./openapi.ts";
@@ -85,7 +81,6 @@ import {
   type DenoPath,
 } from "../features/deno/routes.ts";
 import { idempotencyOf } from "../api/headers.ts";
-import { answerQueue, answerQueues } from "../features/leases/queue.ts";
 import { answerRange } from "../features/keys/range.ts";
 import { answerWatch } from "../features/keys/watch.ts";
 import {
@@ -273,15 +268,6 @@ function withBody(
   };
 }
 
-function withQueue(kind: "lock" | "election"): Handler {
-  return async (request, { target, body, requester = unknownRequester }, { store }) => {
-    const bytes = body ?? new Uint8Array(await request.arrayBuffer());
-    const call = { head: request, target, body: bytes, disconnected: requester.disconnectSignal() };
-    const answer = await answerQueue(call, kind, store);
-    return answer instanceof Response ? answer : responseOf(answer);
-  };
-}
-
 const { signal: never } = new AbortController();
 /** The client of a request that did not arrive over a connection. It never disconnects. */
 const unknownRequester: Requester = { disconnectSignal: () => never };
@@ -291,8 +277,7 @@ export function bodyBytesMax(target: string): number {
   const resource = routes.resourceOf(target);
   if (isDeclared(resource)) return resource.bodyBytesMax;
   const path = pathOf(target);
-  const hasValueInJson = path.startsWith(queuePaths.election);
-  if (path === transactionPath || hasValueInJson) return defaultLimits.transactionBytesMax;
+  if (path === transactionPath) return defaultLimits.transactionBytesMax;
   return isBatch(path) ? defaultLimits.batchBytesMax : defaultLimits.valueBytesMax;
 }
 
@@ -499,18 +484,6 @@ export function createApp(options: HttpOptions): HttpApp {
   route(transactionPath, withBody(answerTransaction));
   route(batchPath, withBody(answerBatch));
   route(batchReadPath, withBody(answerBatch));
-  route("/v1/leases", withBody(answerLeases));
-  route("/v1/leases/*", withBody(answerLease));
-  route(
-    "/v1/locks",
-    withBody((call, _store, { lists }) => answerQueues(call, "lock", lists)),
-  );
-  route(
-    "/v1/elections",
-    withBody((call, _store, { lists }) => answerQueues(call, "election", lists)),
-  );
-  route("/v1/locks/*", withQueue("lock"));
-  route("/v1/elections/*", withQueue("election"));
   route("/v1/objects/*", async (request, { target, body }, { objects }) => {
     const bytes = body ?? new Uint8Array(await request.arrayBuffer());
     return responseOf(await answerObject({ head: request, target, body: bytes }, objects));

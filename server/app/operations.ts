@@ -2,6 +2,11 @@
 
 import { sortedDeclarations } from "../api/operations/command.ts";
 import { jobDeclarations } from "../features/jobs/operations.ts";
+import { leaseDeclarations } from "../features/leases/operations.ts";
 import { seriesDeclarations } from "../features/series/commands.ts";
 
-export const declared = sortedDeclarations([...jobDeclarations, ...seriesDeclarations]);
+export const declared = sortedDeclarations([
+  ...leaseDeclarations,
+  ...jobDeclarations,
+  ...seriesDeclarations,
+]);

@@ -34,7 +34,8 @@ export interface NodeAnswer {
   readonly bytes: Uint8Array;
 }
 
-export interface CommandStore extends Omit<Store, "series"> {
+export interface CommandStore extends Omit<Store, "series" | "sessions"> {
+  readonly sessions: Pick<Store["sessions"], "watchLeaders">;
   send(request: SentRequest, options: SendOptions): Promise<Result<NodeAnswer>>;
   /** Waits as long as `asked` says. Resolves to null if no job is due by then. */
   takeJob(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>>;

@@ -3,8 +3,26 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { systemClock } from "../../node/process/system.ts";
-import type { Client } from "../../client/client.ts";
-import { RemoteSessions } from "../../cmd/remote/remote-sessions.ts";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+import { sendOperation, sentRequestOf } from "../../server/api/operations/sending.ts";
+import { sendEntering } from "../../server/features/leases/entering.ts";
+import {
+  grantLease,
+  keepLease,
+  revokeLease,
+  showLease,
+} from "../../server/features/leases/operations.ts";
+import {
+  proclaimValue,
+  releaseLock,
+  resignElection,
+  showLeader,
+  showLock,
+} from "../../server/features/leases/queue-operations.ts";
+import { valueOfJson } from "../../server/store/format/json-row.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import type { LeaderEvent } from "../../server/store/sessions.ts";
 import { MapStore } from "../server/map-store.ts";
@@ -15,34 +33,36 @@ async function scene() {
   const store = new MapStore();
   store.beginWatches(systemClock);
   const listener = await listen(listenOptions(store));
-  const { sessions } = new RemoteStore([`http://127.0.0.1:${listener.port}`]);
+  const remote = new RemoteStore([`http://127.0.0.1:${listener.port}`]);
   // No timer of the server keeps a process alive, and the last connection may be one that just ends.
   const alive = setInterval(() => {}, 1_000);
   const close = async (): Promise<void> => {
     await listener.close(0);
     clearInterval(alive);
   };
-  return { store, sessions, close };
+  return { store, remote, close };
 }
 
-const at = (name: string) => ({ kind: "lock", name }) as const;
-const asked = { value: new Uint8Array(), lease: null, ttlMs: 60_000, waitMs: 0 };
+const at = (name: string) => ({ kind: "lock", name, ttl: 60_000 }) as const;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 test("a lease is granted, shown, kept alive and revoked with its keys", async () => {
-  const { store, sessions, close } = await scene();
-  const granted = await sessions.grantLease(60_000);
+  const { store, remote, close } = await scene();
+  const granted = await sendOperation(remote, grantLease, { ttl: 60_000 });
   assert.ok(granted.ok);
-  const id = granted.revision;
+  const { id } = granted.answer;
   assert.ok((await store.put("a", bytes("1"), { lease: id })).ok);
-  const shown = await sessions.lease(id);
+  const shown = await sendOperation(remote, showLease, { id });
   assert.ok(shown.ok);
-  assert.equal([shown.ttlMs, shown.remainingMs], [60_000, 60_000]);
-  const kept = await sessions.keepLeaseAlive(id);
-  assert.ok(kept.ok && kept.ttlMs === 60_000);
-  const revoked = await sessions.revokeLease(id);
-  assert.ok(revoked.ok && revoked.deleted === 1);
-  for (const gone of [await sessions.lease(id), await sessions.keepLeaseAlive(id)]) {
+  assert.equal([shown.answer.ttlMs, shown.answer.remainingMs], [60_000, 60_000]);
+  const kept = await sendOperation(remote, keepLease, { id });
+  assert.ok(kept.ok && kept.answer.ttlMs === 60_000);
+  const revoked = await sendOperation(remote, revokeLease, { id });
+  assert.ok(revoked.ok && revoked.answer.deleted === 1);
+  for (const gone of [
+    await sendOperation(remote, showLease, { id }),
+    await sendOperation(remote, keepLease, { id }),
+  ]) {
     assert.ok(!gone.ok);
     assert.equal([gone.code, gone.field], ["not_found", "lease"]);
   }
@@ -50,39 +70,46 @@ test("a lease is granted, shown, kept alive and revoked with its keys", async ()
 });
 
 test("a lock is entered under its name, whatever that is, and left by its token alone", async () => {
-  const { sessions, close } = await scene();
+  const { remote, close } = await scene();
   for (const name of ["a/../b", "..", "ä b?#"]) {
-    const entered = await sessions.enter(at(name), asked);
+    const entered = await sendEntering(remote, at(name));
     assert.ok(entered.ok, name);
-    const { token, lease } = entered;
-    const held = await sessions.lockHolder(name);
-    assert.ok(held.ok && held.revision >= token);
-    assert.equal([held.holder, held.waiting], [{ token, lease }, 0]);
-    const second = await sessions.enter(at(name), asked);
+    const { token, lease } = entered.answer;
+    const held = await sendOperation(remote, showLock, { name });
+    const raw = await remote.send(sentRequestOf(showLock, { name }), {});
+    assert.ok(held.ok && raw.ok && Number(raw.headers.get("x-kv-revision")) >= token);
+    assert.equal([held.answer.holder, held.answer.waiting], [{ token, lease }, 0]);
+    const second = await sendEntering(remote, at(name));
     assert.ok(!second.ok && second.code === "conflict" && second.outcome === "not_applied");
-    const wrong = await sessions.leave(at(name), token + 1);
+    const wrong = await sendOperation(remote, releaseLock, { name, token: token + 1 });
     assert.ok(!wrong.ok && wrong.code === "conflict" && wrong.field === "token");
-    assert.ok((await sessions.leave(at(name), token)).ok);
-    const free = await sessions.lockHolder(name);
-    assert.ok(free.ok && free.holder === null && free.waiting === 0);
+    assert.ok((await sendOperation(remote, releaseLock, { name, token })).ok);
+    const free = await sendOperation(remote, showLock, { name });
+    assert.ok(free.ok && free.answer.holder === null && free.answer.waiting === 0);
   }
   await close();
 });
 
 test("a wait that is longer than a node waits goes on with the same place", async () => {
   const bodies: unknown[] = [];
+  const keys: string[] = [];
   const answers = [202, 202, 200];
-  const request: Client["request"] = async ({ body }, options) => {
-    bodies.push(JSON.parse(String(body)));
-    assert.match(String(options?.idempotencyKey), bodies.length === 1 ? /^k$/ : /^[0-9a-f]{32}$/);
-    const json = bytes('{"name":"a","token":7,"lease":7}');
-    return { status: answers[bodies.length - 1] ?? 500, headers: new Headers(), bytes: json };
-  };
-  const follow = (): never => assert.unreachable("nothing is watched") as never;
-  const sessions = new RemoteSessions({ request, follow });
-  const patient = { ...asked, waitMs: 1_500_000 };
-  const entered = await sessions.enter(at("a"), patient, { idempotencyKey: "k" });
-  assert.equal(entered, { ok: true, token: 7, lease: 7 });
+  const node = createServer((request, response) => {
+    void json(request).then((body) => {
+      bodies.push(body);
+      keys.push(String(request.headers["idempotency-key"]));
+      response.statusCode = answers[bodies.length - 1] ?? 500;
+      return response.end('{"name":"a","token":7,"lease":7}');
+    });
+  });
+  await once(node.listen(0, "127.0.0.1"), "listening");
+  const remote = new RemoteStore([`http://127.0.0.1:${(node.address() as AddressInfo).port}`]);
+  const entered = await sendEntering(remote, { ...at("a"), wait: 1_500_000, idempotencyKey: "k" });
+  remote.close();
+  node.close();
+  assert.equal(entered, { ok: true, status: 200, answer: { name: "a", token: 7, lease: 7 } });
+  for (const [turn, key] of keys.entries())
+    assert.match(key, turn === 0 ? /^k$/ : /^[0-9a-f]{32}$/);
   assert.equal(bodies, [
     { ttl: "60000ms", wait: "600000ms", keepPlace: true },
     { lease: 7, wait: "600000ms", keepPlace: true },
@@ -91,18 +118,18 @@ test("a wait that is longer than a node waits goes on with the same place", asyn
 });
 
 test("the same idempotency key has the same place", async () => {
-  const { sessions, close } = await scene();
-  const once = { idempotencyKey: "k" };
-  const first = await sessions.enter(at("a"), asked, once);
+  const { remote, close } = await scene();
+  const asked = { ...at("a"), idempotencyKey: "k" };
+  const first = await sendEntering(remote, asked);
   assert.ok(first.ok);
-  assert.equal(await sessions.enter(at("a"), asked, once), first);
+  assert.equal(await sendEntering(remote, asked), first);
   await close();
 });
 
 test("an election is won, told of, given another value, watched and resigned", async () => {
-  const { sessions, close } = await scene();
+  const { remote, close } = await scene();
   const given = new AbortController();
-  const watch = await sessions.watchLeaders("e", { signal: given.signal });
+  const watch = await remote.sessions.watchLeaders("e", { signal: given.signal });
   assert.ok(watch.ok);
   const events = (watch.events as AsyncGenerator<LeaderEvent>)[Symbol.asyncIterator]();
   const next = async (): Promise<string | null> => {
@@ -115,18 +142,22 @@ test("an election is won, told of, given another value, watched and resigned", a
   assert.is(await next(), null);
   const election = { kind: "election", name: "e" } as const;
   const value = Uint8Array.of(0xff, 0);
-  const won = await sessions.enter(election, { ...asked, value });
+  const won = await sendEntering(remote, { ...election, ttl: 60_000, value });
   assert.ok(won.ok);
-  const told = await sessions.leader("e");
-  assert.ok(told.ok && told.leader !== null);
-  assert.equal([told.leader.token, ...told.leader.value], [won.token, 0xff, 0]);
+  const holder = { name: "e", token: won.answer.token };
+  const told = await sendOperation(remote, showLeader, election);
+  assert.ok(told.ok && told.answer.leader !== null);
+  assert.equal(
+    [told.answer.leader.token, ...valueOfJson(told.answer.leader)],
+    [holder.token, 0xff, 0],
+  );
   assert.is(await next(), "\ufffd\0");
-  assert.ok((await sessions.proclaim("e", { token: won.token, value: bytes("two") })).ok);
+  assert.ok((await sendOperation(remote, proclaimValue, { ...holder, value: bytes("two") })).ok);
   assert.is(await next(), "two");
-  assert.ok((await sessions.leave(election, won.token)).ok);
+  assert.ok((await sendOperation(remote, resignElection, holder)).ok);
   assert.is(await next(), null);
-  const none = await sessions.leader("e");
-  assert.ok(none.ok && none.leader === null);
+  const none = await sendOperation(remote, showLeader, election);
+  assert.ok(none.ok && none.answer.leader === null);
   given.abort();
   assert.is((await events.next()).done, true);
   await close();

@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { systemClock } from "../../node/process/system.ts";
 import { patientStore } from "../../cmd/transfer/patient-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
+import { sendEntering } from "../../server/features/leases/entering.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { executeLine } from "../../repl/execute/execute.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
@@ -356,8 +357,7 @@ test("a lock is asked for at an endpoint that answers, and at no other", async (
   store.beginWatches(systemClock);
   const endpoints = [url(silent.port), url(port)];
   const client = new RemoteStore(endpoints, { timeoutMs: 2_000 });
-  const asked = { value: bytes(""), lease: null, ttlMs: 60_000, waitMs: 0 };
-  assert.ok((await client.sessions.enter({ kind: "lock", name: "a" }, asked)).ok);
+  assert.ok((await sendEntering(client, { kind: "lock", name: "a", ttl: 60_000 })).ok);
   client.close();
   silent.close();
   await listener.close(0);

@@ -35,9 +35,6 @@ const routes: ReadonlySet<string> = new Set([
   "/v1/txn",
   "/v1/batch",
   "/v1/batch/read",
-  "/v1/leases",
-  "/v1/locks",
-  "/v1/elections",
   "/v1/status",
   "/v1/nodes",
   "/v1/members",
@@ -67,12 +64,9 @@ const prefixes = [
   ["/deno/", "/deno/{id}"],
   ["/v1/members/", "/v1/members/{id}"],
   ["/v1/trace/", "/v1/trace/{revision}"],
-  ["/v1/leases/", "/v1/leases/{id}"],
   ["/v1/followers/", "/v1/followers/{standby}/{action}"],
   ["/v1/standby/", "/v1/standby/{action}"],
   ["/v1/tokens/", "/v1/tokens/{id}"],
-  ["/v1/locks/", "/v1/locks/{name}"],
-  ["/v1/elections/", "/v1/elections/{name}"],
 ] as const;
 
 /** The name of the route of `target` in the metrics. */

@@ -36,7 +36,7 @@ export async function runOperation(
 
 const isResult = (result: unknown): result is Result<object> => "ok" in (result as object);
 
-/** The first problem of a request is its answer. The order is: path, headers, query, body. */
+/** The first problem of a request is its answer. The order is: path, headers, the JSON of the body, query, body. */
 function inputOf(
   operation: HttpOperation,
   admitted: Admitted,
@@ -52,6 +52,8 @@ function inputOf(
   const checked = methodOf(operation) === "GET" ? asRead(admitted) : asWrite(operation, admitted);
   if (!checked.ok) return checked;
   const { call } = checked;
+  const json = jsonOf(body, call);
+  if (!json.ok) return json;
   const values = path.values;
   for (const [name, field] of Object.entries(query)) {
     const read =
@@ -62,7 +64,7 @@ function inputOf(
     values[name] = read.value;
   }
   if (body === undefined) return { ok: true, values, call };
-  const read = bodyValues(body, call);
+  const read = bodyValues(body, json.value);
   return read.ok ? { ok: true, values: { ...values, ...read.values }, call } : read;
 }
 
@@ -125,12 +127,14 @@ function asWrite(operation: HttpOperation, call: Admitted): Checked {
   return { ok: true, call: { ...call, body, once: repeated.idempotency } };
 }
 
-function bodyValues({ fields, isOptional }: JsonBody<FieldSet>, call: CheckedCall): Read {
-  const isLeftOut = isOptional === true && call.body.byteLength === 0;
-  const json = isLeftOut ? ({ ok: true, value: {} } as const) : jsonOfBody(call.head, call.body);
-  if (!json.ok) return json;
+function jsonOf(declared: JsonBody<FieldSet> | undefined, { head, body }: CheckedCall) {
+  const isLeftOut = declared === undefined || (declared.isOptional === true && body.length === 0);
+  return isLeftOut ? ({ ok: true, value: {} } as const) : jsonOfBody(head, body);
+}
+
+function bodyValues({ fields }: JsonBody<FieldSet>, json: unknown): Read {
   const read = reading((): Read => {
-    const given = new Fields(json.value, "");
+    const given = new Fields(json, "");
     const values: Values = {};
     for (const [name, field] of Object.entries(fields)) {
       const { inBody } = traitsOf(field);

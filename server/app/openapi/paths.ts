@@ -4,7 +4,6 @@
  *     openapi.ts     the paths, and the document
  *     batches.ts     the paths of batches
  *     cluster.ts     the paths of the cluster: status, members, traces, backups
- *     leases.ts      the paths of leases, locks and elections
  *     tokens.ts      the paths of access tokens
  *     objects.ts     the path of replicated objects
  *     deno.ts        databases of Deno KV
@@ -43,7 +42,6 @@ import { batchPaths } from "./batches.ts";
 import { clusterPaths } from "./cluster.ts";
 import { denoPaths } from "./deno.ts";
 import { objectPaths } from "./objects.ts";
-import { leasePaths } from "./leases.ts";
 import { standbyPaths } from "./standby.ts";
 import { tokenPaths } from "./tokens.ts";
 import { nodePaths } from "./nodes.ts";
@@ -390,7 +388,6 @@ export const paths: Paths = {
   },
   ...batchPaths,
   "/v1/watch": { get: watching },
-  ...leasePaths,
   ...denoPaths,
   ...objectPaths,
   ...clusterPaths,

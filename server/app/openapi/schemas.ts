@@ -121,9 +121,6 @@ const member = {
   http: textSchema,
 };
 
-/** Fields with which a client joins the queue of a lock or an election. */
-const entering = { ttl, wait: ttl, lease: positive, keepPlace: flag };
-
 const optionalRow = ["value", "valueBase64", "contentType", "createRevision", "ttlMs", "lease"];
 const nullableText = { type: ["string", "null"] };
 const side = list(ref("Operation"), { maxItems: operationsMax });
@@ -144,11 +141,6 @@ const waitingFor = {
 };
 
 const role = { enum: ["leader", "follower", "candidate", "learner"] } as const;
-
-const waiting = {
-  ...indexSchema,
-  description: "Number of clients that wait behind the first one.",
-};
 
 /** What a node tells about itself. */
 const figures = {
@@ -222,83 +214,6 @@ export const schemas = {
     },
     revision: indexSchema,
   }),
-  NewLease: object({ ttl }),
-  Lease: object({ id: indexSchema, ttlMs: indexSchema }),
-  LeaseLeft: object({ id: indexSchema, ttlMs: indexSchema, remainingMs: indexSchema }),
-  Acquire: object(entering, { optional: ["ttl", "wait", "lease", "keepPlace"] }),
-  Campaign: object(
-    { ...entering, ...valueFields },
-    { optional: ["ttl", "wait", "lease", "keepPlace", "value", "valueBase64"] },
-  ),
-  NewValue: object(valueFields, { optional: ["value", "valueBase64"] }),
-  Held: object({
-    name: textSchema,
-    token: {
-      ...indexSchema,
-      description: "Identifies this holder. Greater than the tokens of all earlier holders.",
-    },
-    lease: indexSchema,
-  }),
-  Locks: object(
-    {
-      locks: list(object({ name: textSchema, token: indexSchema, lease: indexSchema, waiting })),
-      cursor: textSchema,
-      revision: indexSchema,
-    },
-    { optional: ["cursor"] },
-  ),
-  Elections: object(
-    {
-      elections: list(
-        object(
-          { name: textSchema, ...valueFields, token: indexSchema, lease: indexSchema, waiting },
-          { optional: ["value", "valueBase64"] },
-        ),
-      ),
-      cursor: textSchema,
-      revision: indexSchema,
-    },
-    { optional: ["cursor"] },
-  ),
-  Leases: object(
-    {
-      leases: list(
-        object(
-          {
-            id: indexSchema,
-            ttlMs: indexSchema,
-            remainingMs: indexSchema,
-            keys: indexSchema,
-            accessToken: textSchema,
-          },
-          { optional: ["accessToken"] },
-        ),
-      ),
-      cursor: textSchema,
-      revision: indexSchema,
-    },
-    { optional: ["cursor"] },
-  ),
-  Released: object({ released: { const: true }, revision: indexSchema }),
-  Proclaimed: object({ name: textSchema, token: indexSchema, revision: indexSchema }),
-  Lock: object({
-    name: textSchema,
-    holder: { oneOf: [{ type: "null" }, object({ token: indexSchema, lease: indexSchema })] },
-    waiting,
-  }),
-  Leader: object(
-    {
-      leader: {
-        oneOf: [
-          { type: "null" },
-          object({ ...valueFields, token: indexSchema }, { optional: ["value", "valueBase64"] }),
-        ],
-      },
-      type: { enum: ["leader", "progress"], description: "Only in a stream of lines." },
-      revision: indexSchema,
-    },
-    { optional: ["type", "revision", "leader"] },
-  ),
   Members: object({ members: list(ref("Member")), revision: indexSchema }),
   Member: object(
     { ...member, incarnation: nullableText },

@@ -1,9 +1,16 @@
-/** `GET /v1/elections/NAME?watch`: streams the leaders of an election. */
+/** `GET /v1/elections/NAME?watch` and `election watch`: stream the leaders of an election. */
 
 import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
 import type { RequestHead } from "../../api/http/answer.ts";
+import type { StreamLine } from "../../api/operations/command.ts";
 import { leaderEventFields, leaderEventJson } from "../../store/format/event-json.ts";
-import type { LeaderEvent, LeaderEvents, SessionPort } from "../../store/sessions.ts";
+import { renderListedValue } from "../../store/format/terminal-text.ts";
+import type {
+  ElectionLeader,
+  LeaderEvent,
+  LeaderEvents,
+  SessionPort,
+} from "../../store/sessions.ts";
 import type { WatchOver } from "../../store/watching.ts";
 
 export async function watchLeaders(
@@ -28,3 +35,14 @@ const leaderLine = (event: LeaderEvent): string => `${JSON.stringify(leaderEvent
 
 const serverSentEvent = (event: LeaderEvent): string =>
   `id: ${event.revision}\nevent: ${event.type}\ndata: ${JSON.stringify(leaderEventFields(event))}\n\n`;
+
+export const leaderText = (leader: ElectionLeader | null): string =>
+  leader === null ? "no leader" : `${renderListedValue(leader.value)} (token ${leader.token})`;
+
+/** The lines of `election watch`: the revision at which the leader changed, and the new leader. */
+export async function* leaderLines(events: LeaderEvents): AsyncGenerator<[StreamLine | WatchOver]> {
+  for await (const event of events) {
+    const text = event.type === "leader" ? `${event.revision} ${leaderText(event.leader)}` : null;
+    yield [event.type === "over" ? event : { type: "line", text, json: leaderEventJson(event) }];
+  }
+}

@@ -78,7 +78,7 @@ export function eventOfJson(json: unknown): WatchEvent | null {
 
 // ------------------------------------------------------------------ leaders
 
-export const leaderJson = (leader: ElectionLeader | null): object | null =>
+export const leaderJson = (leader: ElectionLeader | null) =>
   leader === null ? null : { ...valueJson(leader.value), token: leader.token };
 
 /** Without the type, because a server-sent event has a field for it. */

@@ -61,6 +61,12 @@ export function rowOfJson(json: JsonRow): Row {
   return json.ttlMs === undefined ? row : { ...row, ttlMs: json.ttlMs };
 }
 
-export function valueOfJson({ value = "", valueBase64 }: Partial<JsonRow>): Uint8Array {
+export function valueOfJson({
+  value = "",
+  valueBase64,
+}: {
+  readonly value?: string | undefined;
+  readonly valueBase64?: string | undefined;
+}): Uint8Array {
   return valueBase64 === undefined ? Buffer.from(value) : Buffer.from(valueBase64, "base64");
 }

@@ -7,7 +7,6 @@
 
 import { Buffer } from "node:buffer";
 import { type Failure, type Result, badRequest } from "../failure.ts";
-import type { QueueKind } from "../sessions.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 
 export const keyPathPrefix = "/v1/kv/";
@@ -150,13 +149,3 @@ export const pathOfObject = (call: {
   readonly method: string;
 }): string =>
   objectPathPrefix + [call.kind, call.id, call.method].map((part) => pathOfName(part)).join("/");
-
-/** Followed by the name of a lock or an election. */
-export const queuePaths: Readonly<Record<QueueKind, string>> = {
-  lock: "/v1/locks/",
-  election: "/v1/elections/",
-};
-
-/** The path that names a lock or an election. */
-export const pathOfQueue = (kind: QueueKind, name: string): string =>
-  queuePaths[kind] + pathOfName(name);

@@ -2,7 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { answerQueue } from "../../../../server/features/leases/queue.ts";
+import { answerAdmitted } from "../../../../server/api/operations/dispatcher.ts";
+import type { Admitted } from "../../../../server/api/operations/operation.ts";
+import { routes } from "../../../../server/app/app.ts";
 import type { QueueKind } from "../../../../server/store/sessions.ts";
 import type { HttpAnswer } from "../../../../server/api/http/answer.ts";
 import { asJson, client } from "../../asker.ts";
@@ -30,14 +32,20 @@ class Scene {
     const head = { method: "POST", headers };
     const path = kind === "lock" ? "locks" : "elections";
     const bytes = new TextEncoder().encode(JSON.stringify(body));
-    const call = { head, target: `/v1/${path}/${name}`, body: bytes, disconnected: given.signal };
+    const call = { head, target: `/v1/${path}/${name}`, body: bytes };
     const asked: Asked = { answer: null, close: () => given.abort() };
     const enter = async (): Promise<void> => {
-      const { status, body: text } = (await answerQueue(call, kind, this.store)) as HttpAnswer;
+      const { status, body: text } = await this.#answer(call, given.signal);
       asked.answer = { status, json: JSON.parse(String(text)) as Record<string, unknown> };
     };
     void enter();
     return asked;
+  }
+
+  #answer(call: Pick<Admitted, "head" | "target" | "body">, gone: AbortSignal) {
+    const requester = { disconnectSignal: () => gone };
+    const admitted = { ...call, requester, port: { store: this.store } } as unknown as Admitted;
+    return answerAdmitted(routes.resourceOf(call.target), admitted) as Promise<HttpAnswer>;
   }
 
   /** Promises and time go on together; what is due expires. */
@@ -57,9 +65,8 @@ class Scene {
   async ask(method: string, path: string, body?: object) {
     const head = { method, headers: new Headers({ "content-type": "application/json" }) };
     const bytes = body ? new TextEncoder().encode(JSON.stringify(body)) : new Uint8Array();
-    const kind = path.startsWith("/v1/locks/") ? "lock" : "election";
-    const call = { head, target: path, body: bytes, disconnected: new AbortController().signal };
-    const answer = (await answerQueue(call, kind, this.store)) as HttpAnswer;
+    const call = { head, target: path, body: bytes };
+    const answer = await this.#answer(call, new AbortController().signal);
     return { status: answer.status, json: JSON.parse(String(answer.body)) as object };
   }
 }

@@ -1,0 +1,27 @@
+/** What the commands `lease`, `lock` and `election` share. */
+
+import type { Family } from "../../api/operations/command.ts";
+import type { Traits } from "../../api/operations/field.ts";
+
+/** The traits of a required word. */
+export const sessionWord = (label: string): Traits<unknown> => ({
+  label,
+  missingWord: ({ name, usage }) => [`${name.split(" ")[1]} needs a ${label}`, `usage: ${usage}`],
+});
+
+export const sessionFamily = (
+  family: string,
+  texts: Pick<Family, "help" | "example">,
+  inShell: Omit<Family["inShell"], "usage">,
+): Family => ({
+  family,
+  usage: `${family} ACTION …`,
+  ...texts,
+  inShell: { usage: `${family} <action> [...words]`, ...inShell },
+  subject: "session",
+  checkWith: `${family} show`,
+  extraWord: ({ usage }) => [
+    `unexpected word after ${usage}`,
+    "put quotes around a word that contains spaces",
+  ],
+});
