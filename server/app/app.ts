@@ -1,19 +1,11 @@
 /**
  * The HTTP interface of a node. This file says which path is answered by which file:
  *
- *     /v1/kv/KEY                     key.ts          one row: GET, HEAD, PUT, DELETE
- *                                    atomic.ts       POST ?op=…: changes the value in place
- *     /v1/kv/FOLDER/:                folder.ts       the keys below a path
- *     /v1/kv                         range.ts        many rows, by prefix or range
- *     /v1/txn                        transaction.ts
- *     /v1/batch, /v1/batch/read      ../batch/       many plain writes or reads in one request
- *     /v1/watch                      watch.ts
  *     /v1/objects/KIND/ID/METHOD     objects.ts      calls a method of a replicated object
  *     /v1/members, /v1/transfer, /v1/compact         cluster.ts
  *     /v1/tokens                     tokens.ts
  *     /v1/log, /v1/followers, /v1/standby            ../standby/routes.ts
  *     /, /deno/NAME, …/v2            ../deno/        databases of Deno KV, for its clients (`POST`)
- *     /v1/unstorage                  unstorage.ts    the same rows, for the `http` driver of unstorage
  *     /metrics                       ../metrics/
  *     /                              the console (`console/main.ts`), a web page
  *     /v1/status, /v1/nodes, /v1/backup, /livez, /readyz, /version, /openapi.json    here
@@ -33,7 +25,6 @@ import type { HttpOptions } from "../api/operations/http-options.ts";
 import { Routes, type Resource } from "../api/operations/routes.ts";
 import { declared } from "./operations.ts";
 import {
-  batchReadPath,
   isWrite,
   responseOf,
   type HttpAnswer,
@@ -53,21 +44,11 @@ import {
   answerTransfer,
   tracePathPrefix,
 } from "../features/cluster/operations.ts";
-import { answerReads, answerWrites } from "../features/keys/batches.ts";
-import { writeIn, type JsonCall } from "../api/json-request.ts";
-import { answerKey, type KeyRequest } from "../features/keys/key.ts";
+import { type JsonCall } from "../api/json-request.ts";
 import { answerToken, answerTokens } from "../features/tokens/operations.ts";
-import { methodNotAllowed, problemResponse, problemAnswer } from "../api/http/problem.ts";
+import { methodNotAllowed, problemResponse } from "../api/http/problem.ts";
 import { answerWebPage } from "../api/http/web-page.ts";
-import { answerFolder } from "../features/keys/folder.ts";
-import {
-  isFolderPath,
-  keyPathPrefix,
-  pathOf,
-  queryOf,
-  targetOf,
-} from "../store/format/key-path.ts";
-import { defaultLimits } from "../limits.ts";
+import { pathOf, targetOf } from "../store/format/key-path.ts";
 import { metricsContentType } from "../api/metrics/metrics.ts";
 import { openApi } from "./openapi.ts";
 import { answerObject } from "../features/objects/operations.ts";
@@ -81,16 +62,12 @@ import {
   type DenoPath,
 } from "../features/deno/routes.ts";
 import { idempotencyOf } from "../api/headers.ts";
-import { answerRange } from "../features/keys/range.ts";
-import { answerWatch } from "../features/keys/watch.ts";
 import {
   answerFollowers,
   answerLog,
   answerStandby,
   type StandbyCall,
 } from "../features/standby/routes.ts";
-import { answerTransaction } from "../features/keys/transaction.ts";
-import { itemMethods, targetOfBase } from "../features/keys/unstorage.ts";
 import { addCorsHeaders, preflight } from "../api/access/web-guard.ts";
 
 export const routes = new Routes(declared.operations, declared.prefixes);
@@ -112,11 +89,6 @@ type FreeHandler = (request: Request) => Response | Promise<Response>;
 /** The environment of a request, always with its target. */
 type RequestEnv = Required<Pick<HttpEnv, "target">> & Pick<HttpEnv, "body" | "requester">;
 
-const noLeader: Failure = {
-  ok: false,
-  code: "no_leader",
-  detail: "this node knows no leader; a majority of the voters must be running and connected",
-};
 const notLive: Failure = {
   ok: false,
   code: "internal",
@@ -250,15 +222,6 @@ function envOf(c: Context<{ Bindings: HttpEnv }>): RequestEnv {
   return { ...env, target: targetOf(c.req.raw, env?.target) };
 }
 
-async function answerKeyResponse(
-  request: Request,
-  { target, body, requester = unknownRequester }: RequestEnv,
-  store: Store,
-): Promise<Response> {
-  const bytes = body ?? new Uint8Array(await request.arrayBuffer());
-  return responseOf(await answerKey({ head: request, target, body: bytes, requester }, store));
-}
-
 function withBody(
   answer: (call: JsonCall, store: Store, port: ClientPort) => HttpAnswer | Promise<HttpAnswer>,
 ): Handler {
@@ -273,26 +236,7 @@ const { signal: never } = new AbortController();
 const unknownRequester: Requester = { disconnectSignal: () => never };
 
 /** The maximum length of a body. Most bodies are a value, or shorter. In JSON, a value takes up to six times its size. */
-export function bodyBytesMax(target: string): number {
-  const resource = routes.resourceOf(target);
-  if (isDeclared(resource)) return resource.bodyBytesMax;
-  const path = pathOf(target);
-  if (path === transactionPath) return defaultLimits.transactionBytesMax;
-  return isBatch(path) ? defaultLimits.batchBytesMax : defaultLimits.valueBytesMax;
-}
-
-const transactionPath = "/v1/txn";
-const batchPath = "/v1/batch";
-const isBatch = (path: string): boolean => path === batchPath || path === batchReadPath;
-
-function answerBatch(call: JsonCall, store: Store): HttpAnswer | Promise<HttpAnswer> {
-  const { method } = call.head;
-  if (method !== "POST") return methodNotAllowed(method, "POST");
-  const read = writeIn(call);
-  if (!read.ok) return problemAnswer(read, { write: isWrite(method, call.target) });
-  if (pathOf(call.target) === batchReadPath) return answerReads(read.bytes, store);
-  return answerWrites(read.bytes, read.idempotency, store);
-}
+export const bodyBytesMax = (target: string): number => routes.resourceOf(target).bodyBytesMax;
 
 /**
  * Answers the clients of Deno KV. They understand only a status and a text, so failures have another form than elsewhere.
@@ -353,35 +297,6 @@ export type DirectHandler = (
  * all other requests, and for requests of web pages.
  */
 export function createDirect(options: HttpOptions): DirectHandler {
-  const failed = (error: unknown, method: string, target: string): HttpAnswer => {
-    options.onBug?.(error);
-    return problemAnswer(bugFailure, { write: isWrite(method, target) });
-  };
-  const answered = (
-    request: KeyRequest,
-    admission: GateAnswer,
-  ): HttpAnswer | Promise<HttpAnswer> => {
-    const { head, target } = request;
-    const isTrusted = mayNameAnyHost(head, admission);
-    const foreign = rejectionOf(head, target, { options, isTrusted });
-    const rejection = foreign ?? (admission.ok ? otherCluster(head, options) : admission);
-    if (rejection !== null || !admission.ok) {
-      return problemAnswer(rejection ?? noLeader, { write: isWrite(head.method, target) });
-    }
-    const { store } = admission.port;
-    try {
-      const answer =
-        target === transactionPath
-          ? answerTransaction(request, store)
-          : isBatch(target)
-            ? answerBatch(request, store)
-            : answerKey(request, store);
-      if (!(answer instanceof Promise)) return answer;
-      return answer.catch((error) => failed(error, head.method, target));
-    } catch (error) {
-      return failed(error, head.method, target);
-    }
-  };
   const dispatcher = new HttpDispatcher(options);
   return (head, body, requester) => {
     const { target } = head;
@@ -402,14 +317,7 @@ export function createDirect(options: HttpOptions): DirectHandler {
     if (path !== null && path.action !== "watch" && !head.headers.has("origin")) {
       return answerDeno({ head, target, body, requester }, path, options) as Promise<HttpAnswer>;
     }
-    const isOfKey =
-      target.startsWith(keyPathPrefix) && !isFolderPath(pathOf(target)) && !namesCluster(target);
-    const isDirect = isOfKey || isBatch(target) || target === transactionPath;
-    if (!isDirect || head.headers.has("origin")) return null;
-    const request = { head, target, body, requester };
-    const admission = options.gate.admit(head, target, requester);
-    if (!(admission instanceof Promise)) return answered(request, admission);
-    return admission.then((late) => answered(request, late));
+    return null;
   };
 }
 
@@ -442,23 +350,6 @@ export function createApp(options: HttpOptions): HttpApp {
       const about = { options, isTrusted: true, answer: isRead ? answer : refused };
       return unlessForeign(request, envOf(c), about);
     });
-  route("/v1/kv", (request, { target }, { store }) => answerRange(request, target, store));
-  route("/v1/kv/*", (request, env, { store }) =>
-    isFolderPath(pathOf(env.target))
-      ? answerFolder(request, { target: env.target, base: "" }, store)
-      : answerKeyResponse(request, env, store),
-  );
-  route("/v1/unstorage/*", (request, env, { store }) => {
-    const { method } = request;
-    const below = targetOfBase(env.target);
-    if (!below.ok) return problemResponse(below, { write: isWrite(method, env.target) });
-    const { path } = below;
-    if (isFolderPath(pathOf(path.target))) return answerFolder(request, path, store);
-    if (!itemMethods.split(", ").includes(method)) {
-      return responseOf(methodNotAllowed(method, itemMethods));
-    }
-    return answerKeyResponse(request, { ...env, target: path.target }, store);
-  });
   route(
     "/v1/status",
     readOnly(async (_request, _env, { store }) => {
@@ -478,12 +369,6 @@ export function createApp(options: HttpOptions): HttpApp {
       return found.ok ? json(found.answer) : problemResponse(found);
     }),
   );
-  route("/v1/watch", (request, { target }, { store }) =>
-    answerWatch(request, queryOf(target), store),
-  );
-  route(transactionPath, withBody(answerTransaction));
-  route(batchPath, withBody(answerBatch));
-  route(batchReadPath, withBody(answerBatch));
   route("/v1/objects/*", async (request, { target, body }, { objects }) => {
     const bytes = body ?? new Uint8Array(await request.arrayBuffer());
     return responseOf(await answerObject({ head: request, target, body: bytes }, objects));

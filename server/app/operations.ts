@@ -2,10 +2,12 @@
 
 import { sortedDeclarations } from "../api/operations/command.ts";
 import { jobDeclarations } from "../features/jobs/operations.ts";
+import { keyDeclarations } from "../features/keys/operations.ts";
 import { leaseDeclarations } from "../features/leases/operations.ts";
 import { seriesDeclarations } from "../features/series/commands.ts";
 
 export const declared = sortedDeclarations([
+  ...keyDeclarations,
   ...leaseDeclarations,
   ...jobDeclarations,
   ...seriesDeclarations,

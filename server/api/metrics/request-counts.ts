@@ -4,13 +4,7 @@
  */
 
 import type { Routes } from "../operations/routes.ts";
-import {
-  basePathPrefix,
-  isFolderPath,
-  keyPathPrefix,
-  objectPathPrefix,
-  pathOf,
-} from "../../store/format/key-path.ts";
+import { objectPathPrefix, pathOf } from "../../store/format/key-path.ts";
 import { laneOf } from "../http/admission.ts";
 import { bucketBounds, Histogram, type DataRequests } from "../../histogram.ts";
 import { histogramSamples, type Sample } from "./metrics.ts";
@@ -31,10 +25,6 @@ const routes: ReadonlySet<string> = new Set([
   "/v2/snapshot_read",
   "/v2/atomic_write",
   "/v2/watch",
-  "/v1/kv",
-  "/v1/txn",
-  "/v1/batch",
-  "/v1/batch/read",
   "/v1/status",
   "/v1/nodes",
   "/v1/members",
@@ -49,7 +39,6 @@ const routes: ReadonlySet<string> = new Set([
   "/v1/standby",
   "/v1/standby/rate",
   "/v1/standby/promote",
-  "/v1/watch",
   "/livez",
   "/readyz",
   "/version",
@@ -58,8 +47,6 @@ const routes: ReadonlySet<string> = new Set([
 ]);
 
 const prefixes = [
-  [keyPathPrefix, "/v1/kv/{key}"],
-  [basePathPrefix, "/v1/unstorage/{base}/{key}"],
   [objectPathPrefix, "/v1/objects/{kind}/{id}/{method}"],
   ["/deno/", "/deno/{id}"],
   ["/v1/members/", "/v1/members/{id}"],
@@ -72,8 +59,6 @@ const prefixes = [
 /** The name of the route of `target` in the metrics. */
 export function routeOf(target: string): string {
   const path = pathOf(target);
-  if (path.startsWith(keyPathPrefix) && isFolderPath(path)) return "/v1/kv/{folder}/:";
-  if (path.startsWith(basePathPrefix) && isFolderPath(path)) return "/v1/unstorage/{base}/:";
   if (routes.has(path)) return path;
   return prefixes.find(([prefix]) => path.startsWith(prefix))?.[1] ?? "other";
 }

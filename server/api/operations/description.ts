@@ -3,6 +3,7 @@
 import { toJsonSchema, type JsonSchema } from "@valibot/to-json-schema";
 import * as v from "valibot";
 import { failureCodes } from "../../store/failure.ts";
+import { isWrite } from "../http/answer.ts";
 import { natural, countField, requestKeyField } from "./common-fields.ts";
 import {
   component,
@@ -64,6 +65,21 @@ function bodySchema({ component: name, fields }: JsonBody<FieldSet>): Field {
   return component(name, v.object(Object.fromEntries(properties)));
 }
 
+const refOf = (name: string | undefined): string => `#/components/schemas/${name}`;
+
+/** Tells generated clients which option of a variant an object is. Each option is a component. */
+function discriminatorOf(source: { readonly type: string }): object {
+  if (source.type !== "variant") return {};
+  const { key, options } = source as v.VariantSchema<string, Option[], undefined>;
+  const refs = options.map((each) => [
+    each.entries[key]?.literal,
+    refOf(ownTraits(each).component),
+  ]);
+  return { discriminator: { propertyName: key, mapping: Object.fromEntries(refs) as object } };
+}
+
+type Option = v.ObjectSchema<Record<string, v.LiteralSchema<string, undefined>>, undefined>;
+
 /** Collects the named schemas while it describes operations. */
 class Description {
   readonly schemas: Record<string, object> = {};
@@ -83,11 +99,11 @@ class Description {
     const { component: name, jsonSchema } = ownTraits(source);
     const { description, ...own } = converted;
     const closed = source.type === "object" ? { additionalProperties: false } : {};
-    const schema = jsonSchema ?? { ...own, ...closed };
+    const schema = jsonSchema ?? { ...own, ...closed, ...discriminatorOf(source) };
     const about = description === undefined ? {} : { description };
     if (name === undefined) return { ...schema, ...about };
     if (!("$ref" in schema)) this.schemas[name] = schema;
-    return { $ref: `#/components/schemas/${name}`, ...about };
+    return { $ref: refOf(name), ...about };
   }
 
   /** A parameter or a header has its description beside its schema. */
@@ -115,7 +131,7 @@ class Description {
   operation(operation: HttpOperation, isHead: boolean): object {
     const { id, summary, description, body, ownBody, answer } = operation;
     const takesKey =
-      methodOf(operation) !== "GET" &&
+      isWrite(methodOf(operation), templateOf(operation)) &&
       operation.refusesKey === undefined &&
       !operation.ignoresKey &&
       !operation.isLenient;

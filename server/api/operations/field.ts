@@ -54,6 +54,8 @@ export interface Traits<T = never> {
   readonly segment?: string;
   /** In a path: the segment is percent-encoded. */
   readonly isEncoded?: boolean;
+  /** In a path: reads the value from the whole path, in place of the schema. */
+  readonly fromPath?: (path: string) => Result<{ readonly value: unknown }>;
   /** In a path: an invalid value is reported before a method that the path does not support. */
   readonly isCheckedFirst?: boolean;
   /** In the headers: the request must have it. */

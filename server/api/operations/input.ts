@@ -8,7 +8,14 @@ import { isWrite } from "../http/answer.ts";
 import { problemAnswer } from "../http/problem.ts";
 import { jsonOfBody } from "../json-request.ts";
 import { parseQuery } from "../query.ts";
-import { traitsOf, valueOfField, valueOfText, type FieldSet } from "./field.ts";
+import {
+  traitsOf,
+  valueOfField,
+  valueOfText,
+  type Field,
+  type FieldSet,
+  type ValuesOf,
+} from "./field.ts";
 import {
   fieldOfSegment,
   methodOf,
@@ -83,16 +90,39 @@ export function pathValues(operation: HttpOperation, target: string, onlyFirst =
     const name = fieldOfSegment(part) ?? "";
     const field = operation.path?.[name];
     if (field === undefined) continue;
-    const { segment, isEncoded = false, isCheckedFirst = false } = traitsOf(field);
+    const { segment, fromPath, isCheckedFirst = false } = traitsOf(field);
     if (onlyFirst && !isCheckedFirst) continue;
     const raw = segment === "rest" ? segments.slice(at).join("/") : (segments[at] ?? "");
-    const decoded = isEncoded ? decodedPath(raw) : ({ ok: true, text: raw } as const);
-    if (!decoded.ok) return { ...decoded, field: name };
-    const read = valueOfText(field, name, decoded.text);
+    const read = fromPath?.(pathOf(target)) ?? segmentValue(field, name, raw);
     if (!read.ok) return read;
     values[name] = read.value;
   }
   return { ok: true, values };
+}
+
+function segmentValue(field: Field, name: string, raw: string) {
+  if (traitsOf(field).isEncoded !== true) return valueOfText(field, name, raw);
+  const decoded = decodedPath(raw);
+  return decoded.ok ? valueOfText(field, name, decoded.text) : { ...decoded, field: name };
+}
+
+const noValues = { ok: true, values: {} } as const;
+
+/** Returns a reader of queries, for an operation with `handle`. It spends no time on parameters that are not there. */
+export function queryReader<Query extends FieldSet>(fields: Query) {
+  const names = Object.keys(fields);
+  return (query: string): Result<{ readonly values: Partial<ValuesOf<Query>> }> => {
+    if (query === "") return noValues;
+    const given = parseQuery(query, names);
+    if (!given.ok) return given;
+    const values: Values = {};
+    for (const [name, text] of given.parameters) {
+      const read = valueOfText(fields[name] as Field, name, text);
+      if (!read.ok) return read;
+      values[name] = read.value;
+    }
+    return { ok: true, values: values as Partial<ValuesOf<Query>> };
+  };
 }
 
 type Checked = Result<{ readonly call: CheckedCall }>;
@@ -110,7 +140,8 @@ const takesNoBody = badRequest(
 );
 
 function asWrite(operation: HttpOperation, call: Admitted): Checked {
-  const { head, target, body } = call;
+  const { head, target } = call;
+  const body = operation.ignoresBody === true ? noBytes : call.body;
   const { refusesKey, isLenient = false } = operation;
   if (refusesKey !== undefined && head.headers.has("idempotency-key")) {
     return badRequest(refusesKey, "idempotency-key");

@@ -116,6 +116,8 @@ export interface HttpOperation<
   readonly isExclusive?: boolean;
   /** Ignores unknown parameters, unsupported headers and an unexpected body, as released versions do. */
   readonly isLenient?: boolean;
+  /** A body is no error, and is no part of the fingerprint of an idempotency key. */
+  readonly ignoresBody?: boolean;
   /** The answer may be a `Response`. */
   readonly mayStream?: boolean;
   /** `HEAD` is not supported, because the headers say nothing about the data. */

@@ -1,8 +1,6 @@
 /** The JSON of requests and answers, as JSON Schema 2020-12. */
 
 import { traceStepKinds } from "../../store/trace.ts";
-import { conditionsMax, operationsMax, rangeRowsMax } from "../../state/commands/transaction.ts";
-import { contentTypeBytesMax } from "../../state/commands/row.ts";
 
 export const ref = (name: string) => ({ $ref: `#/components/schemas/${name}` });
 export const textSchema = { type: "string" } as const;
@@ -36,83 +34,7 @@ export function object(properties: Readonly<Record<string, object>>, options: Ob
 
 const list = (items: object, more: object = {}) => ({ type: "array", items, ...more });
 
-const integer = {
-  description: "An integer of 64 bits. It is a string if a double cannot represent it exactly.",
-  oneOf: [{ type: "integer" }, { type: "string", pattern: "^-?[0-9]{1,19}$" }],
-} as const;
-
-const base64 = { type: "string", contentEncoding: "base64" } as const;
-
-const keyFields = { key: textSchema, keyBase64: base64 };
-const valueFields = { value: textSchema, valueBase64: base64 };
-const boundFields = {
-  prefix: textSchema,
-  prefixBase64: base64,
-  start: textSchema,
-  startBase64: base64,
-  end: textSchema,
-  endBase64: base64,
-};
-
-function operation(op: string | readonly string[], fields: Readonly<Record<string, object>>) {
-  const names = typeof op === "string" ? { const: op } : { enum: op };
-  return object({ op: names, ...fields }, { optional: Object.keys(fields) });
-}
-
-const limit = { type: "integer", minimum: 1, maximum: rangeRowsMax } as const;
-
 const ttl = { oneOf: [duration, { type: "number" }] };
-
-const operations = [
-  operation("put", {
-    ...keyFields,
-    ...valueFields,
-    contentType: { type: "string", maxLength: contentTypeBytesMax },
-    ttl,
-    lease: positive,
-  }),
-  operation(["get", "delete"], keyFields),
-  operation(["range", "deleteRange"], { ...boundFields, limit }),
-  operation("incr", { ...keyFields, by: integer, min: integer, max: integer, ttl }),
-  operation("touch", { ...keyFields, ttl }),
-  operation(["max", "min"], { ...keyFields, value: integer }),
-  operation("append", { ...keyFields, ...valueFields }),
-];
-
-const condition = object(
-  {
-    ...keyFields,
-    not: flag,
-    revision: indexSchema,
-    createRevision: indexSchema,
-    exists: flag,
-    ...valueFields,
-    lock: {
-      ...textSchema,
-      description: "With `token`: the holder has that token. 0: there is no holder.",
-    },
-    election: {
-      ...textSchema,
-      description: "With `token`: the leader has that token. 0: there is no leader.",
-    },
-    token: indexSchema,
-  },
-  {
-    optional: [
-      "lock",
-      "election",
-      "token",
-      "key",
-      "keyBase64",
-      "not",
-      "revision",
-      "createRevision",
-      "exists",
-      "value",
-      "valueBase64",
-    ],
-  },
-);
 
 const member = {
   id: { type: "integer", minimum: 1 },
@@ -121,9 +43,7 @@ const member = {
   http: textSchema,
 };
 
-const optionalRow = ["value", "valueBase64", "contentType", "createRevision", "ttlMs", "lease"];
 const nullableText = { type: ["string", "null"] };
-const side = list(ref("Operation"), { maxItems: operationsMax });
 
 const prefixes = { type: "array", items: textSchema, description: "The beginnings of keys." };
 const tokenFields = {
@@ -153,67 +73,6 @@ const figures = {
 const ownFigures = ["behind", "ageMs", "repairing", "residentBytes", "requests", "latency"];
 
 export const schemas = {
-  Integer: integer,
-  Row: object(
-    {
-      key: textSchema,
-      ...valueFields,
-      contentType: textSchema,
-      revision: indexSchema,
-      createRevision: indexSchema,
-      ttlMs: { ...indexSchema, description: "The remaining TTL." },
-      lease: { ...indexSchema, description: "The lease with which the key expires." },
-    },
-    { optional: optionalRow },
-  ),
-  Listing: object(
-    {
-      rows: list(ref("Row")),
-      prefixes: list(textSchema),
-      cursor: textSchema,
-      revision: indexSchema,
-    },
-    { optional: ["prefixes", "cursor"] },
-  ),
-  Change: object(
-    {
-      type: { enum: ["put", "delete", "expire", "progress"] },
-      key: textSchema,
-      ...valueFields,
-      revision: indexSchema,
-      contentType: textSchema,
-      prev: ref("Row"),
-      last: { const: true, description: "This is the last change of its revision." },
-    },
-    { optional: ["key", "value", "valueBase64", "contentType", "prev", "last"] },
-  ),
-  Count: object({ count: indexSchema, revision: indexSchema }),
-  Written: object({ key: textSchema, revision: indexSchema }),
-  Deleted: object({ deleted: indexSchema, revision: indexSchema }),
-  Changed: object(
-    {
-      key: textSchema,
-      value: { oneOf: [integer, textSchema] },
-      valueBase64: base64,
-      revision: indexSchema,
-    },
-    { optional: ["value", "valueBase64"] },
-  ),
-  Condition: condition,
-  Operation: { oneOf: operations },
-  Transaction: object(
-    { if: list(ref("Condition"), { maxItems: conditionsMax }), then: side, else: side },
-    { optional: ["if", "then", "else"] },
-  ),
-  TransactionResult: object({
-    succeeded: flag,
-    results: {
-      type: "array",
-      description: "The results of the executed side, in the order of its operations.",
-      items: { type: ["object", "null"] },
-    },
-    revision: indexSchema,
-  }),
   Members: object({ members: list(ref("Member")), revision: indexSchema }),
   Member: object(
     { ...member, incarnation: nullableText },

@@ -2,9 +2,68 @@
 
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import type { WriteOptions } from "../../store/options.ts";
-import type { Store } from "../../store/store.ts";
+import { writeIn } from "../../api/json-request.ts";
+import { operation } from "../../api/operations/command.ts";
+import type { Admitted } from "../../api/operations/operation.ts";
+import { defaultLimits } from "../../limits.ts";
 import { keysIn, operationsIn, rowsBody, writtenBody } from "./batch-body.ts";
+import { binaryBody } from "./fields.ts";
+
+const { batchOperationsMax, batchBytesMax, batchReadBytesMax } = defaultLimits;
+
+const types = { "application/vnd.kv.batch": binaryBody };
+const tooLarge = {
+  413: `There are more than ${batchOperationsMax} items or ${batchBytesMax} bytes.`,
+};
+const lineAndValues =
+  "A line of JSON, and then the bytes of all values, one after the other. Items of the line: ";
+
+export const writeBatch = operation({
+  id: "writeBatch",
+  summary: "Executes many plain puts and deletes together, in one log entry",
+  description:
+    "For client libraries. Each item is on another key. An error concerns the whole batch: nothing was executed, " +
+    "or with the outcome `unknown` everything may have been.",
+  route: "POST /v1/batch",
+  ownBody: {
+    description: `${lineAndValues}\`["put", KEY, BYTES]\` and \`["delete", KEY]\`.`,
+    types,
+    isRequired: true,
+  },
+  ownAnswers: {
+    200: {
+      description:
+        "A line of JSON: `[REVISION]` for each put, `[REVISION, DELETED]` for each delete.",
+      types,
+    },
+  },
+  errors: { ...tooLarge, 507: "A disk is full, and the batch has a put." },
+  isData: true,
+  bodyBytesMax: batchBytesMax,
+  handle: answerWrites,
+});
+
+export const readBatch = operation({
+  id: "readBatch",
+  summary: "Reads many keys",
+  description: "For client libraries.",
+  route: "POST /v1/batch/read",
+  ownBody: { description: "A line of JSON: an array of different keys.", types, isRequired: true },
+  ownAnswers: {
+    200: {
+      description:
+        lineAndValues +
+        "`[REVISION, CREATE_REVISION, BYTES, CONTENT_TYPE?, TTL_MS?]`, where a create revision of 0 stands for " +
+        "the revision; `null` if the key does not exist; `0` if the answer already has " +
+        `${batchReadBytesMax} bytes of values: read this key again.`,
+      types,
+    },
+  },
+  errors: tooLarge,
+  isData: true,
+  bodyBytesMax: batchBytesMax,
+  handle: answerReads,
+});
 
 const batchAnswer = (body: string | Uint8Array): HttpAnswer => ({
   status: 200,
@@ -18,25 +77,24 @@ const batchAnswer = (body: string | Uint8Array): HttpAnswer => ({
 });
 
 /** Executes all writes together, in one log entry. */
-export async function answerWrites(
-  body: Uint8Array,
-  options: WriteOptions,
-  store: Store,
-): Promise<HttpAnswer> {
-  const batch = operationsIn(body);
+async function answerWrites(call: Admitted): Promise<HttpAnswer> {
+  const read = writeIn(call);
+  if (!read.ok) return problemAnswer(read, { write: true });
+  const batch = operationsIn(read.bytes);
   if (!batch.ok) return problemAnswer(batch, { write: true });
   const { operations: then } = batch;
   const transaction = { op: "transaction", conditions: [], then, otherwise: [] } as const;
-  const answer = await store.transact(transaction, options);
+  const answer = await call.port.store.transact(transaction, read.idempotency);
   if (!answer.ok) return problemAnswer(answer, { write: true });
   return batchAnswer(writtenBody(answer.results, answer.revision));
 }
 
 /** Reads all rows, linearizably. */
-export async function answerReads(body: Uint8Array, store: Store): Promise<HttpAnswer> {
-  const batch = keysIn(body);
+async function answerReads(call: Admitted): Promise<HttpAnswer> {
+  const read = writeIn(call);
+  const batch = read.ok ? keysIn(read.bytes) : read;
   if (!batch.ok) return problemAnswer(batch);
-  const answer = await store.getMany(batch.keys);
+  const answer = await call.port.store.getMany(batch.keys);
   if (!answer.ok) return problemAnswer(answer);
   return batchAnswer(rowsBody(answer.rows, batch.keys.length));
 }

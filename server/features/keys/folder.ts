@@ -3,128 +3,111 @@
  * deletes them. Both work in pages, so that a folder of any size needs little memory.
  */
 
-import { responseOf, type RequestHead } from "../../api/http/answer.ts";
-import { deleteInSteps } from "../../store/delete-steps.ts";
-import type { Store, DeleteRangeAnswer, ListAnswer } from "../../store/store.ts";
-import { CutOff, type Failure } from "../../store/failure.ts";
+import * as v from "valibot";
+import { refusedConditions } from "../../api/headers.ts";
+import { operation } from "../../api/operations/command.ts";
+import { documented, withTraits } from "../../api/operations/field.ts";
 import {
-  readHeaders,
-  idempotencyOf,
-  unsupportedHeader,
-  refusedConditions,
-} from "../../api/headers.ts";
-import { folderOfPath, pathOf, queryOf } from "../../store/format/key-path.ts";
-import { methodNotAllowed, problemResponse } from "../../api/http/problem.ts";
+  readOptionsIn,
+  recencyFields,
+  recencyHeaders,
+  type RecencyValues,
+} from "../../api/operations/read-fields.ts";
 import { defaultLimits } from "../../limits.ts";
-import { parseQuery, readOptionsOf, readParameters } from "../../api/query.ts";
+import { keyBytesMax } from "../../state/commands/row.ts";
+import { deleteInSteps } from "../../store/delete-steps.ts";
+import type { Failure } from "../../store/failure.ts";
+import { folderOfPath } from "../../store/format/key-path.ts";
+import type { Store, DeleteRangeAnswer, ListAnswer } from "../../store/store.ts";
+import { deletedAnswers } from "./fields.ts";
+import { deletedAnswer } from "./key.ts";
+import { listingHeaders, pagedBody, type RowPage } from "./range.ts";
 
 /** Maximum keys in one page. */
 const pageKeysMax = defaultLimits.rangeRowsMax;
 
-export interface FolderPath {
-  readonly target: string;
-  /** A prefix of all keys that the client does not see (see `unstorage.ts`). */
-  readonly base: string;
-}
-
-export async function answerFolder(
-  head: RequestHead,
-  { target, base }: FolderPath,
-  store: Store,
-): Promise<Response> {
-  const { method } = head;
-  const isRead = method === "GET" || method === "HEAD";
-  const folder = folderOfPath(pathOf(target));
-  if (!folder.ok) return problemResponse(folder, { write: !isRead });
-  const { prefix } = folder;
-  if (isRead) return keys({ prefix, base, query: queryOf(target) }, store);
-  if (method === "DELETE") return clear(head, { target, prefix }, store);
-  return responseOf(methodNotAllowed(method, "GET, HEAD, DELETE"));
-}
-
-interface Listed {
-  readonly prefix: string;
-  readonly base: string;
-  readonly query: string;
-}
-
-async function keys({ prefix, base, query }: Listed, store: Store): Promise<Response> {
-  const parsed = parseQuery(query, readParameters);
-  if (!parsed.ok) return problemResponse(parsed);
-  const recent = readOptionsOf(parsed.parameters);
-  if (!recent.ok) return problemResponse(recent);
-  const page = (after: string | null): Promise<ListAnswer> =>
-    store.list({ ...recent.options, prefix, after, limit: pageKeysMax, keysOnly: true });
-  const first = await page(null);
-  if (!first.ok) return problemResponse(first);
-  const headers = {
-    "Content-Type": "application/json",
-    "X-Content-Type-Options": "nosniff",
-    "Cross-Origin-Resource-Policy": "same-origin",
-    "Cache-Control": "no-cache",
-    "X-KV-Revision": String(first.revision),
-    ...readHeaders(first, recent.options),
-  };
-  return new Response(arrayOf(first, page, base.length), { headers });
-}
-
-type Page = Extract<ListAnswer, { readonly ok: true }>;
-
-/** Streams the names. At most one page is in memory. If a later page fails, the answer ends without its `]`. */
-function arrayOf(
-  first: Page,
-  pageAfter: (after: string | null) => Promise<ListAnswer>,
-  baseLength: number,
-): ReadableStream {
-  const encoder = new TextEncoder();
-  let page: Page | null = first;
-  let opening = "[";
-  return new ReadableStream({
-    async pull(controller) {
-      if (page === null) {
-        controller.close();
-        return;
-      }
-      const { rows, more, last }: Page = page;
-      const names = rows.map(({ key }) => JSON.stringify(key.slice(baseLength))).join(",");
-      controller.enqueue(encoder.encode(`${opening}${names}${more ? "" : "]"}`));
-      if (rows.length > 0) opening = ",";
-      if (!more) {
-        page = null;
-        return;
-      }
-      const next = await pageAfter(last);
-      if (!next.ok) throw new CutOff(next.detail);
-      page = next;
+/** The value is the prefix that all keys of the folder have. */
+const folderSegment = withTraits(
+  documented(
+    v.string(),
+    "The beginning of the keys, up to the slash before the `:`. Empty (`/v1/kv/:`) for all keys.",
+  ),
+  {
+    jsonSchema: { type: "string", maxLength: keyBytesMax },
+    isCheckedFirst: true,
+    fromPath(path) {
+      const read = folderOfPath(path);
+      return read.ok ? { ok: true, value: read.prefix } : read;
     },
-  });
-}
+  },
+);
 
-async function clear(
-  head: RequestHead,
-  { target, prefix }: { readonly target: string; readonly prefix: string },
+/** The end of a router's pattern that matches a folder. */
+export const folderPattern = ":folder{(?:.*/)?:}";
+
+const ofFolder = {
+  path: { folder: folderSegment },
+  patterns: [`/v1/kv/${folderPattern}`],
+  isData: true,
+};
+
+export const keysBelow = operation({
+  id: "keysBelow",
+  summary: "Lists all keys below a path, as one array",
+  route: "GET /v1/kv/{folder}/:",
+  ...ofFolder,
+  query: recencyFields,
+  ownAnswers: {
+    200: {
+      description: "The keys in the order of their bytes.",
+      types: { "application/json": v.array(v.string()) },
+      headers: recencyHeaders,
+    },
+  },
+  mayStream: true,
+  run: ({ store }, values) => namesBelow(store, values, ""),
+});
+
+/** Streams the keys without `base`, with which they all begin. If a later page fails, the answer ends without its `]`. */
+export async function namesBelow(
   store: Store,
-): Promise<Response> {
-  const unsupported = unsupportedOption(head, target);
-  if (unsupported !== null) return problemResponse(unsupported, { write: true });
-  const repeated = idempotencyOf(head, { target, body: new Uint8Array() });
-  if (!repeated.ok) return problemResponse(repeated, { write: true });
-  // With an idempotency key, the deletion must be one log entry. It fails if the folder has too many keys.
-  const isOneEntry = repeated.idempotency.idempotencyKey !== undefined;
-  const answer = await (isOneEntry
-    ? store.deleteRange({ prefix }, repeated.idempotency)
-    : deleteAll(store, prefix));
-  if (!answer.ok) return problemResponse(answer, { write: true });
-  const { deleted, revision } = answer;
-  const headers = { "Content-Type": "application/json", "X-KV-Revision": String(revision) };
-  return new Response(JSON.stringify({ deleted, revision }), { headers });
+  values: RecencyValues & { readonly folder: string },
+  base: string,
+): Promise<Response | Failure> {
+  const options = readOptionsIn(values);
+  const pageAfter = (after: string | null): Promise<ListAnswer> =>
+    store.list({ ...options, prefix: values.folder, after, limit: pageKeysMax, keysOnly: true });
+  const first = await pageAfter(null);
+  if (!first.ok) return first;
+  let opening = "[";
+  const textOf = ({ rows, more }: RowPage): string => {
+    const names = rows.map(({ key }) => JSON.stringify(key.slice(base.length))).join(",");
+    const text = `${opening}${names}${more ? "" : "]"}`;
+    if (rows.length > 0) opening = ",";
+    return text;
+  };
+  const body = pagedBody(first, textOf, ({ more, last }) => (more ? pageAfter(last) : null));
+  return new Response(body, { headers: listingHeaders(first, options) });
 }
 
-function unsupportedOption(head: RequestHead, target: string): Failure | null {
-  const parsed = parseQuery(queryOf(target), []);
-  if (!parsed.ok) return parsed;
-  return refusedConditions(head, "it is for a single key") ?? unsupportedHeader(head);
-}
+export const deleteBelow = operation({
+  id: "deleteBelow",
+  summary: "Deletes all keys below a path, in several log entries",
+  description:
+    "With an idempotency key, in one log entry: deletes all keys or, if there are too many, none.",
+  route: "DELETE /v1/kv/{folder}/:",
+  ...ofFolder,
+  ownAnswers: deletedAnswers,
+  ignoresBody: true,
+  async run({ store }, { folder: prefix }, { head, once }) {
+    const conditional = refusedConditions(head, "it is for a single key");
+    if (conditional !== null) return conditional;
+    const answer = await (once.idempotencyKey === undefined
+      ? deleteAll(store, prefix)
+      : store.deleteRange({ prefix }, once));
+    return answer.ok ? deletedAnswer(answer) : answer;
+  },
+});
 
 async function deleteAll(store: Store, prefix: string): Promise<DeleteRangeAnswer> {
   const { answer, before } = await deleteInSteps(store, { prefix });

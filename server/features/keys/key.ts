@@ -1,26 +1,12 @@
 /**
  * `/v1/kv/KEY`: one row as an HTTP resource. The body is its value, the ETag is its revision, and the headers
- * carry everything else.
+ * carry everything else. A GET with `?wait=` waits for a change (`server/store/long-poll.ts`). `atomic.ts` has the POST.
  *
- *     GET, HEAD    get         with `?wait=`, waits for a change (`server/store/long-poll.ts`)
- *     PUT          put
- *     DELETE       remove
- *     POST         post        changes the value in place (`atomic.ts`)
- *
- * `answerKey` is the entry. Most requests are of this kind, so a GET or PUT without options does no more work
- * than it needs.
+ * Most requests are of this kind. So the operations check their requests themselves, and a GET or PUT without options does
+ * no more work than it needs.
  */
 
-import type { HttpAnswer, Requester, RequestHead } from "../../api/http/answer.ts";
-import type { Store, GetAnswer, PutAnswer } from "../../store/store.ts";
-import { type Failure, type Result, badRequest, invalidValue } from "../../store/failure.ts";
-import {
-  type ReadMeta,
-  type ReadOptions,
-  type WriteOptions,
-  isConditional,
-} from "../../store/options.ts";
-import { answerAtomic } from "./atomic.ts";
+import * as v from "valibot";
 import {
   conditionsOf,
   failedCondition,
@@ -29,26 +15,187 @@ import {
   readHeaders,
   unsupportedHeader,
   idempotencyOf,
-  refusedConditions,
 } from "../../api/headers.ts";
-import { keyOfPath, pathOf, queryOf } from "../../store/format/key-path.ts";
-import { defaultLimits } from "../../limits.ts";
-import { getChanged, type Wait } from "../../store/long-poll.ts";
-import { problemAnswer, methodNotAllowed } from "../../api/http/problem.ts";
+import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
+import { problemAnswer } from "../../api/http/problem.ts";
+import { operation } from "../../api/operations/command.ts";
 import {
-  type Parameters,
-  parseLease,
-  parseQuery,
-  parseTtl,
-  parseRevision,
-  parseTime,
-  readOptionsOf,
-  readParameters,
-} from "../../api/query.ts";
-import { contentTypeBytesMax, type Row } from "../../state/commands/row.ts";
+  durationField,
+  heldAtMost,
+  natural,
+  timeParameter,
+} from "../../api/operations/common-fields.ts";
+import { problemTypes } from "../../api/operations/description.ts";
+import { component, documented } from "../../api/operations/field.ts";
+import { queryReader } from "../../api/operations/input.ts";
+import type { Admitted, Answering } from "../../api/operations/operation.ts";
+import {
+  readOptionsIn,
+  recencyFields,
+  recencyHeaders,
+  revisionField,
+} from "../../api/operations/read-fields.ts";
+import { defaultLimits } from "../../limits.ts";
+import { contentTypeBytesMax, valueBytesMax, type Row } from "../../state/commands/row.ts";
+import { type Failure, badRequest, invalidValue } from "../../store/failure.ts";
+import { keyOfPath, pathOf, queryOf } from "../../store/format/key-path.ts";
+import { getChanged } from "../../store/long-poll.ts";
+import {
+  type ReadMeta,
+  type ReadOptions,
+  type WriteOptions,
+  isConditional,
+} from "../../store/options.ts";
+import type { GetAnswer, PutAnswer } from "../../store/store.ts";
+import {
+  deletedAnswers,
+  keyLeaseField,
+  keySegment,
+  requestedLease,
+  requestedTtl,
+  ttlHeader,
+  valueTypes,
+  writtenHeaders,
+} from "./fields.ts";
 
-const putParameters = ["ttl", "lease"];
-const getParameters = [...readParameters, "wait", "after"];
+/** What the operations on one key share. */
+export const ofOneKey = { path: { key: keySegment }, isData: true };
+
+/** Reads the key of the path for `answer`. */
+const withKey =
+  (answer: (call: Admitted, key: string) => Answering, write: boolean) =>
+  (call: Admitted): Answering => {
+    const path = keyOfPath(pathOf(call.target));
+    return path.ok ? answer(call, path.key) : problemAnswer(path, { write });
+  };
+
+const conditionHeaders = {
+  "If-Match": documented(
+    v.string(),
+    "Writes only if the row has one of these ETags, or exists (`*`).",
+  ),
+  "If-None-Match": documented(
+    v.string(),
+    "Writes only if the row has none of these ETags, or does not exist (`*`).",
+  ),
+};
+const conditionFails = { 412: "The condition does not hold. `ETag` is the current one." };
+
+const rowHeaders = {
+  ...recencyHeaders,
+  ...writtenHeaders,
+  "X-KV-Create-Revision": documented(
+    natural,
+    "The revision that created the key, if it has changed since.",
+  ),
+  "X-TTL": documented(v.number(), "Seconds until the key expires, if it has a TTL."),
+  "X-Lease": documented(keyLeaseField, "The lease with which the key expires, if it has one."),
+};
+
+const getQuery = {
+  ...recencyFields,
+  wait: documented(
+    v.optional(heldAtMost(timeParameter, defaultLimits.changeWaitMsMax)),
+    "Waits at most this long for a change. 304 if there was none.",
+  ),
+  after: documented(
+    v.optional(revisionField),
+    "With `wait`: only a change after this revision counts.",
+  ),
+};
+
+export const getOperation = operation({
+  id: "get",
+  summary: "Reads the value of a key",
+  route: "GET /v1/kv/{key}",
+  ...ofOneKey,
+  query: getQuery,
+  headers: {
+    "If-Match": documented(v.string(), "412 if the row has none of these ETags."),
+    "If-None-Match": documented(v.string(), "304 if the row still has one of these ETags."),
+  },
+  ownAnswers: {
+    200: {
+      description: "The value, with the content type that it was stored with.",
+      types: valueTypes,
+      headers: rowHeaders,
+    },
+    304: {
+      description:
+        "The row has not changed, or with `wait` still does not exist. Then there is no ETag.",
+      headers: rowHeaders,
+    },
+    404: {
+      description: "The key does not exist. `X-KV-Revision` is the revision of the data.",
+      types: problemTypes,
+      headers: recencyHeaders,
+    },
+  },
+  errors: conditionFails,
+  handle: withKey(get, false),
+});
+
+const putQuery = {
+  ttl: documented(
+    v.optional(durationField),
+    "The key expires after this time. `X-TTL` is equivalent.",
+  ),
+  lease: documented(
+    v.optional(keyLeaseField),
+    "The key expires with this lease. `X-Lease` is equivalent.",
+  ),
+};
+
+const written = {
+  types: {
+    "application/json": component("Written", v.object({ key: v.string(), revision: natural })),
+  },
+  headers: writtenHeaders,
+};
+
+export const putOperation = operation({
+  id: "put",
+  summary: "Stores a value",
+  route: "PUT /v1/kv/{key}",
+  ...ofOneKey,
+  query: putQuery,
+  headers: {
+    "Content-Type": documented(
+      v.string(),
+      "Any type. It is stored with the value, and returned with it.",
+    ),
+    ...ttlHeader,
+    "X-Lease": documented(keyLeaseField, "Equivalent to `lease`."),
+    ...conditionHeaders,
+  },
+  ownBody: { description: `The value, at most ${valueBytesMax} bytes.`, types: valueTypes },
+  ownAnswers: {
+    200: { description: "The value is replaced.", ...written },
+    201: { description: "The key is created.", ...written },
+  },
+  errors: {
+    ...conditionFails,
+    404: "There is no such lease.",
+    413: "The value is too large.",
+    507: "A disk is full.",
+  },
+  handle: withKey(put, true),
+});
+
+export const deleteOperation = operation({
+  id: "delete",
+  summary: "Deletes a key",
+  route: "DELETE /v1/kv/{key}",
+  ...ofOneKey,
+  headers: conditionHeaders,
+  ownAnswers: deletedAnswers,
+  errors: conditionFails,
+  handle: withKey(remove, true),
+});
+
+const getValues = queryReader(getQuery);
+const putValues = queryReader(putQuery);
+const deleteValues = queryReader({});
 
 const contentTypeDefault = "application/octet-stream";
 /** Printable ASCII only, because a GET returns the type in a header. */
@@ -65,49 +212,8 @@ const valueHeaders = {
   "Cache-Control": "no-cache",
 };
 
-const keyMethods = "GET, HEAD, PUT, DELETE, POST";
-
-export interface KeyRequest {
-  readonly head: RequestHead;
-  readonly target: string;
-  /** The body, or why it was not read. */
-  readonly body: Uint8Array | Failure;
-  readonly requester: Requester;
-}
-
-/** Answers all methods on the key that `target` names. */
-export function answerKey(request: KeyRequest, store: Store): HttpAnswer | Promise<HttpAnswer> {
-  const { head, target, body, requester } = request;
-  const { method } = head;
-  const write = method !== "GET" && method !== "HEAD";
-  const path = keyOfPath(pathOf(target));
-  if (!path.ok) return problemAnswer(path, { write });
-  const call: KeyCall = { head, target, body, requester, key: path.key, query: queryOf(target) };
-  switch (method) {
-    case "GET":
-    case "HEAD":
-      return get(call, store);
-    case "PUT":
-      return put(call, store);
-    case "DELETE":
-      return remove(call, store);
-    case "POST":
-      return post(call, store);
-    default:
-      return methodNotAllowed(method, keyMethods);
-  }
-}
-
-interface KeyCall extends KeyRequest {
-  readonly key: string;
-  readonly query: string;
-}
-
-function put(
-  { head, target, body, key, query }: KeyCall,
-  store: Store,
-): HttpAnswer | Promise<HttpAnswer> {
-  const parsed = parseQuery(query, putParameters);
+function put({ head, target, body, port }: Admitted, key: string): Answering {
+  const parsed = putValues(queryOf(target));
   if (!parsed.ok) return problemAnswer(parsed, { write: true });
   const contentType = head.headers.get("content-type");
   const unsupported = unsupportedHeader(head) ?? unsupportedContent(head, contentType);
@@ -117,12 +223,12 @@ function put(
   if (!asked.ok) return problemAnswer(asked, { write: true });
   const repeated = idempotencyOf(head, { target, body });
   if (!repeated.ok) return problemAnswer(repeated, { write: true });
-  const ttl = parseTtl(head, parsed.parameters);
+  const ttl = requestedTtl(head, parsed.values.ttl);
   if (!ttl.ok) return problemAnswer(ttl, { write: true });
-  const leased = parseLease(head, parsed.parameters);
+  const leased = requestedLease(head, parsed.values.lease);
   if (!leased.ok) return problemAnswer(leased, { write: true });
-  const { ttlMs } = ttl;
-  const { lease } = leased;
+  const ttlMs = ttl.value;
+  const lease = leased.value;
   if (ttlMs !== undefined && lease !== undefined) return problemAnswer(bothTimes, { write: true });
   // Most puts have no further options.
   const options: WriteOptions = { contentType };
@@ -132,7 +238,7 @@ function put(
   }
   if (ttlMs !== undefined) Object.assign(options, { ttlMs });
   if (lease !== undefined) Object.assign(options, { lease });
-  return store.put(key, body, options).then((answer) => putAnswer(key, answer, options));
+  return port.store.put(key, body, options).then((answer) => putAnswer(key, answer, options));
 }
 
 /** The detail of the failure if `If-Match` has only weak ETags, or ETags of another server. */
@@ -169,11 +275,8 @@ const bothTimes = badRequest(
   "lease",
 );
 
-async function remove(
-  { head, target, body, key, query }: KeyCall,
-  store: Store,
-): Promise<HttpAnswer> {
-  const parsed = parseQuery(query, []);
+async function remove({ head, target, body, port }: Admitted, key: string): Promise<HttpAnswer> {
+  const parsed = deleteValues(queryOf(target));
   if (!parsed.ok) return problemAnswer(parsed, { write: true });
   const unsupported = unsupportedHeader(head);
   if (unsupported !== null) return problemAnswer(unsupported, { write: true });
@@ -187,44 +290,42 @@ async function remove(
   if (!(body instanceof Uint8Array)) return problemAnswer(body, { write: true });
   const repeated = idempotencyOf(head, { target, body });
   if (!repeated.ok) return problemAnswer(repeated, { write: true });
-  const answer = await store.delete(key, { ...asked.conditions, ...repeated.idempotency });
-  if (!answer.ok) return writeFailure(answer, asked.conditions);
-  return {
-    status: 200,
-    headers: { "Content-Type": "application/json", "X-KV-Revision": String(answer.revision) },
-    body: `{"deleted":${answer.deleted},"revision":${answer.revision}}`,
-  };
+  const answer = await port.store.delete(key, { ...asked.conditions, ...repeated.idempotency });
+  return answer.ok ? deletedAnswer(answer) : writeFailure(answer, asked.conditions);
 }
+
+export const deletedAnswer = (answer: {
+  readonly deleted: number;
+  readonly revision: number;
+}): HttpAnswer => ({
+  status: 200,
+  headers: { "Content-Type": "application/json", "X-KV-Revision": String(answer.revision) },
+  body: `{"deleted":${answer.deleted},"revision":${answer.revision}}`,
+});
 
 /** The options of a read without parameters. */
 const linearizable: ReadOptions = {};
 
-function get(call: KeyCall, store: Store): HttpAnswer | Promise<HttpAnswer> {
-  const { head, key, query } = call;
-  if (query !== "") return getWithParameters(call, store);
-  return store.get(key, linearizable).then((answer) => getAnswer(head, answer, linearizable));
+function get(call: Admitted, key: string): Answering {
+  const { head, target, port } = call;
+  if (queryOf(target) !== "") return getWithParameters(call, key);
+  return port.store.get(key, linearizable).then((answer) => getAnswer(head, answer, linearizable));
 }
 
 async function getWithParameters(
-  { head, key, query, requester }: KeyCall,
-  store: Store,
+  { head, target, requester, port: { store } }: Admitted,
+  key: string,
 ): Promise<HttpAnswer> {
-  const parsed = parseQuery(query, getParameters);
+  const parsed = getValues(queryOf(target));
   if (!parsed.ok) return problemAnswer(parsed);
-  const { parameters } = parsed;
-  const recent = readOptionsOf(parameters);
-  if (!recent.ok) return problemAnswer(recent);
-  const { options } = recent;
-  if (!parameters.has("wait")) {
-    if (parameters.has("after")) {
-      return problemAnswer(badRequest("`after` has no effect without `wait`; add `wait`", "after"));
-    }
-    return getAnswer(head, await store.get(key, options), options);
+  const options = readOptionsIn(parsed.values);
+  const { wait: ms, after } = parsed.values;
+  if (ms === undefined) {
+    if (after === undefined) return getAnswer(head, await store.get(key, options), options);
+    return problemAnswer(badRequest("`after` has no effect without `wait`; add `wait`", "after"));
   }
-  const wait = waitOf(parameters);
-  if (!wait.ok) return problemAnswer(wait);
   const watched = { ...options, signal: requester.disconnectSignal() };
-  const found = await getChanged(store, key, { wait: wait.wait, options: watched });
+  const found = await getChanged(store, key, { wait: { ms, after }, options: watched });
   if (found.kind === "unchanged") return unchanged(found.answer, options);
   return getAnswer(head, found.answer, options);
 }
@@ -259,25 +360,6 @@ function unchanged(answer: Got, asked: ReadOptions): HttpAnswer {
   const headers: Record<string, string> = { ...about, ...valueHeaders };
   addLifetime(headers, row);
   return { status: 304, headers, body: null };
-}
-
-function waitOf(parameters: Parameters): Result<{ readonly wait: Wait }> {
-  const time = parseTime(parameters, "wait", defaultLimits.changeWaitMsMax);
-  if (!time.ok) return time;
-  const after = parseRevision(parameters, "after");
-  if (!after.ok) return after;
-  return { ok: true, wait: { ms: time.ms ?? 0, after: after.revision } };
-}
-
-async function post(
-  { head, target, key, query, body }: KeyCall,
-  store: Store,
-): Promise<HttpAnswer> {
-  const unsupported =
-    refusedConditions(head, "for a condition use PUT, DELETE or /v1/txn") ??
-    unsupportedHeader(head);
-  if (unsupported !== null) return problemAnswer(unsupported, { write: true });
-  return answerAtomic({ head, target, key, query, body, rowAnswer: valueAnswer }, store);
 }
 
 const notFound: Failure = {
@@ -319,10 +401,11 @@ function addLifetime(headers: Record<string, string>, row: Row): void {
 }
 
 /** The answer to `getdel`: the value without headers about the row, which is deleted. */
-function valueAnswer(row: Row): HttpAnswer {
+export function deletedValueAnswer(row: Row, revision: number): HttpAnswer {
   const about = {
     "Content-Type": contentTypeOf(row),
     "Content-Length": String(row.value.length),
+    "X-KV-Revision": String(revision),
   };
   return { status: 200, headers: { ...valueHeaders, ...about }, body: row.value };
 }

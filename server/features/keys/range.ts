@@ -7,119 +7,136 @@
  *     DELETE                                 deletes them, in one log entry
  */
 
-import { responseOf, type RequestHead } from "../../api/http/answer.ts";
-import type { Store, ListAnswer } from "../../store/store.ts";
-import { CutOff, type Failure, type Result, badRequest } from "../../store/failure.ts";
-import type { ListRowsOptions, ReadMeta } from "../../store/options.ts";
-import {
-  readHeaders,
-  accepts,
-  idempotencyOf,
-  unsupportedHeader,
-  refusedConditions,
-} from "../../api/headers.ts";
-import { queryOf } from "../../store/format/key-path.ts";
-import { methodNotAllowed, problemResponse } from "../../api/http/problem.ts";
-import { keyJson, rowJson } from "../../store/format/json-row.ts";
+import * as v from "valibot";
+import { accepts, readHeaders, refusedConditions } from "../../api/headers.ts";
+import type { HttpAnswer } from "../../api/http/answer.ts";
+import { operation } from "../../api/operations/command.ts";
+import { booleanField, countField, natural } from "../../api/operations/common-fields.ts";
+import { component, documented, refusedIf } from "../../api/operations/field.ts";
+import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";
+import { readOptionsIn, recencyFields, recencyHeaders } from "../../api/operations/read-fields.ts";
+import { cursorAfter } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
-import {
-  afterOf,
-  cursorAfter,
-  parseCount,
-  parseFlag,
-  parseQuery,
-  type Parameters,
-  readOptionsOf,
-  readParameters,
-  selectionOf,
-  selectionParameterNames,
-} from "../../api/query.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
+import { CutOff, type Failure, badRequest } from "../../store/failure.ts";
+import { keyJson, rowJson } from "../../store/format/json-row.ts";
+import type { ListRowsOptions, ReadMeta, ReadOptions } from "../../store/options.ts";
+import type { Store, ListAnswer } from "../../store/store.ts";
+import { definedIn, deletedAnswers, rowSchema, selectionFields, selectionIn } from "./fields.ts";
+import { deletedAnswer } from "./key.ts";
 
-/** Parameters that change how rows are listed, and have no meaning for a count. */
-const listingParameters = ["limit", "cursor", "keys", "reverse", "delimiter"];
-const readingParameters = [
-  ...selectionParameterNames,
-  ...readParameters,
-  ...listingParameters,
-  "count",
-];
-const deletingParameters = [...selectionParameterNames, "limit"];
+const { listRowsDefault, rangeRowsMax } = defaultLimits;
 
-const rangeMethods = "GET, HEAD, DELETE";
-const unselected: Failure = badRequest(
-  "the request does not say what to delete; give `prefix`, `start` or `end`, or an empty `prefix=` for all keys",
-  "prefix",
+const delimiterField = v.pipe(
+  documented(
+    v.string(),
+    "Groups keys that contain this text after `prefix`. Each group is one of `prefixes`.",
+  ),
+  refusedIf(
+    (text) => text === "",
+    (name) => badRequest("`delimiter` is empty; use at least one character, such as /", name),
+  ),
 );
 
-/** Answers all methods on the range that the query of `target` selects. */
-export async function answerRange(
-  request: RequestHead,
-  target: string,
-  store: Store,
-): Promise<Response> {
-  switch (request.method) {
-    case "GET":
-    case "HEAD":
-      return read(request, queryOf(target), store);
-    case "DELETE":
-      return remove(request, target, store);
-    default:
-      return responseOf(methodNotAllowed(request.method, rangeMethods));
-  }
-}
+/** Parameters that change how rows are listed, and have no meaning for a count. */
+const listingFields = {
+  limit: documented(
+    v.optional(limitField),
+    `Maximum number of rows. Default: ${listRowsDefault}. NDJSON has no default.`,
+  ),
+  cursor: pageFields.cursor,
+  keys: documented(v.optional(booleanField), "Lists rows without their values."),
+  reverse: documented(v.optional(booleanField), "Lists in descending order."),
+  delimiter: v.optional(delimiterField),
+};
 
-async function read(head: RequestHead, query: string, store: Store): Promise<Response> {
-  const parsed = parseQuery(query, readingParameters);
-  if (!parsed.ok) return problemResponse(parsed);
-  const { parameters } = parsed;
-  const selection = listOptionsOf(parameters);
-  if (!selection.ok) return problemResponse(selection);
-  const { options } = selection;
-  const counts = parseFlag(parameters, "count");
-  if (!counts.ok) return problemResponse(counts);
-  if (counts.flag) return count(parameters, options, store);
-  if (!accepts(head, "application/x-ndjson")) return list(options, store);
-  // A stream has no default limit: the client reads as many rows as it wants.
-  const limit = parameters.has("limit") ? (options.limit ?? null) : null;
-  const lines = await rowLines(store, options, limit);
-  if (!lines.ok) return problemResponse(lines);
-  const headers = { ...rangeHeaders(lines, options), "Content-Type": "application/x-ndjson" };
-  return new Response(lines.body, { headers });
-}
+const listing = component(
+  "Listing",
+  v.object({
+    rows: v.array(rowSchema),
+    prefixes: v.optional(v.array(v.string())),
+    cursor: v.optional(v.string()),
+    revision: natural,
+  }),
+);
 
-async function list(options: ListRowsOptions, store: Store): Promise<Response> {
+export const countSchema = component("Count", v.object({ count: natural, revision: natural }));
+
+export const listRange = operation({
+  id: "list",
+  summary: "Lists rows in the order of their keys' bytes",
+  description: "With `Accept: application/x-ndjson`, streams all rows, one in a line.",
+  route: "GET /v1/kv",
+  query: {
+    ...selectionFields,
+    ...recencyFields,
+    ...listingFields,
+    count: documented(v.optional(booleanField), "Returns only the number of rows."),
+  },
+  ownAnswers: {
+    200: {
+      description: "The rows, or their number.",
+      types: {
+        "application/json": v.union([listing, countSchema]),
+        "application/x-ndjson": v.union([rowSchema, v.object({ prefix: v.string() })]),
+      },
+      headers: recencyHeaders,
+    },
+  },
+  isData: true,
+  mayStream: true,
+  async run({ store }, values, { head }) {
+    const { limit, keys = false, reverse = false, delimiter } = values;
+    const selected = selectionIn(values);
+    if (!selected.ok) return selected;
+    const part = listedPartOf({ ...values, limit: limit ?? listRowsDefault });
+    if (!part.ok) return part;
+    const options: ListRowsOptions = {
+      ...selected.selection,
+      ...readOptionsIn(values),
+      after: part.after,
+      limit: part.limit,
+      keysOnly: keys,
+      reverse,
+      ...definedIn({ delimiter }),
+    };
+    if (values.count === true) return count(store, options, definedIn(values));
+    // A stream has no default limit: the client reads as many rows as it wants.
+    if (accepts(head, "application/x-ndjson")) return rowLines(store, options, limit ?? Infinity);
+    return list(store, options);
+  },
+});
+
+async function list(store: Store, options: ListRowsOptions): Promise<HttpAnswer | Failure> {
   const answer = await store.list(options);
-  if (!answer.ok) return problemResponse(answer);
+  if (!answer.ok) return answer;
+  const { rows, prefixes, more, last, revision } = answer;
   const body = JSON.stringify({
-    rows: answer.rows.map(options.keysOnly === true ? keyJson : rowJson),
-    prefixes: options.delimiter === undefined ? undefined : answer.prefixes,
-    cursor: cursorOf(answer),
-    revision: answer.revision,
+    rows: rows.map(options.keysOnly === true ? keyJson : rowJson),
+    prefixes: options.delimiter === undefined ? undefined : prefixes,
+    cursor: more && last !== null ? cursorAfter(last) : undefined,
+    revision,
   });
-  return new Response(body, { headers: rangeHeaders(answer, options) });
+  return { status: 200, headers: listingHeaders(answer, options), body };
 }
 
 async function count(
-  parameters: Parameters,
-  options: ListRowsOptions,
   store: Store,
-): Promise<Response> {
-  const odd = listingParameters.find((name) => parameters.has(name));
-  if (odd !== undefined) {
-    return problemResponse(badRequest(`\`${odd}\` has no effect with \`count\`; remove it`, odd));
-  }
+  options: ListRowsOptions,
+  given: object,
+): Promise<HttpAnswer | Failure> {
+  const odd = Object.keys(listingFields).find((name) => name in given);
+  if (odd !== undefined)
+    return badRequest(`\`${odd}\` has no effect with \`count\`; remove it`, odd);
   const answer = await store.count(options);
-  if (!answer.ok) return problemResponse(answer);
-  const { count: found, revision } = answer;
-  return new Response(JSON.stringify({ count: found, revision }), {
-    headers: rangeHeaders(answer, options),
-  });
+  if (!answer.ok) return answer;
+  const body = JSON.stringify({ count: answer.count, revision: answer.revision });
+  return { status: 200, headers: listingHeaders(answer, options), body };
 }
 
-function rangeHeaders(
+export function listingHeaders(
   answer: ReadMeta & { readonly revision: number },
-  asked: ListRowsOptions,
+  asked: ReadOptions,
 ): Record<string, string> {
   return {
     "Content-Type": "application/json",
@@ -131,115 +148,58 @@ function rangeHeaders(
   };
 }
 
-async function remove(head: RequestHead, target: string, store: Store): Promise<Response> {
-  const parsed = parseQuery(queryOf(target), deletingParameters);
-  if (!parsed.ok) return problemResponse(parsed, { write: true });
-  const { parameters } = parsed;
-  if (!selectionParameterNames.some((name) => parameters.has(name))) {
-    return problemResponse(unselected, { write: true });
-  }
-  const selection = selectionOf(parameters);
-  if (!selection.ok) return problemResponse(selection, { write: true });
-  const unsupported = refusedConditions(head, "it is for a single key") ?? unsupportedHeader(head);
-  if (unsupported !== null) return problemResponse(unsupported, { write: true });
-  const { rangeRowsMax: max } = defaultLimits;
-  const limit = parseCount(parameters, "limit", { max, otherwise: max });
-  if (!limit.ok) return problemResponse(limit, { write: true });
-  const repeated = idempotencyOf(head, { target, body: new Uint8Array() });
-  if (!repeated.ok) return problemResponse(repeated, { write: true });
-  const answer = await store.deleteRange(selection.selection, {
-    ...repeated.idempotency,
-    ...(parameters.has("limit") ? { limit: limit.count } : {}),
-  });
-  if (!answer.ok) return problemResponse(answer, { write: true });
-  const { deleted, revision } = answer;
-  const headers = { "Content-Type": "application/json", "X-KV-Revision": String(revision) };
-  return new Response(JSON.stringify({ deleted, revision }), { headers });
-}
-
-function listOptionsOf(parameters: Parameters): Result<{ readonly options: ListRowsOptions }> {
-  const selection = selectionOf(parameters);
-  if (!selection.ok) return selection;
-  const recent = readOptionsOf(parameters);
-  if (!recent.ok) return recent;
-  const keys = parseFlag(parameters, "keys");
-  if (!keys.ok) return keys;
-  const reverse = parseFlag(parameters, "reverse");
-  if (!reverse.ok) return reverse;
-  const limit = parseCount(parameters, "limit", {
-    max: defaultLimits.listRowsMax,
-    otherwise: defaultLimits.listRowsDefault,
-  });
-  if (!limit.ok) return limit;
-  const cursor = afterOf(parameters);
-  if (!cursor.ok) return cursor;
-  const delimiter = parameters.get("delimiter");
-  if (delimiter === "") {
-    return badRequest("`delimiter` is empty; use at least one character, such as /", "delimiter");
-  }
-  const options: ListRowsOptions = {
-    ...selection.selection,
-    after: cursor.after,
-    limit: limit.count,
-    keysOnly: keys.flag,
-    reverse: reverse.flag,
-    ...recent.options,
-    ...(delimiter === undefined ? {} : { delimiter }),
-  };
-  return { ok: true, options };
-}
-
-function cursorOf({ more, last }: Extract<ListAnswer, { readonly ok: true }>): string | undefined {
-  return more && last !== null ? cursorAfter(last) : undefined;
-}
-
-type Page = Extract<ListAnswer, { readonly ok: true }>;
-
-/** Rows in one page of a stream. The store limits the bytes of a page too. */
-const pageRowsMax = defaultLimits.listRowsDefault;
+export type RowPage = Extract<ListAnswer, { readonly ok: true }>;
 
 /**
- * Rows as JSON, one in a line. At most one page is in memory. The first page is read before this resolves, so
- * that its failure can be the answer. If a later page fails, the connection is closed before the end of the
- * body, and the client notices. `limit` is null for all rows.
+ * Streams the text of each page. At most one page is in memory. The caller reads the first page, so that its failure can
+ * be the answer. If a later page fails, the connection is closed before the end of the body, and the client notices.
+ * `pageAfter` returns null if the listing ends with a page.
  */
-async function rowLines(
-  store: Store,
-  options: ListRowsOptions,
-  limit: number | null,
-): Promise<Result<ReadMeta & { readonly revision: number; readonly body: ReadableStream }>> {
-  let left = limit ?? Infinity;
-  const pageAfter = (after: string | null | undefined): Promise<ListAnswer> =>
-    store.list({ ...options, after: after ?? null, limit: Math.min(pageRowsMax, left) });
-  const first = await pageAfter(options.after);
-  if (!first.ok) return first;
-  let page: Page | null = first;
+export function pagedBody(
+  first: RowPage,
+  textOf: (page: RowPage) => string,
+  pageAfter: (page: RowPage) => Promise<ListAnswer> | null,
+): ReadableStream {
   const encoder = new TextEncoder();
-  const body = new ReadableStream({
+  let page: RowPage | null = first;
+  return new ReadableStream({
     async pull(controller) {
       if (page === null) {
         controller.close();
         return;
       }
-      const { rows, prefixes, more, last }: Page = page;
-      left -= rows.length + prefixes.length;
-      controller.enqueue(encoder.encode(linesOf(page, options)));
-      if (!more || left <= 0) {
-        page = null;
-        return;
-      }
-      const next = await pageAfter(last);
-      if (!next.ok) throw new CutOff(next.detail);
+      controller.enqueue(encoder.encode(textOf(page)));
+      const next = await pageAfter(page);
+      if (next?.ok === false) throw new CutOff(next.detail);
       page = next;
     },
   });
-  const { level, revision, ageMs } = first;
-  const meta = ageMs === undefined ? { level } : { level, ageMs };
-  return { ok: true, ...meta, revision, body };
+}
+
+/** At most `limit` rows as JSON, one in a line. The store limits the bytes of a page too. */
+async function rowLines(
+  store: Store,
+  options: ListRowsOptions,
+  limit: number,
+): Promise<Response | Failure> {
+  let left = limit;
+  const pageAfter = (after: string | null): Promise<ListAnswer> =>
+    store.list({ ...options, after, limit: Math.min(listRowsDefault, left) });
+  const first = await pageAfter(options.after ?? null);
+  if (!first.ok) return first;
+  const next = ({ rows, prefixes, more, last }: RowPage) => {
+    left -= rows.length + prefixes.length;
+    return more && left > 0 ? pageAfter(last) : null;
+  };
+  const headers = { ...listingHeaders(first, options), "Content-Type": "application/x-ndjson" };
+  return new Response(
+    pagedBody(first, (page) => linesOf(page, options), next),
+    { headers },
+  );
 }
 
 /** Merges rows and prefixes, which are sorted, in the order of the listing. */
-function linesOf({ rows, prefixes }: Page, { keysOnly, reverse }: ListRowsOptions): string {
+function linesOf({ rows, prefixes }: RowPage, { keysOnly, reverse }: ListRowsOptions): string {
   const shown = keysOnly === true ? keyJson : rowJson;
   const lines: object[] = [];
   let at = 0;
@@ -254,3 +214,35 @@ function linesOf({ rows, prefixes }: Page, { keysOnly, reverse }: ListRowsOption
   for (const prefix of prefixes.slice(at)) lines.push({ prefix });
   return lines.map((line) => `${JSON.stringify(line)}\n`).join("");
 }
+
+const unselected: Failure = badRequest(
+  "the request does not say what to delete; give `prefix`, `start` or `end`, or an empty `prefix=` for all keys",
+  "prefix",
+);
+
+export const deleteRange = operation({
+  id: "deleteRange",
+  summary: "Deletes all selected rows, in one log entry",
+  description: "Without `limit`: deletes all rows or, if there are too many, none.",
+  route: "DELETE /v1/kv",
+  query: {
+    ...selectionFields,
+    limit: documented(
+      v.optional(countField(1, rangeRowsMax, `a number from 1 to ${rangeRowsMax}`)),
+      "Maximum number of rows.",
+    ),
+  },
+  ownAnswers: deletedAnswers,
+  isData: true,
+  ignoresBody: true,
+  async run({ store }, { limit, ...bounds }, { head, once }) {
+    const selected = selectionIn(bounds);
+    if (!selected.ok) return selected;
+    const { selection } = selected;
+    if (Object.keys(selection).length === 0) return unselected;
+    const answer =
+      refusedConditions(head, "it is for a single key") ??
+      (await store.deleteRange(selection, { ...once, ...definedIn({ limit }) }));
+    return answer.ok ? deletedAnswer(answer) : answer;
+  },
+});

@@ -1,23 +1,128 @@
 /** `POST /v1/txn`: conditions and operations on any keys. All are executed together, in one log entry. */
 
+import * as v from "valibot";
 import type { HttpAnswer } from "../../api/http/answer.ts";
-import type { Store } from "../../store/store.ts";
+import { problemAnswer } from "../../api/http/problem.ts";
+import { jsonAnswer, jsonIn } from "../../api/json-request.ts";
+import { writtenKind } from "../../api/operations/answer-kinds.ts";
+import { operation } from "../../api/operations/command.ts";
+import {
+  contentTypeField,
+  countField,
+  durationField,
+  natural,
+  valueProperties,
+} from "../../api/operations/common-fields.ts";
+import { component, documented } from "../../api/operations/field.ts";
+import type { Admitted } from "../../api/operations/operation.ts";
+import { defaultLimits } from "../../limits.ts";
+import {
+  conditionsMax,
+  operationsMax,
+  rangeRowsMax,
+  type TransactionCommand,
+} from "../../state/commands/transaction.ts";
 import type { Failure } from "../../store/failure.ts";
-import { jsonAnswer, jsonIn, type JsonCall } from "../../api/json-request.ts";
-import { methodNotAllowed, problemAnswer } from "../../api/http/problem.ts";
-import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { resultJson, transactionOfJson } from "../../store/format/transaction-json.ts";
+import { integerField as integer, keyLeaseField } from "./fields.ts";
+
+// These schemas only describe the JSON. `transactionOfJson` reads it, and its errors name the place in the JSON.
+
+const textOrBase64 = (name: string) => ({
+  [name]: v.string(),
+  [`${name}Base64`]: valueProperties.valueBase64,
+});
+
+const key = textOrBase64("key");
+const range = {
+  ...textOrBase64("prefix"),
+  ...textOrBase64("start"),
+  ...textOrBase64("end"),
+  limit: countField(1, rangeRowsMax),
+};
+const ttl = durationField;
+
+const optionalEach = (fields: v.ObjectEntries) => v.partial(v.object(fields)).entries;
+
+const stepsByOp = {
+  put: { ...key, ...valueProperties, contentType: contentTypeField, ttl, lease: keyLeaseField },
+  get: key,
+  delete: key,
+  range,
+  deleteRange: range,
+  incr: { ...key, by: integer, min: integer, max: integer, ttl },
+  touch: { ...key, ttl },
+  max: { ...key, value: integer },
+  min: { ...key, value: integer },
+  append: { ...key, ...valueProperties },
+};
+
+const steps = Object.entries(stepsByOp).map(([op, fields]) =>
+  component(
+    `${op.charAt(0).toUpperCase()}${op.slice(1)}Operation`,
+    v.object({ op: v.literal(op), ...optionalEach(fields) }),
+  ),
+);
+
+const condition = v.object(
+  optionalEach({
+    ...key,
+    not: v.boolean(),
+    revision: natural,
+    createRevision: natural,
+    exists: v.boolean(),
+    ...valueProperties,
+    lock: documented(v.string(), "With `token`: the holder has that token. 0: there is no holder."),
+    election: documented(
+      v.string(),
+      "With `token`: the leader has that token. 0: there is no leader.",
+    ),
+    token: natural,
+  }),
+);
+
+const side = v.pipe(
+  v.array(component("Operation", v.variant("op", steps))),
+  v.maxLength(operationsMax),
+);
+const conditions = v.pipe(v.array(component("Condition", condition)), v.maxLength(conditionsMax));
+const transaction = v.object(optionalEach({ if: conditions, then: side, else: side }));
+
+const result = v.object({
+  succeeded: v.boolean(),
+  results: documented(
+    v.array(v.nullable(v.looseObject({}))),
+    "The results of the executed side, in the order of its operations.",
+  ),
+  revision: natural,
+});
+
+export const transactOperation = operation({
+  id: "transact",
+  summary: "Executes a transaction: checks all conditions, and executes one side as a whole",
+  route: "POST /v1/txn",
+  ownBody: {
+    types: { "application/json": component("Transaction", transaction) },
+    isRequired: true,
+  },
+  answer: writtenKind("The results of the executed side.", component("TransactionResult", result)),
+  errors: {
+    409: "An operation is impossible for the current value. Nothing was executed.",
+    415: "The body is not `application/json`.",
+  },
+  isData: true,
+  bodyBytesMax: defaultLimits.transactionBytesMax,
+  handle: answerTransaction,
+});
 
 const asWrite = { write: true };
 
-export async function answerTransaction(call: JsonCall, store: Store): Promise<HttpAnswer> {
-  const { method } = call.head;
-  if (method !== "POST") return methodNotAllowed(method, "POST");
+async function answerTransaction(call: Admitted): Promise<HttpAnswer> {
   const json = jsonIn(call);
   if (!json.ok) return problemAnswer(json, asWrite);
   const read = transactionOfJson(json.value);
   if (!read.ok) return problemAnswer(read, asWrite);
-  const answer = await store.transact(read.value, json.idempotency);
+  const answer = await call.port.store.transact(read.value, json.idempotency);
   if (!answer.ok) return problemAnswer(withPath(answer, read.value), asWrite);
   const { succeeded, results, revision } = answer;
   const body = { succeeded, results: results.map(resultJson), revision };
@@ -28,13 +133,13 @@ export async function answerTransaction(call: JsonCall, store: Store): Promise<H
  * Adds the path to the operation that failed, such as `then[2].by`. The store reports only the number of the
  * operation. If both sides have an operation with that number, the path is unknown.
  */
-function withPath(failure: Failure, { conditions, then, otherwise }: TransactionCommand): Failure {
+function withPath(failure: Failure, sent: TransactionCommand): Failure {
   const number = /^operation (\d+): /.exec(failure.detail)?.[1];
   if (number === undefined) return failure;
   const at = Number(number) - 1;
-  const mayBeThen = at < then.length;
-  const mayBeElse = at < otherwise.length && conditions.length > 0;
+  const mayBeThen = at < sent.then.length;
+  const mayBeElse = at < sent.otherwise.length && sent.conditions.length > 0;
   if (mayBeThen === mayBeElse) return failure;
-  const operation = `${mayBeThen ? "then" : "else"}[${at}]`;
-  return { ...failure, field: failure.field ? `${operation}.${failure.field}` : operation };
+  const place = `${mayBeThen ? "then" : "else"}[${at}]`;
+  return { ...failure, field: failure.field ? `${place}.${failure.field}` : place };
 }

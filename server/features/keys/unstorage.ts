@@ -6,23 +6,88 @@
  * listings: the item `user:ada` of the base `shop` is the key `shop/user/ada`.
  */
 
+import * as v from "valibot";
+import { isWrite } from "../../api/http/answer.ts";
+import { problemAnswer } from "../../api/http/problem.ts";
+import { documented, withTraits } from "../../api/operations/field.ts";
+import { runOperation } from "../../api/operations/input.ts";
+import {
+  methodOf,
+  type Admitted,
+  type Answering,
+  type HttpOperation,
+} from "../../api/operations/operation.ts";
 import { type Result, badRequest } from "../../store/failure.ts";
 import { basePathPrefix, decodedPath, keyPathPrefix, pathOf } from "../../store/format/key-path.ts";
-import type { FolderPath } from "./folder.ts";
-
-export const itemMethods = "GET, HEAD, PUT, DELETE";
+import { keySegment } from "./fields.ts";
+import { deleteBelow, folderPattern, keysBelow, namesBelow } from "./folder.ts";
+import { deleteOperation, getOperation, putOperation } from "./key.ts";
 
 const noBase = badRequest(
   "the path has no base; use /v1/unstorage/BASE/KEY, with a base of its own for each application",
   "base",
 );
 
-/** Returns the equivalent target under `/v1/kv`. The base is the first segment. It may contain `%2F`. */
-export function targetOfBase(target: string): Result<{ readonly path: FolderPath }> {
-  const [name = "", ...rest] = pathOf(target).slice(basePathPrefix.length).split("/");
+/** Returns `BASE/`. The base is the first segment. It may contain `%2F`. */
+function baseOf(path: string): Result<{ readonly value: string }> {
+  const [name = "", ...rest] = path.slice(basePathPrefix.length).split("/");
   if (name === "" || name === ":" || rest.length === 0) return noBase;
   const base = decodedPath(name);
-  if (!base.ok) return base;
-  const below = keyPathPrefix + target.slice(basePathPrefix.length);
-  return { ok: true, path: { target: below, base: `${base.text}/` } };
+  return base.ok ? { ok: true, value: `${base.text}/` } : base;
 }
+
+const baseSegment = withTraits(
+  documented(
+    v.string(),
+    "One segment. The item `user/ada` of the base `shop` is the key `shop/user/ada`.",
+  ),
+  { isCheckedFirst: true, fromPath: baseOf },
+);
+
+const item = {
+  template: "/v1/unstorage/{base}/{key}",
+  path: { base: baseSegment, key: withTraits(keySegment, { isCheckedFirst: false }) },
+  patterns: [`${basePathPrefix}*`],
+} as const;
+
+const folder = {
+  template: "/v1/unstorage/{base}/:",
+  path: { base: baseSegment },
+  patterns: [basePathPrefix + folderPattern],
+} as const;
+
+/** An operation of `/v1/kv` under `/v1/unstorage`. `answer` gets the request with the equivalent target under `/v1/kv`. */
+const inBase = (
+  { template, ...paths }: typeof item | typeof folder,
+  operation: HttpOperation,
+  answer = (call: Admitted, _base: string): Answering =>
+    operation.handle?.(call) ?? runOperation(operation, call),
+): HttpOperation => ({
+  ...operation,
+  ...paths,
+  id: `${operation.id}InBase`,
+  summary: `${operation.summary}, for unstorage`,
+  route: `${methodOf(operation)} ${template}`,
+  handle(call) {
+    const { head, target } = call;
+    const base = baseOf(pathOf(target));
+    if (!base.ok) return problemAnswer(base, { write: isWrite(head.method, target) });
+    return answer(
+      { ...call, target: keyPathPrefix + target.slice(basePathPrefix.length) },
+      base.value,
+    );
+  },
+});
+
+const namesIn = (base: string): typeof keysBelow => ({
+  ...keysBelow,
+  run: ({ store }, values) => namesBelow(store, values, base),
+});
+
+export const unstorageOperations = [
+  inBase(item, getOperation),
+  inBase(item, putOperation),
+  inBase(item, deleteOperation),
+  inBase(folder, keysBelow, (call, base) => runOperation(namesIn(base), call)),
+  inBase(folder, deleteBelow),
+];

@@ -1,55 +1,116 @@
 /** `GET /v1/watch`: streams changes. */
 
 import { Buffer } from "node:buffer";
-import { responseOf, type RequestHead } from "../../api/http/answer.ts";
-import type { Store } from "../../store/store.ts";
-import { type Failure, type Result, badRequest, invalidValue } from "../../store/failure.ts";
-import { keyBytesMax } from "../../state/commands/row.ts";
-import { methodNotAllowed, problemResponse } from "../../api/http/problem.ts";
+import * as v from "valibot";
 import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
+import { operation } from "../../api/operations/command.ts";
+import { booleanField, natural, valueProperties } from "../../api/operations/common-fields.ts";
 import {
-  parseFlag,
-  parseQuery,
-  type Parameters,
-  selectionOf,
-  parseRevision,
-  selectionParameterNames,
-} from "../../api/query.ts";
+  component,
+  documented,
+  refusedIf,
+  valueOfText,
+  withTraits,
+} from "../../api/operations/field.ts";
+import { revisionField } from "../../api/operations/read-fields.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
+import { keyBytesMax } from "../../state/commands/row.ts";
+import { type Result, badRequest, invalidValue } from "../../store/failure.ts";
 import { eventLines, serverSentEvents } from "../../store/format/event-json.ts";
-import type { WatchBatches, WatchEvent, WatchOptions, WatchOver } from "../../store/watching.ts";
+import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
+import { definedIn, rowSchema, selectionFields, selectionIn } from "./fields.ts";
 
-/** `token` was read by the gate (`server/api/access/gate.ts`). */
-const watchParameters = ["key", ...selectionParameterNames, "since", "prev", "token"];
+export const isKeyText = (text: string): boolean =>
+  text !== "" && Buffer.byteLength(text) <= keyBytesMax && !text.includes("\0");
 
-export async function answerWatch(
-  head: RequestHead,
-  query: string,
-  store: Store,
-): Promise<Response> {
-  // The headers of a stream say nothing about the data, so HEAD is not supported.
-  if (head.method !== "GET") return responseOf(methodNotAllowed(head.method, "GET"));
-  const parsed = parseQuery(query, watchParameters);
-  if (!parsed.ok) return problemResponse(parsed);
-  const asked = optionsOf(parsed.parameters, head);
-  if (!asked.ok) return problemResponse(asked);
-  const given = new AbortController();
-  const answer = await store.watch({ ...asked.options, signal: given.signal });
-  if (!answer.ok) return unstreamed(head, withField(answer, head));
-  const withBefore = asked.options.before === true;
-  const encode = isByLine(head) ? eventLines : serverSentEvents;
-  const batches = changeTexts(answer.batches, (events) => encode(events, withBefore));
-  return streamed(head, batches, given);
-}
+const watchedKey = v.pipe(
+  documented(v.string(), "Only changes of this key."),
+  refusedIf(
+    (text) => !isKeyText(text),
+    (name) =>
+      badRequest(`\`key\` is not a valid key; use 1 to ${keyBytesMax} bytes without NUL`, name),
+  ),
+);
 
-/** `Last-Event-ID` takes precedence over `since`. Then a failure must name the header. */
-const withField = (failure: Failure, { headers }: RequestHead): Failure =>
-  failure.field === "since" && isResumed(headers.get(lastEventId))
-    ? { ...failure, field: lastEventId }
-    : failure;
+const change = component(
+  "Change",
+  v.object({
+    type: v.picklist(["put", "delete", "expire", "progress"]),
+    key: v.optional(v.string()),
+    ...valueProperties,
+    revision: natural,
+    contentType: v.optional(v.string()),
+    prev: v.optional(rowSchema),
+    last: documented(v.optional(v.boolean()), "This is the last change of its revision."),
+  }),
+);
 
 const lastEventId = "last-event-id";
-const isResumed = (id: string | null): id is string => id !== null && id !== "";
+
+export const watchKeys = operation({
+  id: "watch",
+  summary: "Streams changes, each once and in order",
+  description:
+    "Streams server-sent events or, with `Accept: application/x-ndjson`, JSON, one change in a line. The id of " +
+    "an event is its revision, so an EventSource resumes by itself. If nothing changes, a `progress` event " +
+    "follows every five seconds. If the node knows no leader, a request with `Accept: text/event-stream` gets " +
+    "a stream that ends at once, because an EventSource does not connect again after a 503.",
+  route: "GET /v1/watch",
+  query: {
+    key: v.optional(watchedKey),
+    ...selectionFields,
+    // It is checked only if there is no `Last-Event-ID`.
+    since: documented(
+      v.optional(withTraits(v.string(), { jsonSchema: { type: "integer", minimum: 0 } })),
+      "Only changes after this revision. Without it, changes from now on.",
+    ),
+    prev: documented(v.optional(booleanField), "Adds the row before each change."),
+    // The gate has read it (`server/api/access/gate.ts`).
+    token: documented(
+      v.optional(v.string()),
+      "For an `EventSource`, which cannot send headers: a token for watching.",
+    ),
+  },
+  headers: {
+    "Last-Event-ID": documented(v.string(), "Equivalent to `since`, and takes precedence."),
+  },
+  ownAnswers: {
+    200: {
+      description:
+        "The stream ends when the client disconnects or falls behind, or when the node stops.",
+      types: { "text/event-stream": v.string(), "application/x-ndjson": change },
+    },
+  },
+  errors: {
+    410: "The history after `since` is compacted. `oldestRevision` is the oldest possible `since`.",
+  },
+  mayStream: true,
+  lacksHead: true,
+  async run({ store }, { key, prev: before = false, ...values }, { head }) {
+    const selected = selectionIn(values);
+    if (!selected.ok) return selected;
+    const [other] = Object.keys(selected.selection);
+    if (key !== undefined && other !== undefined) {
+      return badRequest(`there are \`key\` and \`${other}\`; give one of them`, other);
+    }
+    const id = head.headers.get(lastEventId) ?? "";
+    const since = sinceOf(values.since, id);
+    if (!since.ok) return since;
+    const given = new AbortController();
+    const options = { ...selected.selection, ...definedIn({ key, since: since.value }), before };
+    const answer = await store.watch({ ...options, signal: given.signal });
+    if (!answer.ok) {
+      const isOfHeader = answer.field === "since" && id !== "";
+      return unstreamed(head, isOfHeader ? { ...answer, field: lastEventId } : answer);
+    }
+    const encode = isByLine(head) ? eventLines : serverSentEvents;
+    return streamed(
+      head,
+      changeTexts(answer.batches, (events) => encode(events, before)),
+      given,
+    );
+  },
+});
 
 async function* changeTexts(
   batches: WatchBatches,
@@ -62,46 +123,13 @@ async function* changeTexts(
   }
 }
 
-function optionsOf(
-  parameters: Parameters,
-  { headers }: RequestHead,
-): Result<{ readonly options: WatchOptions }> {
-  const selection = selectionOf(parameters);
-  if (!selection.ok) return selection;
-  const key = parameters.get("key");
-  if (key !== undefined) {
-    const other = selectionParameterNames.find((name) => parameters.has(name));
-    if (other !== undefined) {
-      return badRequest(`there are \`key\` and \`${other}\`; give one of them`, other);
-    }
-    const bytes = Buffer.byteLength(key);
-    if (bytes < 1 || bytes > keyBytesMax || key.includes("\0")) {
-      return badRequest(
-        `\`key\` is not a valid key; use 1 to ${keyBytesMax} bytes without NUL`,
-        "key",
-      );
-    }
-  }
-  const prev = parseFlag(parameters, "prev");
-  if (!prev.ok) return prev;
-  const since = sinceOf(parameters, headers.get(lastEventId));
-  if (!since.ok) return since;
-  const options = {
-    ...selection.selection,
-    ...(key === undefined ? {} : { key }),
-    ...(since.revision === undefined ? {} : { since: since.revision }),
-    before: prev.flag,
-  };
-  return { ok: true, options };
-}
-
 /** When an `EventSource` connects again, `since` is that of its first request, and `Last-Event-ID` is newer. */
 function sinceOf(
-  parameters: Parameters,
-  id: string | null,
-): Result<{ readonly revision: number | undefined }> {
-  if (!isResumed(id)) return parseRevision(parameters, "since");
-  const revision = revisionOfText(id);
-  if (revision !== null) return { ok: true, revision };
+  since: string | undefined,
+  id: string,
+): Result<{ readonly value: number | undefined }> {
+  if (id === "") return valueOfText(v.optional(revisionField), "since", since);
+  const value = revisionOfText(id);
+  if (value !== null) return { ok: true, value };
   return invalidValue(lastEventId, id, "the `id` of an event, which is a revision");
 }

@@ -2,6 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { templateOf } from "../../../server/api/operations/operation.ts";
+import { declared } from "../../../server/app/operations.ts";
 import { failureCodes } from "../../../server/store/failure.ts";
 import { client } from "../asker.ts";
 import { MapStore } from "../map-store.ts";
@@ -74,7 +76,10 @@ test("every method of every path in the document is served, and no other", async
 test("every route that is served is in the document", async () => {
   const { paths } = await documentOf();
   const examples = Object.keys(paths).map(exampleOf);
-  const routes = new Set(appOf(new MapStore()).routes.map(({ path }) => path));
+  const routes = new Set([
+    ...appOf(new MapStore()).routes.map(({ path }) => path),
+    ...declared.operations.map((operation) => exampleOf(templateOf(operation))),
+  ]);
   assert.ok(routes.has("/v1/txn"));
   for (const route of routes) {
     const stem = route.replace(/\*$/, "");

@@ -1,0 +1,161 @@
+/** The fields that several operations on keys have. */
+
+import { Buffer } from "node:buffer";
+import * as v from "valibot";
+import type { RequestHead } from "../../api/http/answer.ts";
+import { revisionHeaders } from "../../api/operations/answer-kinds.ts";
+import {
+  countField,
+  durationField,
+  natural,
+  valueProperties,
+} from "../../api/operations/common-fields.ts";
+import {
+  component,
+  documented,
+  parsedBy,
+  refusedIf,
+  valueOfText,
+  withTraits,
+  type Field,
+  type ValuesOf,
+} from "../../api/operations/field.ts";
+import { parseInteger } from "../../state/commands/integer.ts";
+import { compareKeys } from "../../state/commands/key-range.ts";
+import { keyBytesMax } from "../../state/commands/row.ts";
+import { badRequest, type Result } from "../../store/failure.ts";
+import { keyOfPath } from "../../store/format/key-path.ts";
+import type { RowSelection } from "../../store/options.ts";
+
+// ------------------------------------------------------------------ which keys
+
+export const keySegment = withTraits(
+  documented(
+    v.string(),
+    "The rest of the path, including slashes, percent-decoded once. Write a last segment `:` as `%3A`.",
+  ),
+  {
+    jsonSchema: { type: "string", minLength: 1, maxLength: keyBytesMax },
+    segment: "rest",
+    isCheckedFirst: true,
+    fromPath(path) {
+      const read = keyOfPath(path);
+      return read.ok ? { ok: true, value: read.key } : read;
+    },
+  },
+);
+
+const boundField = (bytesMax: number, description: string) =>
+  v.optional(
+    v.pipe(
+      documented(v.string(), description),
+      refusedIf(
+        (text) => text.includes("\0"),
+        (name) => badRequest(`\`${name}\` contains a NUL byte, but no key does; remove it`, name),
+      ),
+      refusedIf(
+        (text) => Buffer.byteLength(text) > bytesMax,
+        (name) =>
+          badRequest(`\`${name}\` is longer than any key; use at most ${bytesMax} bytes`, name),
+      ),
+    ),
+  );
+
+/** The parameters that select keys for a listing, a deletion or a watch. */
+export const selectionFields = {
+  prefix: boundField(keyBytesMax, "Only keys that begin with this text."),
+  start: boundField(keyBytesMax, "Only keys from this one on."),
+  // A range can end directly after the longest key.
+  end: boundField(keyBytesMax + 1, "Only keys before this one."),
+};
+
+type SelectionValues = ValuesOf<typeof selectionFields>;
+
+export const isBackwards = ({ start, end }: Omit<SelectionValues, "prefix">): boolean =>
+  start !== undefined && end !== undefined && compareKeys(start, end) > 0;
+
+export function selectionIn(values: SelectionValues): Result<{ readonly selection: RowSelection }> {
+  if (isBackwards(values)) return badRequest("`end` is before `start`; exchange them", "end");
+  const { prefix, start, end } = values;
+  return { ok: true, selection: definedIn({ prefix, start, end }) };
+}
+
+/** Leaves out the properties without a value. */
+export const definedIn = <Given extends object>(given: Given) =>
+  Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as {
+    [Name in keyof Given]?: Exclude<Given[Name], undefined>;
+  };
+
+// ------------------------------------------------------------------ how long a key lives
+
+export const keyLeaseField = withTraits(
+  countField(1, Number.MAX_SAFE_INTEGER, "the `id` that POST /v1/leases has returned"),
+  { fromText: (text) => (/^[1-9]\d{0,15}$/.test(text) ? Number(text) : text) },
+);
+
+/** Reads a value that a request has either in a parameter, which is checked already, or in a header. */
+function parameterOrHeader(name: string, header: string, field: Field<number>) {
+  const headerName = header.toLowerCase();
+  const both = `there is a ${name === "ttl" ? "TTL" : name} in \`${name}\` and in \`${header}\`; give one of them`;
+  return (
+    { headers }: RequestHead,
+    parameter: number | undefined,
+  ): Result<{ readonly value: number | undefined }> => {
+    const text = headers.get(headerName);
+    if (text === null) return { ok: true, value: parameter };
+    return parameter === undefined ? valueOfText(field, headerName, text) : badRequest(both, name);
+  };
+}
+
+export const requestedTtl = parameterOrHeader("ttl", "X-TTL", durationField);
+export const requestedLease = parameterOrHeader("lease", "X-Lease", keyLeaseField);
+
+export const ttlHeader = { "X-TTL": documented(durationField, "Equivalent to `ttl`.") };
+
+// ------------------------------------------------------------------ values and answers
+
+export const integerField = withTraits(
+  parsedBy(v.string(), parseInteger, "a decimal integer of 64 bits"),
+  {
+    component: "Integer",
+    jsonSchema: {
+      description: "An integer of 64 bits. It is a string if a double cannot represent it exactly.",
+      oneOf: [{ type: "integer" }, { type: "string", pattern: "^-?[0-9]{1,19}$" }],
+    },
+  },
+);
+
+export const binaryBody = withTraits(v.unknown(), {
+  jsonSchema: { type: "string", format: "binary" },
+});
+
+/** A value has the media type with which it was stored. Generated clients need a definite one. */
+export const valueTypes = { "application/octet-stream": binaryBody };
+
+export const writtenHeaders = {
+  ETag: documented(v.string(), 'The revision in quotes, such as "12".'),
+  ...revisionHeaders,
+};
+
+export const rowSchema = component(
+  "Row",
+  v.object({
+    key: v.string(),
+    ...valueProperties,
+    contentType: v.optional(v.string()),
+    revision: natural,
+    createRevision: v.optional(natural),
+    ttlMs: documented(v.optional(natural), "The remaining TTL."),
+    lease: documented(v.optional(natural), "The lease with which the key expires."),
+  }),
+);
+
+export const deletedAnswers = {
+  200: {
+    description: "The number of deleted keys.",
+    types: {
+      "application/json": component("Deleted", v.object({ deleted: natural, revision: natural })),
+    },
+    headers: revisionHeaders,
+  },
+};

@@ -1,0 +1,145 @@
+/**
+ * `POST /v1/kv/KEY?op=…` is one operation of the OpenAPI document, and several in fact. This file selects one by `op`,
+ * and describes them all together. `atomic.ts` declares them.
+ */
+
+import * as v from "valibot";
+import { refusedConditions } from "../../api/headers.ts";
+import type { HttpAnswer } from "../../api/http/answer.ts";
+import { problemAnswer } from "../../api/http/problem.ts";
+import { natural, valueProperties } from "../../api/operations/common-fields.ts";
+import {
+  component,
+  documented,
+  traitsOf,
+  type Field,
+  type FieldSet,
+  type ValuesOf,
+} from "../../api/operations/field.ts";
+import { pathValues, runOperation } from "../../api/operations/input.ts";
+import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
+import type { TransactionOperationResult } from "../../state/commands/transaction.ts";
+import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
+import { queryOf } from "../../store/format/key-path.ts";
+import type { AtomicOperation } from "../../store/options.ts";
+import { integerField, requestedTtl, ttlHeader, valueTypes, writtenHeaders } from "./fields.ts";
+import { ofOneKey } from "./key.ts";
+
+type Op = AtomicOperation["op"];
+
+export interface InPlace<Name extends Op = Op, Query extends FieldSet = FieldSet> {
+  readonly op: Name;
+  /** The parameters besides `op`. Only an operation with `ttl` takes `X-TTL`, which is equivalent. */
+  readonly query: Query;
+  readonly takesBody?: boolean;
+  /** What the store executes. */
+  stored(
+    values: ValuesOf<Query> & { readonly key: string },
+    body: Uint8Array,
+  ): (AtomicOperation & { readonly op: Name }) | Failure;
+  answer(
+    result: TransactionOperationResult & { readonly op: Name },
+    key: string,
+    revision: number,
+  ): HttpAnswer;
+}
+
+export const inPlace = <Name extends Op, Query extends FieldSet>(
+  declared: InPlace<Name, Query>,
+): InPlace => declared;
+
+async function runInPlace(
+  declared: InPlace,
+  values: ValuesOf<FieldSet>,
+  { head, body, once, port }: CheckedCall,
+): Promise<HttpAnswer | Failure> {
+  const { op, query, takesBody = false } = declared;
+  const conditional = refusedConditions(head, "for a condition use PUT, DELETE or /v1/txn");
+  if (conditional !== null) return conditional;
+  if (!takesBody && body.byteLength > 0) {
+    const names = ["op", ...Object.keys(query)].join(", ");
+    return badRequest(`\`${op}\` takes no body; use parameters: ${names}`, "body");
+  }
+  const ttl = requestedTtl(head, values["ttl"] as number | undefined);
+  if (!ttl.ok) return ttl;
+  if (ttl.value !== undefined && !("ttl" in query)) {
+    return badRequest(`\`${op}\` does not change the TTL; remove X-TTL, or use \`touch\``, "x-ttl");
+  }
+  const key = values["key"] as string;
+  const stored = declared.stored({ ...values, key, ttl: ttl.value }, body);
+  if ("ok" in stored) return stored;
+  const answer = await port.store.atomic(stored, once);
+  if (!answer.ok) return answer;
+  return declared.answer(answer.result as Parameters<InPlace["answer"]>[0], key, answer.revision);
+}
+
+/** The parameters of all operations. One that has another type in each of them is text. */
+function allParameters(all: readonly InPlace[]): FieldSet {
+  const names = new Set(all.flatMap(({ query }) => Object.keys(query)));
+  const described = [...names].map((name) => {
+    const uses = all.flatMap(({ op, query }) =>
+      name in query ? [{ op, field: query[name] as Field }] : [],
+    );
+    const schemas = new Set(uses.map(({ field }) => traitsOf(field).jsonSchema));
+    const shared = schemas.size === 1 ? uses[0]?.field : undefined;
+    const texts = uses.map(({ op, field }) => `For \`${op}\`: ${v.getDescription(field)}`);
+    return [name, documented(v.optional(shared ?? v.string()), texts.join(" "))] as const;
+  });
+  return Object.fromEntries(described);
+}
+
+const changed = component(
+  "Changed",
+  v.object({
+    key: v.string(),
+    ...valueProperties,
+    value: v.optional(v.union([integerField, v.string()])),
+    revision: natural,
+  }),
+);
+
+export function changeInPlace(all: readonly InPlace[]): HttpOperation {
+  const names = all.map(({ op }) => op);
+  const choice = `one of ${names.join(", ")}`;
+  const change: HttpOperation = {
+    id: "change",
+    summary: "Changes a value in place",
+    route: "POST /v1/kv/{key}",
+    ...ofOneKey,
+    query: { op: documented(v.picklist(names), "The operation."), ...allParameters(all) },
+    headers: ttlHeader,
+    ownBody: { description: "For `append`: the bytes to append.", types: valueTypes },
+    ownAnswers: {
+      200: {
+        description: "The new value. `getdel` returns the deleted value.",
+        types: { "application/json": changed, ...valueTypes },
+        headers: writtenHeaders,
+      },
+    },
+    errors: {
+      404: "The key does not exist, for `getdel` and `touch`.",
+      409: "The operation is impossible for the current value.",
+    },
+    handle(call) {
+      const op = /(?:^|&)op=([^&]*)/.exec(queryOf(call.target))?.[1];
+      const chosen = byOp.get(op ?? "");
+      if (chosen !== undefined) return runOperation(chosen, call);
+      const path = pathValues(change, call.target);
+      const failure =
+        op === undefined
+          ? badRequest(`\`op\` is missing; use ${choice}, or PUT to store a value`, "op")
+          : invalidValue("op", op, choice);
+      return problemAnswer(path.ok ? failure : path, { write: true });
+    },
+  };
+  const byOp = new Map<string, HttpOperation>();
+  for (const each of all) {
+    const query = { op: v.literal(each.op), ...each.query };
+    byOp.set(each.op, {
+      ...change,
+      query,
+      run: (_, values, call) => runInPlace(each, values, call),
+    });
+  }
+  return change;
+}
