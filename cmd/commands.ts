@@ -3,25 +3,20 @@
  * follow from the list.
  */
 
-import { clientFlags, endpointsOf, parseMode } from "../node/config/endpoints.ts";
+import { clientFlags } from "../node/config/endpoints.ts";
 import type { FlagDeclaration } from "../node/config/flag.ts";
 import { actionsOf, commandFlags } from "../repl/parse/usage.ts";
 import { benchCommand } from "./bench/bench.ts";
 import { certCommand } from "./certificates/cert.ts";
 import { secretCommand } from "./certificates/secret.ts";
-import {
-  subcommand,
-  type CommandGroup,
-  type Subcommand,
-  type Subcommands,
-} from "./command-line/subcommand.ts";
+import { type CommandGroup, type Subcommand, type Subcommands } from "./command-line/subcommand.ts";
 import { completionCommand } from "./completion.ts";
 import { operatorCommands } from "./directory/operator-commands.ts";
 import { helpCommand } from "./help.ts";
 import { runClientCommand } from "./requests/client-commands.ts";
 import { clientCommands, shellFlags, type ClientCommandName } from "./requests/command-table.ts";
 import { shellCommand } from "./requests/shell.ts";
-import { runStandby, standbyActions } from "./requests/standby.ts";
+import { standbyCommand } from "./requests/standby.ts";
 import { clusterCommand } from "./serve/local-cluster.ts";
 import { nodeCommand } from "./serve/run-node.ts";
 import { exportCommand } from "./transfer/export.ts";
@@ -87,27 +82,6 @@ function requestCommand(name: ClientCommandName): Subcommand {
     },
   };
 }
-
-const standbyCommand = subcommand({
-  usage: "standby [action] [argument]",
-  help: "Show, change or promote a standby of another cluster",
-  group: "cluster",
-  flags: {
-    force: { help: "Promote the standby even if its source still answers", actions: ["promote"] },
-    ...clientFlags,
-  },
-  actions: Object.fromEntries(
-    Object.entries(standbyActions).map(([action, help]) => [action, { help }]),
-  ),
-  example: "kv standby promote --endpoints 10.9.0.1:8001",
-  run: ({ words, flags }) =>
-    runStandby({
-      words,
-      mode: parseMode(flags.output),
-      endpoints: endpointsOf(flags.endpoints),
-      isForced: flags.force === true,
-    }),
-});
 
 const declared: readonly Subcommand[] = [
   nodeCommand,

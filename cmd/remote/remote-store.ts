@@ -26,8 +26,6 @@ import { readsOnly, type TransactionCommand } from "../../server/state/commands/
 import { rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
 import { pathOfKey, queryOf } from "../../server/store/format/key-path.ts";
 import { resultOfJson, transactionJson } from "../../server/store/format/transaction-json.ts";
-import type { MemberChange, CompactAnswer, MembersAnswer } from "../../server/store/cluster.ts";
-import type { NodeId } from "../../server/raft/entry.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type {
   AtomicAnswer,
@@ -51,8 +49,6 @@ import type {
   WriteOptions,
 } from "../../server/store/options.ts";
 import type { Result } from "../../server/store/failure.ts";
-import type { TokenPort } from "../../server/store/tokens.ts";
-import type { TraceAnswer, WriteTrace } from "../../server/store/trace.ts";
 import type { WatchAnswer, WatchOptions } from "../../server/store/watching.ts";
 import {
   answered,
@@ -63,9 +59,9 @@ import {
 } from "../../node/outbound/answers.ts";
 import { directClient } from "./direct-client.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
+import { systemRandom } from "../../node/process/system.ts";
 import { takeRemoteJob } from "./remote-jobs.ts";
 import type { Taking } from "../../server/store/jobs.ts";
-import { RemoteTokens } from "./remote-tokens.ts";
 import { watchRemote, watchRemoteLeaders } from "./remote-watch.ts";
 
 export interface RemoteOptions {
@@ -81,7 +77,7 @@ export class RemoteStore implements CommandStore {
   readonly sessions: CommandStore["sessions"] = {
     watchLeaders: (name, { signal }) => watchRemoteLeaders(this.#kv, name, signal),
   };
-  readonly tokens: TokenPort;
+  readonly random = systemRandom;
   readonly #kv: Client;
   readonly #transport = new HttpTransport();
 
@@ -96,7 +92,6 @@ export class RemoteStore implements CommandStore {
       ...(idempotencyKeys === undefined ? {} : { idempotencyKeys }),
     };
     this.#kv = directClient(endpoints, options, this.#transport);
-    this.tokens = new RemoteTokens(this.#kv);
   }
 
   /** Closes the idle connections. The store can be used again. */
@@ -244,52 +239,6 @@ export class RemoteStore implements CommandStore {
     return answered(async () => ({
       status: (await this.#kv.cluster.status()) as unknown as Status,
     }));
-  }
-
-  trace(revision: number): Promise<TraceAnswer> {
-    return answered(async () => {
-      const reply = await this.#kv.request({ method: "GET", path: `/v1/trace/${revision}` });
-      const trace = jsonOf(reply) as unknown as WriteTrace;
-      if (!Array.isArray(trace.steps)) throw notOfNode();
-      return { trace };
-    });
-  }
-
-  members(): Promise<MembersAnswer> {
-    return answered(() => this.#kv.cluster.members()) as Promise<MembersAnswer>;
-  }
-
-  changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
-    const { cluster } = this.#kv;
-    const options = revision === undefined ? {} : { revision };
-    const changed = () => {
-      switch (change.kind) {
-        case "add":
-          return cluster.add(change, options);
-        case "replace":
-          return cluster.replace(change.id, change, options);
-        case "update":
-          return cluster.setAddresses(change.id, change, options);
-        case "promote":
-          return cluster.promote(change.id, options);
-        case "remove":
-          return cluster.remove(change.id, options);
-      }
-    };
-    return answered(changed) as Promise<MembersAnswer>;
-  }
-
-  transferLeadership(to: NodeId): Promise<Result<{ readonly leader: NodeId }>> {
-    return answered(async () => {
-      await this.#kv.cluster.transferLeadership(to);
-      return { leader: to };
-    });
-  }
-
-  compact(revision?: number): Promise<CompactAnswer> {
-    return answered(async () => ({
-      compacted: await this.#kv.cluster.compact(revision),
-    })) as Promise<CompactAnswer>;
   }
 
   #read(

@@ -76,7 +76,7 @@ export async function runClientCommand(
   if (name === "call") process.exit(await call(endpoints, words, mode));
   const { own, command: held } = cutCommand(words, options.wordsBehind, name);
   const command = await commandOf(name, own, options);
-  if (command.name === "compact") process.exit(await askEach(endpoints, command, mode));
+  if (name === "compact") process.exit(await askEach(endpoints, command as Question, mode));
   if (held !== null) return hold(command, held, { endpoints, mode, flags: options.flags });
   const store = new RemoteStore(endpoints);
   const answer = await answerOf(store, command, mode);
@@ -223,10 +223,7 @@ async function hold(
 }
 
 /** Commands that change data. If standard output fails, their answer is part of the error message. */
-const changing: ReadonlySet<string> = new Set([
-  ...["put", "del", "atomic", "delrange", "txn"],
-  "trace",
-]);
+const changing: ReadonlySet<string> = new Set(["put", "del", "atomic", "delrange", "txn"]);
 
 /** The answers about the cluster are left out, because one of them is a secret. */
 const isChanging = (question: ClientCommand): boolean =>

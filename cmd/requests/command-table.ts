@@ -86,42 +86,18 @@ export const clientCommands = {
     help: "Call a method of a replicated object, KIND/ID",
     example: "kv call counter/visits add 5",
   },
-  status: {
-    usage: "status",
-    help: "Show the state of a node and of the cluster",
-    example: "kv status --endpoints 127.0.0.1:8002",
-  },
+  status: declaredRequest("status"),
   health: {
     usage: "health",
     help: "Check whether each node is ready; exit code 1 if one is not",
     example: "kv health --endpoints 127.0.0.1:8001",
   },
-  member: {
-    usage: "member [action] [what]",
-    help: "Change the members: list, add, promote, remove, replace, update",
-    example: "kv member add 4=10.0.0.4:63001/10.0.0.4:8001",
-  },
-  token: {
-    usage: "token <action> [what]",
-    help: "Manage access tokens: create, list, revoke, whoami",
-    example: "kv token create shop --write app/ --ttl 90d --out shop-token",
-  },
-  transfer: {
-    usage: "transfer <id>",
-    help: "Transfer the leadership to a node",
-    example: "kv transfer 2",
-  },
-  compact: {
-    usage: "compact [revision]",
-    help: "Discard the history up to a revision, on every node of --endpoints",
-    example: "kv compact 1200 --endpoints 127.0.0.1:8001,127.0.0.1:8002",
-  },
+  member: declaredRequest("member"),
+  token: declaredRequest("token"),
+  transfer: declaredRequest("transfer"),
+  compact: declaredRequest("compact"),
   job: declaredRequest("job"),
-  trace: {
-    usage: "trace <revision> [...words]",
-    help: "Show what each node did for a write, and when; put and del write first",
-    example: "kv trace put greeting hello",
-  },
+  trace: declaredRequest("trace"),
 } as const satisfies Readonly<Record<string, RequestUsage>>;
 
 interface CommandFlagText {

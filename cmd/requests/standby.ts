@@ -1,18 +1,28 @@
 /** `kv standby`: shows and changes a standby, and lists the standbys of a cluster. */
 
+import { sendOperation } from "../../server/api/operations/sending.ts";
+import {
+  changeFollower,
+  changeStandby,
+  limitStandby,
+  listFollowers,
+  promoteStandby,
+  showStandby,
+} from "../../server/features/standby/operations.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
 import { counted } from "../../server/store/format/counted.ts";
-import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import type { Result } from "../../server/store/failure.ts";
-import type { FollowerInfo, Promoted, StandbyInfo } from "../../server/store/standby.ts";
+import type { FollowerInfo, StandbyInfo } from "../../server/store/standby.ts";
+import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
 import { parseRate } from "../../node/config/follow-settings.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
-import { answered } from "../../node/outbound/answers.ts";
-import { directClient } from "../remote/direct-client.ts";
+import { subcommand } from "../command-line/subcommand.ts";
+import { RemoteStore } from "../remote/remote-store.ts";
 import { refuse } from "./client-commands.ts";
 
-export const standbyActions = {
+const standbyActions = {
   show: "Show how far the standby is (default)",
   list: "List the standbys of a cluster; ask all its nodes",
   suspend: "Disconnect from the source; with a name from the list, ask the nodes of the source",
@@ -24,16 +34,34 @@ export const standbyActions = {
 
 type Action = keyof typeof standbyActions;
 
-export interface StandbyCommand {
-  readonly words: readonly string[];
-  readonly endpoints: readonly string[];
-  readonly mode: Mode;
-  readonly isForced: boolean;
-}
+export const standbyCommand = subcommand({
+  usage: "standby [action] [argument]",
+  help: "Show, change or promote a standby of another cluster",
+  group: "cluster",
+  flags: {
+    force: { help: "Promote the standby even if its source still answers", actions: ["promote"] },
+    ...clientFlags,
+  },
+  actions: Object.fromEntries(
+    Object.entries(standbyActions).map(([action, help]) => [action, { help }]),
+  ),
+  example: "kv standby promote --endpoints 10.9.0.1:8001",
+  async run({ words, flags }) {
+    const mode = parseMode(flags.output);
+    const { json, text } = await answerTo(
+      words,
+      endpointsOf(flags.endpoints),
+      flags.force === true,
+    );
+    await write(process.stdout, `${mode === "json" ? jsonLine(json) : text}\n`);
+  },
+});
 
-export async function runStandby(command: StandbyCommand): Promise<void> {
-  const { words, endpoints, mode } = command;
-  const [action = "show", ...rest] = words;
+async function answerTo(
+  [action = "show", ...rest]: readonly string[],
+  endpoints: readonly string[],
+  isForced: boolean,
+): Promise<{ readonly json: unknown; readonly text: string }> {
   if (!isAction(action)) {
     const actions = Object.keys(standbyActions).join(", ");
     throw new UsageError(`there is no action "${action}"; use one of ${actions}`);
@@ -41,16 +69,17 @@ export async function runStandby(command: StandbyCommand): Promise<void> {
   const { usage = "", least = 0 } = argumentOf[action] ?? {};
   if (rest.length < least || rest.length > (usage === "" ? 0 : 1))
     throw new UsageError(`usage: kv standby ${action}${usage}`);
-  if (action === "list") return print(mode, await followersOf(endpoints), followersText);
-  const [name] = rest;
-  if ((action === "suspend" || action === "resume") && name !== undefined)
-    return print(mode, await changedFollowers(endpoints, name, action), followersText);
-  if (action === "promote") {
-    const path = `/v1/standby/promote${command.isForced ? "?force" : ""}`;
-    return print(mode, await ask<Promoted>(endpoints, "POST", path), promotedText);
-  }
-  await print(mode, await changed(action, rest[0] ?? "", endpoints), standbyText);
+  const [word] = rest;
+  if (action === "list") return shown(await followersOf(endpoints), followersText);
+  if ((action === "suspend" || action === "resume") && word !== undefined)
+    return shown(await changedFollowers(endpoints, word, action), followersText);
+  const nodes = nodesAt(endpoints);
+  if (action !== "promote") return shown(answerIn(await changed(nodes, action, word)), standbyText);
+  const force = isForced ? "" : undefined;
+  return shown(answerIn(await sendOperation(nodes, promoteStandby, { force })), promotedText);
 }
+
+const shown = <T>(json: T, text: (json: T) => string) => ({ json, text: text(json) });
 
 const argumentOf: {
   readonly [Name in Action]?: { readonly usage: string; readonly least: 0 | 1 };
@@ -62,56 +91,36 @@ const argumentOf: {
 
 const isAction = (word: string): word is Action => Object.hasOwn(standbyActions, word);
 
-function changed(
-  action: Exclude<Action, "list" | "promote">,
-  word: string,
-  endpoints: readonly string[],
-): Promise<StandbyInfo> {
-  if (action === "show") return ask(endpoints, "GET", "/v1/standby");
-  if (action !== "rate") return ask(endpoints, "POST", `/v1/standby/${action}`);
+type Nodes = Pick<CommandStore, "send">;
+
+/** Each request goes to one node at a time, because every node answers for itself. */
+function nodesAt(endpoints: readonly string[]): Nodes {
+  const store = new RemoteStore(endpoints, { idempotencyKeys: false });
+  return { send: (request, options) => store.send({ ...request, isExclusive: true }, options) };
+}
+
+/** If the request has failed, prints the error and ends the process. */
+const answerIn = <T>(sent: Result<{ readonly answer: T }>): T =>
+  sent.ok ? sent.answer : refuse(sent, "text");
+
+function changed(nodes: Nodes, action: Exclude<Action, "list" | "promote">, word = "") {
+  if (action === "show") return sendOperation(nodes, showStandby, {});
+  if (action !== "rate") return sendOperation(nodes, changeStandby, { action });
   const bytes = word === "0" ? null : parseRate({ text: word, from: "the rate" });
-  return ask(endpoints, "PUT", "/v1/standby/rate", JSON.stringify({ bytes }));
-}
-
-/** Returns the JSON of a successful answer. Otherwise it prints the error and ends the process. */
-async function ask<T extends object>(
-  endpoints: readonly string[],
-  method: "GET" | "POST" | "PUT",
-  path: string,
-  body?: string,
-): Promise<T> {
-  const answer = await tryAsk(endpoints, method, path, body);
-  if (!answer.ok) refuse(answer, "text");
-  return JSON.parse(answer.text) as T;
-}
-
-async function tryAsk(
-  endpoints: readonly string[],
-  method: "GET" | "POST" | "PUT",
-  path: string,
-  body?: string,
-): Promise<Result<{ readonly text: string }>> {
-  const kv = directClient(endpoints, { idempotencyKeys: false });
-  const request = { method, path, isExclusive: true, ...(body === undefined ? {} : { body }) };
-  const answer: Result<{ readonly bytes: Uint8Array }> = await answered(() => kv.request(request));
-  if (!answer.ok) return answer;
-  return { ok: true, text: new TextDecoder().decode(answer.bytes) };
+  return sendOperation(nodes, limitStandby, {}, { body: JSON.stringify({ bytes }) });
 }
 
 /** Each node knows only its own standbys. A node that does not answer is named, and the others are asked. */
 async function followersOf(
   endpoints: readonly string[],
-  method: "GET" | "POST" = "GET",
-  path = "/v1/followers",
+  ask = (node: Nodes) => sendOperation(node, listFollowers, {}),
 ): Promise<FollowerInfo[]> {
-  const answers = await Promise.all(endpoints.map((endpoint) => tryAsk([endpoint], method, path)));
+  const answers = await Promise.all(endpoints.map((endpoint) => ask(nodesAt([endpoint]))));
   const found: FollowerInfo[] = [];
-  for (const answer of answers) {
-    if (answer.ok)
-      found.push(...(JSON.parse(answer.text) as { readonly followers: FollowerInfo[] }).followers);
-    else if (answer.code === "unreachable" && answers.some(({ ok }) => ok))
-      printStderr(`kv: ${answer.detail}`);
-    else refuse(answer, "text");
+  for (const sent of answers) {
+    if (!sent.ok && sent.code === "unreachable" && answers.some(({ ok }) => ok))
+      printStderr(`kv: ${sent.detail}`);
+    else found.push(...answerIn(sent).followers);
   }
   return found;
 }
@@ -128,11 +137,9 @@ async function changedFollowers(
     const detail = `no standby ${name} is connected to these nodes; connected: ${names}`;
     refuse({ ok: false, code: "not_found", detail, outcome: "not_applied" }, "text");
   }
-  return followersOf(endpoints, "POST", `/v1/followers/${name}/${action}`);
-}
-
-async function print<T>(mode: Mode, answer: T, text: (answer: T) => string): Promise<void> {
-  await write(process.stdout, `${mode === "json" ? jsonLine(answer) : text(answer)}\n`);
+  return followersOf(endpoints, (node) =>
+    sendOperation(node, changeFollower, { standby: name, action }),
+  );
 }
 
 /** Operators wait for "0 entries behind" before a promotion, so a node that may lack entries must not say that. */
@@ -169,6 +176,6 @@ export const followersText = (followers: readonly FollowerInfo[]): string =>
         )
         .join("\n");
 
-const promotedText = ({ clusterId, revision }: Promoted): string =>
+const promotedText = ({ clusterId, revision }: { clusterId: string; revision: number }): string =>
   `this node is now cluster ${clusterId}, as of entry ${revision} of its source; ` +
   "add members with kv member add";

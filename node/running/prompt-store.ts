@@ -8,11 +8,13 @@ import type { CommandStore, SendOptions, SentRequest } from "../../server/store/
 import type { Taking } from "../../server/store/jobs.ts";
 
 export class PromptStore extends NodeStore implements CommandStore {
+  readonly random: CommandStore["random"];
   readonly #reach: () => Reach;
 
   /** `reach` is first called with the first command. */
   constructor(options: NodeStoreOptions, reach: () => Reach) {
     super(options);
+    this.random = options.random;
     let known: Reach | undefined;
     this.#reach = () => (known ??= reach());
   }

@@ -9,7 +9,7 @@
 
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import { renderFailure, type FailureOf } from "../render/answers.ts";
+import { renderFailure } from "../render/answers.ts";
 import { renderProblem, type Problem } from "../parse/words.ts";
 import { helpText } from "../parse/help.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
@@ -116,22 +116,7 @@ async function answerTo(
 
 function refusedIn(mode: Mode, failure: Failure, question: Question): string {
   if (mode === "json") return jsonLine(failure);
-  return renderFailure(
-    failure,
-    question.name === "declared" ? question.family.subject : failureOf(question.name),
-  );
-}
-
-function failureOf(name: Question["name"]): FailureOf {
-  switch (name) {
-    case "member":
-    case "transfer":
-    case "compact":
-    case "token":
-      return "cluster";
-    default:
-      return "key";
-  }
+  return renderFailure(failure, question.name === "declared" ? question.family.subject : "key");
 }
 
 /** Resolves when the user interrupts the command. */
@@ -150,14 +135,7 @@ function unknownOutcomeOf(question: Question): string {
     case "atomic":
     case "delrange":
     case "txn":
-    case "trace":
       return "; the write may have happened: check with get";
-    case "member":
-      return question.change === null ? "" : "; it may have happened: check with member list";
-    case "transfer":
-      return "; it may have happened: check with status";
-    case "token":
-      return "; it may have happened: check with token list";
     case "declared": {
       const { command, family } = question;
       const what = family.subject === "key" ? "the write" : "it";

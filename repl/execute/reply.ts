@@ -1,6 +1,5 @@
 /** Sends a question to the store, and prepares the answer for every output format. */
 
-import { counted } from "../../server/store/format/counted.ts";
 import type {
   AtomicAnswer,
   DeleteRangeAnswer,
@@ -15,10 +14,9 @@ import type {
   RowSelection,
   WriteOptions,
 } from "../../server/store/options.ts";
-import type { Failure, Result } from "../../server/store/failure.ts";
+import type { Failure } from "../../server/store/failure.ts";
 import { deleteInSteps } from "../../server/store/delete-steps.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
-import type { MembersAnswer } from "../../server/store/cluster.ts";
 import { getChanged, type Wait } from "../../server/store/long-poll.ts";
 import { keyJson, rowJson, valueJson } from "../../server/store/format/json-row.ts";
 import { assert, unreachable } from "../../server/raft/assert.ts";
@@ -32,23 +30,13 @@ import {
   renderGet,
   renderCounts,
   renderList,
-  renderMembers,
   renderPut,
-  renderStatus,
   renderTransaction,
-  renderCompacted,
-  renderTransfer,
 } from "../render/answers.ts";
-import type { Question, TracedWrite } from "../parse/question.ts";
-import { renderTrace } from "../render/trace.ts";
-import {
-  renderKey,
-  renderLine,
-  renderListedValue,
-} from "../../server/store/format/terminal-text.ts";
+import type { Question } from "../parse/question.ts";
+import { renderKey, renderListedValue } from "../../server/store/format/terminal-text.ts";
 import { renderTime } from "../../server/store/format/time-text.ts";
 import { nothing, reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
-import { askToken } from "./token-reply.ts";
 import type { Table } from "../../server/store/format/reply-forms.ts";
 
 type Good<T extends { readonly ok: boolean }> = Extract<T, { readonly ok: true }>;
@@ -109,29 +97,6 @@ export async function ask(
       const answer = await store.transact(question.transaction, { ...question.options, ...until });
       return answer.ok ? transactionReply(answer) : answer;
     }
-    case "status": {
-      const answer = await store.status();
-      return answer.ok ? reply(() => renderStatus(answer), answer.status) : answer;
-    }
-    case "member": {
-      const { change } = question;
-      const answer = await (change === null ? store.members() : store.changeMembers(change));
-      return answer.ok ? membersReply(answer) : answer;
-    }
-    case "transfer": {
-      const answer = await store.transferLeadership(question.to);
-      if (!answer.ok) return answer;
-      return reply(() => renderTransfer(answer), { leader: answer.leader });
-    }
-    case "compact": {
-      const answer = await store.compact(question.revision);
-      if (!answer.ok) return answer;
-      return reply(() => renderCompacted(answer.compacted), answer.compacted);
-    }
-    case "trace":
-      return askTrace(store, question.of);
-    case "token":
-      return askToken(store, question);
     case "declared":
       assert(question.command.run !== undefined, "a command has `run` or `follow`");
       return question.command.run(store, question.values, signal);
@@ -155,32 +120,6 @@ async function deleteAll(
   if (answer.ok || before === 0) return answer;
   const { outcome: _, detail, ...failure } = answer;
   return { ...failure, detail: `${detail}; ${before} keys were deleted before` };
-}
-
-/** Executes the write that is to be traced, if it is a new one. */
-async function askTrace(store: CommandStore, of: TracedWrite): Promise<ReplyForms | Failure> {
-  const written = await revisionOf(store, of);
-  if (!written.ok) return written;
-  const { revision } = written;
-  const answer = await store.trace(revision);
-  if (answer.ok) return reply(() => renderTrace(answer.trace), answer.trace);
-  if (of.kind === "revision") return answer;
-  const detail = `the write is done, with revision ${revision}, but its trace is missing: ${answer.detail}`;
-  return { ...answer, detail };
-}
-
-async function revisionOf(
-  store: CommandStore,
-  of: TracedWrite,
-): Promise<Result<{ readonly revision: number }>> {
-  switch (of.kind) {
-    case "revision":
-      return { ok: true, revision: of.revision };
-    case "put":
-      return store.put(of.key, of.value, { contentType: of.contentType });
-    case "del":
-      return store.delete(of.key);
-  }
 }
 
 const notFound = (key: string): ReplyForms => nothing("not found", { key, found: false });
@@ -316,17 +255,4 @@ function transactionReply(answer: Good<TransactionAnswer>): ReplyForms {
   const json = { succeeded, results: results.map(resultJson), revision };
   // A script can branch on the exit code, as for a missing key.
   return reply(() => renderTransaction(answer), json, { isNo: !succeeded });
-}
-
-function membersReply(answer: Good<MembersAnswer>): ReplyForms {
-  const { members, revision } = answer;
-  const rows = members.map(({ id, role, raft, http }) => [
-    String(id),
-    role,
-    renderLine(raft),
-    renderLine(http),
-  ]);
-  const table = () => ({ header: ["id", "role", "raft", "http"], rows });
-  const remark = `(${counted(members.length, "member", "members")}, revision ${revision})`;
-  return reply(() => renderMembers(members), { members, revision }, { table, remark });
 }

@@ -19,19 +19,12 @@ import { transactionOfJson } from "../../server/store/format/transaction-json.ts
 import { contentTypeOf, typedTransaction } from "../../server/store/format/content-type.ts";
 import { readFlags, type FlagReader, type GivenFlags } from "./flags.ts";
 import { nearestCommand } from "./misspellings.ts";
-import { actionForms, commandNames, exampleOf, familyNamed, type CommandName } from "./usage.ts";
-import {
-  readCompactWords,
-  readMemberWords,
-  readRevision,
-  readTransferWords,
-} from "./member-words.ts";
+import { commandNames, exampleOf, familyNamed, type CommandName } from "./usage.ts";
 import { modes } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
-import type { ReplCommand, TracedWrite } from "./question.ts";
+import type { ReplCommand } from "./question.ts";
 import { parseDeclared } from "./declared-words.ts";
 import { slipProblem, slipWarning } from "./slips.ts";
-import { parseToken } from "./token-words.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
 import { decode, WordArguments } from "./word-arguments.ts";
 import {
@@ -114,31 +107,11 @@ function parseCommand(words: WordArguments): Parsed {
       return parseDeleteRange(words);
     case "txn":
       return words.missing("txn needs JSON", exampleOf(name));
-    case "member": {
-      const read = readMemberWords(words.texts());
-      if (!read.ok) return words.wrong(read);
-      return withFlags(words, read.count, () => ({ name, change: read.change }));
-    }
-    case "transfer": {
-      const read = readTransferWords(words.texts());
-      if (!read.ok) return words.wrong(read);
-      return withFlags(words, 1, () => ({ name, to: read.to }));
-    }
-    case "compact": {
-      const read = readCompactWords(words.texts());
-      if (!read.ok) return words.wrong(read);
-      return withFlags(words, 1, () => ({ name, revision: read.revision }));
-    }
-    case "trace":
-      return parseTrace(words);
-    case "token":
-      return parseToken(words);
     case "help":
       return parseHelp(words);
     case ".mode":
     case ".timing":
       return parseSetting(words, name);
-    case "status":
     case "exit":
       return withFlags(words, 0, () => ({ name }));
     default:
@@ -308,26 +281,6 @@ function parsePut(words: WordArguments): Parsed {
     const options = { contentType: contentTypeOf(value), ...flags.write() };
     return { name: "put", key, value, options };
   });
-}
-
-function parseTrace(words: WordArguments): Parsed {
-  const [action = ""] = words.texts();
-  const found = (count: number, of: TracedWrite): Parsed =>
-    withFlags(words, count, () => ({ name: "trace", of }));
-  if (action !== "put" && action !== "del") {
-    const read = readRevision(action);
-    if (read !== null) return found(1, { kind: "revision", revision: read });
-    const detail = "trace needs the revision of a write, or a new write";
-    return words.wrong({ position: 0, detail, advice: `use REVISION, ${actionForms("trace")}` });
-  }
-  const example = exampleOf("trace");
-  if (!words.has(1)) return words.missing(`trace ${action} needs a key`, example);
-  const key = words.keyAt(1);
-  if (typeof key !== "string") return key;
-  if (action === "del") return found(2, { kind: "del", key });
-  const value = words.bytes(2);
-  if (value === null) return words.missing("trace put needs a value after the key", example);
-  return found(3, { kind: "put", key, value, contentType: contentTypeOf(value) ?? null });
 }
 
 function parseHelp(words: WordArguments): Parsed {

@@ -1,6 +1,5 @@
 /** The commands of the prompt after parsing. A `Question` goes to the store; the others concern the prompt. */
 
-import type { MemberChange } from "../../server/store/cluster.ts";
 import type { Wait } from "../../server/store/long-poll.ts";
 import type {
   AtomicOperation,
@@ -12,10 +11,8 @@ import type {
 } from "../../server/store/options.ts";
 import type { WatchOptions } from "../../server/store/watching.ts";
 import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
-import type { NodeId } from "../../server/raft/entry.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import type { DeclaredQuestion, StreamQuestion } from "./declared-words.ts";
-import type { TokenQuestion } from "./token-words.ts";
 import type { CommandName } from "./usage.ts";
 
 /** A request to the store with one answer. */
@@ -51,24 +48,7 @@ export type Question =
       readonly transaction: TransactionCommand;
       readonly options: WriteOptions;
     }
-  | { readonly name: "status" }
-  | { readonly name: "member"; readonly change: MemberChange | null }
-  | { readonly name: "transfer"; readonly to: NodeId }
-  | { readonly name: "compact"; readonly revision: number | undefined }
-  | { readonly name: "trace"; readonly of: TracedWrite }
-  | TokenQuestion
   | DeclaredQuestion;
-
-/** The write of which the trace is shown: a new one, or one that happened before. */
-export type TracedWrite =
-  | { readonly kind: "revision"; readonly revision: number }
-  | {
-      readonly kind: "put";
-      readonly key: string;
-      readonly value: Uint8Array;
-      readonly contentType: string | null;
-    }
-  | { readonly kind: "del"; readonly key: string };
 
 export type ReplCommand =
   | Question

@@ -46,7 +46,8 @@ function declaredFlags(family: string): Flags {
   return flags;
 }
 
-function declaredActions(family: string): Readonly<Record<string, Action>> {
+/** The actions of a command, by name; an empty object if the command has none. */
+export function actionsOf(family: string): Readonly<Record<string, Action>> {
   const actions = commandsOf(family)
     .filter(({ name }) => name !== family)
     .map((command) => [
@@ -149,36 +150,12 @@ const usages = {
   election: declaredUsage("election"),
   job: declaredUsage("job"),
   series: declaredUsage("series"),
-  status: {
-    usage: "status",
-    meaning: "Show the state of this node and of the cluster",
-    example: "status",
-  },
-  member: {
-    usage: "member ACTION …",
-    meaning: "List or change the members of the cluster",
-    example: "member remove 3",
-  },
-  transfer: {
-    usage: "transfer ID",
-    meaning: "Transfer the leadership to a node",
-    example: "transfer 2",
-  },
-  token: {
-    usage: "token ACTION …",
-    meaning: "Manage the tokens that let programs in",
-    example: "token create shop --write app/ --ttl 90d",
-  },
-  compact: {
-    usage: "compact [REVISION]",
-    meaning: "Discard the history of this node up to a revision",
-    example: "compact 1200",
-  },
-  trace: {
-    usage: "trace REVISION",
-    meaning: "Show what each node did for a write, and when",
-    example: "trace put greeting hello",
-  },
+  status: declaredUsage("status"),
+  member: declaredUsage("member"),
+  transfer: declaredUsage("transfer"),
+  token: declaredUsage("token"),
+  compact: declaredUsage("compact"),
+  trace: declaredUsage("trace"),
   ".mode": {
     usage: ".mode [MODE]",
     meaning: "Set the output format: text, json or table",
@@ -204,36 +181,6 @@ export const commandNames = Object.keys(usages) as readonly CommandName[];
 export const usageOf = (command: CommandName): Usage => usages[command];
 
 export const exampleOf = (command: CommandName): string => usages[command].example;
-
-/** The first action is the one that takes the flags of the command. */
-const actions = {
-  token: {
-    create: { words: "NAME", meaning: "Make a token, which is shown only once" },
-    list: { words: "", meaning: "List the tokens" },
-    revoke: { words: "ID", meaning: "End a token, or all tokens with a name" },
-    whoami: { words: "", meaning: "Show the token in use" },
-  },
-  member: {
-    list: { words: "", meaning: "List the members" },
-    add: { words: "ID=RAFT/HTTP", meaning: "Add a node as a learner, which has no vote" },
-    promote: { words: "ID", meaning: "Give a vote to a learner that has caught up" },
-    remove: { words: "ID", meaning: "Remove a member for good" },
-    replace: { words: "ID=RAFT/HTTP", meaning: "Replace a lost member by a new machine" },
-    update: { words: "ID=RAFT/HTTP", meaning: "Change the addresses of a member" },
-  },
-  trace: {
-    put: { words: "KEY VALUE", meaning: "Store a value, and show its trace" },
-    del: { words: "KEY", meaning: "Delete a key, and show its trace" },
-  },
-} as const satisfies Readonly<Record<string, Readonly<Record<string, Action>>>>;
-
-export type MemberAction = keyof (typeof actions)["member"];
-
-/** The actions of a command, by name; an empty object if the command has none. */
-export const actionsOf = (command: string): Readonly<Record<string, Action>> =>
-  Object.hasOwn(actions, command)
-    ? actions[command as keyof typeof actions]
-    : declaredActions(command);
 
 /** The actions of a command in one line, such as `acquire NAME, show NAME, release NAME TOKEN`. */
 export const actionForms = (command: string): string =>
@@ -313,12 +260,4 @@ export const commandFlags: Readonly<Record<string, Flags>> = {
     prev: { value: null, meaning: "Show the previous value too" },
   },
   txn: once,
-  token: {
-    write: { value: "PREFIX", isList: true, meaning: "Allow changing keys; includes --read" },
-    read: { value: "PREFIX", isList: true, meaning: "Allow reading keys; includes --watch" },
-    watch: { value: "PREFIX", isList: true, meaning: "Allow watching keys" },
-    monitor: { value: null, meaning: "Allow metrics and the list of members" },
-    admin: { value: null, meaning: "Allow everything" },
-    ttl: { value: "TIME", meaning: "Expire after this time, such as 90d (default: ten years)" },
-  },
 };

@@ -3,7 +3,6 @@
 import { keyBytesMax } from "../../server/state/commands/row.ts";
 import { type GivenFlags, type WrongFlag } from "./flags.ts";
 import { commandFlags, exampleOf, usageOf, type CommandName } from "./usage.ts";
-import type { WrongWord } from "./member-words.ts";
 import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { problemAt, type Problem, type Word } from "./words.ts";
 
@@ -31,6 +30,13 @@ const wordsNeeded: Readonly<Partial<Record<CommandName, number>>> = {
   incr: 1,
   touch: 1,
 };
+
+/** An invalid word at `position` (from 0, without the command), with the error and the correction. */
+interface WrongWord {
+  readonly position: number;
+  readonly detail: string;
+  readonly advice: string;
+}
 
 export class WordArguments {
   readonly name: CommandName;
@@ -119,7 +125,7 @@ export class WordArguments {
     return `${text} is read as an argument, not as a flag (help ${this.name} lists the flags, which come last)`;
   }
 
-  wrong({ position, detail, advice }: Omit<WrongWord, "ok">): Problem {
+  wrong({ position, detail, advice }: WrongWord): Problem {
     if (this.has(position)) return this.problem(position, [detail, advice]);
     return problemAt(this.#line, this.#line.trimEnd().length, [detail, advice]);
   }

@@ -9,7 +9,6 @@
  * Programs should use JSON (`-o json`, `.mode json`), because these texts may change.
  */
 
-import { renderDuration } from "../../server/store/format/time-text.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type {
   AtomicAnswer,
@@ -18,14 +17,10 @@ import type {
   DeleteRangeAnswer,
   GetAnswer,
   ListAnswer,
-  MemberStatus,
   PutAnswer,
-  Status,
   TransactionAnswer,
 } from "../../server/store/store.ts";
-import type { Failure, Result } from "../../server/store/failure.ts";
-import type { Compacted, MemberInfo } from "../../server/store/cluster.ts";
-import type { NodeId } from "../../server/raft/entry.ts";
+import type { Failure } from "../../server/store/failure.ts";
 import { unreachable } from "../../server/raft/assert.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { TransactionOperationResult } from "../../server/state/commands/transaction.ts";
@@ -164,86 +159,6 @@ export function renderCounts(listed: {
 export function renderCount(answer: CountAnswer): string {
   return answer.ok ? String(answer.count) : renderFailure(answer);
 }
-
-export function renderStatus(answer: Result<{ readonly status: Status }>): string {
-  if (!answer.ok) return renderFailure(answer);
-  const status = answer.status;
-  const leader = status.leaderId === null ? "unknown" : `node ${status.leaderId}`;
-  const cluster = status.clusterId === null ? "not formed yet" : renderLine(status.clusterId);
-  return [
-    `node      ${status.nodeId}, ${status.role} in term ${status.term}`,
-    `leader    ${leader}`,
-    `cluster   ${cluster}`,
-    `log       entries ${status.firstLogIndex} to ${status.lastLogIndex}`,
-    `synced    data up to entry ${status.snapshotIndex}`,
-    `applied   ${status.appliedIndex} of ${status.commitIndex} committed`,
-    `state     ${renderLine(status.stateHash)}`,
-    ...(status.mending === null ? [] : renderRepairs(status.mending)),
-    ...renderDiffering(status.differing ?? []),
-    renderDisk(status.disk),
-    `version   ${renderLine(status.version)}, up ${renderDuration(status.uptimeSeconds)}`,
-    ...renderFeatures(status),
-    ...status.members.map((member) => renderMember(member, status)),
-  ].join("\n");
-}
-
-function renderDisk({ freeBytes, state }: Status["disk"]): string {
-  const free = `disk      ${Math.floor(freeBytes / 2 ** 20)} MiB free`;
-  return state === "ok" ? free : `${free}: not enough, the cluster rejects writes`;
-}
-
-function renderDiffering(nodes: readonly number[]): string[] {
-  if (nodes.length === 0) return [];
-  return [`differing ${nodes.join(", ")}: data differs from that of the majority`];
-}
-
-function renderRepairs({ log, state }: NonNullable<Status["mending"]>): string[] {
-  const lines = [];
-  if (log !== null) lines.push(`repair    log: ${renderLine(log)}`);
-  if (state !== null) lines.push(`repair    state: ${renderLine(state)}`);
-  return lines;
-}
-
-/** Empty for a status without features, as older versions send it. */
-function renderFeatures({ features = [], members }: Status): string[] {
-  const lines = features.length === 0 ? [] : [`features  ${renderLine(features.join(", "))}`];
-  const waiting = new Set(members.flatMap(({ holdsBack = [] }) => holdsBack));
-  for (const name of waiting) {
-    const ids = members.filter(({ holdsBack }) => holdsBack?.includes(name)).map(({ id }) => id);
-    const nodes = `${ids.length === 1 ? "node" : "nodes"} ${ids.join(", ")}`;
-    lines.push(`upgrade   ${renderLine(name)} waits for ${nodes}`);
-  }
-  return lines;
-}
-
-function renderMember(member: MemberStatus, status: Status): string {
-  const words = [`member    ${member.id}, ${member.role}`];
-  words.push(`raft ${renderLine(member.raft)}`, `http ${renderLine(member.http)}`);
-  if (member.id === status.nodeId) words.push("this node");
-  else if (member.reachable !== undefined) {
-    words.push(member.reachable ? "connected" : "not connected");
-  }
-  if (member.match !== undefined) words.push(`has entries to ${member.match}`);
-  return words.join(", ");
-}
-
-export const renderMembers = (members: readonly MemberInfo[]): string =>
-  members
-    .map(({ id, role, raft, http, incarnation }) => {
-      const words = [`member    ${id}, ${role}`];
-      words.push(`raft ${renderLine(raft)}`, `http ${renderLine(http)}`);
-      if (incarnation === null) words.push("not started yet");
-      return words.join(", ");
-    })
-    .join("\n");
-
-export function renderTransfer(answer: Result<{ readonly leader: NodeId }>): string {
-  return answer.ok ? `node ${answer.leader} leads` : renderFailure(answer, "cluster");
-}
-
-export const renderCompacted = (compacted: Compacted): string =>
-  `node ${compacted.nodeId}: the log begins at ${compacted.firstLogIndex}, ` +
-  `watches can start after revision ${compacted.oldestRevision}`;
 
 /** The subject of the failed request. It decides the advice for an unknown outcome. */
 export type FailureOf = "key" | "cluster" | "session";

@@ -2,13 +2,10 @@
  * The HTTP interface of a node. This file says which path is answered by which file:
  *
  *     /v1/objects/KIND/ID/METHOD     objects.ts      calls a method of a replicated object
- *     /v1/members, /v1/transfer, /v1/compact         cluster.ts
- *     /v1/tokens                     tokens.ts
- *     /v1/log, /v1/followers, /v1/standby            ../standby/routes.ts
  *     /, /deno/NAME, …/v2            ../deno/        databases of Deno KV, for its clients (`POST`)
  *     /metrics                       ../metrics/
  *     /                              the console (`console/main.ts`), a web page
- *     /v1/status, /v1/nodes, /v1/backup, /livez, /readyz, /version, /openapi.json    here
+ *     /livez, /readyz, /version, /openapi.json    here
  *
  * Before the routes, `server/api/access/` decides whether a request is answered. `gate.ts` checks its token, and gives it a
  * `ClientPort` that allows what the token does: a route has no other way to the store. `web-guard.ts` rejects requests
@@ -31,21 +28,10 @@ import {
   type Requester,
   type RequestHead,
 } from "../api/http/answer.ts";
-import type { ClientPort, OperationsPort } from "../api/access/client-port.ts";
+import type { ClientPort } from "../api/access/client-port.ts";
 import type { GateAnswer } from "../api/access/gate.ts";
-import type { Store } from "../store/store.ts";
 import { type Failure, bugFailure } from "../store/failure.ts";
 import { namesCluster, otherCluster, withClusterId } from "../api/access/cluster-guard.ts";
-import {
-  answerCompact,
-  answerMember,
-  answerMembers,
-  answerTrace,
-  answerTransfer,
-  tracePathPrefix,
-} from "../features/cluster/operations.ts";
-import { type JsonCall } from "../api/json-request.ts";
-import { answerToken, answerTokens } from "../features/tokens/operations.ts";
 import { methodNotAllowed, problemResponse } from "../api/http/problem.ts";
 import { answerWebPage } from "../api/http/web-page.ts";
 import { pathOf, targetOf } from "../store/format/key-path.ts";
@@ -62,12 +48,6 @@ import {
   type DenoPath,
 } from "../features/deno/routes.ts";
 import { idempotencyOf } from "../api/headers.ts";
-import {
-  answerFollowers,
-  answerLog,
-  answerStandby,
-  type StandbyCall,
-} from "../features/standby/routes.ts";
 import { addCorsHeaders, preflight } from "../api/access/web-guard.ts";
 
 export const routes = new Routes(declared.operations, declared.prefixes);
@@ -117,20 +97,6 @@ function json(value: unknown): Response {
   return new Response(JSON.stringify(value), { headers });
 }
 
-/** `/v1/backup`: all rows as an SQLite database. */
-async function answerBackup(method: string, { operations }: ClientPort): Promise<Response> {
-  // A HEAD would have to make the whole backup.
-  if (method !== "GET") return responseOf(methodNotAllowed(method, "GET"));
-  const made = await operations.backup();
-  if (!made.ok) return problemResponse(made);
-  const headers = {
-    "Content-Type": "application/vnd.sqlite3",
-    "Content-Length": String(made.bytes),
-    "Cache-Control": "no-store",
-  };
-  return new Response(made.body, { headers });
-}
-
 function readOnly(answer: Handler): Handler {
   return (request, env, port) => {
     const { method } = request;
@@ -148,31 +114,13 @@ function rejectionOf(
   return foreignFailure({ head, target }, options, isTrusted);
 }
 
-/**
- * The answer to a request without the right token. A client that has learned the address of this node from another one
- * does not send its token before the node has named its cluster.
- */
-function unauthorized(
-  failure: Failure,
-  { method }: Request,
-  env: RequestEnv,
-  options: HttpOptions,
-) {
-  const isStatus = failure.code === "unauthorized" && pathOf(env.target) === "/v1/status";
-  const { nodeId, clusterId } = options;
-  const identity = { nodeId, clusterId: clusterId?.() ?? null, checksCluster: true };
-  return problemResponse(failure, {
-    write: isWrite(method, env.target),
-    ...(isStatus && clusterId !== undefined ? { fields: identity } : {}),
-  });
-}
-
 /** Puts the gate and both guards before a route, and answers the preflight requests of browsers. */
 function guarded(options: HttpOptions, handler: Handler) {
   const enter = (request: Request, env: RequestEnv, admission: GateAnswer) => {
     const isTrusted = mayNameAnyHost(request, admission);
     const answer: FreeHandler = () => {
-      if (!admission.ok) return unauthorized(admission, request, env, options);
+      if (!admission.ok)
+        return problemResponse(admission, { write: isWrite(request.method, env.target) });
       const rejection = otherCluster(request, options);
       if (rejection === null) return handler(request, env, admission.port);
       return problemResponse(rejection, { write: isWrite(request.method, env.target) });
@@ -220,15 +168,6 @@ async function answerPage(
 function envOf(c: Context<{ Bindings: HttpEnv }>): RequestEnv {
   const env = c.env as HttpEnv | undefined;
   return { ...env, target: targetOf(c.req.raw, env?.target) };
-}
-
-function withBody(
-  answer: (call: JsonCall, store: Store, port: ClientPort) => HttpAnswer | Promise<HttpAnswer>,
-): Handler {
-  return async (request, { target, body }, port) => {
-    const bytes = body ?? new Uint8Array(await request.arrayBuffer());
-    return responseOf(await answer({ head: request, target, body: bytes }, port.store, port));
-  };
 }
 
 const { signal: never } = new AbortController();
@@ -350,36 +289,10 @@ export function createApp(options: HttpOptions): HttpApp {
       const about = { options, isTrusted: true, answer: isRead ? answer : refused };
       return unlessForeign(request, envOf(c), about);
     });
-  route(
-    "/v1/status",
-    readOnly(async (_request, _env, { store }) => {
-      const answer = await store.status();
-      if (!answer.ok) return problemResponse(answer);
-      // Clients send `X-KV-Cluster` only to nodes that check it.
-      const access = options.gate.isOpen ? "open" : "tokens";
-      const checksCluster = options.clusterId !== undefined;
-      const https = options.usesHttps?.() ?? false;
-      return json({ ...answer.status, access, checksCluster, https });
-    }),
-  );
-  route(
-    "/v1/nodes",
-    readOnly(async (_request, _env, { operations }) => {
-      const found = await operations.nodes();
-      return found.ok ? json(found.answer) : problemResponse(found);
-    }),
-  );
   route("/v1/objects/*", async (request, { target, body }, { objects }) => {
     const bytes = body ?? new Uint8Array(await request.arrayBuffer());
     return responseOf(await answerObject({ head: request, target, body: bytes }, objects));
   });
-  route("/v1/members", withBody(answerMembers));
-  route("/v1/members/*", withBody(answerMember));
-  route("/v1/transfer", withBody(answerTransfer));
-  route("/v1/compact", withBody(answerCompact));
-  route(`${tracePathPrefix}*`, withBody(answerTrace));
-  route("/v1/tokens", withBody(answerTokens));
-  route("/v1/tokens/*", withBody(answerToken));
   const denoRoute = (method: "ALL" | "POST", path: string) =>
     app.on(method, path, async (c, next) => {
       const request = c.req.raw;
@@ -423,20 +336,6 @@ export function createApp(options: HttpOptions): HttpApp {
     "/openapi.json",
     readOnly(() => json(openApi(options.version))),
   );
-  const ofStandby =
-    (answer: (call: StandbyCall, port: OperationsPort) => Promise<Response>): Handler =>
-    async (request, { target, body, requester }, { operations }) => {
-      const bytes = body ?? new Uint8Array(await request.arrayBuffer());
-      const { address } = requester ?? {};
-      return answer({ head: request, target, body: bytes, address }, operations);
-    };
-  route("/v1/log", ofStandby(answerLog));
-  route("/v1/log/copy", ofStandby(answerLog));
-  route("/v1/followers", ofStandby(answerFollowers));
-  route("/v1/followers/*", ofStandby(answerFollowers));
-  route("/v1/standby", ofStandby(answerStandby));
-  route("/v1/standby/*", ofStandby(answerStandby));
-  route("/v1/backup", (request, _env, port) => answerBackup(request.method, port));
   const otherwise = guarded(options, ({ method }, { target }) =>
     // RFC 9110 §9.3.7: `OPTIONS *` asks about the whole server.
     target === "*"

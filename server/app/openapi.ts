@@ -2,7 +2,6 @@
 
 import { describeOperations } from "../api/operations/description.ts";
 import { served } from "./openapi/paths.ts";
-import { schemas } from "./openapi/schemas.ts";
 import { declared } from "./operations.ts";
 
 export function openApi(version: string): object {
@@ -20,7 +19,7 @@ export function openApi(version: string): object {
     security: [{ token: [] }, {}],
     paths: { ...served, ...described.paths },
     components: {
-      schemas: { ...schemas, ...described.schemas },
+      schemas: described.schemas,
       securitySchemes: { token: { type: "http", scheme: "bearer" } },
       responses: described.responses,
     },

@@ -1,14 +1,20 @@
 /** All declarations of the features. The order is that of the commands in the help. */
 
 import { sortedDeclarations } from "../api/operations/command.ts";
-import { jobDeclarations } from "../features/jobs/operations.ts";
 import { keyDeclarations } from "../features/keys/operations.ts";
 import { leaseDeclarations } from "../features/leases/operations.ts";
+import { jobDeclarations } from "../features/jobs/operations.ts";
 import { seriesDeclarations } from "../features/series/commands.ts";
+import { clusterDeclarations } from "../features/cluster/operations.ts";
+import { tokenDeclarations } from "../features/tokens/operations.ts";
+import { standbyDeclarations } from "../features/standby/operations.ts";
 
 export const declared = sortedDeclarations([
   ...keyDeclarations,
   ...leaseDeclarations,
   ...jobDeclarations,
   ...seriesDeclarations,
+  ...clusterDeclarations,
+  ...tokenDeclarations,
+  ...standbyDeclarations,
 ]);

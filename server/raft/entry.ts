@@ -11,7 +11,7 @@ export type Term = number & { readonly [brand]: "Term" };
 /** Position of an entry in the log, from 1. Index 0 is before the first entry and has term 0. */
 export type Index = number & { readonly [brand]: "Index" };
 
-const nodeIdMax = 2 ** 32 - 1;
+export const nodeIdMax = 2 ** 32 - 1;
 
 export const isNodeId = (value: unknown): value is number =>
   typeof value === "number" && Number.isInteger(value) && value >= 1 && value <= nodeIdMax;

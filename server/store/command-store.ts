@@ -3,6 +3,7 @@
  * Most commands only `send` requests. The other methods are for commands that need more than one.
  */
 
+import type { ClusterPort } from "./cluster.ts";
 import type { Result } from "./failure.ts";
 import type { TakenJob, Taking } from "./jobs.ts";
 import type { Store } from "./store.ts";
@@ -34,8 +35,13 @@ export interface NodeAnswer {
   readonly bytes: Uint8Array;
 }
 
-export interface CommandStore extends Omit<Store, "series" | "sessions"> {
+export interface CommandStore extends Omit<
+  Store,
+  "series" | "sessions" | keyof ClusterPort | "trace" | "tokens"
+> {
   readonly sessions: Pick<Store["sessions"], "watchLeaders">;
+  /** Draws the text of a new token. */
+  readonly random: { bytes(count: number): Uint8Array };
   send(request: SentRequest, options: SendOptions): Promise<Result<NodeAnswer>>;
   /** Waits as long as `asked` says. Resolves to null if no job is due by then. */
   takeJob(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>>;

@@ -49,21 +49,23 @@ export interface SourceInfo {
   readonly origin: { readonly clusterId: string; readonly revision: Index } | null;
 }
 
-export type FollowRequest = {
+export type FollowRequest = FollowPosition & {
   /** The name of the standby for operators, such as `standby-1`. */
   readonly name: string;
   /** The IP address of the standby. Null if it is unknown. */
   readonly address: string | null;
   /** Maximum bytes in a second. Null: no limit. */
   readonly rateBytes: number | null;
-} & (
+};
+
+/** Where a stream begins. */
+export type FollowPosition =
   | { readonly kind: "entries"; readonly after: Index; readonly term: Term }
   /** `part`: bytes of this copy that the standby has already. */
   | {
       readonly kind: "copy";
       readonly part: { readonly id: number; readonly offset: number } | null;
-    }
-);
+    };
 
 export interface FollowerInfo {
   readonly name: string;

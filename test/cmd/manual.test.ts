@@ -14,7 +14,8 @@ import { http1Limits, shownHttp1Limits } from "../../server/api/http/http-limits
 import { failureCodes } from "../../server/store/failure.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { documentOf } from "../server/api/access/described-operations.ts";
-import { schemas } from "../../server/app/openapi/schemas.ts";
+import { describeOperations } from "../../server/api/operations/description.ts";
+import { declared } from "../../server/app/operations.ts";
 import { codeBlocks, manualPages, manualText } from "../style/manual.ts";
 
 const text = manualText();
@@ -102,7 +103,10 @@ test("the manual knows every function of the client library", () => {
 });
 
 test("the manual knows every field of the status", () => {
-  assert.equal(unknownIn(pageOf("monitoring"), Object.keys(schemas.Status.properties)), []);
+  const { properties } = describeOperations(declared.operations).schemas["Status"] as {
+    properties: object;
+  };
+  assert.equal(unknownIn(pageOf("monitoring"), Object.keys(properties)), []);
 });
 
 test("the manual has every limit with its value", () => {

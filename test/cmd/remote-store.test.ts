@@ -12,7 +12,8 @@ import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { executeLine } from "../../repl/execute/execute.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { readSeries } from "../../server/features/series/operations.ts";
-import { nodeId } from "../../server/raft/entry.ts";
+import { ask } from "../../repl/execute/reply.ts";
+import { parseLine } from "../../repl/parse/parser.ts";
 import { serveRows } from "../server/raw-http.ts";
 
 function url(port: number): string {
@@ -297,11 +298,17 @@ test("a refusal by one node says nothing about a write that another may have don
   await listener.close(0);
 });
 
+function removeMember(client: RemoteStore) {
+  const parsed = parseLine("member remove 3");
+  assert.ok(parsed.ok && parsed.command?.name === "declared");
+  return ask(client, parsed.command);
+}
+
 test("a change of the members is asked of an endpoint that answers", async () => {
   const silent = await stub(() => {});
   const { port, store, listener } = await serveRows();
   const client = new RemoteStore([url(silent.port), url(port)], { timeoutMs: 2_000 });
-  assert.ok((await client.changeMembers({ kind: "remove", id: nodeId(3) })).ok);
+  assert.ok((await removeMember(client)).ok);
   assert.is(store.changes.length, 1);
   client.close();
   silent.close();
@@ -313,7 +320,7 @@ test("where no endpoint answers, a change of the members is not sent, and all ar
   const sent: string[] = [];
   const dead = await deadPort();
   const client = new RemoteStore([url(silent.port), url(dead)], { timeoutMs: 400 });
-  const failure = failed(await client.changeMembers({ kind: "remove", id: nodeId(3) }));
+  const failure = failed(await removeMember(client));
   assert.equal([failure.code, failure.outcome], ["timeout", "not_applied"]);
   assert.match(failure.detail, `127.0.0.1:${silent.port}: request timed out`);
   assert.match(failure.detail, `127.0.0.1:${dead}: cannot connect`);

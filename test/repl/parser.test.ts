@@ -73,7 +73,6 @@ const others: [line: string, command: unknown][] = [
   ["get k --level=lease", { name: "get", key: "k", options: { level: "linearizable" } }],
   ["watch --key k --prev", { name: "watch", options: { key: "k", before: true } }],
   ["watch --since 7 a", { name: "watch", options: { prefix: "a", since: 7 } }],
-  ["status", { name: "status" }],
   ["help", { name: "help", command: null }],
   ["help put", { name: "help", command: "put" }],
   ["exit", { name: "exit" }],
@@ -87,6 +86,12 @@ for (const [line, command] of others) {
     assert.equal(commandOf(line), command);
   });
 }
+
+test('"status" is understood', () => {
+  const parsed = parseLine("status");
+  assert.ok(parsed.ok && parsed.command?.name === "declared");
+  assert.equal([parsed.command.command.name, parsed.command.values], ["status", {}]);
+});
 
 const wrongs: [line: string, column: number, says: RegExp][] = [
   ["put", 4, /needs a key and a value/],

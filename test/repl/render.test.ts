@@ -9,8 +9,8 @@ import {
   renderCounts,
   renderList,
   renderPut,
-  renderStatus,
 } from "../../repl/render/answers.ts";
+import { renderStatus } from "../../server/features/cluster/status-text.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
 import {
   listedValueLengthMax,
@@ -197,26 +197,23 @@ test("an error's detail cannot drive the terminal", () => {
 });
 
 test("the status names role, leader, log and members", () => {
-  const text = renderStatus({ ok: true, status: exampleStatus });
+  const text = renderStatus(exampleStatus);
   assert.match(text, /1, leader in term 3/);
   assert.match(text, /applied +8 of 9/);
   assert.match(text, /member +2, voter, .*not connected, has entries to 7/);
   assert.match(text, /disk +1024 MiB free$/m);
   const low = { ...exampleStatus, disk: { freeBytes: 3 << 20, state: "low" } } as const;
-  assert.match(renderStatus({ ok: true, status: low }), /disk +3 MiB free: .*rejects writes$/m);
+  assert.match(renderStatus(low), /disk +3 MiB free: .*rejects writes$/m);
 });
 
 test("the status names the features in force, and the members that an upgrade waits for", () => {
   const [first, second] = exampleStatus.members;
   const members = [first, second].map((member) => ({ ...must(member, "it is there") }));
   const waiting = members.map((member) => ({ ...member, holdsBack: ["b"] }));
-  const text = renderStatus({
-    ok: true,
-    status: { ...exampleStatus, features: ["a"], members: waiting },
-  });
+  const text = renderStatus({ ...exampleStatus, features: ["a"], members: waiting });
   assert.match(text, /^features {2}a$/m);
   assert.match(text, /^upgrade {3}b waits for nodes 1, 2$/m);
-  assert.not.match(renderStatus({ ok: true, status: exampleStatus }), /features|upgrade/);
+  assert.not.match(renderStatus(exampleStatus), /features|upgrade/);
 });
 
 test.run();

@@ -96,10 +96,13 @@ export class RowsClient implements DenoBase {
   });
   readonly sessions: SessionPort = new StoreSessions(this, this.waits);
   readonly tokenTable = new TokenTable();
+  readonly random = {
+    bytes: (length: number) => new Uint8Array(length).map(() => this.#nextByte++),
+  };
   readonly tokens: TokenPort = new StoreTokens(this, {
     table: this.tokenTable,
     clock: { wallMs: () => this.timeMs },
-    random: { bytes: (length) => new Uint8Array(length).map(() => this.#nextByte++) },
+    random: this.random,
     refresh: async () => this.failure,
     barrier: async () => [],
     obstacle: () => null,

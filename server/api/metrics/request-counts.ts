@@ -25,20 +25,6 @@ const routes: ReadonlySet<string> = new Set([
   "/v2/snapshot_read",
   "/v2/atomic_write",
   "/v2/watch",
-  "/v1/status",
-  "/v1/nodes",
-  "/v1/members",
-  "/v1/transfer",
-  "/v1/compact",
-  "/v1/tokens",
-  "/v1/tokens/self",
-  "/v1/backup",
-  "/v1/log",
-  "/v1/log/copy",
-  "/v1/followers",
-  "/v1/standby",
-  "/v1/standby/rate",
-  "/v1/standby/promote",
   "/livez",
   "/readyz",
   "/version",
@@ -49,11 +35,6 @@ const routes: ReadonlySet<string> = new Set([
 const prefixes = [
   [objectPathPrefix, "/v1/objects/{kind}/{id}/{method}"],
   ["/deno/", "/deno/{id}"],
-  ["/v1/members/", "/v1/members/{id}"],
-  ["/v1/trace/", "/v1/trace/{revision}"],
-  ["/v1/followers/", "/v1/followers/{standby}/{action}"],
-  ["/v1/standby/", "/v1/standby/{action}"],
-  ["/v1/tokens/", "/v1/tokens/{id}"],
 ] as const;
 
 /** The name of the route of `target` in the metrics. */

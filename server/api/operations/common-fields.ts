@@ -44,6 +44,10 @@ export const listField = <T>(element: Field<T>, lengthMax: number): Field<T[]> =
     ),
   );
 
+/** An array in an answer that the store gives as a read-only one. */
+export const frozenList = <Element extends Field>(element: Element) =>
+  v.pipe(v.array(element), v.readonly());
+
 // ------------------------------------------------------------------ durations
 
 const durationText = { type: "string", pattern: "^[0-9]+(\\.[0-9]+)?(ms|s|m|h|d)?$" };

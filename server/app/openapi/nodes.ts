@@ -1,20 +1,12 @@
-/** Describes the figures of all nodes, and the console that shows them. */
+/** Describes the console. */
 
 import { denoMetadata } from "./deno.ts";
-import { answer, header, refusals, type Paths } from "./parts.ts";
-import { ref, textSchema } from "./schemas.ts";
+import { header, refusals, type Paths } from "./parts.ts";
+import { textSchema } from "./schemas.ts";
 
 const tag = { ETag: { schema: textSchema, description: "Identifies the version of the page." } };
 
 export const nodePaths: Paths = {
-  "/v1/nodes": {
-    get: {
-      operationId: "nodes",
-      summary: "Shows role, load, disk and memory of the nodes",
-      description: "Counts are totals since the start of each node.",
-      responses: { 200: answer("The nodes.", ref("Nodes")), ...refusals() },
-    },
-  },
   "/": {
     get: {
       operationId: "console",

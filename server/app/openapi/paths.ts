@@ -2,11 +2,9 @@
  * `/openapi.json`: describes every route of `server/routes/` to clients, as OpenAPI 3.1.
  *
  *     openapi.ts     the paths, and the document
- *     cluster.ts     the paths of the cluster: status, members, traces, backups
- *     tokens.ts      the paths of access tokens
  *     objects.ts     the path of replicated objects
  *     deno.ts        databases of Deno KV
- *     nodes.ts       the paths of the nodes' figures, and of the console
+ *     nodes.ts       the path of the console
  *     schemas.ts     the JSON of requests and answers
  *     parts.ts       types and helpers
  *
@@ -15,11 +13,8 @@
 
 import { textSchema } from "./schemas.ts";
 import { answer, refusals, type Described, type PathItem, type Paths } from "./parts.ts";
-import { clusterPaths } from "./cluster.ts";
 import { denoPaths } from "./deno.ts";
 import { objectPaths } from "./objects.ts";
-import { standbyPaths } from "./standby.ts";
-import { tokenPaths } from "./tokens.ts";
 import { nodePaths } from "./nodes.ts";
 
 function simple(operationId: string, summary: string, name: string, schema: object) {
@@ -32,9 +27,6 @@ function simple(operationId: string, summary: string, name: string, schema: obje
 export const paths: Paths = {
   ...denoPaths,
   ...objectPaths,
-  ...clusterPaths,
-  ...tokenPaths,
-  ...standbyPaths,
   ...nodePaths,
   "/livez": simple("live", "Whether the process works", "live", { const: true }),
   "/readyz": simple("ready", "Whether the node has caught up with a leader; 503 if not", "ready", {

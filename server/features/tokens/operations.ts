@@ -1,91 +1,294 @@
 /**
- * `/v1/tokens`: the access tokens of the cluster.
- *
- *     POST /v1/tokens          makes a token. Its text is in this answer, and nowhere else
- *     GET /v1/tokens           lists all tokens, without their texts
- *     GET /v1/tokens/self      the token of this request
- *     DELETE /v1/tokens/ID     revokes a token
- *
- * With `id` and `sha256` in the request, the client has made the text itself, and it never leaves the client.
+ * `/v1/tokens` and `token`: the access tokens of the cluster. The text of a token is shown once, when it is made. With `id`
+ * and `sha256` in the request, the client has made the text itself, and it never leaves the client. The command does so.
  */
 
+import * as v from "valibot";
 import { rightsIn } from "../../api/access/rights.ts";
-import { durationForm } from "../../store/format/duration.ts";
-import { Fields, reading } from "../../store/format/json-fields.ts";
-import { pathOf, queryOf } from "../../store/format/key-path.ts";
-import type { HttpAnswer } from "../../api/http/answer.ts";
-import { methodNotAllowed, problemAnswer } from "../../api/http/problem.ts";
-import { badRequest } from "../../store/failure.ts";
-import type { Store } from "../../store/store.ts";
-import type { NewToken, TokenInfo } from "../../store/tokens.ts";
-import { bareIn, jsonAnswer, jsonIn, type JsonCall } from "../../api/json-request.ts";
-import { parseQuery } from "../../api/query.ts";
+import { hashOf, idIn, isTokenId, newTokenText } from "../../api/access/token-text.ts";
+import { jsonKind } from "../../api/operations/answer-kinds.ts";
+import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
+import {
+  booleanField,
+  durationField,
+  frozenList,
+  natural,
+  stringField,
+} from "../../api/operations/common-fields.ts";
+import { component, documented, withTraits } from "../../api/operations/field.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
+import type { CommandStore } from "../../store/command-store.ts";
+import { badRequest, type Failure } from "../../store/failure.ts";
+import { nothing, reply } from "../../store/format/reply-forms.ts";
+import { rightsText } from "../../store/format/rights-text.ts";
+import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
+import type { Rights, TokenInfo } from "../../store/tokens.ts";
 
-const asWrite = { write: true };
-const prefix = "/v1/tokens/";
+const prefixes = documented(v.optional(v.array(v.string())), "The beginnings of keys.");
+const granted = v.optional(v.boolean());
+const rightsJson = component(
+  "Rights",
+  v.object({ watch: prefixes, read: prefixes, write: prefixes, monitor: granted, admin: granted }),
+) as v.GenericSchema<unknown, Rights>;
 
-/** Answers are remembered with their idempotency key, and this one would contain a secret. */
-const unrepeatable = badRequest(
-  "this request takes no `Idempotency-Key`; to repeat it safely, send `id` and `sha256` of your own token",
-  "idempotency-key",
+const tokenProperties = {
+  id: v.string(),
+  name: v.string(),
+  rights: rightsJson,
+  madeMs: natural,
+  expiresMs: natural,
+  usedMs: documented(v.optional(natural), "When this node last accepted the token."),
+};
+const tokenJson = component("Token", v.object(tokenProperties));
+type TokenJson = v.InferOutput<typeof tokenJson>;
+
+const unconfirmed = documented(frozenList(natural), "Nodes that have not confirmed the change.");
+
+/** An answer leaves `usedMs` out if the token was not used. A command prints null. */
+const inAnswer = (token: TokenInfo): TokenJson => ({ ...token, usedMs: token.usedMs ?? undefined });
+const printed = (token: TokenJson): TokenInfo => ({ ...token, usedMs: token.usedMs ?? null });
+
+const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
+
+const tokenLine = ({ id, name, rights, expiresMs }: TokenJson): string =>
+  renderLine(`${id} "${name}": ${rightsText(rights)}, until ${dayOf(expiresMs)}`);
+
+const waitingLines = (nodes: readonly number[]): string[] =>
+  nodes.length === 0 ? [] : [`not confirmed by ${nodes.map((id) => `node ${id}`).join(", ")}`];
+
+const tokenWord = (label: string, needed: string) =>
+  withTraits(v.string(), {
+    label,
+    missingWord: ({ name, actions }) => [`${name} needs ${needed}`, actions],
+  });
+
+const createToken = operation({
+  id: "createToken",
+  summary: "Makes a token; the first one closes the cluster to requests without a token",
+  description:
+    "`token` in the answer is the token itself, and is shown only here. With `id` and `sha256` in the request, " +
+    "the client has made the text itself, and it is not in the answer.",
+  route: "POST /v1/tokens",
+  body: {
+    component: "NewToken",
+    fields: {
+      rights: withTraits(rightsJson, {
+        inBody: {
+          properties: { rights: rightsJson },
+          read: (fields, name) => rightsIn(fields.object(name)),
+          write: (rights) => ({ rights }),
+        },
+      }),
+      name: stringField,
+      ttl: v.optional(durationField),
+      id: v.optional(stringField),
+      sha256: v.optional(stringField),
+    },
+  },
+  // Answers are remembered with their idempotency key, and this one would contain a secret.
+  refusesKey:
+    "this request takes no `Idempotency-Key`; to repeat it safely, send `id` and `sha256` of your own token",
+  answer: jsonKind(
+    "The token.",
+    component(
+      "CreatedToken",
+      v.object({ ...tokenProperties, token: v.optional(v.string()), waitingFor: unconfirmed }),
+    ),
+    201,
+  ),
+  errors: {
+    409: "A member runs an older version, which does not check tokens, or there are too many tokens.",
+  },
+  async run({ store }, { name, rights, ttl, id, sha256 }) {
+    if ((id === undefined) !== (sha256 === undefined)) {
+      const missing = id === undefined ? "id" : "sha256";
+      return badRequest(`\`${missing}\` is missing; use a string`, missing);
+    }
+    const done = await store.tokens.create({
+      name,
+      rights,
+      ...(ttl !== undefined && { ttlMs: ttl }),
+      ...(id !== undefined && sha256 !== undefined && { made: { id, sha256 } }),
+    });
+    return done.ok ? { ...done, ...inAnswer(done.token), token: done.text ?? undefined } : done;
+  },
+});
+
+const prefixFlag = v.optional(
+  withTraits(v.array(v.string()), { label: "PREFIX", isRepeated: true }),
 );
 
-const tokenJson = ({ usedMs, ...token }: TokenInfo): object =>
-  usedMs === null ? token : { ...token, usedMs };
+const createCommand = ownCommand({
+  name: "token create",
+  help: "Make a token, which is shown only once",
+  fields: {
+    name: tokenWord("NAME", "a name"),
+    ...{ write: prefixFlag, read: prefixFlag, watch: prefixFlag },
+    ...{ monitor: v.optional(booleanField), admin: v.optional(booleanField) },
+    ttl: withTraits(v.optional(durationField), {
+      wrongWord: () => ["--ttl is not a time", "use a time, such as 90d"],
+    }),
+  },
+  words: ["name"],
+  flags: {
+    write: "Allow changing keys; includes --read",
+    read: "Allow reading keys; includes --watch",
+    watch: "Allow watching keys",
+    monitor: "Allow metrics and the list of members",
+    admin: "Allow everything",
+    ttl: "Expire after this time, such as 90d (default: ten years)",
+  },
+  check({ write, read, watch, monitor, admin }) {
+    if (write || read || watch || monitor || admin) return null;
+    const advice = "give --write, --read or --watch with a prefix, --monitor or --admin";
+    return { at: "admin", problem: ["token create needs a right", advice] };
+  },
+  isWrite: true,
+  async run(store, { name, ttl, ...rights }) {
+    const text = newTokenText((count) => store.random.bytes(count));
+    const own = { id: idIn(text) ?? "", sha256: hashOf(text).toString("hex") };
+    const asked = { name, ttl, rights: rights as Rights, ...own };
+    const sent = await sendOperation(store, createToken, asked);
+    if (!sent.ok) return sent;
+    const { waitingFor, ...token } = sent.answer;
+    const remarks = [
+      `made token ${tokenLine(token)}`,
+      ...waitingLines(waitingFor),
+      ...wideLines(token.rights),
+    ];
+    const json = { ...printed(token), token: text, waitingFor };
+    return reply(() => text, json, { remark: remarks.join("\n") });
+  },
+});
 
-export async function answerTokens(call: JsonCall, store: Store): Promise<HttpAnswer> {
-  const { method } = call.head;
-  if (method === "POST") return create(call, store);
-  if (method !== "GET" && method !== "HEAD") return methodNotAllowed(method, "GET, HEAD, POST");
-  const parsed = parseQuery(queryOf(call.target), []);
-  if (!parsed.ok) return problemAnswer(parsed);
-  const answer = await store.tokens.list();
-  if (!answer.ok) return problemAnswer(answer);
-  return jsonAnswer(200, { tokens: answer.tokens.map(tokenJson) });
+/** A prefix without a slash at its end probably allows more than was meant. */
+function wideLines({ watch = [], read = [], write = [] }: Rights): string[] {
+  const wide = [...write, ...read, ...watch].filter((each) => each !== "" && !each.endsWith("/"));
+  return wide.map(
+    (each) => `${renderKey(each)} also allows ${renderKey(`${each}2`)}; end it with / if not`,
+  );
 }
 
-export async function answerToken(call: JsonCall, store: Store): Promise<HttpAnswer> {
-  const { method } = call.head;
-  const id = pathOf(call.target).slice(prefix.length);
-  if (id === "self") {
-    if (method !== "GET" && method !== "HEAD") return methodNotAllowed(method, "GET, HEAD");
-    const parsed = parseQuery(queryOf(call.target), []);
-    const answer = parsed.ok ? await store.tokens.self() : parsed;
-    if (!answer.ok) return problemAnswer(answer);
-    return jsonAnswer(200, { token: answer.token && tokenJson(answer.token) });
-  }
-  if (method !== "DELETE") return methodNotAllowed(method, "DELETE");
-  const read = bareIn(call);
-  if (!read.ok) return problemAnswer(read, asWrite);
-  const done = await store.tokens.revoke(id);
-  if (!done.ok) return problemAnswer(done, asWrite);
-  return jsonAnswer(200, { revoked: tokenJson(done.token), waitingFor: done.waitingFor });
+const listTokens = operation({
+  id: "tokens",
+  summary: "Lists all tokens, without their texts",
+  route: "GET /v1/tokens",
+  answer: jsonKind("The tokens.", component("Tokens", v.object({ tokens: v.array(tokenJson) }))),
+  async run({ store }) {
+    const found = await store.tokens.list();
+    return found.ok ? { ok: true, tokens: found.tokens.map(inAnswer) } : found;
+  },
+  command: {
+    name: "token list",
+    help: "List the tokens",
+    reply({ tokens }) {
+      if (tokens.length === 0) return nothing("no tokens: the cluster is open", tokens);
+      const table = () => ({
+        header: ["id", "name", "rights", "made", "ends", "last used here"],
+        rows: tokens.map(({ id, name, rights, madeMs, expiresMs, usedMs }) => [
+          ...[id, name, renderLine(rightsText(rights)), dayOf(madeMs), dayOf(expiresMs)],
+          usedMs === undefined ? "" : new Date(usedMs).toISOString().slice(0, 19),
+        ]),
+      });
+      return reply(() => tokens.map(tokenLine).join("\n"), tokens.map(printed), { table });
+    },
+  },
+});
+
+const revokeToken = operation({
+  id: "revokeToken",
+  summary: "Revokes a token, and ends its watches",
+  route: "DELETE /v1/tokens/{id}",
+  path: {
+    id: withTraits(documented(v.string(), "The id of a token."), {
+      segment: "rest",
+      jsonSchema: { type: "string", pattern: "^[0-9a-f]{12}$" },
+    }),
+  },
+  ignoresKey: true,
+  answer: jsonKind(
+    "The token is revoked.",
+    component("RevokedToken", v.object({ revoked: tokenJson, waitingFor: unconfirmed })),
+  ),
+  errors: { 404: "There is no such token." },
+  async run({ store }, { id }) {
+    const done = await store.tokens.revoke(id);
+    return done.ok ? { ...done, revoked: inAnswer(done.token) } : done;
+  },
+});
+
+const revokeCommand = ownCommand({
+  name: "token revoke",
+  help: "End a token, or all tokens with a name",
+  fields: { which: tokenWord("ID", "the id or the name of a token") },
+  words: ["which"],
+  isWrite: true,
+  async run(store, { which }) {
+    const ids = await idsOf(store, which);
+    if ("ok" in ids) return ids;
+    if (ids.length === 0)
+      return nothing(`no token has the name ${renderKey(which)}`, { revoked: [] });
+    const lines: string[] = [];
+    const waiting = new Set<number>();
+    for (const id of ids) {
+      const sent = await sendOperation(store, revokeToken, { id }, { idempotencyKey: false });
+      if (!sent.ok) return sent;
+      lines.push(`revoked token ${id} "${sent.answer.revoked.name}"`);
+      for (const node of sent.answer.waitingFor) waiting.add(node);
+    }
+    const waitingFor = [...waiting];
+    const text = [...lines, ...waitingLines(waitingFor)].join("\n");
+    return reply(() => text, { revoked: ids, waitingFor });
+  },
+});
+
+/**
+ * `which` is an id, or else a name, which may have several tokens. The text of a token has its id: after a slip, the token
+ * in the history of the shell is not valid any more.
+ */
+async function idsOf(store: CommandStore, which: string): Promise<string[] | Failure> {
+  const id = idIn(which) ?? which;
+  if (isTokenId(id)) return [id];
+  const sent = await sendOperation(store, listTokens, {});
+  if (!sent.ok) return sent;
+  return sent.answer.tokens.filter(({ name }) => name === which).map((token) => token.id);
 }
 
-async function create(call: JsonCall, store: Store): Promise<HttpAnswer> {
-  if (call.head.headers.has("idempotency-key")) return problemAnswer(unrepeatable, asWrite);
-  const read = jsonIn(call);
-  if (!read.ok) return problemAnswer(read, asWrite);
-  const asked = reading((): NewToken => {
-    const fields = new Fields(read.value, "");
-    const rights = rightsIn(fields.object("rights"));
-    const ttlMs = fields.has("ttl")
-      ? (fields.duration("ttl") ?? fields.wrong("ttl", durationForm))
-      : undefined;
-    const isMade = fields.has("id") || fields.has("sha256");
-    const token = {
-      name: fields.text("name"),
-      rights,
-      ...(ttlMs === undefined ? {} : { ttlMs }),
-      ...(isMade ? { made: { id: fields.text("id"), sha256: fields.text("sha256") } } : {}),
-    };
-    fields.end();
-    return token;
-  });
-  if (!asked.ok) return problemAnswer(asked, asWrite);
-  const done = await store.tokens.create(asked.value);
-  if (!done.ok) return problemAnswer(done, asWrite);
-  const { token, text, waitingFor } = done;
-  const secret = text === null ? {} : { token: text };
-  return jsonAnswer(201, { ...tokenJson(token), ...secret, waitingFor });
-}
+const ownToken = operation({
+  id: "ownToken",
+  summary: "Shows the token of this request",
+  route: "GET /v1/tokens/self",
+  answer: jsonKind(
+    "The token, or null.",
+    component("OwnToken", v.object({ token: v.nullable(tokenJson) })),
+  ),
+  async run({ store }) {
+    const found = await store.tokens.self();
+    return found.ok ? { ok: true, token: found.token && inAnswer(found.token) } : found;
+  },
+  command: {
+    name: "token whoami",
+    help: "Show the token in use",
+    reply: ({ token }) =>
+      token === null
+        ? nothing("no token is needed here", null)
+        : reply(() => tokenLine(token), printed(token)),
+  },
+});
+
+export const tokenDeclarations: readonly Declaration[] = [
+  {
+    family: "token",
+    usage: "token ACTION …",
+    help: "Manage the tokens that let programs in",
+    example: "token create shop --write app/ --ttl 90d",
+    inShell: {
+      usage: "token <action> [what]",
+      help: "Manage access tokens",
+      example: "kv token create shop --write app/ --ttl 90d --out shop-token",
+    },
+    subject: "cluster",
+    checkWith: "token list",
+  },
+  ...[createToken, createCommand, listTokens, revokeToken, revokeCommand, ownToken],
+];

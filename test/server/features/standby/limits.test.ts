@@ -7,14 +7,18 @@ import type { SnapshotStore } from "../../../../server/ports.ts";
 import { index } from "../../../../server/raft/entry.ts";
 import type { FeedSource } from "../../../../server/features/standby/feed.ts";
 import { Followers } from "../../../../server/features/standby/followers.ts";
-import { answerLog, answerStandby } from "../../../../server/features/standby/routes.ts";
+import { answerAdmitted } from "../../../../server/api/operations/dispatcher.ts";
+import type { Admitted } from "../../../../server/api/operations/operation.ts";
+import { routes } from "../../../../server/app/app.ts";
 import { notStandby, type SourcePort, type StandbyPort } from "../../../../server/store/standby.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
 
-const requestOf = (method: string, target: string, body: unknown = "") => ({
-  ...{ head: new Request(`http://kv${target}`, { method }), target },
-  body: new TextEncoder().encode(JSON.stringify(body)),
-});
+const answerOf = (operations: object, method: string, target: string, body: unknown = "") =>
+  answerAdmitted(routes.resourceOf(target), {
+    ...{ head: new Request(`http://kv${target}`, { method }), target },
+    ...{ port: { operations }, requester: {} },
+    body: new TextEncoder().encode(JSON.stringify(body)),
+  } as unknown as Admitted);
 
 test("each rate that a standby accepts is accepted by its source", async () => {
   const asked: (number | null)[] = [];
@@ -25,7 +29,7 @@ test("each rate that a standby accepts is accepted by its source", async () => {
     },
   } as unknown as StandbyPort;
   for (const bytes of [65_535, 65_536, 1.5e5 + 0.5, 1e12, 1e12 + 1, Number.MAX_SAFE_INTEGER, "1"])
-    await answerStandby(requestOf("PUT", "/v1/standby/rate", { bytes }), standby);
+    await answerOf(standby, "PUT", "/v1/standby/rate", { bytes });
   assert.equal(asked, [65_536, 1e12]);
   asked.push(parseRate({ text: "1000GB", from: "the rate" }));
   for (const text of ["1001GB", "999999999999GB", "10", "10M", "-1MB", ""])
@@ -33,7 +37,7 @@ test("each rate that a standby accepts is accepted by its source", async () => {
 
   const source = { follow: async () => notStandby } as unknown as SourcePort;
   for (const rate of asked) {
-    const answer = await answerLog(requestOf("GET", `/v1/log/copy?rate=${rate}`), source);
+    const answer = await answerOf(source, "GET", `/v1/log/copy?rate=${rate}`);
     assert.is(answer.status, 409, "the request has reached the source");
   }
 });

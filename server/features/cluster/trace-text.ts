@@ -1,8 +1,8 @@
 /** Renders the way of a write through the cluster: one line for each step. */
 
-import { unreachable } from "../../server/raft/assert.ts";
-import type { TraceStep, WriteTrace } from "../../server/store/trace.ts";
-import { renderKey, renderLine } from "../../server/store/format/terminal-text.ts";
+import { unreachable } from "../../raft/assert.ts";
+import type { TraceStep, WriteTrace } from "../../store/trace.ts";
+import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
 
 /** A larger error of a time is shown. */
 const exactMs = 1;

@@ -1,0 +1,273 @@
+/**
+ * `/v1/members` and `member`. The list of members is one resource with one ETag. A change must name the ETag that it is
+ * based on. If the members have changed since, the request fails, because its sender decided by an outdated list.
+ */
+
+import * as v from "valibot";
+import { invalidTags, matchOf, readCondition, revisionMismatch } from "../../api/headers.ts";
+import type { HttpAnswer } from "../../api/http/answer.ts";
+import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
+import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
+import { frozenList, natural } from "../../api/operations/common-fields.ts";
+import {
+  component,
+  documented,
+  parsedBy,
+  refusedIf,
+  withTraits,
+  type Field,
+} from "../../api/operations/field.ts";
+import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
+import { isAddressText } from "../../socket/address.ts";
+import type { MemberChange } from "../../store/cluster.ts";
+import type { Failure } from "../../store/failure.ts";
+import { counted } from "../../store/format/counted.ts";
+import { parseMemberId, parseMemberText } from "../../store/format/member-text.ts";
+import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
+import { renderLine } from "../../store/format/terminal-text.ts";
+import { memberProperties, neededWord, nodeIdField } from "./fields.ts";
+import { memberWords } from "./status-text.ts";
+
+const memberJson = component(
+  "Member",
+  v.object({ ...memberProperties, incarnation: v.nullish(v.string()) }),
+);
+const membersJson = component(
+  "Members",
+  v.object({ members: frozenList(memberJson), revision: natural }),
+);
+type Members = v.InferOutput<typeof membersJson>;
+
+const etag = { ETag: documented(v.string(), 'The revision in quotes, such as "12".') };
+
+const membersKind = (status: number) => ({
+  ...plainKind("The current members.", membersJson, status),
+  headers: etag,
+  make({ members, revision }: Members): HttpAnswer {
+    const answer = plainJson({ members, revision }, status);
+    return { ...answer, headers: { ...answer.headers, ETag: `"${revision}"` } };
+  },
+});
+
+function membersReply({ members, revision }: Members): ReplyForms {
+  const lines = members.map((member) =>
+    [...memberWords(member), ...(member.incarnation === null ? ["not started yet"] : [])].join(
+      ", ",
+    ),
+  );
+  const rows = members.map(({ id, role, raft, http }) =>
+    [`${id}`, role, raft, http].map(renderLine),
+  );
+  const table = () => ({ header: ["id", "role", "raft", "http"], rows });
+  const remark = `(${counted(members.length, "member", "members")}, revision ${revision})`;
+  return reply(() => lines.join("\n"), { members, revision }, { table, remark });
+}
+
+const listMembers = operation({
+  id: "members",
+  summary: "Lists the members",
+  route: "GET /v1/members",
+  headers: {
+    "If-None-Match": documented(v.string(), "304 if one of these ETags is the current one."),
+  },
+  isLenient: true,
+  answer: membersKind(200),
+  ownAnswers: { 304: { description: "The members have not changed.", headers: etag } },
+  async run({ store }, _, { head }) {
+    const found = await store.members();
+    if (!found.ok) return found;
+    const condition = readCondition(head, found.revision);
+    if (condition !== "unchanged") return condition ?? found;
+    const headers = { ETag: `"${found.revision}"`, "Cache-Control": "no-store" };
+    return { status: 304, headers, body: null };
+  },
+  command: { name: "member list", help: "List the members", reply: membersReply },
+});
+
+// ------------------------------------------------------------------ changes
+
+const noSuchPath: Failure = {
+  ok: false,
+  code: "not_found",
+  detail: "no such path; use /v1/members/ID or /v1/members/ID/promote, where ID is a number",
+  outcome: "not_applied",
+};
+
+const conditionRequired: Failure = {
+  ok: false,
+  code: "condition_required",
+  detail: "`If-Match` is missing; read GET /v1/members, and send its `ETag` as `If-Match`",
+  field: "if-match",
+};
+
+const ofMember = {
+  id: withTraits(
+    v.pipe(
+      documented(v.string(), "The id of a member."),
+      refusedIf(
+        (text) => parseMemberId(text) === null,
+        () => noSuchPath,
+      ),
+      v.transform(Number),
+      nodeIdField,
+    ),
+    { isCheckedFirst: true, jsonSchema: { type: "integer", minimum: 1 } },
+  ),
+};
+
+const address = v.message(
+  v.pipe(v.string(), v.check(isAddressText)),
+  "HOST:PORT, such as 10.0.0.4:63001",
+);
+const place = { component: "Place", fields: { raft: address, http: address } };
+
+/** What all changes declare. */
+const changing = {
+  headers: {
+    "If-Match": withTraits(
+      documented(v.string(), "The ETag of the members that the change is based on, or `*`."),
+      { isRequired: true },
+    ),
+  },
+  // Idempotency keys are remembered with the data, and a change of members is no change of data.
+  refusesKey:
+    "a change of members takes no `Idempotency-Key`; remove it, because `If-Match` keeps it from happening twice",
+  isLenient: true,
+  isExclusive: true,
+  answer: membersKind(200),
+  errors: {
+    400: "A field is wrong, or there is an `Idempotency-Key`, which is not needed with `If-Match`.",
+    409: "The change is impossible for the current members.",
+    412: "The members have changed since.",
+    415: "The body is not `application/json`.",
+    428: "`If-Match` is missing.",
+  },
+};
+
+async function change({ head, port: { store } }: CheckedCall, what: MemberChange) {
+  const condition = head.headers.get("if-match");
+  if (condition === null) return conditionRequired;
+  const match = matchOf(condition, "strong");
+  if (match === null) return invalidTags("if-match");
+  if (typeof match !== "object")
+    return store.changeMembers(what, match === "*" ? undefined : match);
+  const now = await store.members();
+  if (!now.ok) return { ...now, outcome: "not_applied" } as const;
+  const { revision } = now;
+  return match.includes(revision)
+    ? store.changeMembers(what, revision)
+    : revisionMismatch(revision);
+}
+
+const addMember = operation({
+  ...changing,
+  id: "addMember",
+  summary: "Adds a learner",
+  route: "POST /v1/members",
+  body: { component: "NewMember", fields: { id: nodeIdField, ...place.fields } },
+  answer: membersKind(201),
+  run: (_, member, call) => change(call, { kind: "add", ...member }),
+});
+
+const replaceMember = operation({
+  ...changing,
+  id: "replaceMember",
+  summary: "Replaces a member: a removal, an addition and a promotion",
+  route: "PUT /v1/members/{id}",
+  path: ofMember,
+  body: place,
+  run: (_, member, call) => change(call, { kind: "replace", ...member }),
+});
+
+const updateMember = operation({
+  ...changing,
+  id: "updateMember",
+  summary: "Changes the addresses of a member that has moved with its data directory",
+  route: "PATCH /v1/members/{id}",
+  path: ofMember,
+  body: place,
+  run: (_, member, call) => change(call, { kind: "update", ...member }),
+});
+
+const removeMember = operation({
+  ...changing,
+  id: "removeMember",
+  summary: "Removes a member permanently",
+  route: "DELETE /v1/members/{id}",
+  path: ofMember,
+  run: (_, { id }, call) => change(call, { kind: "remove", id }),
+});
+
+const promoteMember = operation({
+  ...changing,
+  id: "promoteMember",
+  summary: "Gives a learner a vote",
+  route: "POST /v1/members/{id}/promote",
+  path: ofMember,
+  metricLabel: "/v1/members/{id}",
+  run: (_, { id }, call) => change(call, { kind: "promote", id }),
+});
+
+// ------------------------------------------------------------------ commands
+
+/** The one word of a command, which has the fields of its request. */
+function memberWord(label: string, parse: (text: string) => object | null, form: string) {
+  const word = withTraits(parsedBy(v.string(), parse, form), { label });
+  return neededWord(word, ({ name, actions }) => [`${name} needs ${form}`, actions]);
+}
+
+const byId = memberWord(
+  "ID",
+  (text) => (parseMemberId(text) === null ? null : { id: text }),
+  "the id of a node, such as 3",
+);
+const byPlace = memberWord(
+  "ID=RAFT/HTTP",
+  parseMemberText,
+  "ID=RAFT/HTTP, such as 4=10.0.0.4:63001/10.0.0.4:8001",
+);
+
+/** A command changes the members as they are at that moment. */
+const changeCommand = (action: string, sent: HttpOperation, word: Field<object>, help: string) =>
+  ownCommand({
+    name: `member ${action}`,
+    help,
+    fields: { member: word },
+    words: ["member"],
+    isWrite: true,
+    async run(store, { member }) {
+      const done = await sendOperation(
+        store,
+        sent,
+        { ...member },
+        { headers: { "If-Match": "*" } },
+      );
+      return done.ok ? membersReply(done.answer as Members) : done;
+    },
+  });
+
+export const memberDeclarations: readonly Declaration[] = [
+  {
+    family: "member",
+    usage: "member ACTION …",
+    help: "List or change the members of the cluster",
+    example: "member remove 3",
+    inShell: {
+      usage: "member [action] [what]",
+      help: "Change the members",
+      example: "kv member add 4=10.0.0.4:63001/10.0.0.4:8001",
+    },
+    subject: "cluster",
+    checkWith: "member list",
+    defaultAction: "list",
+    wrongAction: (action) => `member has no action "${action}"`,
+  },
+  ...[listMembers, addMember, replaceMember, updateMember, removeMember, promoteMember],
+  changeCommand("add", addMember, byPlace, "Add a node as a learner, which has no vote"),
+  changeCommand("promote", promoteMember, byId, "Give a vote to a learner that has caught up"),
+  changeCommand("remove", removeMember, byId, "Remove a member for good"),
+  changeCommand("replace", replaceMember, byPlace, "Replace a lost member by a new machine"),
+  changeCommand("update", updateMember, byPlace, "Change the addresses of a member"),
+  { below: "/v1/members/", metricLabel: "/v1/members/{id}", failure: noSuchPath },
+];

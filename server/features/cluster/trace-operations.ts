@@ -1,0 +1,112 @@
+/** `/v1/trace` and `trace`: the way of a write through the cluster. */
+
+import * as v from "valibot";
+import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
+import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
+import { frozenList, natural, valueField } from "../../api/operations/common-fields.ts";
+import { component, documented, withTraits, type CommandForm } from "../../api/operations/field.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
+import { index, term } from "../../raft/entry.ts";
+import type { CommandStore } from "../../store/command-store.ts";
+import type { Result } from "../../store/failure.ts";
+import { contentTypeOf } from "../../store/format/content-type.ts";
+import { reply } from "../../store/format/reply-forms.ts";
+import { traceStepKinds, type WriteTrace } from "../../store/trace.ts";
+import { neededWord, nodeIdField, writeRevisionField } from "./fields.ts";
+import { renderTrace } from "./trace-text.ts";
+
+const traceJson = v.object({
+  revision: v.pipe(natural, v.transform(index)),
+  term: v.pipe(natural, v.transform(term)),
+  leader: nodeIdField,
+  operation: v.nullable(v.string()),
+  keys: frozenList(v.string()),
+  tookMs: v.nullable(v.number()),
+  steps: frozenList(
+    v.object({
+      atMs: v.number(),
+      node: nodeIdField,
+      step: v.picklist(traceStepKinds),
+      to: v.exactOptional(nodeIdField),
+      errorMs: v.exactOptional(v.number()),
+    }),
+  ),
+  missing: frozenList(nodeIdField),
+});
+
+const traceReply = (trace: WriteTrace) => reply(() => renderTrace(trace), trace);
+
+const tracedRevision = neededWord(
+  withTraits(documented(writeRevisionField, "The revision of the write."), { segment: "rest" }),
+  () => [
+    "trace needs the revision of a write, or a new write",
+    "use REVISION, put KEY VALUE, del KEY",
+  ],
+);
+
+const showTrace = operation({
+  id: "trace",
+  summary: "The way of a write through the cluster: which node did what, and when",
+  route: "GET /v1/trace/{revision}",
+  path: { revision: tracedRevision },
+  isLenient: true,
+  answer: plainKind("The steps of all nodes on one time line.", component("Trace", traceJson)),
+  errors: { 410: "The nodes do not remember the write any more." },
+  async run({ store }, { revision }) {
+    const found = await store.trace(revision);
+    return found.ok ? plainJson(found.trace) : found;
+  },
+  command: { name: "trace", reply: traceReply },
+});
+
+async function traceOf(store: CommandStore, written: Result<{ readonly revision: number }>) {
+  if (!written.ok) return written;
+  const { revision } = written;
+  const sent = await sendOperation(store, showTrace, { revision });
+  if (sent.ok) return traceReply(sent.answer);
+  const detail = `the write is done, with revision ${revision}, but its trace is missing: ${sent.detail}`;
+  return { ...sent, detail };
+}
+
+const needs = (what: string) => ({
+  missingWord: ({ name, example }: CommandForm) =>
+    [`${name} needs ${what}`, `for example: ${example}`] as const,
+});
+
+const tracedKey = withTraits(v.string(), { label: "KEY", word: "key", ...needs("a key") });
+
+const tracePut = ownCommand({
+  name: "trace put",
+  help: "Store a value, and show its trace",
+  fields: { key: tracedKey, value: withTraits(valueField, needs("a value after the key")) },
+  words: ["key", "value"],
+  isWrite: true,
+  run: async (store, { key, value }) =>
+    traceOf(store, await store.put(key, value, { contentType: contentTypeOf(value) })),
+});
+
+const traceDelete = ownCommand({
+  name: "trace del",
+  help: "Delete a key, and show its trace",
+  fields: { key: tracedKey },
+  words: ["key"],
+  isWrite: true,
+  run: async (store, { key }) => traceOf(store, await store.delete(key)),
+});
+
+export const traceDeclarations: readonly Declaration[] = [
+  {
+    family: "trace",
+    usage: "trace REVISION",
+    help: "Show what each node did for a write, and when",
+    example: "trace put greeting hello",
+    inShell: {
+      usage: "trace <revision> [...words]",
+      help: "Show what each node did for a write, and when; put and del write first",
+    },
+    subject: "key",
+    checkWith: "get",
+  },
+  // The command without an action is last, because it matches every line.
+  ...[tracePut, traceDelete, showTrace],
+];

@@ -1,0 +1,284 @@
+/**
+ * The operations of standbys. A source answers `/v1/log` and `/v1/followers`, and a standby answers `/v1/standby`.
+ * `kv standby` asks several nodes, so it exists only in a shell (`cmd/requests/standby.ts`).
+ */
+
+import * as v from "valibot";
+import { unbuffered } from "../../api/http/answer.ts";
+import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
+import { operation, type Declaration } from "../../api/operations/command.ts";
+import { frozenList, natural } from "../../api/operations/common-fields.ts";
+import {
+  documented,
+  refusedIf,
+  valueOfText,
+  withTraits,
+  type Field,
+} from "../../api/operations/field.ts";
+import type { CheckedCall } from "../../api/operations/operation.ts";
+import { index, term } from "../../raft/entry.ts";
+import { invalidValue, type Failure, type Result } from "../../store/failure.ts";
+import { parseJson } from "../../store/format/json-fields.ts";
+import {
+  rateBytesMax,
+  rateBytesMin,
+  type FollowerInfo,
+  type FollowPosition,
+  type StandbyInfo,
+} from "../../store/standby.ts";
+
+const nullableText = v.nullable(v.string());
+const lag = { lagEntries: natural, lagMs: v.nullable(v.number()) };
+
+/** A parameter that counts if it is present, whatever its value is. */
+const mark = (text: string) => documented(v.optional(v.unknown()), text);
+
+// ------------------------------------------------------------------ the log of a source
+
+const followerNameForm = "[\\w.-]{1,64}";
+
+const followerName = v.message(
+  v.pipe(v.string(), v.regex(new RegExp(`^${followerNameForm}$`))),
+  "1 to 64 letters, digits, `.`, `_` and `-`",
+);
+
+const wholeNumber = withTraits(v.message(v.pipe(v.number(), v.integer()), "a whole number"), {
+  fromText: (text) => (/^\d{1,15}$/.test(text) ? Number(text) : text),
+});
+
+const streamRate = v.pipe(
+  wholeNumber,
+  refusedIf(
+    (rate) => rate < rateBytesMin,
+    (field, rate) => invalidValue(field, rate, `at least ${rateBytesMin}`),
+  ),
+);
+
+/** A parameter of a stream. `run` checks it, because a request that asks for no stream ignores it. */
+const streamParameter = (jsonSchema: object, text: string) =>
+  documented(v.optional(withTraits(v.string(), { jsonSchema })), text);
+
+const streamParameters = {
+  rate: streamParameter({ type: "integer", minimum: rateBytesMin }, "Maximum bytes in a second."),
+  name: streamParameter({ type: "string" }, "A name of the standby, for `/v1/followers`."),
+};
+
+const streamType = "application/vnd.kv.log";
+const streaming = { isLenient: true, mayStream: true, lacksHead: true };
+
+async function follow(
+  { port, requester }: CheckedCall,
+  given: { readonly rate: string | undefined; readonly name: string | undefined },
+  position: FollowPosition,
+): Promise<Response | Failure> {
+  const rate = valueOfText(v.optional(streamRate), "rate", given.rate);
+  if (!rate.ok) return rate;
+  const name = valueOfText(followerName, "name", given.name ?? "unnamed");
+  if (!name.ok) return name;
+  const opened = await port.operations.follow({
+    name: name.value,
+    address: requester.address ?? null,
+    rateBytes: rate.value ?? null,
+    ...position,
+  });
+  if (!opened.ok) return opened;
+  return new Response(opened.body, { headers: { "Content-Type": streamType, ...unbuffered } });
+}
+
+const sourceJson = v.looseObject({
+  clusterId: nullableText,
+  asksForTokens: v.boolean(),
+  https: v.boolean(),
+  isLeader: v.boolean(),
+  revision: natural,
+  directories: v.array(v.string()),
+  origin: v.nullable(v.looseObject({})),
+  // Missing for tokens that may neither see the members nor read all keys.
+  members: v.optional(v.array(v.unknown())),
+});
+
+const readLog = operation({
+  ...streaming,
+  id: "log",
+  summary: "For standbys: describes the cluster or, with `after`, streams its entries",
+  route: "GET /v1/log",
+  query: {
+    newest: mark("The revision includes all writes that were acknowledged before."),
+    after: documented(v.optional(wholeNumber), "Stream the entries after this one."),
+    term: streamParameter({ type: "integer", minimum: 0 }, "The term of that entry."),
+    ...streamParameters,
+  },
+  ownAnswers: {
+    200: {
+      description: "The cluster, or a stream that does not end.",
+      types: { "application/json": sourceJson, [streamType]: v.unknown() },
+    },
+  },
+  errors: {
+    409: "The standby has entries that this cluster lacks.",
+    410: "The log does not go back so far. Get a copy.",
+  },
+  async run({ operations }, { newest, after, ...given }, call) {
+    if (after === undefined) {
+      const found = await operations.source(newest !== undefined);
+      return found.ok ? plainJson(found.source) : found;
+    }
+    if (given.term === undefined) return invalidValue("term", null, "a whole number");
+    const read = valueOfText(wholeNumber, "term", given.term);
+    if (!read.ok) return read;
+    return follow(call, given, { kind: "entries", after: index(after), term: term(read.value) });
+  },
+});
+
+const copyState = operation({
+  ...streaming,
+  id: "logCopy",
+  summary: "For standbys: streams the whole state",
+  route: "GET /v1/log/copy",
+  query: {
+    id: documented(v.optional(wholeNumber), "Continue the transfer of this copy."),
+    offset: documented(v.optional(wholeNumber), "The bytes of it that have arrived."),
+    ...streamParameters,
+  },
+  ownAnswers: { 200: { description: "The copy.", types: { [streamType]: v.unknown() } } },
+  run: (_, { id, offset = 0, ...given }, call) =>
+    follow(call, given, { kind: "copy", part: id === undefined ? null : { id, offset } }),
+});
+
+// ------------------------------------------------------------------ the standbys of a source
+
+/** The router matches only these words. */
+const actionSegment = <const Action extends string>(...actions: Action[]): Field<Action> =>
+  withTraits(documented(v.picklist(actions), "The change."), {
+    segment: `(?:${actions.join("|")})`,
+  });
+
+const followerJson = v.looseObject({
+  name: v.string(),
+  address: v.nullish(v.string()),
+  state: v.picklist(["following", "copying", "suspended"]),
+  ...lag,
+});
+
+const aboutFollowers = {
+  isLenient: true,
+  answer: plainKind(
+    "The standbys of this node.",
+    v.object({ followers: frozenList(followerJson as Field<FollowerInfo>) }),
+  ),
+};
+
+export const listFollowers = operation({
+  ...aboutFollowers,
+  id: "followers",
+  summary: "The standbys that are connected to this node",
+  route: "GET /v1/followers",
+  run: ({ operations }) => operations.followers(),
+});
+
+export const changeFollower = operation({
+  ...aboutFollowers,
+  id: "changeFollower",
+  summary: "Suspends or resumes a standby at this node, until the node restarts",
+  route: "POST /v1/followers/{standby}/{action}",
+  path: {
+    standby: withTraits(documented(v.string(), "The name of the standby."), {
+      segment: followerNameForm,
+    }),
+    action: actionSegment("suspend", "resume"),
+  },
+  run: ({ operations }, { standby, action }) =>
+    operations.changeFollower({ name: standby, kind: action }),
+});
+
+// ------------------------------------------------------------------ a standby
+
+const indexField = v.pipe(natural, v.transform(index));
+
+const standbyJson = v.looseObject({
+  state: v.picklist(["connecting", "copying", "following", "suspended", "off"]),
+  clusterId: v.string(),
+  source: v.string(),
+  problem: nullableText,
+  sourceRevision: indexField,
+  revision: indexField,
+  ...lag,
+  // Nodes of earlier versions do not send it.
+  lagKnown: v.optional(v.boolean()),
+  receivedBytes: natural,
+  copies: natural,
+  rateBytes: v.nullable(natural),
+});
+
+const onStandby = {
+  isLenient: true,
+  answer: plainKind("The state of the standby.", standbyJson as Field<StandbyInfo>),
+  errors: { 409: "This node is not a standby, or the change is not possible now." },
+};
+
+const stateIn = (found: Result<{ readonly standby: StandbyInfo }>): Result<StandbyInfo> =>
+  found.ok ? { ok: true, ...found.standby } : found;
+
+export const showStandby = operation({
+  ...onStandby,
+  id: "standby",
+  summary: "On a standby: how far it is",
+  route: "GET /v1/standby",
+  patterns: ["/v1/standby", "/v1/standby/"],
+  run: async ({ operations }) => stateIn(await operations.standby()),
+});
+
+export const changeStandby = operation({
+  ...onStandby,
+  id: "changeStandby",
+  summary: "On a standby: suspends or resumes the following, or ends it for good",
+  route: "POST /v1/standby/{action}",
+  path: { action: actionSegment("suspend", "resume", "off") },
+  run: async ({ operations }, { action }) =>
+    stateIn(await operations.changeStandby({ kind: action })),
+});
+
+const rateLimit = v.nullable(v.pipe(natural, v.minValue(rateBytesMin), v.maxValue(rateBytesMax)));
+const rateForm = `a whole number from ${rateBytesMin} to ${rateBytesMax}, or null for no limit`;
+
+export const limitStandby = operation({
+  ...onStandby,
+  id: "limitStandby",
+  summary: "On a standby: sets the maximum bytes in a second",
+  route: "PUT /v1/standby/rate",
+  // `kv standby` of released versions sends the JSON without a content type.
+  ownBody: { types: { "application/json": v.looseObject({ bytes: rateLimit }) } },
+  async run({ operations }, _, { body }) {
+    const json = parseJson(body);
+    if (!json.ok) return json;
+    const bytes = (json.value as { readonly bytes?: unknown } | null)?.bytes;
+    if (!v.is(rateLimit, bytes)) return invalidValue("bytes", bytes ?? "missing", rateForm);
+    return stateIn(await operations.changeStandby({ kind: "rate", rateBytes: bytes }));
+  },
+});
+
+export const promoteStandby = operation({
+  ...onStandby,
+  id: "promoteStandby",
+  summary: "On a standby: makes it a cluster of its own",
+  route: "POST /v1/standby/promote",
+  query: { force: mark("Promote even if the source still answers.") },
+  answer: plainKind("The new cluster.", v.object({ clusterId: v.string(), revision: natural })),
+  async run({ operations }, { force }) {
+    const done = await operations.promote(force !== undefined);
+    return done.ok ? { ok: true, ...done.promoted } : done;
+  },
+});
+
+const otherPaths = (below: string, variables: string, advice: string): Declaration => ({
+  below,
+  metricLabel: below + variables,
+  failure: { ok: false, code: "not_found", detail: `no such path; use ${below}${advice}` },
+});
+
+export const standbyDeclarations: readonly Declaration[] = [
+  ...[readLog, copyState, listFollowers, changeFollower],
+  ...[showStandby, changeStandby, limitStandby, promoteStandby],
+  otherPaths("/v1/followers/", "{standby}/{action}", "NAME/ with suspend or resume"),
+  otherPaths("/v1/standby/", "{action}", " with suspend, resume, rate, off or promote"),
+];
