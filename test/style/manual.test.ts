@@ -106,7 +106,8 @@ test("the manual lists every top folder of the source, and every layer of the se
 
 test("the declaration that the manual shows is that of the source", () => {
   const { text = "" } = pages.find(({ path }) => path === "docs/architecture.md") ?? {};
-  const [, shown = "missing"] = /## Add an operation[^]*?```ts\n([^]*?)```/.exec(text) ?? [];
+  const [, shown = "missing"] =
+    /## Add an operation[^]*?```typescript\n([^]*?)```/.exec(text) ?? [];
   const source = codeFiles().find(({ path }) => path === "server/features/jobs/operations.ts");
   assert.ok(source?.text.includes(shown), shown);
 });
