@@ -29,11 +29,9 @@ import { resultOfJson, transactionJson } from "../../server/store/format/transac
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type {
   AtomicAnswer,
-  CountAnswer,
   DeleteAnswer,
   DeleteRangeAnswer,
   GetAnswer,
-  GetManyAnswer,
   ListAnswer,
   PutAnswer,
   Status,
@@ -99,6 +97,10 @@ export class RemoteStore implements CommandStore {
     this.#transport.close();
   }
 
+  signalAfter(ms: number): AbortSignal {
+    return AbortSignal.timeout(ms);
+  }
+
   send(request: SentRequest, { signal, idempotencyKey }: SendOptions) {
     const options = {
       ...untilOf(signal),
@@ -138,16 +140,6 @@ export class RemoteStore implements CommandStore {
     });
   }
 
-  async getMany(keys: readonly string[]): Promise<GetManyAnswer> {
-    const rows: (Row | null)[] = [];
-    for (const key of keys) {
-      const answer = await this.get(key);
-      if (!answer.ok) return answer;
-      rows.push(answer.row);
-    }
-    return { ok: true, rows };
-  }
-
   list(options: ListRowsOptions): Promise<ListAnswer> {
     const { prefix, start, end, after, limit, keysOnly, reverse, delimiter } = options;
     return answered(async () => {
@@ -168,25 +160,12 @@ export class RemoteStore implements CommandStore {
     });
   }
 
-  count(options: RowSelection & ReadOptions): Promise<CountAnswer> {
-    const { prefix, start, end } = options;
-    return answered(async () => {
-      const reply = await this.#read("/v1/kv", { prefix, start, end, count: "true" }, options);
-      const { count } = numbersIn(reply, ["count"]);
-      return { ...recencyOf(reply), count, revision: mustRevisionIn(reply) };
-    });
-  }
-
   atomic(operation: AtomicOperation, options: WriteOptions = {}): Promise<AtomicAnswer> {
     return answered(async () => {
-      const { op, key, ...parameters } = parametersOf(operation);
-      const call = {
-        method: "POST",
-        path: pathOf(key) + queryText({ op, ...parameters }),
-      } as const;
-      const body = operation.op === "append" ? { body: operation.value } : {};
+      const { op, key } = operation;
       const also = op === "getdel" || op === "touch" ? [404] : [];
-      const reply = await this.#write({ ...call, ...body, also }, options);
+      const call = { method: "POST", also, ...requestOf(operation) } as const;
+      const reply = await this.#write(call, options);
       const revision = revisionIn(reply);
       if (reply.status === 404) {
         // Without a revision, it is not the key that does not exist, but a lease or a path.
@@ -326,23 +305,18 @@ const lastingParameters = ({ ttlMs, lease }: Pick<WriteOptions, "ttlMs" | "lease
   lease: lease?.toString(),
 });
 
-function parametersOf(operation: AtomicOperation) {
-  const { op, key } = operation;
-  switch (op) {
-    case "incr": {
-      const { by, min, max } = operation;
-      const bounds = { min: min?.toString(), max: max?.toString() };
-      return { op, key, by: by.toString(), ...bounds, ...lastingParameters(operation) };
-    }
-    case "max":
-    case "min":
-      return { op, key, value: operation.value.toString() };
-    case "touch":
-      return { op, key, ...lastingParameters(operation) };
-    case "append":
-    case "getdel":
-      return { op, key };
+/** Each property of the operation is the parameter of its name. Bytes are the body. */
+function requestOf({ key, ...operation }: AtomicOperation): Pick<RawRequest, "path" | "body"> {
+  const parameters: Record<string, string | undefined> = {};
+  let body: { body?: Uint8Array } = {};
+  for (const [name, value] of Object.entries<string | number | bigint | Uint8Array | null>(
+    operation,
+  )) {
+    if (value instanceof Uint8Array) body = { body: value };
+    else if (name === "ttlMs") parameters["ttl"] = `${value}ms`;
+    else parameters[name] = value?.toString();
   }
+  return { path: pathOf(key) + queryText(parameters), ...body };
 }
 
 const errorIn = ({ status, headers, bytes }: Reply): KvError =>

@@ -13,17 +13,15 @@ import { valueBytesMax } from "../../server/state/commands/row.ts";
 import { parseJson } from "../../server/store/format/json-fields.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
 import type { EnterValues } from "../../server/features/leases/entering.ts";
-import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
-import { readFlags, type GivenFlags } from "../../repl/parse/flags.ts";
+import type { DeclaredQuestion, StreamQuestion } from "../../repl/parse/declared-words.ts";
+import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
-import { parseWords } from "../../repl/parse/parser.ts";
-import { type Question, type ReplCommand } from "../../repl/parse/question.ts";
+import { parseWords, withTransaction, type Parsed } from "../../repl/parse/parser.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
-import { ask } from "../../repl/execute/reply.ts";
+import { ask } from "../../repl/execute/execute.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReplyData, renderReply } from "../../repl/render/reply-text.ts";
 import { TextInput } from "../../repl/parse/text-input.ts";
-import { typedTransaction } from "../../server/store/format/content-type.ts";
 import { UsageError, exitCodeOf, exitCodes, type ExitCode } from "../../node/process/exit.ts";
 import { readInput, standardInputName, standardInput } from "../../node/process/input.ts";
 import { masterTokenIn, safeForSecrets } from "../command-line/master-token.ts";
@@ -37,7 +35,7 @@ import { runHolding } from "./hold.ts";
 import { runJob, type TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
-import { runStream, runWatch } from "./watch.ts";
+import { runStream } from "./watch.ts";
 import { OutputError, printStderr, write } from "../../node/process/output.ts";
 
 export interface ClientOptions {
@@ -76,7 +74,7 @@ export async function runClientCommand(
   if (name === "call") process.exit(await call(endpoints, words, mode));
   const { own, command: held } = cutCommand(words, options.wordsBehind, name);
   const command = await commandOf(name, own, options);
-  if (name === "compact") process.exit(await askEach(endpoints, command as Question, mode));
+  if (name === "compact") process.exit(await askEach(endpoints, command as DeclaredQuestion, mode));
   if (held !== null) return hold(command, held, { endpoints, mode, flags: options.flags });
   const store = new RemoteStore(endpoints);
   const answer = await answerOf(store, command, mode);
@@ -129,22 +127,15 @@ function answerOf(
   command: ClientCommand,
   mode: Mode,
 ): Promise<ReplyForms | Failure | null> {
-  switch (command.name) {
-    case "watch":
-      return runWatch(store, command.options, mode);
-    case "list":
-      return runList(store, command.options, mode);
-    case "stream":
-      return runStream(store, command, mode);
-    default:
-      return ask(store, command);
-  }
+  if (command.name === "stream") return runStream(store, command, mode);
+  const rows = command.command.listing?.(command.values);
+  return rows === undefined ? ask(store, command) : runList(store, rows, mode);
 }
 
 /** Sends a request to every endpoint. The exit code is that of the last failure. */
 async function askEach(
   endpoints: readonly string[],
-  question: Question,
+  question: DeclaredQuestion,
   mode: Mode,
 ): Promise<ExitCode> {
   let code: ExitCode = exitCodes.done;
@@ -213,7 +204,7 @@ async function hold(
   const {
     family: { family: kind },
     values,
-  } = question as DeclaredQuestion;
+  } = question;
   const ended =
     kind === "lock" || kind === "election"
       ? await runHolding({ ...(values as EnterValues), kind }, command, endpoints)
@@ -222,16 +213,14 @@ async function hold(
   process.exit(ended);
 }
 
-/** Commands that change data. If standard output fails, their answer is part of the error message. */
-const changing: ReadonlySet<string> = new Set(["put", "del", "atomic", "delrange", "txn"]);
+/**
+ * Whether a command changes data. If standard output fails, its answer is part of the error message. The answers about the
+ * cluster are left out, because one of them is a secret.
+ */
+const isChanging = ({ command, family }: ClientCommand): boolean =>
+  command.isWrite && family.subject !== "cluster";
 
-/** The answers about the cluster are left out, because one of them is a secret. */
-const isChanging = (question: ClientCommand): boolean =>
-  question.name === "declared"
-    ? question.command.isWrite && question.family.subject !== "cluster"
-    : changing.has(question.name);
-
-type ClientCommand = Question | Extract<ReplCommand, { readonly name: "watch" | "stream" }>;
+type ClientCommand = DeclaredQuestion | StreamQuestion;
 
 async function commandOf(
   name: Exclude<ClientCommandName, "health" | "call">,
@@ -240,7 +229,10 @@ async function commandOf(
 ): Promise<ClientCommand> {
   if (name === "txn") return transactionCommand(words, options);
   const known = takesValue(name, words) ? await withValue(words, options, name) : words;
-  const parsed = parseWords(name, known, options.flags);
+  return questionIn(parseWords(name, known, options.flags));
+}
+
+function questionIn(parsed: Parsed): ClientCommand {
   if (!parsed.ok) throw new UsageError(`${parsed.detail}; ${parsed.advice}`);
   // The names of the shell commands are names of questions.
   return parsed.command as ClientCommand;
@@ -280,10 +272,11 @@ const emptyInput =
 
 async function transactionCommand(
   [word]: readonly string[],
-  { flags: given, file }: ClientOptions,
+  { flags, file }: ClientOptions,
 ): Promise<ClientCommand> {
-  const flags = readFlags(given, (reader) => reader.once());
-  if (!flags.ok) throw new UsageError(`${flags.detail}; ${flags.advice}`);
+  const parsed = parseWords("txn", [], flags);
+  // A wrong flag is reported before standard input is read.
+  if (!parsed.ok) return questionIn(parsed);
   if (file !== undefined && word !== undefined) {
     throw new UsageError("--file cannot be combined with JSON or another file; use one of them");
   }
@@ -304,7 +297,7 @@ async function transactionCommand(
   const json = parseJson(bytes);
   const read = json.ok ? transactionOfJson(json.value) : json;
   if (!read.ok) throw new UsageError(read.detail.replace("the body", shown));
-  return { name: "txn", transaction: typedTransaction(read.value), options: flags.options };
+  return questionIn(withTransaction(parsed, read.value));
 }
 
 /** A pipe gets the exact bytes of a value. A terminal gets text without control characters. */

@@ -18,65 +18,20 @@ function declaredRequest(name: string): RequestUsage {
 }
 
 export const clientCommands = {
-  put: {
-    usage: "put <key> [value]",
-    help: "Store a value: an argument, a file, or standard input (-)",
-    example:
-      "kv put greeting 'hello world'\n  kv put logo --file logo.png --content-type image/png",
-  },
-  get: { usage: "get <key>", help: "Print the value of a key", example: "kv get greeting" },
-  del: { usage: "del <key>", help: "Delete a key", example: "kv del greeting --if-match 12" },
-  list: {
-    usage: "list [prefix]",
-    help: "List keys and values",
-    example: "kv list user/ --limit 10 --reverse -o json",
-  },
-  count: { usage: "count [prefix]", help: "Count keys", example: "kv count user/" },
-  incr: {
-    usage: "incr <key> [by]",
-    help: "Add to a number (default: 1) and print the result",
-    example: "kv incr stock -1 --min 0",
-  },
-  max: {
-    usage: "max <key> <number>",
-    help: "Raise a number to at least <number>",
-    example: "kv max record 42",
-  },
-  min: {
-    usage: "min <key> <number>",
-    help: "Lower a number to at most <number>",
-    example: "kv min lowest -3",
-  },
-  append: {
-    usage: "append <key> [value]",
-    help: "Append to a value: an argument, a file, or standard input (-)",
-    example: "kv append log ' and more'",
-  },
-  getdel: {
-    usage: "getdel <key>",
-    help: "Print the value of a key and delete the key",
-    example: "kv getdel job/7",
-  },
-  touch: {
-    usage: "touch <key> [time]",
-    help: "Set the time to live of a key; needs [time] or --ttl",
-    example: "kv touch job/7 30s",
-  },
-  delrange: {
-    usage: "delrange [prefix]",
-    help: "Delete all keys with a prefix, or from --start to --end",
-    example: "kv delrange user/",
-  },
-  watch: {
-    usage: "watch [prefix]",
-    help: "Print changes until Ctrl-C",
-    example: "kv watch user/ --since 12 -o json",
-  },
-  txn: {
-    usage: "txn [json]",
-    help: "Run a transaction: JSON, a file, or standard input (-)",
-    example: "kv txn transaction.json",
-  },
+  put: declaredRequest("put"),
+  get: declaredRequest("get"),
+  del: declaredRequest("del"),
+  list: declaredRequest("list"),
+  count: declaredRequest("count"),
+  incr: declaredRequest("incr"),
+  max: declaredRequest("max"),
+  min: declaredRequest("min"),
+  append: declaredRequest("append"),
+  getdel: declaredRequest("getdel"),
+  touch: declaredRequest("touch"),
+  delrange: declaredRequest("delrange"),
+  watch: declaredRequest("watch"),
+  txn: declaredRequest("txn"),
   lease: declaredRequest("lease"),
   lock: declaredRequest("lock"),
   election: declaredRequest("election"),

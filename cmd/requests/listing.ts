@@ -4,7 +4,7 @@ import { renderCounts, renderList } from "../../repl/render/answers.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { listingPages } from "../../repl/execute/listing.ts";
-import { tableOf } from "../../repl/execute/reply.ts";
+import { tableOf } from "../../server/store/format/row-text.ts";
 import { TableLines } from "../../repl/render/table.ts";
 import { keyJson, rowJson } from "../../server/store/format/json-row.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";

@@ -1,38 +1,13 @@
-/** `kv watch`: prints one line for each change until Ctrl-C, or until the reader of the output is gone. */
+/** A stream such as `kv watch`: prints one line for each change until Ctrl-C, or until the reader of the output is gone. */
 
-import { renderEvent } from "../../repl/render/answers.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { StreamQuestion } from "../../repl/parse/declared-words.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import { eventJson } from "../../server/store/format/event-json.ts";
-import type { WatchEvent, WatchOptions } from "../../server/store/watching.ts";
 import { shutdownSignals } from "../process/signals.ts";
 import { write } from "../../node/process/output.ts";
-
-/** Returns null after an interruption, otherwise the failure. */
-export async function runWatch(
-  store: CommandStore,
-  options: WatchOptions,
-  mode: Mode,
-): Promise<Failure | null> {
-  const signal = untilInterrupted();
-  const answer = await store.watch({ ...options, signal });
-  if (signal.aborted) return null;
-  if (!answer.ok) return answer;
-  for await (const batch of answer.batches) {
-    let text = "";
-    for (const event of batch) {
-      if (event.type === "over") return event.failure;
-      const line = lineOf(event, { mode, before: options.before === true });
-      if (line !== null) text += `${line}\n`;
-    }
-    if (text !== "") await write(process.stdout, text);
-  }
-  return null;
-}
 
 /** Returns null after an interruption, otherwise the failure. */
 export async function runStream(
@@ -64,9 +39,3 @@ function untilInterrupted(): AbortSignal {
   for (const event of ["error", "close"]) process.stdout.on(event, interrupt);
   return controller.signal;
 }
-
-/** Progress events are only printed in JSON. */
-const lineOf = (
-  event: WatchEvent,
-  { mode, before }: { readonly mode: Mode; readonly before: boolean },
-): string | null => (mode === "json" ? jsonLine(eventJson(event, before)) : renderEvent(event));

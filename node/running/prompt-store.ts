@@ -19,6 +19,10 @@ export class PromptStore extends NodeStore implements CommandStore {
     this.#reach = () => (known ??= reach());
   }
 
+  signalAfter(ms: number): AbortSignal {
+    return AbortSignal.timeout(ms);
+  }
+
   send(request: SentRequest, options: SendOptions) {
     return sendLocally(this.#reach(), request, options);
   }

@@ -1,27 +1,27 @@
 /**
  * Executes one line of the prompt and returns the text to print. The terminal and the pipe both use it.
  *
- *   line ── parse/parser.ts ──> question ── reply.ts ──> store
- *   text <── render/reply-forms.ts ── reply <────────────┘
+ *   line ── parse/parser.ts ──> question ── its declaration ──> store
+ *   text <── render/reply-text.ts ── reply <────────────────────┘
  *
- * `watch` prints while it runs, so it has its own path in `watch.ts`.
+ * A stream such as `watch` prints while it runs, so it has its own path in `watch.ts`.
  */
 
+import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { renderFailure } from "../render/answers.ts";
 import { renderProblem, type Problem } from "../parse/words.ts";
 import { helpText } from "../parse/help.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
-import { parseLine } from "../parse/parser.ts";
-import { type Question, type ReplCommand } from "../parse/question.ts";
+import type { DeclaredQuestion } from "../parse/declared-words.ts";
+import { parseLine, type ReplCommand } from "../parse/parser.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
-import { printPages } from "./listing.ts";
-import { ask } from "./reply.ts";
+import { listReply, printPages } from "./listing.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReply } from "../render/reply-text.ts";
 import { defaultSettings, type ExecuteOptions } from "./options.ts";
-import { printChanges, printStream } from "./watch.ts";
+import { printStream } from "./watch.ts";
 
 /** `text` is null if there is nothing to print, as for a blank line or `exit`. */
 export interface ExecutedLine {
@@ -73,15 +73,12 @@ async function executeCommand(
     case ".timing":
       settings.showsTime = command.isOn ?? settings.showsTime;
       return print(`timing ${settings.showsTime ? "on" : "off"}`);
-    case "watch":
     case "stream": {
-      const text = await (command.name === "watch"
-        ? printChanges(store, command.options, { ...options, mode })
-        : printStream(store, command, { ...options, mode }));
+      const text = await printStream(store, command, { ...options, mode });
       // Without a signal, nothing would end the stream, so it was refused.
       return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
     }
-    default: {
+    case "declared": {
       const startMs = monotonicMs();
       const answer = await answerTo(store, command, { ...options, mode });
       const text = answer.ok
@@ -103,24 +100,36 @@ const failed = (text: string, failure: Failure["code"], mode: Mode): ExecutedLin
 
 async function answerTo(
   store: CommandStore,
-  question: Question,
+  question: DeclaredQuestion,
   options: ExecuteOptions & { readonly mode: Mode },
 ): Promise<ReplyForms | Failure> {
   const { mode, print: printPage, signal } = options;
+  const rows = question.command.listing?.(question.values);
   const answer =
-    question.name === "list" && mode !== "json" && printPage !== undefined
-      ? printPages(store, question.options, { ...options, mode, print: printPage })
+    rows !== undefined && mode !== "json" && printPage !== undefined
+      ? printPages(store, rows, { ...options, mode, print: printPage })
       : ask(store, question, signal);
   return signal === undefined ? answer : Promise.race([answer, interrupted(signal, question)]);
 }
 
-function refusedIn(mode: Mode, failure: Failure, question: Question): string {
-  if (mode === "json") return jsonLine(failure);
-  return renderFailure(failure, question.name === "declared" ? question.family.subject : "key");
+/** Returns the answer of the store. A listing ends after one page. Aborting `signal` ends the wait. */
+export async function ask(
+  store: CommandStore,
+  { command, values }: DeclaredQuestion,
+  signal?: AbortSignal,
+): Promise<ReplyForms | Failure> {
+  if (command.run !== undefined) return command.run(store, values, signal);
+  const rows = command.listing?.(values);
+  assert(rows !== undefined, "a command has `run`, `listing` or `follow`");
+  const answer = await store.list({ ...rows, ...(signal && { signal }) });
+  return answer.ok ? listReply(rows, answer) : answer;
 }
 
+const refusedIn = (mode: Mode, failure: Failure, { family }: DeclaredQuestion): string =>
+  mode === "json" ? jsonLine(failure) : renderFailure(failure, family.subject);
+
 /** Resolves when the user interrupts the command. */
-function interrupted(signal: AbortSignal, question: Question): Promise<Failure> {
+function interrupted(signal: AbortSignal, question: DeclaredQuestion): Promise<Failure> {
   const detail = `interrupted${unknownOutcomeOf(question)}`;
   return new Promise((resolve) => {
     const give = (): void => resolve({ ok: false, code: "timeout", detail });
@@ -128,22 +137,9 @@ function interrupted(signal: AbortSignal, question: Question): Promise<Failure> 
   });
 }
 
-function unknownOutcomeOf(question: Question): string {
-  switch (question.name) {
-    case "put":
-    case "del":
-    case "atomic":
-    case "delrange":
-    case "txn":
-      return "; the write may have happened: check with get";
-    case "declared": {
-      const { command, family } = question;
-      const what = family.subject === "key" ? "the write" : "it";
-      const advice =
-        command.ifInterrupted ?? `${what} may have happened: check with ${family.checkWith}`;
-      return command.isWrite ? `; ${advice}` : "";
-    }
-    default:
-      return "";
-  }
+function unknownOutcomeOf({ command, family }: DeclaredQuestion): string {
+  const what = family.subject === "key" ? "the write" : "it";
+  const advice =
+    command.ifInterrupted ?? `${what} may have happened: check with ${family.checkWith}`;
+  return command.isWrite ? `; ${advice}` : "";
 }

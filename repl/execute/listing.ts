@@ -10,9 +10,10 @@ import type { ListRowsOptions } from "../../server/store/options.ts";
 import { renderCounts, renderList } from "../render/answers.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
+import { keyJson, rowJson } from "../../server/store/format/json-row.ts";
+import { tableOf } from "../../server/store/format/row-text.ts";
 import { TableLines } from "../render/table.ts";
 import type { ExecuteOptions } from "./options.ts";
-import { tableOf } from "./reply.ts";
 
 /** A node reads this many rows within a few milliseconds. */
 const pageRowsMax = 1_000;
@@ -80,4 +81,25 @@ export async function printPages(
     if (text !== null) await print(text);
   }
   return { ok: false, code: "timeout", detail: "interrupted" };
+}
+
+/** The reply with one page. */
+export function listReply(
+  { keysOnly = false, delimiter }: { readonly keysOnly?: boolean; readonly delimiter?: string },
+  answer: Page,
+): ReplyForms {
+  const { rows, prefixes, more, last, revision } = answer;
+  const json = {
+    rows: rows.map(keysOnly ? keyJson : rowJson),
+    ...(delimiter === undefined ? {} : { prefixes }),
+    more,
+    // The value for `--after` of the next command.
+    ...(more && last !== null ? { after: last } : {}),
+    revision,
+  };
+  const shown = { rows: rows.length, prefixes: prefixes.length, after: more ? last : null };
+  return reply((columns) => renderList(answer, { columns, keysOnly }), json, {
+    table: () => tableOf(rows, { keysOnly, prefixes }),
+    remark: renderCounts(shown),
+  });
 }

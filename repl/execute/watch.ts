@@ -1,11 +1,9 @@
-/** `watch` at the prompt: prints one line for each change until it is interrupted. */
+/** A stream such as `watch` at the prompt: prints one line for each change until it is interrupted. */
 
 import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { StreamQuestion } from "../parse/declared-words.ts";
-import { eventJson } from "../../server/store/format/event-json.ts";
-import type { WatchEvent, WatchOptions } from "../../server/store/watching.ts";
-import { renderEvent, renderFailure } from "../render/answers.ts";
+import { renderFailure } from "../render/answers.ts";
 import { renderProblem } from "../parse/words.ts";
 import type { ExecuteOptions } from "./options.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
@@ -18,29 +16,6 @@ const needsTerminal = (inShell: string): string =>
     detail: "watch needs a terminal, because only Ctrl-C ends it",
     advice: `in a shell: ${inShell}`,
   });
-
-/** Returns the last line: the number of changes, or an error. */
-export async function printChanges(
-  store: CommandStore,
-  options: WatchOptions,
-  { signal, print, mode }: ExecuteOptions & { readonly mode: Mode },
-): Promise<string> {
-  if (signal === undefined || print === undefined) return needsTerminal("kv watch");
-  const answer = await store.watch({ ...options, signal });
-  if (!answer.ok) return renderFailure(answer);
-  let count = 0;
-  for await (const batch of answer.batches) {
-    const lines: string[] = [];
-    for (const event of batch) {
-      if (event.type === "over") return renderFailure(event.failure);
-      const line = eventLine(event, { isJson: mode === "json", before: options.before === true });
-      if (line !== null) lines.push(line);
-    }
-    if (lines.length > 0) await print(lines.join("\n"));
-    count += lines.length;
-  }
-  return changes(count);
-}
 
 /** Returns the last line: the number of changes, or an error. */
 export async function printStream(
@@ -66,12 +41,3 @@ export async function printStream(
 }
 
 const changes = (count: number): string => `(${count} ${count === 1 ? "change" : "changes"})`;
-
-/** One line for a change; null for an event without a change. */
-function eventLine(
-  event: WatchEvent,
-  { isJson, before }: { readonly isJson: boolean; readonly before: boolean },
-): string | null {
-  if (!isJson) return renderEvent(event);
-  return event.type === "progress" ? null : jsonLine(eventJson(event, before));
-}

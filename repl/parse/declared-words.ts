@@ -90,6 +90,7 @@ class CommandReader {
     }
     const wrong = this.#command.check?.(values) ?? null;
     if (wrong === null) return { ok: true, value: values };
+    if (wrong.at === undefined) return this.#atWord(Infinity, wrong.problem);
     const at = this.#names.indexOf(wrong.at);
     return at < 0
       ? this.#atFlag(flagNameOf(wrong.at), wrong.problem)
@@ -161,8 +162,8 @@ class CommandReader {
     return this.#words.wrong({ position, detail, advice });
   }
 
-  #atFlag(flag: string, [detail, advice]: WordProblem): Problem {
-    return this.#words.wrongFlag({ ok: false, flag, detail, advice });
+  #atFlag(flag: string, problem: WordProblem): Problem {
+    return this.#words.wrongFlag(flag, problem);
   }
 }
 

@@ -3,30 +3,23 @@
  *
  *   1. `words.ts`            splits the line at spaces and resolves quotes and escapes
  *   2. `word-arguments.ts`   separates arguments from flags
- *   3. this file             checks the arguments of each command
- *   4. `flags.ts`            checks the values of the flags
+ *   3. `declared-words.ts`   checks them by the fields of the command
  *
- * The JSON of `txn` is not split into words. Every problem names its column and a correction. The names,
- * usage texts and flags of all commands are data in `usage.ts`.
+ * This file reads the commands that concern only the prompt, and the JSON of `txn`, which is not split into words. Every
+ * problem names its column and a correction.
  */
 
-import type { AtomicOperation } from "../../server/store/options.ts";
 import { unreachable } from "../../server/raft/assert.ts";
-import { valueBytesMax } from "../../server/state/commands/row.ts";
-import { parseDuration } from "../../server/store/format/duration.ts";
-import { parseInteger } from "../../server/state/commands/integer.ts";
-import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
-import { contentTypeOf, typedTransaction } from "../../server/store/format/content-type.ts";
-import { readFlags, type FlagReader, type GivenFlags } from "./flags.ts";
-import { nearestCommand } from "./misspellings.ts";
-import { commandNames, exampleOf, familyNamed, type CommandName } from "./usage.ts";
-import { modes } from "../../server/store/format/mode.ts";
+import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
+import { modes, type Mode } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
-import type { ReplCommand } from "./question.ts";
-import { parseDeclared } from "./declared-words.ts";
+import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
+import { parseDeclared, type DeclaredQuestion, type StreamQuestion } from "./declared-words.ts";
+import { nearestCommand } from "./misspellings.ts";
 import { slipProblem, slipWarning } from "./slips.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
-import { decode, WordArguments } from "./word-arguments.ts";
+import { commandNames, exampleOf, familyNamed, type CommandName } from "./usage.ts";
+import { decode, WordArguments, type GivenFlags } from "./word-arguments.ts";
 import {
   splitWords,
   lineBytesMax,
@@ -35,6 +28,17 @@ import {
   type Problem,
   type Word,
 } from "./words.ts";
+
+/** A question goes to the store; the other commands concern the prompt. */
+export type ReplCommand =
+  | DeclaredQuestion
+  | StreamQuestion
+  | { readonly name: "help"; readonly command: CommandName | null }
+  /** Null shows the current mode. */
+  | { readonly name: ".mode"; readonly mode: Mode | null }
+  /** Null shows the current setting. */
+  | { readonly name: ".timing"; readonly isOn: boolean | null }
+  | { readonly name: "exit" };
 
 /** `command` is null for an empty or blank line. A `warning` says that a word may not mean what the user thinks. */
 export type Parsed =
@@ -55,6 +59,7 @@ export function parseLine(line: string): Parsed {
   if (!(words instanceof WordArguments)) return words;
   const slip = slipProblem(line, rest);
   if (slip !== null) return slip;
+  if (name === "txn") return words.missing("txn needs JSON", exampleOf(name));
   const parsed = parseCommand(words);
   const warning = slipWarning(line, rest) ?? words.flagWarning();
   return parsed.ok && warning !== null ? { ...parsed, warning } : parsed;
@@ -74,162 +79,27 @@ function parseCommand(words: WordArguments): Parsed {
   const family = familyNamed(name);
   if (family !== undefined) return parseDeclared(words, family);
   switch (name) {
-    case "put":
-      return parsePut(words);
-    case "get":
-      return ofKey(words, (flags, key) => {
-        const wait = flags.wait();
-        return { name, key, options: flags.read(), ...(wait === undefined ? {} : { wait }) };
-      });
-    case "del":
-      return ofKey(words, (flags, key) => ({ name, key, options: flags.write() }));
-    case "getdel":
-      return ofKey(words, (flags, key) => atomic(flags, { op: "getdel", key }));
-    case "incr":
-      return parseIncrement(words);
-    case "max":
-    case "min":
-      return parseBound(words, name);
-    case "append":
-      return parseAppend(words);
-    case "touch":
-      return parseTouch(words);
-    case "list":
-      return ofPrefix(words, (flags, prefix) => ({ name, options: flags.list(prefix) }));
-    case "count":
-      return ofPrefix(words, (flags, prefix) => ({
-        name,
-        options: { ...flags.selection(), ...flags.read(), prefix },
-      }));
-    case "watch":
-      return parseWatch(words);
-    case "delrange":
-      return parseDeleteRange(words);
-    case "txn":
-      return words.missing("txn needs JSON", exampleOf(name));
     case "help":
       return parseHelp(words);
     case ".mode":
     case ".timing":
       return parseSetting(words, name);
     case "exit":
-      return withFlags(words, 0, () => ({ name }));
+      return withAtMost(words, 0, { name });
     default:
       return unreachable(name as never);
   }
 }
 
-/** The command, or the problem if there are more than `count` arguments or a flag has a wrong value. */
-function withFlags(
-  words: WordArguments,
-  count: number,
-  read: (flags: FlagReader) => ReplCommand,
-): Parsed {
-  const tooMany = words.tooMany(count);
-  if (tooMany !== null) return tooMany;
-  const command = readFlags(words.flags, read);
-  return command.ok ? { ok: true, command: command.options } : words.wrongFlag(command);
-}
+/** The command, or the problem if there are more than `count` arguments. */
+const withAtMost = (words: WordArguments, count: number, command: ReplCommand): Parsed =>
+  words.tooMany(count) ?? { ok: true, command };
 
-function ofKey(
-  words: WordArguments,
-  read: (flags: FlagReader, key: string) => ReplCommand,
-): Parsed {
-  const key = words.key();
-  return typeof key === "string" ? withFlags(words, 1, (flags) => read(flags, key)) : key;
-}
-
-/** Without a prefix, the command selects all keys. */
-function ofPrefix(
-  words: WordArguments,
-  read: (flags: FlagReader, prefix: string) => ReplCommand,
-): Parsed {
-  const prefix = words.has(0) ? words.text(0) : "";
-  if (typeof prefix !== "string") return prefix;
-  return withFlags(words, 1, (flags) => read(flags, prefix));
-}
-
-const atomic = (flags: FlagReader, operation: AtomicOperation): ReplCommand => ({
-  name: "atomic",
-  operation,
-  options: flags.once(),
-});
-
-function integerAt(words: WordArguments, position: number): bigint | Problem {
-  const text = words.texts()[position] ?? "";
-  const example = `for example: ${exampleOf(words.name)}`;
-  return (
-    parseInteger(text) ??
-    words.problem(position, [`${renderKey(shorten(text))} is not a 64-bit integer`, example])
-  );
-}
-
-function parseIncrement(words: WordArguments): Parsed {
-  const key = words.key();
-  if (typeof key !== "string") return key;
-  const by = words.has(1) ? integerAt(words, 1) : 1n;
-  if (typeof by !== "bigint") return by;
-  return withFlags(words, 2, (flags) =>
-    atomic(flags, { op: "incr", key, by, ...flags.increment() }),
-  );
-}
-
-function parseBound(words: WordArguments, op: "max" | "min"): Parsed {
-  const key = words.key();
-  if (typeof key !== "string") return key;
-  if (!words.has(1)) return words.missing(`${op} needs a number after the key`, exampleOf(op));
-  const value = integerAt(words, 1);
-  if (typeof value !== "bigint") return value;
-  return withFlags(words, 2, (flags) => atomic(flags, { op, key, value }));
-}
-
-function parseAppend(words: WordArguments): Parsed {
-  const key = words.key();
-  if (typeof key !== "string") return key;
-  const value = words.bytes(1);
-  if (value === null) return words.missing("append needs a value", exampleOf("append"));
-  return withFlags(words, 2, (flags) => atomic(flags, { op: "append", key, value }));
-}
-
-/** The time is either the word after the key or the flag `--ttl`. */
-function parseTouch(words: WordArguments): Parsed {
-  const key = words.key();
-  if (typeof key !== "string") return key;
-  const text = words.texts()[1];
-  const given = text === undefined ? undefined : parseDuration(text);
-  if (given === null) {
-    const detail = `${renderKey(shorten(text ?? ""))} is not a time`;
-    return words.problem(1, [detail, `for example: ${exampleOf("touch")}`]);
-  }
-  if ((given === undefined) !== words.flags.has("ttl")) {
-    return words.missing("touch needs exactly one time", exampleOf("touch"));
-  }
-  return withFlags(words, 2, (flags) => {
-    const { ttlMs = given ?? 0 } = flags.ttl();
-    return atomic(flags, { op: "touch", key, ttlMs });
-  });
-}
-
-function parseDeleteRange(words: WordArguments): Parsed {
-  const isBounded = words.flags.has("start") || words.flags.has("end");
-  if (!words.has(0) && !isBounded) {
-    return words.missing("delrange needs a prefix", exampleOf("delrange"));
-  }
-  return ofPrefix(words, (flags, prefix) => ({
-    name: "delrange",
-    selection: { ...flags.selection(), ...(words.has(0) ? { prefix } : {}) },
-    options: flags.deleteRange(),
-  }));
-}
-
-function parseWatch(words: WordArguments): Parsed {
-  if (words.flags.has("key") && words.has(0)) {
-    return words.problem(0, ["a prefix cannot be combined with --key", "use one of them"]);
-  }
-  return ofPrefix(words, (flags, prefix) => {
-    const options = flags.watch();
-    return { name: "watch", options: options.key === undefined ? { ...options, prefix } : options };
-  });
+/** Adds its transaction to the command `txn`. */
+export function withTransaction(parsed: Parsed, transaction: TransactionCommand): Parsed {
+  if (!parsed.ok || parsed.command?.name !== "declared") return parsed;
+  const values = { ...parsed.command.values, transaction };
+  return { ok: true, command: { ...parsed.command, values } };
 }
 
 function parseTransaction(line: string, text: string): Parsed {
@@ -246,12 +116,7 @@ function parseTransaction(line: string, text: string): Parsed {
   const read = transactionOfJson(json);
   if (!read.ok) return problemAt(line, at, [renderLine(read.detail), "nothing was changed"]);
   const words = wordsBehind(line, at + length);
-  if (!(words instanceof WordArguments)) return words;
-  return withFlags(words, 0, (flags) => ({
-    name: "txn",
-    transaction: typedTransaction(read.value),
-    options: flags.once(),
-  }));
+  return words instanceof WordArguments ? withTransaction(parseCommand(words), read.value) : words;
 }
 
 /** The words after the JSON of a transaction. */
@@ -259,28 +124,6 @@ function wordsBehind(line: string, offset: number): WordArguments | Problem {
   // Spaces replace the JSON, so that a problem is reported in the right column.
   const cut = splitWords(" ".repeat(offset) + line.slice(offset));
   return cut.ok ? WordArguments.of(line, "txn", cut.words) : cut;
-}
-
-function parsePut(words: WordArguments): Parsed {
-  const key = words.key();
-  if (typeof key !== "string") return key;
-  const value = words.bytes(1);
-  if (value === null) {
-    return words.missing(
-      "put needs a value after the key",
-      `${exampleOf("put")}; an empty value is ""`,
-    );
-  }
-  if (value.length > valueBytesMax) {
-    return words.problem(1, [
-      `the value has ${value.length} bytes, the maximum is ${valueBytesMax}`,
-      "nothing was stored; split it over several keys",
-    ]);
-  }
-  return withFlags(words, 2, (flags) => {
-    const options = { contentType: contentTypeOf(value), ...flags.write() };
-    return { name: "put", key, value, options };
-  });
 }
 
 function parseHelp(words: WordArguments): Parsed {
@@ -292,7 +135,7 @@ function parseHelp(words: WordArguments): Parsed {
     const known = commandNames.join(", ");
     return words.problem(0, ["there is no such command", `the commands are ${known}`]);
   }
-  return withFlags(words, 1, () => ({ name: "help", command }));
+  return withAtMost(words, 1, { name: "help", command });
 }
 
 function parseSetting(words: WordArguments, name: ".mode" | ".timing"): Parsed {
@@ -302,14 +145,14 @@ function parseSetting(words: WordArguments, name: ".mode" | ".timing"): Parsed {
       return words.problem(0, [`unknown setting ${renderKey(shorten(word))}`, "use on or off"]);
     }
     const isOn = word === undefined ? null : word === "on";
-    return withFlags(words, 1, () => ({ name, isOn }));
+    return withAtMost(words, 1, { name, isOn });
   }
   const mode = modes.find((each) => each === word) ?? null;
   if (word !== undefined && mode === null) {
     const known = `the modes are ${modes.join(", ")}`;
     return words.problem(0, [`there is no mode ${renderKey(shorten(word))}`, known]);
   }
-  return withFlags(words, 1, () => ({ name, mode }));
+  return withAtMost(words, 1, { name, mode });
 }
 
 function commandName(word: Word): CommandName | null {

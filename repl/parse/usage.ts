@@ -4,7 +4,12 @@
  */
 
 import type { DeclaredCommand, Family } from "../../server/api/operations/command.ts";
-import { traitsOf, type Field } from "../../server/api/operations/field.ts";
+import {
+  isOptional,
+  traitsOf,
+  type Field,
+  type Traits,
+} from "../../server/api/operations/field.ts";
 import { declared } from "../../server/app/operations.ts";
 
 export const familyNamed = (name: string): Family | undefined =>
@@ -36,11 +41,16 @@ function declaredFlags(family: string): Flags {
   const commands = commandsOf(family);
   for (const { flags: own = {}, fields } of commands) {
     for (const [name, help = ""] of Object.entries(own)) {
-      const { label = null, isRepeated } = traitsOf(fields[name] as Field);
+      const { label = null, isRepeated, word } = traitsOf(fields[name] as Field);
       const takers = commands.filter((each) => each.flags?.[name] !== undefined);
       const actions = takers.map((each) => each.name.slice(family.length + 1)).join(", ");
       const meaning = flagOwner(family) === null ? `${actions}: ${help}` : help;
-      flags[flagNameOf(name)] ??= { value: label, meaning, ...(isRepeated && { isList: true }) };
+      flags[flagNameOf(name)] ??= {
+        value: label,
+        meaning,
+        ...(isRepeated && { isList: true }),
+        ...(word === "key" && { isKey: true }),
+      };
     }
   }
   return flags;
@@ -67,6 +77,8 @@ export interface Flag {
   readonly value: string | null;
   /** The flag may be given several times. A NUL then separates its values. */
   readonly isList?: true;
+  /** The value is a key. */
+  readonly isKey?: true;
   readonly meaning: string;
 }
 
@@ -87,64 +99,20 @@ interface Usage {
 }
 
 const usages = {
-  put: {
-    usage: "put KEY VALUE",
-    meaning: "Store a value",
-    example: 'put greeting "hello world"',
-  },
-  get: { usage: "get KEY", meaning: "Show the value of a key", example: "get greeting" },
-  del: { usage: "del KEY", meaning: "Delete a key", example: "del greeting --if-match 12" },
-  list: {
-    usage: "list [PREFIX]",
-    meaning: "List keys and values",
-    example: "list user/ --limit 10 --reverse",
-  },
-  count: { usage: "count [PREFIX]", meaning: "Count keys", example: "count user/" },
-  incr: {
-    usage: "incr KEY [BY]",
-    meaning: "Add to a number (default: 1) and show the result",
-    example: "incr stock -1 --min 0",
-  },
-  max: {
-    usage: "max KEY NUMBER",
-    meaning: "Raise a number to at least NUMBER",
-    example: "max record 42",
-  },
-  min: {
-    usage: "min KEY NUMBER",
-    meaning: "Lower a number to at most NUMBER",
-    example: "min lowest -3",
-  },
-  append: {
-    usage: "append KEY VALUE",
-    meaning: "Append to the value of a key",
-    example: "append log ' and more'",
-  },
-  getdel: {
-    usage: "getdel KEY",
-    meaning: "Show the value of a key and delete the key",
-    example: "getdel job/7",
-  },
-  touch: {
-    usage: "touch KEY TIME",
-    meaning: "Set the time to live of a key",
-    example: "touch job/7 30s",
-  },
-  delrange: {
-    usage: "delrange PREFIX",
-    meaning: "Delete all keys with a prefix",
-    example: "delrange user/",
-  },
-  watch: {
-    usage: "watch [PREFIX]",
-    meaning: "Show changes until Ctrl-C",
-    example: "watch user/ --since 12",
-  },
-  txn: {
-    usage: "txn JSON",
-    meaning: "Run a transaction; the JSON may continue over several lines",
-    example: 'txn {"then": [{"op": "incr", "key": "visits"}]}',
-  },
+  put: declaredUsage("put"),
+  get: declaredUsage("get"),
+  del: declaredUsage("del"),
+  list: declaredUsage("list"),
+  count: declaredUsage("count"),
+  incr: declaredUsage("incr"),
+  max: declaredUsage("max"),
+  min: declaredUsage("min"),
+  append: declaredUsage("append"),
+  getdel: declaredUsage("getdel"),
+  touch: declaredUsage("touch"),
+  delrange: declaredUsage("delrange"),
+  watch: declaredUsage("watch"),
+  txn: declaredUsage("txn"),
   lease: declaredUsage("lease"),
   lock: declaredUsage("lock"),
   election: declaredUsage("election"),
@@ -188,76 +156,21 @@ export const actionForms = (command: string): string =>
     .map(([action, { words }]) => `${action} ${words}`.trimEnd())
     .join(", ");
 
-const conditions: Flags = {
-  "if-match": {
-    value: "REVISION",
-    meaning: "Write only if the key has this revision (*: if it exists)",
-  },
-  "if-none-match": {
-    value: "REVISION",
-    meaning: "Write only if the key has another revision (*: if it does not exist)",
-  },
-};
-const reading: Flags = {
-  level: { value: "LEVEL", meaning: "Consistency: linearizable, lease or local" },
-  "min-revision": { value: "REVISION", meaning: "Read data that includes this revision" },
-  "max-stale": { value: "TIME", meaning: "Accept data that is at most this old, such as 5s" },
-};
-const bounds: Flags = {
-  start: { value: "KEY", meaning: "Only keys from this one on" },
-  end: { value: "KEY", meaning: "Only keys before this one" },
-};
-const limit: Flag = { value: "COUNT", meaning: "Maximum number of keys" };
-const once: Flags = {
-  "idempotency-key": {
-    value: "KEY",
-    meaning: "Execute the write once, even if it is repeated with this key",
-  },
-};
-
 /** The flags of each command; a command that is not listed has none. */
-export const commandFlags: Readonly<Record<string, Flags>> = {
-  ...Object.fromEntries(declared.families.map(({ family }) => [family, declaredFlags(family)])),
-  put: {
-    ttl: { value: "TIME", meaning: "Expire after this time, such as 30s" },
-    lease: { value: "ID", meaning: "Expire with this lease" },
-    ...conditions,
-    "content-type": { value: "TYPE", meaning: "Media type of the value, such as text/plain" },
-    ...once,
-  },
-  get: {
-    wait: { value: "TIME", meaning: "Wait for a change, at most this long, such as 30s" },
-    after: { value: "REVISION", meaning: "With --wait: a change after this revision" },
-    ...reading,
-  },
-  del: { ...conditions, ...once },
-  list: {
-    ...bounds,
-    limit,
-    after: { value: "KEY", meaning: "Continue a listing after this key" },
-    reverse: { value: null, meaning: "List in descending order" },
-    "keys-only": { value: null, meaning: "Show keys without values" },
-    delimiter: { value: "TEXT", meaning: "Group keys by their text up to this delimiter" },
-    ...reading,
-  },
-  count: { ...bounds, ...reading },
-  incr: {
-    min: { value: "NUMBER", meaning: "Reject the change if the result is below this number" },
-    max: { value: "NUMBER", meaning: "Reject the change if the result is above this number" },
-    ttl: { value: "TIME", meaning: "Time to live of the key, if this command creates it" },
-    ...once,
-  },
-  max: once,
-  min: once,
-  append: once,
-  getdel: once,
-  touch: { ttl: { value: "TIME", meaning: "The time, instead of a word after the key" }, ...once },
-  delrange: { ...bounds, limit, ...once },
-  watch: {
-    key: { value: "KEY", meaning: "Watch only this key" },
-    ...bounds,
-    since: { value: "REVISION", meaning: "Begin with the changes after this revision" },
-    prev: { value: null, meaning: "Show the previous value too" },
-  },
-  txn: once,
-};
+export const commandFlags: Readonly<Record<string, Flags>> = Object.fromEntries(
+  declared.families.map(({ family }) => [family, declaredFlags(family)]),
+);
+
+/** The kind of the first word of a command without actions. */
+export function firstWordOf(name: string): Traits["word"] {
+  const { words = [], fields = {} } = declared.commands.find((each) => each.name === name) ?? {};
+  const first = fields[words[0] ?? ""];
+  return first && traitsOf(first).word;
+}
+
+/** The required words of a command on one key are arguments even if they look like flags. Returns their number. */
+export function keyWordsNeeded(name: string): number {
+  if (firstWordOf(name) !== "key") return 0;
+  const [{ words = [], fields }] = commandsOf(name) as [DeclaredCommand];
+  return words.filter((word) => !isOptional(fields[word] as Field)).length;
+}

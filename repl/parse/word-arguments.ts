@@ -1,8 +1,7 @@
 /** The words after a command's name, sorted into arguments and flags. */
 
 import { keyBytesMax } from "../../server/state/commands/row.ts";
-import { type GivenFlags, type WrongFlag } from "./flags.ts";
-import { commandFlags, exampleOf, usageOf, type CommandName } from "./usage.ts";
+import { commandFlags, keyWordsNeeded, usageOf, type CommandName } from "./usage.ts";
 import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { problemAt, type Problem, type Word } from "./words.ts";
 
@@ -18,18 +17,8 @@ export function decode(bytes: Uint8Array): string | null {
   }
 }
 
-/** The number of words that are arguments even if they look like flags. Flags come after them. */
-const wordsNeeded: Readonly<Partial<Record<CommandName, number>>> = {
-  put: 2,
-  append: 2,
-  max: 2,
-  min: 2,
-  get: 1,
-  del: 1,
-  getdel: 1,
-  incr: 1,
-  touch: 1,
-};
+/** The flags of one command line, by name. The value is true for a flag that takes none. */
+export type GivenFlags = ReadonlyMap<string, string | true>;
 
 /** An invalid word at `position` (from 0, without the command), with the error and the correction. */
 interface WrongWord {
@@ -63,7 +52,7 @@ export class WordArguments {
     const known = commandFlags[name] ?? {};
     const given = new Map<string, string | true>();
     const starts = new Map<string, number>();
-    const plain: Word[] = words.slice(0, wordsNeeded[name] ?? 0);
+    const plain: Word[] = words.slice(0, keyWordsNeeded(name));
     for (let at = plain.length; at < words.length; at++) {
       const word = words[at] as Word;
       const [flag, attached] = flagIn(line, word);
@@ -130,19 +119,9 @@ export class WordArguments {
     return problemAt(this.#line, this.#line.trimEnd().length, [detail, advice]);
   }
 
-  wrongFlag({ flag, detail, advice }: WrongFlag): Problem {
+  wrongFlag(flag: string, [detail, advice]: readonly [string, string]): Problem {
     const start = this.#flagStarts.get(flag) ?? this.#line.trimEnd().length;
     return problemAt(this.#line, start, [detail, advice]);
-  }
-
-  /** The first argument as a key of 1 to `keyBytesMax` bytes. */
-  key(): string | Problem {
-    const bytes = this.bytes(0);
-    if (bytes === null) {
-      const needs = this.name === "put" ? "a key and a value" : "a key";
-      return this.missing(`${this.name} needs ${needs}`, exampleOf(this.name));
-    }
-    return this.keyAt(0);
   }
 
   /** The argument at `position`, which must be there, as a key. */
@@ -184,16 +163,7 @@ export class WordArguments {
       const known = flags.length === 0 ? "it has none" : `its flags are ${flags.join(", ")}`;
       return this.problem(count, [`${this.name} has no flag ${renderLine(shorten(word))}`, known]);
     }
-    if (this.name === "txn") {
-      return this.problem(count, ["only flags can follow the JSON of a transaction", usage]);
-    }
     if (count === 0) return this.problem(count, [`${this.name} takes no arguments`, usage]);
-    if (this.name === "put") {
-      return this.problem(count, [
-        "unexpected word after the value",
-        `nothing was stored; put quotes around a value that contains spaces: ${exampleOf("put")}`,
-      ]);
-    }
     return this.problem(count, [
       `${this.name} takes ${count === 1 ? "one argument" : `${count} arguments`}`,
       `put quotes around a word that contains spaces; ${usage}`,

@@ -1,117 +1,16 @@
 /**
- * Renders the answers of the store as text. There is one function for each kind of answer. The other files
- * of this room are:
- *
- * - `reply-forms.ts` chooses between text, table and JSON.
- * - `text.ts` escapes keys and values. Nothing that a client has stored reaches a terminal unescaped.
- * - `table.ts` and `display.ts` fit text into the columns of a terminal.
+ * Renders listings and failures as text. Each declared command renders its own answer. Nothing that a client has stored
+ * reaches a terminal unescaped (`server/store/format/terminal-text.ts`).
  *
  * Programs should use JSON (`-o json`, `.mode json`), because these texts may change.
  */
 
-import { counted } from "../../server/store/format/counted.ts";
-import type {
-  AtomicAnswer,
-  CountAnswer,
-  DeleteAnswer,
-  DeleteRangeAnswer,
-  GetAnswer,
-  ListAnswer,
-  PutAnswer,
-  TransactionAnswer,
-} from "../../server/store/store.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import { unreachable } from "../../server/raft/assert.ts";
-import type { Row } from "../../server/state/commands/row.ts";
-import type { TransactionOperationResult } from "../../server/state/commands/transaction.ts";
-import type { WatchEvent } from "../../server/store/watching.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import { renderRow } from "../../server/store/format/row-text.ts";
+import { renderKey, renderLine } from "../../server/store/format/terminal-text.ts";
+import type { ListAnswer } from "../../server/store/store.ts";
 import { shortenedTo } from "./display.ts";
-import {
-  renderKey,
-  renderLine,
-  renderListedValue,
-  renderValue,
-} from "../../server/store/format/terminal-text.ts";
-
-export function renderPut(answer: PutAnswer): string {
-  if (!answer.ok) return renderFailure(answer);
-  return `${answer.created ? "created" : "replaced"}, revision ${answer.revision}`;
-}
-
-export function renderDelete(answer: DeleteAnswer): string {
-  if (!answer.ok) return renderFailure(answer);
-  return answer.deleted === 1 ? `deleted, revision ${answer.revision}` : "not found";
-}
-
-export function renderDeleteRange(answer: DeleteRangeAnswer): string {
-  if (!answer.ok) return renderFailure(answer);
-  return `deleted ${answer.deleted}, revision ${answer.revision}`;
-}
-
-export function renderAtomic(answer: AtomicAnswer): string {
-  if (!answer.ok) return renderFailure(answer);
-  return renderResult(answer.result);
-}
-
-/** The branch that was executed, then one result for each of its operations. */
-export function renderTransaction(answer: TransactionAnswer): string {
-  if (!answer.ok) return renderFailure(answer);
-  const { succeeded, results, revision } = answer;
-  const side = succeeded ? "then" : "else";
-  return [`${side}, revision ${revision}`, ...results.map(renderResult)].join("\n");
-}
-
-function renderResult(result: TransactionOperationResult): string {
-  switch (result.op) {
-    case "put":
-      return "put";
-    case "delete":
-    case "deleteRange":
-      return `deleted ${result.deleted}`;
-    case "get":
-    case "getdel":
-    case "touch":
-      return result.row === null ? "not found" : renderValue(result.row.value);
-    case "range": {
-      const rows = result.rows.map((row) => renderRow(row));
-      return [...rows, `(${rows.length}${result.more ? ", incomplete" : ""})`].join("\n");
-    }
-    case "incr":
-    case "max":
-    case "min":
-      return result.value.toString();
-    case "append":
-      return renderValue(result.value);
-    case "revision":
-    case "setValue":
-      return String(result.revision);
-    case "leaseGrant":
-    case "leaseRenew":
-    case "leaseRevoke":
-    case "join":
-    case "leave":
-      return result.op;
-    default:
-      return unreachable(result);
-  }
-}
-
-const renderRow = (row: Row, shownKey = renderKey): string =>
-  `${shownKey(row.key)} = ${renderListedValue(row.value)}`;
-
-export function renderGet(answer: GetAnswer): string {
-  if (!answer.ok) return renderFailure(answer);
-  return answer.row === null ? "not found" : renderValue(answer.row.value);
-}
-
-/** One line for a change; null for an event without a change. */
-export function renderEvent(event: WatchEvent): string | null {
-  if (event.type === "progress") return null;
-  const { type, key, row, revision, before } = event;
-  const value = row === null ? "" : ` = ${renderListedValue(row.value)}`;
-  const was = before === null ? "" : ` (was ${renderListedValue(before.value)})`;
-  return `${revision} ${type} ${renderKey(key)}${value}${was}`;
-}
 
 /** The minimum width of a key in a listing, even on a narrow terminal. */
 const keyColumnsMin = 20;
@@ -154,10 +53,6 @@ export function renderCounts(listed: {
   const also = prefixes === 0 ? "" : `, ${counted(prefixes, "prefix", "prefixes")}`;
   const more = after === null ? "" : `; continue with --after ${renderKey(after)}`;
   return `(${counted(rows, "key", "keys")}${also}${more})`;
-}
-
-export function renderCount(answer: CountAnswer): string {
-  return answer.ok ? String(answer.count) : renderFailure(answer);
 }
 
 /** The subject of the failed request. It decides the advice for an unknown outcome. */

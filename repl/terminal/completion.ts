@@ -4,9 +4,9 @@ import type { CommandStore } from "../../server/store/command-store.ts";
 import {
   commandFlags,
   commandNames,
-  type CommandName,
   actionsOf,
   familyNamed,
+  firstWordOf,
   flagOwner,
 } from "../parse/usage.ts";
 import { modes } from "../../server/store/format/mode.ts";
@@ -46,15 +46,6 @@ const choices: Readonly<Record<string, readonly string[]>> = {
   ".timing": ["on", "off"],
 };
 
-const needsKey: ReadonlySet<string> = new Set<CommandName>([
-  ...(["put", "get", "del", "incr", "max", "min", "append", "getdel", "touch"] as const),
-]);
-const takesPrefix: ReadonlySet<string> = new Set<CommandName>([
-  ...(["list", "count", "delrange", "watch"] as const),
-]);
-
-/** Flags whose value is a key. */
-const keyFlags: readonly string[] = ["--key", "--start", "--end", "--after"];
 const levels = ["linearizable", "lease", "local"];
 
 /** `deadline` returns the signal that ends the wait for keys. */
@@ -84,21 +75,17 @@ function offeredFor({ words, text }: PartialWord): readonly string[] | "keys" {
   if (command === undefined) return commandsFrom(text);
   if (words.length === 1) {
     if (Object.hasOwn(choices, command)) return choices[command] ?? [];
-    if (needsKey.has(command)) return "keys";
-    if (takesPrefix.has(command) && !text.startsWith("--")) return "keys";
+    const kind = firstWordOf(command);
+    if (kind === "key" || (kind === "prefix" && !text.startsWith("--"))) return "keys";
   }
   const last = words.at(-1) ?? "";
-  if (words.length > 1 && keyFlags.includes(last) && !takesRevision(command, last)) return "keys";
+  if (last.startsWith("--") && commandFlags[command]?.[last.slice(2)]?.isKey) return "keys";
   if (words.length > 1 && last === "--level") return levels;
   if (!text.startsWith("--") || !Object.hasOwn(commandFlags, command)) return [];
   if (words[1] !== undefined && takesNoFlags(command, words[1])) return [];
   const flags = Object.keys(commandFlags[command] ?? {}).map((flag) => `--${flag}`);
   return flags.filter((flag) => !words.includes(flag));
 }
-
-/** `--after` takes a revision in `get` and a key in `list`. */
-const takesRevision = (command: string, flag: string): boolean =>
-  command === "get" && flag === "--after";
 
 /** Only the first action of leases, locks and elections takes flags. */
 function takesNoFlags(command: string, action: string): boolean {

@@ -37,11 +37,13 @@ export interface NodeAnswer {
 
 export interface CommandStore extends Omit<
   Store,
-  "series" | "sessions" | keyof ClusterPort | "trace" | "tokens"
+  "count" | "getMany" | "series" | "sessions" | keyof ClusterPort | "trace" | "tokens"
 > {
   readonly sessions: Pick<Store["sessions"], "watchLeaders">;
   /** Draws the text of a new token. */
   readonly random: { bytes(count: number): Uint8Array };
+  /** Returns a signal that aborts after this time. The code of the server sets no timers itself. */
+  signalAfter(ms: number): AbortSignal;
   send(request: SentRequest, options: SendOptions): Promise<Result<NodeAnswer>>;
   /** Waits as long as `asked` says. Resolves to null if no job is due by then. */
   takeJob(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>>;

@@ -12,7 +12,8 @@ import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { executeLine } from "../../repl/execute/execute.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { readSeries } from "../../server/features/series/operations.ts";
-import { ask } from "../../repl/execute/reply.ts";
+import { countRange } from "../../server/features/keys/range.ts";
+import { ask } from "../../repl/execute/execute.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
 import { serveRows } from "../server/raw-http.ts";
 
@@ -160,8 +161,8 @@ test("conditions, atoms, transactions and ranges come through", async () => {
   assert.ok(got?.op === "get" && range?.op === "range" && max?.op === "max");
   assert.equal([...(got.row?.value ?? [])], [254]);
   assert.equal([range.rows.length, range.more, max.value], [1, false, 2n ** 60n]);
-  const counts = await client.count({ prefix: "p/" });
-  assert.is(counts.ok && counts.count, 1);
+  const counts = await sendOperation(client, countRange, { prefix: "p/", count: true });
+  assert.is(counts.ok && counts.answer.count, 1);
   const removed = await client.deleteRange({ start: "p", end: "q" }, { limit: 3 });
   assert.is(removed.ok && removed.deleted, 1);
   client.close();

@@ -14,7 +14,6 @@ import { KeyDecoder, type KeyEvent } from "../../repl/terminal/keys.ts";
 import { LineEditor, type EditorKey } from "../../repl/terminal/line-editor.ts";
 import { LineSplitter } from "../../repl/parse/line-splitter.ts";
 import { contentTypeOf } from "../../server/store/format/content-type.ts";
-import { parseLine } from "../../repl/parse/parser.ts";
 import {
   jsonLine,
   renderKey,
@@ -25,6 +24,7 @@ import {
 } from "../../server/store/format/terminal-text.ts";
 import { runTerminal } from "../../repl/repl.ts";
 import { MemoryStore } from "../repl/memory-store.ts";
+import { parseToCall } from "../repl/store-call.ts";
 import { chunksOf } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 
@@ -136,7 +136,7 @@ function assertSafe(text: string, what: string): void {
 /** A line is a command, nothing, or a problem with a place in the line and words for a person. */
 export function checkParser(tape: Tape): void {
   const line = drawText(tape);
-  const parsed = parseLine(line);
+  const parsed = parseToCall(line);
   if (!parsed.ok) {
     const { column, detail, advice } = parsed;
     if (column !== null) assert.ok(column >= 1 && column <= line.length + 1, `column ${column}`);
@@ -157,7 +157,7 @@ export function checkRendering(tape: Tape): void {
   const shownKey = renderKey(key);
   assertSafe(shownKey, "a key");
   if (key !== "") {
-    assert.equal(parseLine(`get ${shownKey}`), {
+    assert.equal(parseToCall(`get ${shownKey}`), {
       ok: true,
       command: { name: "get", key, options: {} },
     });
@@ -166,7 +166,7 @@ export function checkRendering(tape: Tape): void {
   if (start !== "") {
     const whole = start.startsWith('"') ? `${start}"` : start;
     const command = { name: "list", options: { prefix: key } };
-    assert.equal(parseLine(`list ${whole}`), { ok: true, command });
+    assert.equal(parseToCall(`list ${whole}`), { ok: true, command });
   }
   const asJson = jsonLine({ key });
   assertSafe(asJson, "a line of JSON");
@@ -182,7 +182,7 @@ export function checkRendering(tape: Tape): void {
   if (shownValue !== text) {
     const put = { name: "put", key: "k", value: new Uint8Array(value) };
     const command = { ...put, options: { contentType: contentTypeOf(value) } };
-    assert.equal(parseLine(`put k ${shownValue}`), { ok: true, command }, "the quotes read back");
+    assert.equal(parseToCall(`put k ${shownValue}`), { ok: true, command }, "the quotes read back");
   }
   const imitation = new TextEncoder().encode(shownValue);
   const isSame = Buffer.compare(imitation, value) === 0;
@@ -277,7 +277,7 @@ export async function checkCompletion(tape: Tape): Promise<void> {
   assertSafe(text, "a completion");
   for (const candidate of candidates) assertSafe(candidate, "a candidate");
   if (candidates.length !== 1 || !/^[ \t]*get[ \t]/.test(before)) return;
-  const parsed = parseLine(before.slice(0, start) + text);
+  const parsed = parseToCall(before.slice(0, start) + text);
   assert.ok(parsed.ok, "what is completed parses");
   if (!parsed.ok || parsed.command?.name !== "get") return;
   assert.ok(store.values.has(parsed.command.key), "and names what was found");

@@ -95,6 +95,10 @@ export class MemoryStore extends RowsClient implements CommandStore {
     keys: (): Iterable<string> => this.rows.keys(),
   };
 
+  signalAfter(ms: number): AbortSignal {
+    return AbortSignal.timeout(ms);
+  }
+
   send(request: SentRequest, options: SendOptions) {
     return sendLocally(this.#reach, request, options);
   }

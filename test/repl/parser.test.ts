@@ -5,11 +5,12 @@ import * as assert from "uvu/assert";
 import { parseLine } from "../../repl/parse/parser.ts";
 import type { Problem } from "../../repl/parse/words.ts";
 import { lineBytesMax } from "../../repl/parse/words.ts";
+import { parseToCall } from "./store-call.ts";
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 
 function commandOf(line: string): unknown {
-  const parsed = parseLine(line);
+  const parsed = parseToCall(line);
   assert.ok(parsed.ok, `${line}: ${parsed.ok ? "" : parsed.detail}`);
   return parsed.ok ? parsed.command : null;
 }
@@ -146,7 +147,7 @@ test("a key of exactly 2048 bytes is taken", () => {
 });
 
 test("a value of exactly the greatest size is taken, with every byte escaped", () => {
-  const parsed = parseLine(`put k "${"\\x00".repeat(1_048_576)}"`);
+  const parsed = parseToCall(`put k "${"\\x00".repeat(1_048_576)}"`);
   assert.ok(parsed.ok && parsed.command?.name === "put");
   assert.is(parsed.ok && parsed.command?.name === "put" && parsed.command.value.length, 1_048_576);
 });

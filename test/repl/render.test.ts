@@ -2,16 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  renderDelete,
-  renderFailure,
-  renderGet,
-  renderCounts,
-  renderList,
-  renderPut,
-} from "../../repl/render/answers.ts";
+import { renderFailure, renderCounts, renderList } from "../../repl/render/answers.ts";
 import { renderStatus } from "../../server/features/cluster/status-text.ts";
-import { parseLine } from "../../repl/parse/parser.ts";
+import { executeLine } from "../../repl/execute/execute.ts";
 import {
   listedValueLengthMax,
   renderKey,
@@ -21,7 +14,8 @@ import {
 import type { Row } from "../../server/state/commands/row.ts";
 import { must } from "../../server/raft/assert.ts";
 import { index } from "../../server/raft/entry.ts";
-import { exampleStatus } from "./memory-store.ts";
+import { exampleStatus, MemoryStore } from "./memory-store.ts";
+import { parseToCall } from "./store-call.ts";
 
 const encoder = new TextEncoder();
 const bytes = (value: string): Uint8Array => encoder.encode(value);
@@ -91,7 +85,7 @@ function randomBytes(next: () => number): Uint8Array {
 }
 
 function putBack(form: string): Uint8Array | null {
-  const parsed = parseLine(`put k ${form}`);
+  const parsed = parseToCall(`put k ${form}`);
   return parsed.ok && parsed.command?.name === "put" ? parsed.command.value : null;
 }
 
@@ -120,7 +114,7 @@ test("different values never look the same", () => {
 
 test("a key read back as a word gives the same key", () => {
   for (const key of ["a", "a b", 'a"b', "it's", "a\\b", "\x1b[2J", "-x", "日本", "a\u00a0b"]) {
-    const parsed = parseLine(`get ${renderKey(key)}`);
+    const parsed = parseToCall(`get ${renderKey(key)}`);
     assert.equal(parsed.ok && parsed.command, { name: "get", key, options: {} });
     assert.not.match(renderKey(key), unsafe);
   }
@@ -150,15 +144,22 @@ const row = (key: string, value: string): Row => ({
   createRevision: index(1),
 });
 
-test("answers to writes give the revision", () => {
-  assert.is(renderPut({ ok: true, created: true, revision: index(7) }), "created, revision 7");
-  assert.is(renderPut({ ok: true, created: false, revision: index(8) }), "replaced, revision 8");
-  assert.is(renderDelete({ ok: true, deleted: 1, revision: index(9) }), "deleted, revision 9");
-  assert.is(renderDelete({ ok: true, deleted: 0, revision: index(9) }), "not found");
+/** The text of a line that gets `answer` from the store. */
+async function textOf(line: string, answer: object): Promise<string | null> {
+  const give = () => Promise.resolve({ ok: true, ...answer });
+  const store = Object.assign(new MemoryStore(), { put: give, delete: give, get: give });
+  return (await executeLine(store, line, { columns: null })).text;
+}
+
+test("answers to writes give the revision", async () => {
+  assert.is(await textOf("put k v", { created: true, revision: 7 }), "created, revision 7");
+  assert.is(await textOf("put k v", { created: false, revision: 8 }), "replaced, revision 8");
+  assert.is(await textOf("del k", { deleted: 1, revision: 9 }), "deleted, revision 9");
+  assert.is(await textOf("del k", { deleted: 0, revision: 9 }), "not found");
 });
 
-test("a get without a row says not found", () => {
-  assert.is(renderGet({ ok: true, level: "linearizable", row: null }), "not found");
+test("a get without a row says not found", async () => {
+  assert.is(await textOf("get k", { level: "linearizable", row: null }), "not found");
 });
 
 test("a listing has a line for each row, and a remark that counts them", () => {

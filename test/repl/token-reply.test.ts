@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ask } from "../../repl/execute/reply.ts";
+import { ask } from "../../repl/execute/execute.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
 import { MemoryStore } from "./memory-store.ts";
 

@@ -9,6 +9,7 @@ import type * as v from "valibot";
 import type { CommandStore } from "../../store/command-store.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
+import type { ListRowsOptions } from "../../store/options.ts";
 import type { WatchOver } from "../../store/watching.ts";
 import type { CommandForm, Field, FieldSet, ValuesOf, WordProblem } from "./field.ts";
 import { methodOf, type HttpOperation, type PathPrefix } from "./operation.ts";
@@ -35,9 +36,9 @@ export interface Family {
   readonly wrongAction?: (action: string) => string;
 }
 
-/** A problem that concerns several words or flags. `at` is the name of the field that the message points to. */
+/** A problem that concerns several words or flags. The message points to the field `at`, or to the end of the line. */
 export interface CommandProblem {
-  readonly at: string;
+  readonly at?: string;
   readonly problem: WordProblem;
 }
 
@@ -70,6 +71,8 @@ export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends Comman
     values: ValuesOf<Set>,
     signal?: AbortSignal,
   ): Promise<ReplyForms | Failure>;
+  /** In place of `run`: the command prints these rows, page by page. */
+  listing?(values: ValuesOf<Set>): ListRowsOptions;
   /** In place of `run`: the command prints lines until `signal` aborts. The lines of a batch are printed together. */
   follow?(
     store: CommandStore,

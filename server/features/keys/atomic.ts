@@ -1,20 +1,30 @@
 /**
  * The operations that change a value in place, in one log entry. So clients that change a key at the same time need no
- * lock and no retry. `in-place.ts` makes `POST /v1/kv/KEY?op=…` of them.
+ * lock and no retry. `in-place.ts` makes `POST /v1/kv/KEY?op=…` and the commands of them.
  */
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import { durationField } from "../../api/operations/common-fields.ts";
-import { documented } from "../../api/operations/field.ts";
+import { durationField, valueField } from "../../api/operations/common-fields.ts";
+import {
+  documented,
+  withTraits,
+  type CommandForm,
+  type WordProblem,
+} from "../../api/operations/field.ts";
 import { badRequest } from "../../store/failure.ts";
 import { durationForm } from "../../store/format/duration.ts";
 import { integerJson, valueJson } from "../../store/format/json-row.ts";
+import { reply } from "../../store/format/reply-forms.ts";
+import { tableOf } from "../../store/format/row-text.ts";
+import { renderKey, renderValue, shorten } from "../../store/format/terminal-text.ts";
+import { renderTime } from "../../store/format/time-text.ts";
 import { definedIn, integerField } from "./fields.ts";
 import { inPlace } from "./in-place.ts";
 import { deletedValueAnswer } from "./key.ts";
+import { keyNotFound, needsWord } from "./words.ts";
 
 /** `revision` is that of the row. */
 const changedAnswer = (key: string, value: object, revision: number): HttpAnswer => ({
@@ -37,6 +47,29 @@ const noKeyAnswer = (consequence: string, revision: number): HttpAnswer =>
     { write: true, headers: { "X-KV-Revision": String(revision) } },
   );
 
+const numberReply = (
+  { value }: { readonly value: bigint },
+  { key }: { readonly key: string },
+  revision: number,
+) => reply(() => value.toString(), { key, value: integerJson(value), revision });
+
+const isNot =
+  (what: string) =>
+  ({ example }: CommandForm, text: string): WordProblem => [
+    `${renderKey(shorten(text))} is not ${what}`,
+    `for example: ${example}`,
+  ];
+
+const numberWord = withTraits(integerField, {
+  label: "NUMBER",
+  missingWord: needsWord("a number after the key"),
+  wrongWord: isNot("a 64-bit integer"),
+});
+
+const numberFlag = v.optional(
+  withTraits(integerField, { label: "NUMBER", wordForm: "a 64-bit integer, such as -5" }),
+);
+
 const incr = inPlace({
   op: "incr",
   query: {
@@ -52,15 +85,53 @@ const incr = inPlace({
     return { op: "incr", key, by, min, max, ...definedIn({ ttlMs: ttl }) };
   },
   answer: numberAnswer,
+  command: {
+    usage: "incr KEY [BY]",
+    help: "Add to a number (default: 1) and show the result",
+    example: "incr stock -1 --min 0",
+    inShell: {
+      usage: "incr <key> [by]",
+      help: "Add to a number (default: 1) and print the result",
+    },
+    fields: {
+      by: v.optional(numberWord),
+      min: numberFlag,
+      max: numberFlag,
+      ttl: v.optional(durationField),
+    },
+    words: ["by"],
+    flags: {
+      min: "Reject the change if the result is below this number",
+      max: "Reject the change if the result is above this number",
+      ttl: "Time to live of the key, if this command creates it",
+    },
+    check: ({ min, max }) =>
+      min !== undefined && max !== undefined && min > max
+        ? { at: "max", problem: ["--max is less than --min", "swap the two numbers"] }
+        : null,
+    reply: numberReply,
+  },
 });
 
-const bound = (op: "max" | "min") =>
+const bound = (op: "max" | "min", effect: string, example: string) =>
   inPlace({
     op,
     query: { value: documented(integerField, "an integer.") },
     stored: ({ key, value }) => ({ op, key, value }),
     answer: numberAnswer,
+    command: {
+      usage: `${op} KEY NUMBER`,
+      help: `${effect} NUMBER`,
+      example,
+      inShell: { usage: `${op} <key> <number>`, help: `${effect} <number>` },
+      fields: { value: numberWord },
+      words: ["value"],
+      reply: numberReply,
+    },
   });
+
+const raise = bound("max", "Raise a number to at least", "max record 42");
+const lower = bound("min", "Lower a number to at most", "min lowest -3");
 
 const append = inPlace({
   op: "append",
@@ -73,6 +144,20 @@ const append = inPlace({
     return { op: "append", key, value: value === undefined ? body : Buffer.from(value) };
   },
   answer: ({ value, revision }, key) => changedAnswer(key, valueJson(value), revision),
+  command: {
+    usage: "append KEY VALUE",
+    help: "Append to the value of a key",
+    example: "append log ' and more'",
+    inShell: {
+      usage: "append <key> [value]",
+      help: "Append to a value: an argument, a file, or standard input (-)",
+    },
+    fields: { body: valueField },
+    words: ["body"],
+    asRequest: ({ body }) => ({ body }),
+    reply: ({ value }, { key }, revision) =>
+      reply(() => renderValue(value), { key, ...valueJson(value), revision }),
+  },
 });
 
 const getdel = inPlace({
@@ -81,6 +166,22 @@ const getdel = inPlace({
   stored: ({ key }) => ({ op: "getdel", key }),
   answer: ({ row }, _, revision) =>
     row === null ? noKeyAnswer("nothing was deleted", revision) : deletedValueAnswer(row, revision),
+  command: {
+    usage: "getdel KEY",
+    help: "Show the value of a key and delete the key",
+    example: "getdel job/7",
+    inShell: { usage: "getdel <key>", help: "Print the value of a key and delete the key" },
+    fields: {},
+    reply({ row }, { key }, revision) {
+      if (row === null) return keyNotFound(key);
+      const contentType = row.contentType ?? undefined;
+      const json = { key, ...valueJson(row.value), contentType, deleted: 1, revision };
+      return reply(() => renderValue(row.value), json, {
+        table: () => tableOf([row]),
+        bytes: row.value,
+      });
+    },
+  },
 });
 
 const touch = inPlace({
@@ -94,6 +195,30 @@ const touch = inPlace({
     row === null
       ? noKeyAnswer("it has no TTL to change", revision)
       : changedAnswer(key, valueJson(row.value), row.revision),
+  command: {
+    usage: "touch KEY TIME",
+    help: "Set the time to live of a key",
+    example: "touch job/7 30s",
+    inShell: {
+      usage: "touch <key> [time]",
+      help: "Set the time to live of a key; needs [time] or --ttl",
+    },
+    fields: {
+      time: v.optional(withTraits(durationField, { wrongWord: isNot("a time") })),
+      ttl: v.optional(durationField),
+    },
+    words: ["time"],
+    flags: { ttl: "The time, instead of a word after the key" },
+    check: ({ time, ttl }) =>
+      (time === undefined) === (ttl === undefined)
+        ? { problem: ["touch needs exactly one time", "for example: touch job/7 30s"] }
+        : null,
+    asRequest: ({ time, ttl }) => ({ ttl: time ?? ttl }),
+    reply: ({ row }, { key, ttlMs }) =>
+      row === null
+        ? keyNotFound(key)
+        : reply(() => `expires in ${renderTime(ttlMs)}`, { key, revision: row.revision, ttlMs }),
+  },
 });
 
-export const inPlaceOperations = [incr, bound("max"), bound("min"), append, getdel, touch];
+export const inPlaceOperations = [incr, raise, lower, append, getdel, touch];

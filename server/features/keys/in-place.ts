@@ -1,13 +1,19 @@
 /**
  * `POST /v1/kv/KEY?op=…` is one operation of the OpenAPI document, and several in fact. This file selects one by `op`,
- * and describes them all together. `atomic.ts` declares them.
+ * describes them all together, and makes a command of each. `atomic.ts` declares them.
  */
 
 import * as v from "valibot";
 import { refusedConditions } from "../../api/headers.ts";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import { natural, valueProperties } from "../../api/operations/common-fields.ts";
+import type { Declaration, DeclaredCommand } from "../../api/operations/command.ts";
+import {
+  natural,
+  onceField,
+  onceFlag,
+  valueProperties,
+} from "../../api/operations/common-fields.ts";
 import {
   component,
   documented,
@@ -21,13 +27,26 @@ import type { CheckedCall, HttpOperation } from "../../api/operations/operation.
 import type { TransactionOperationResult } from "../../state/commands/transaction.ts";
 import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
 import { queryOf } from "../../store/format/key-path.ts";
+import type { ReplyForms } from "../../store/format/reply-forms.ts";
 import type { AtomicOperation } from "../../store/options.ts";
-import { integerField, requestedTtl, ttlHeader, valueTypes, writtenHeaders } from "./fields.ts";
+import {
+  definedIn,
+  integerField,
+  requestedTtl,
+  ttlHeader,
+  valueTypes,
+  writtenHeaders,
+} from "./fields.ts";
 import { ofOneKey } from "./key.ts";
+import { keyCommand, keyWord, type KeyCommandTexts } from "./words.ts";
 
 type Op = AtomicOperation["op"];
 
-export interface InPlace<Name extends Op = Op, Query extends FieldSet = FieldSet> {
+export interface InPlace<
+  Name extends Op = Op,
+  Query extends FieldSet = FieldSet,
+  Words extends FieldSet = FieldSet,
+> {
   readonly op: Name;
   /** The parameters besides `op`. Only an operation with `ttl` takes `X-TTL`, which is equivalent. */
   readonly query: Query;
@@ -42,11 +61,46 @@ export interface InPlace<Name extends Op = Op, Query extends FieldSet = FieldSet
     key: string,
     revision: number,
   ): HttpAnswer;
+  readonly command: InPlaceCommand<Name, Query, Words>;
 }
 
-export const inPlace = <Name extends Op, Query extends FieldSet>(
-  declared: InPlace<Name, Query>,
+/** The command has the name of the operation. Its first word is the key, and it has `--idempotency-key`. */
+interface InPlaceCommand<Name extends Op, Query extends FieldSet, Words extends FieldSet>
+  extends KeyCommandTexts, Pick<DeclaredCommand<Words>, "fields" | "words" | "flags" | "check"> {
+  /** Default: each field is the parameter of its name. */
+  asRequest?(values: ValuesOf<Words>): Partial<ValuesOf<Query>> & { readonly body?: Uint8Array };
+  reply(
+    result: TransactionOperationResult & { readonly op: Name },
+    stored: AtomicOperation & { readonly op: Name },
+    revision: number,
+  ): ReplyForms;
+}
+
+export const inPlace = <Name extends Op, Query extends FieldSet, Words extends FieldSet>(
+  declared: InPlace<Name, Query, Words>,
 ): InPlace => declared;
+
+type Executed = Parameters<InPlace["answer"]>[0];
+
+export function inPlaceCommand(declared: InPlace): Declaration[] {
+  const { command } = declared;
+  return keyCommand({
+    ...command,
+    name: declared.op,
+    fields: { key: keyWord, ...command.fields, ...onceField },
+    words: ["key", ...(command.words ?? [])],
+    flags: { ...command.flags, ...onceFlag },
+    isWrite: true,
+    async run(store, values, signal) {
+      const { key, idempotencyKey } = values as { key: string; idempotencyKey?: string };
+      const { body = new Uint8Array(), ...query } = command.asRequest?.(values) ?? {};
+      const stored = declared.stored({ ...values, ...query, key }, body);
+      if ("ok" in stored) return stored;
+      const answer = await store.atomic(stored, definedIn({ idempotencyKey, signal }));
+      return answer.ok ? command.reply(answer.result as Executed, stored, answer.revision) : answer;
+    },
+  });
+}
 
 async function runInPlace(
   declared: InPlace,
@@ -70,7 +124,7 @@ async function runInPlace(
   if ("ok" in stored) return stored;
   const answer = await port.store.atomic(stored, once);
   if (!answer.ok) return answer;
-  return declared.answer(answer.result as Parameters<InPlace["answer"]>[0], key, answer.revision);
+  return declared.answer(answer.result as Executed, key, answer.revision);
 }
 
 /** The parameters of all operations. One that has another type in each of them is text. */

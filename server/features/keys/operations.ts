@@ -1,12 +1,15 @@
-/** The operations on keys: one key, ranges and folders, transactions, batches, watches, and the paths for unstorage. */
+/** The operations and commands on keys: one key, ranges and folders, transactions, batches, watches, and the paths for unstorage. */
 
 import type { Declaration } from "../../api/operations/command.ts";
 import { inPlaceOperations } from "./atomic.ts";
 import { readBatch, writeBatch } from "./batches.ts";
 import { deleteBelow, keysBelow } from "./folder.ts";
-import { changeInPlace } from "./in-place.ts";
+import { changeInPlace, inPlaceCommand } from "./in-place.ts";
+import { delCommand, getCommand, putCommand } from "./key-commands.ts";
 import { deleteOperation, getOperation, putOperation } from "./key.ts";
+import { countCommand, delrangeCommand, listCommand, watchCommand } from "./range-commands.ts";
 import { deleteRange, listRange } from "./range.ts";
+import { txnCommand } from "./transaction-command.ts";
 import { transactOperation } from "./transaction.ts";
 import { unstorageOperations } from "./unstorage.ts";
 import { watchKeys } from "./watch.ts";
@@ -15,4 +18,7 @@ export const keyDeclarations: readonly Declaration[] = [
   ...[getOperation, putOperation, deleteOperation, changeInPlace(inPlaceOperations)],
   ...[keysBelow, deleteBelow, ...unstorageOperations],
   ...[listRange, deleteRange, transactOperation, writeBatch, readBatch, watchKeys],
+  ...[putCommand, getCommand, delCommand, listCommand, countCommand].flat(),
+  ...inPlaceOperations.flatMap(inPlaceCommand),
+  ...[delrangeCommand, watchCommand, txnCommand].flat(),
 ];

@@ -14,7 +14,12 @@ import { operation } from "../../api/operations/command.ts";
 import { booleanField, countField, natural } from "../../api/operations/common-fields.ts";
 import { component, documented, refusedIf } from "../../api/operations/field.ts";
 import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";
-import { readOptionsIn, recencyFields, recencyHeaders } from "../../api/operations/read-fields.ts";
+import {
+  readOptionsIn,
+  recencyFields,
+  recencyHeaders,
+  recentKind,
+} from "../../api/operations/read-fields.ts";
 import { cursorAfter } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
@@ -60,19 +65,21 @@ const listing = component(
   }),
 );
 
-export const countSchema = component("Count", v.object({ count: natural, revision: natural }));
+const countSchema = component("Count", v.object({ count: natural, revision: natural }));
+
+const rangeQuery = {
+  ...selectionFields,
+  ...recencyFields,
+  ...listingFields,
+  count: documented(v.optional(booleanField), "Returns only the number of rows."),
+};
 
 export const listRange = operation({
   id: "list",
   summary: "Lists rows in the order of their keys' bytes",
   description: "With `Accept: application/x-ndjson`, streams all rows, one in a line.",
   route: "GET /v1/kv",
-  query: {
-    ...selectionFields,
-    ...recencyFields,
-    ...listingFields,
-    count: documented(v.optional(booleanField), "Returns only the number of rows."),
-  },
+  query: rangeQuery,
   ownAnswers: {
     200: {
       description: "The rows, or their number.",
@@ -105,6 +112,15 @@ export const listRange = operation({
     if (accepts(head, "application/x-ndjson")) return rowLines(store, options, limit ?? Infinity);
     return list(store, options);
   },
+});
+
+/** The operation as a command sends it, with `count`. */
+export const countRange = operation({
+  id: listRange.id,
+  summary: listRange.summary,
+  route: listRange.route,
+  query: rangeQuery,
+  answer: recentKind("The number of rows.", countSchema),
 });
 
 async function list(store: Store, options: ListRowsOptions): Promise<HttpAnswer | Failure> {

@@ -1,6 +1,5 @@
 /** `GET /v1/watch`: streams changes. */
 
-import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
 import { operation } from "../../api/operations/command.ts";
@@ -18,10 +17,7 @@ import { keyBytesMax } from "../../state/commands/row.ts";
 import { type Result, badRequest, invalidValue } from "../../store/failure.ts";
 import { eventLines, serverSentEvents } from "../../store/format/event-json.ts";
 import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
-import { definedIn, rowSchema, selectionFields, selectionIn } from "./fields.ts";
-
-export const isKeyText = (text: string): boolean =>
-  text !== "" && Buffer.byteLength(text) <= keyBytesMax && !text.includes("\0");
+import { definedIn, isKeyText, rowSchema, selectionFields, selectionIn } from "./fields.ts";
 
 const watchedKey = v.pipe(
   documented(v.string(), "Only changes of this key."),

@@ -1,0 +1,203 @@
+/** The commands on many keys: `list`, `count`, `delrange` and `watch`. */
+
+import * as v from "valibot";
+import type { StreamLine } from "../../api/operations/command.ts";
+import { booleanField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
+import { withTraits } from "../../api/operations/field.ts";
+import { limitField } from "../../api/operations/listing-fields.ts";
+import { recencyFields, recencyFlags, revisionField } from "../../api/operations/read-fields.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
+import type { CommandStore } from "../../store/command-store.ts";
+import { deleteInSteps } from "../../store/delete-steps.ts";
+import { eventJson } from "../../store/format/event-json.ts";
+import { reply } from "../../store/format/reply-forms.ts";
+import { renderKey, renderListedValue, shorten } from "../../store/format/terminal-text.ts";
+import type { DeleteRowsOptions, RowSelection } from "../../store/options.ts";
+import type { DeleteRangeAnswer } from "../../store/store.ts";
+import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
+import { definedIn } from "./fields.ts";
+import { countRange } from "./range.ts";
+import {
+  askedRecency,
+  boundFlagFields,
+  boundFlags,
+  boundsProblem,
+  keyCommand,
+  keyFlag,
+  prefixWord,
+} from "./words.ts";
+
+const rangeFields = { prefix: v.optional(prefixWord), ...boundFlagFields };
+const limitFlag = { limit: "Maximum number of keys" };
+
+export const listCommand = keyCommand({
+  name: "list",
+  usage: "list [PREFIX]",
+  help: "List keys and values",
+  example: "list user/ --limit 10 --reverse",
+  inShell: { usage: "list [prefix]", example: "kv list user/ --limit 10 --reverse -o json" },
+  fields: {
+    ...rangeFields,
+    limit: v.optional(limitField),
+    after: keyFlag,
+    reverse: v.optional(booleanField),
+    keysOnly: v.optional(booleanField),
+    delimiter: v.optional(
+      withTraits(v.pipe(v.string(), v.nonEmpty("text, such as /")), { label: "TEXT" }),
+    ),
+    ...recencyFields,
+  },
+  words: ["prefix"],
+  flags: {
+    ...boundFlags,
+    ...limitFlag,
+    after: "Continue a listing after this key",
+    reverse: "List in descending order",
+    keysOnly: "Show keys without values",
+    delimiter: "Group keys by their text up to this delimiter",
+    ...recencyFlags,
+  },
+  check({ prefix = "", after, ...bounds }) {
+    if (after === undefined || after.startsWith(prefix)) return boundsProblem(bounds);
+    const [key, start] = [after, prefix].map((text) => renderKey(shorten(text)));
+    const detail = `--after ${key} does not begin with the prefix ${start}`;
+    return { at: "after", problem: [detail, "use the last key of the previous listing"] };
+  },
+  isWrite: false,
+  listing: ({
+    prefix = "",
+    start,
+    end,
+    limit,
+    after,
+    reverse,
+    keysOnly,
+    delimiter,
+    ...recency
+  }) => ({
+    ...definedIn({ prefix, start, end, limit, after, reverse, keysOnly, delimiter }),
+    ...askedRecency(recency),
+  }),
+});
+
+export const countCommand = keyCommand({
+  name: "count",
+  usage: "count [PREFIX]",
+  help: "Count keys",
+  example: "count user/",
+  inShell: { usage: "count [prefix]" },
+  fields: { ...rangeFields, ...recencyFields },
+  words: ["prefix"],
+  flags: { ...boundFlags, ...recencyFlags },
+  check: boundsProblem,
+  isWrite: false,
+  async run(store, values, signal) {
+    const sent = await sendOperation(store, countRange, { ...values, count: true }, { signal });
+    return sent.ok ? reply(() => String(sent.answer.count), sent.answer) : sent;
+  },
+});
+
+export const delrangeCommand = keyCommand({
+  name: "delrange",
+  usage: "delrange PREFIX",
+  help: "Delete all keys with a prefix",
+  example: "delrange user/",
+  inShell: {
+    usage: "delrange [prefix]",
+    help: "Delete all keys with a prefix, or from --start to --end",
+  },
+  fields: { ...rangeFields, limit: v.optional(limitField), ...onceField },
+  words: ["prefix"],
+  flags: { ...boundFlags, ...limitFlag, ...onceFlag },
+  check: ({ prefix, start, end }) =>
+    (prefix ?? start ?? end) === undefined
+      ? { problem: ["delrange needs a prefix", "for example: delrange user/"] }
+      : boundsProblem({ start, end }),
+  isWrite: true,
+  async run(store, { limit, idempotencyKey, ...selection }, signal) {
+    const answer = await deleteAll(
+      store,
+      definedIn(selection),
+      definedIn({ limit, idempotencyKey, signal }),
+    );
+    if (!answer.ok) return answer;
+    const { deleted, revision } = answer;
+    return reply(() => `deleted ${deleted}, revision ${revision}`, { deleted, revision });
+  },
+});
+
+/**
+ * Deletes the keys in one transaction or, if there are too many for it, in several. A `limit` is that of one transaction, and an idempotency key belongs to one request.
+ */
+async function deleteAll(
+  store: CommandStore,
+  selection: RowSelection,
+  options: DeleteRowsOptions,
+): Promise<DeleteRangeAnswer> {
+  const whole = await store.deleteRange(selection, options);
+  const isOne = options.limit !== undefined || options.idempotencyKey !== undefined;
+  if (whole.ok || whole.code !== "too_large" || isOne) return whole;
+  const { answer, before } = await deleteInSteps(store, selection, options);
+  if (answer.ok || before === 0) return answer;
+  const { outcome: _, detail, ...failure } = answer;
+  return { ...failure, detail: `${detail}; ${before} keys were deleted before` };
+}
+
+export const watchCommand = keyCommand({
+  name: "watch",
+  usage: "watch [PREFIX]",
+  help: "Show changes until Ctrl-C",
+  example: "watch user/ --since 12",
+  inShell: {
+    usage: "watch [prefix]",
+    help: "Print changes until Ctrl-C",
+    example: "kv watch user/ --since 12 -o json",
+  },
+  fields: {
+    ...rangeFields,
+    key: keyFlag,
+    since: v.optional(revisionField),
+    prev: v.optional(booleanField),
+  },
+  words: ["prefix"],
+  flags: {
+    key: "Watch only this key",
+    ...boundFlags,
+    since: "Begin with the changes after this revision",
+    prev: "Show the previous value too",
+  },
+  check(values) {
+    const at = (["prefix", "start", "end"] as const).find((name) => values[name] !== undefined);
+    if (values.key === undefined || at === undefined) return boundsProblem(values);
+    const what = at === "prefix" ? "a prefix" : `--${at}`;
+    return { at, problem: [`${what} cannot be combined with --key`, "use one of them"] };
+  },
+  isWrite: false,
+  async follow(store, { prefix = "", prev: before, ...flags }, signal) {
+    const selection = flags.key === undefined ? { prefix } : {};
+    const answer = await store.watch({ ...selection, ...definedIn({ ...flags, before }), signal });
+    return answer.ok ? { ok: true, batches: changeLines(answer.batches, before === true) } : answer;
+  },
+});
+
+async function* changeLines(
+  batches: WatchBatches,
+  before: boolean,
+): AsyncGenerator<(StreamLine | WatchOver)[]> {
+  for await (const batch of batches) {
+    yield batch.map((event) =>
+      event.type === "over"
+        ? event
+        : { type: "line", text: renderEvent(event), json: eventJson(event, before) },
+    );
+  }
+}
+
+/** One line for a change; null for an event without a change. */
+function renderEvent(event: WatchEvent): string | null {
+  if (event.type === "progress") return null;
+  const { type, key, row, revision, before } = event;
+  const value = row === null ? "" : ` = ${renderListedValue(row.value)}`;
+  const was = before === null ? "" : ` (was ${renderListedValue(before.value)})`;
+  return `${revision} ${type} ${renderKey(key)}${value}${was}`;
+}

@@ -1,0 +1,75 @@
+/** What the commands on keys share: their words, their flags and their family. */
+
+import * as v from "valibot";
+import type {
+  CommandProblem,
+  Declaration,
+  DeclaredCommand,
+  Family,
+} from "../../api/operations/command.ts";
+import {
+  parsedBy,
+  withTraits,
+  type CommandForm,
+  type FieldSet,
+  type WordProblem,
+} from "../../api/operations/field.ts";
+import { readOptionsIn, type RecencyValues } from "../../api/operations/read-fields.ts";
+import { keyBytesMax } from "../../state/commands/row.ts";
+import { nothing, type ReplyForms } from "../../store/format/reply-forms.ts";
+import type { ReadOptions } from "../../store/options.ts";
+import { isBackwards, isKeyText } from "./fields.ts";
+
+export type KeyCommandTexts = Pick<Family, "usage" | "help" | "example" | "inShell" | "extraWord">;
+
+/** A command on keys has no actions, so it is its own family. */
+export function keyCommand<Set extends FieldSet>(
+  command: DeclaredCommand<Set> & KeyCommandTexts,
+): Declaration[] {
+  const { name: family, usage, help, example, inShell, extraWord } = command;
+  const texts = { usage, help, example, inShell, ...(extraWord && { extraWord }) };
+  return [{ family, ...texts, subject: "key", checkWith: "get" }, command];
+}
+
+/** The error for a missing word. */
+export const needsWord =
+  (what: string) =>
+  ({ name, example }: CommandForm): WordProblem => [
+    `${name} needs ${what}`,
+    `for example: ${example}`,
+  ];
+
+export const keyWord = withTraits(v.string(), {
+  label: "KEY",
+  word: "key",
+  missingWord: needsWord("a key"),
+});
+
+export const prefixWord = withTraits(v.string(), { label: "PREFIX", word: "prefix" });
+
+export const keyFlag = v.optional(
+  withTraits(
+    parsedBy(
+      v.string(),
+      (text) => (isKeyText(text) ? text : null),
+      `1 to ${keyBytesMax} bytes of text`,
+    ),
+    { label: "KEY", word: "key" },
+  ),
+);
+
+export const boundFlagFields = { start: keyFlag, end: keyFlag };
+export const boundFlags = { start: "Only keys from this one on", end: "Only keys before this one" };
+
+export const boundsProblem = (bounds: Parameters<typeof isBackwards>[0]): CommandProblem | null =>
+  isBackwards(bounds)
+    ? { at: "end", problem: ["--end comes before --start", "give the smaller key first"] }
+    : null;
+
+/** Leaves out the default level, because a request without parameters is the fastest. */
+export function askedRecency(values: RecencyValues): ReadOptions {
+  const { level, ...options } = readOptionsIn(values);
+  return values.level === undefined && level === "linearizable" ? options : { level, ...options };
+}
+
+export const keyNotFound = (key: string): ReplyForms => nothing("not found", { key, found: false });
