@@ -2,7 +2,6 @@
  * The HTTP interface of a node. This file says which path is answered by which file:
  *
  *     /v1/objects/KIND/ID/METHOD     objects.ts      calls a method of a replicated object
- *     /, /deno/NAME, …/v2            ../deno/        databases of Deno KV, for its clients (`POST`)
  *     /metrics                       ../metrics/
  *     /                              the console (`console/main.ts`), a web page
  *     /livez, /readyz, /version, /openapi.json    here
@@ -38,16 +37,6 @@ import { pathOf, targetOf } from "../store/format/key-path.ts";
 import { metricsContentType } from "../api/metrics/metrics.ts";
 import { openApi } from "./openapi.ts";
 import { answerObject } from "../features/objects/operations.ts";
-import {
-  answerData,
-  answerDenoWatch,
-  answerMetadata,
-  denoFailure,
-  denoPathOf,
-  type DenoCall,
-  type DenoPath,
-} from "../features/deno/routes.ts";
-import { idempotencyOf } from "../api/headers.ts";
 import { addCorsHeaders, preflight } from "../api/access/web-guard.ts";
 
 export const routes = new Routes(declared.operations, declared.prefixes);
@@ -78,12 +67,6 @@ const noSuchPath: Failure = {
   ok: false,
   code: "not_found",
   detail: "no such path; keys are under /v1/kv/, and GET /openapi.json describes every path",
-};
-const noDatabase: Failure = {
-  ok: false,
-  code: "not_found",
-  detail:
-    "no such path; use /deno/NAME, with a name of 1 to 64 letters, digits, hyphens, underscores and dots",
 };
 const noPage: Failure = {
   ok: false,
@@ -177,53 +160,6 @@ const unknownRequester: Requester = { disconnectSignal: () => never };
 /** The maximum length of a body. Most bodies are a value, or shorter. In JSON, a value takes up to six times its size. */
 export const bodyBytesMax = (target: string): number => routes.resourceOf(target).bodyBytesMax;
 
-/**
- * Answers the clients of Deno KV. They understand only a status and a text, so failures have another form than elsewhere.
- */
-async function answerDeno(
-  call: DenoCall,
-  path: DenoPath,
-  options: HttpOptions,
-): Promise<HttpAnswer | Response> {
-  const { head, target, body } = call;
-  if (head.method !== "POST") return methodNotAllowed(head.method, "POST");
-  const admission = await admitDeno(call, options.gate);
-  const isTrusted = mayNameAnyHost(head, admission);
-  const foreign = rejectionOf(head, target, { options, isTrusted }) ?? otherCluster(head, options);
-  if (foreign !== null) return denoFailure(foreign);
-  if (path.action === "metadata") {
-    // Without this answer the clients fail. So they get it even if the token cannot be checked now.
-    const isRefused = !admission.ok && admission.code === "unauthorized";
-    return isRefused ? denoFailure(admission) : answerMetadata(call, path, options.wallMs());
-  }
-  if (!admission.ok) return denoFailure(admission);
-  try {
-    const { deno } = admission.port;
-    if (path.action === "watch") return await answerDenoWatch(call, path, deno);
-    if (!(body instanceof Uint8Array)) return denoFailure(body);
-    const repeated = idempotencyOf(head, { target, body });
-    if (!repeated.ok) return denoFailure(repeated);
-    const { idempotency } = repeated;
-    return await answerData(call, path, { port: deno, idempotency, random: options.jobs.random });
-  } catch (error) {
-    options.onBug?.(error);
-    // The clients would repeat a write after status 500.
-    return denoFailure({ ...bugFailure, outcome: "unknown" }, path.action === "atomic_write");
-  }
-}
-
-/** Deno's client always sends a token. While the cluster asks for none, any text will do. */
-function admitDeno(
-  { head, target, requester }: DenoCall,
-  gate: HttpOptions["gate"],
-): GateAnswer | Promise<GateAnswer> {
-  const isOwnToken = /^Bearer +kv_/i.test(head.headers.get("authorization") ?? "");
-  const admitted = gate.isOpen && !isOwnToken ? { ...head, headers: noHeaders } : head;
-  return gate.admit(admitted, target, requester);
-}
-
-const noHeaders = { get: () => null, has: () => false };
-
 export type DirectHandler = (
   head: RequestHead & { readonly target: string },
   body: Uint8Array | Failure,
@@ -250,12 +186,6 @@ export function createDirect(options: HttpOptions): DirectHandler {
         requester,
       }) as ReturnType<DirectHandler>;
     }
-    // The answer to a watch has no end, so it needs the standard classes.
-    const path =
-      target.startsWith("/v2/") || target.startsWith("/deno/") ? denoPathOf(target) : null;
-    if (path !== null && path.action !== "watch" && !head.headers.has("origin")) {
-      return answerDeno({ head, target, body, requester }, path, options) as Promise<HttpAnswer>;
-    }
     return null;
   };
 }
@@ -270,7 +200,8 @@ export function createApp(options: HttpOptions): HttpApp {
   app.use(async (c, next) => {
     const { target, body, requester = unknownRequester } = envOf(c);
     const resource = routes.resourceOf(target);
-    if (!isDeclared(resource)) return next();
+    const isOfConsole = resource.metricLabel === "/" && !resource.operations.has("GET");
+    if (!isDeclared(resource) || (isOfConsole && c.req.method !== "POST")) return next();
     const head = c.req.raw;
     const bytes = body ?? new Uint8Array(await head.arrayBuffer());
     const answer = await dispatcher.answer(resource, { head, target, body: bytes, requester });
@@ -293,22 +224,6 @@ export function createApp(options: HttpOptions): HttpApp {
     const bytes = body ?? new Uint8Array(await request.arrayBuffer());
     return responseOf(await answerObject({ head: request, target, body: bytes }, objects));
   });
-  const denoRoute = (method: "ALL" | "POST", path: string) =>
-    app.on(method, path, async (c, next) => {
-      const request = c.req.raw;
-      const { target, body, requester = unknownRequester } = envOf(c);
-      const database = denoPathOf(target);
-      if (database === null) {
-        return target.startsWith("/deno/") ? problemResponse(noDatabase) : next();
-      }
-      const bytes = body ?? new Uint8Array(await request.arrayBuffer());
-      const call = { head: request, target, body: bytes, requester };
-      const answer = await answerDeno(call, database, options);
-      return answer instanceof Response ? answer : responseOf(answer);
-    });
-  denoRoute("POST", "/");
-  denoRoute("ALL", "/deno/*");
-  denoRoute("ALL", "/v2/*");
   freeRoute(
     "/",
     async (request) => {

@@ -17,7 +17,7 @@ export function openApi(version: string): object {
     servers: [{ url: "/" }],
     // An empty requirement: without tokens, the cluster is open.
     security: [{ token: [] }, {}],
-    paths: { ...served, ...described.paths },
+    paths: { ...served, ...described.paths, "/": { ...served["/"], ...described.paths["/"] } },
     components: {
       schemas: described.schemas,
       securitySchemes: { token: { type: "http", scheme: "bearer" } },

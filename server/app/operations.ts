@@ -2,6 +2,7 @@
 
 import { sortedDeclarations } from "../api/operations/command.ts";
 import { keyDeclarations } from "../features/keys/operations.ts";
+import { denoDeclarations } from "../features/deno/operations.ts";
 import { leaseDeclarations } from "../features/leases/operations.ts";
 import { jobDeclarations } from "../features/jobs/operations.ts";
 import { seriesDeclarations } from "../features/series/commands.ts";
@@ -17,4 +18,5 @@ export const declared = sortedDeclarations([
   ...clusterDeclarations,
   ...tokenDeclarations,
   ...standbyDeclarations,
+  ...denoDeclarations,
 ]);

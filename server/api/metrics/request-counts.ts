@@ -22,9 +22,6 @@ const methods: ReadonlySet<string> = new Set([
 /** Routes without a variable part. */
 const routes: ReadonlySet<string> = new Set([
   "/",
-  "/v2/snapshot_read",
-  "/v2/atomic_write",
-  "/v2/watch",
   "/livez",
   "/readyz",
   "/version",
@@ -32,10 +29,7 @@ const routes: ReadonlySet<string> = new Set([
   "/metrics",
 ]);
 
-const prefixes = [
-  [objectPathPrefix, "/v1/objects/{kind}/{id}/{method}"],
-  ["/deno/", "/deno/{id}"],
-] as const;
+const prefixes = [[objectPathPrefix, "/v1/objects/{kind}/{id}/{method}"]] as const;
 
 /** The name of the route of `target` in the metrics. */
 export function routeOf(target: string): string {

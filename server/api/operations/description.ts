@@ -162,10 +162,10 @@ class Description {
         required: body === undefined ? ownBody?.isRequired === true : body.isOptional !== true,
       },
       responses: {
+        default: { $ref: "#/components/responses/Problem" },
         ...mapValues(answers, ({ types, ...head }) =>
           this.content(isHead || types === undefined ? head : { ...head, types }),
         ),
-        default: { $ref: "#/components/responses/Problem" },
       },
     };
   }

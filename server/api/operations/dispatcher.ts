@@ -91,7 +91,8 @@ export class HttpDispatcher {
   }
 
   #enter(resource: Resource, call: Arrived): Answering {
-    const { operations } = resource;
+    const { operations, failure, isUnguarded } = resource;
+    if (isUnguarded === true && failure !== null) return problemAnswer(failure);
     // A method that the path does not support is treated like the first one that it does.
     const { access } = operations.get(call.head.method) ?? operations.values().next().value ?? {};
     if (access === "own") return this.#served(resource, call);

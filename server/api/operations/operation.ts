@@ -91,7 +91,7 @@ export interface HttpOperation<
   readonly ownBody?: Content & { readonly isRequired?: boolean };
   readonly answer?: AnswerKind<Answer>;
   /** Answers that the operation makes itself, by status. */
-  readonly ownAnswers?: Readonly<Record<number, Content>>;
+  readonly ownAnswers?: Readonly<Record<number, Content>> & { readonly default?: Content };
   /** The failures that are particular to the operation, by status. */
   readonly errors?: Readonly<Record<number, string>>;
 
@@ -136,8 +136,12 @@ export interface HttpOperation<
 export interface PathPrefix {
   /** Such as `/v1/jobs/`. */
   readonly below: string;
+  /** The pattern for the router. The default also matches the prefix without its last slash. */
+  readonly pattern?: string;
   /** The answer and the label for each path below it that no operation has. */
   readonly failure: Failure;
+  /** The failure is answered without the gate and the guards, because the paths belong to another protocol. */
+  readonly isUnguarded?: boolean;
   readonly metricLabel: string;
   readonly bodyBytesMax?: number;
 }

@@ -26,14 +26,19 @@ export interface Resource {
   readonly metricLabel: string;
   readonly bodyBytesMax: number;
   readonly isData: boolean;
+  readonly isUnguarded?: boolean;
 }
 
 function resourceOf(
+  pattern: string,
   operations: readonly HttpOperation[],
   prefixes: readonly PathPrefix[],
 ): Resource {
   const [first] = operations as [HttpOperation];
-  const prefix = prefixes.find(({ below }) => templateOf(first).startsWith(below));
+  const template = templateOf(first);
+  const prefix = prefixes.find(({ below }) => template.startsWith(below));
+  // A second path of an operation has the label of its own prefix.
+  const other = prefixes.find((each) => each !== prefix && pattern.startsWith(each.below));
   const byMethod = new Map<string, HttpOperation>();
   // `Allow` has this order.
   const read = operations.find((each) => methodOf(each) === "GET");
@@ -43,7 +48,7 @@ function resourceOf(
   return {
     operations: byMethod,
     failure: null,
-    metricLabel: first.metricLabel ?? templateOf(first),
+    metricLabel: other?.metricLabel ?? first.metricLabel ?? template,
     bodyBytesMax: first.bodyBytesMax ?? prefix?.bodyBytesMax ?? valueBytesMax,
     isData: operations.some((each) => each.isData),
   };
@@ -51,10 +56,9 @@ function resourceOf(
 
 const { valueBytesMax } = defaultLimits;
 
-const missing = ({ failure, metricLabel, bodyBytesMax }: Omit<PathPrefix, "below">): Resource => ({
+const missing = ({ bodyBytesMax, ...paths }: Omit<PathPrefix, "below">): Resource => ({
+  ...paths,
   operations: new Map(),
-  failure,
-  metricLabel,
   bodyBytesMax: bodyBytesMax ?? valueBytesMax,
   isData: false,
 });
@@ -106,10 +110,11 @@ export class Routes {
       if (stem !== undefined && !byPattern.has(stem)) byPattern.set(stem, each);
     }
     for (const [pattern, each] of [...byPattern].sort(([a], [b]) => vagueness(a) - vagueness(b))) {
-      const resource = resourceOf(each, prefixes);
+      const resource = resourceOf(pattern, each, prefixes);
       (resource.isData ? this.#frequent : this.#others).add("ALL", pattern, resource);
     }
-    for (const paths of prefixes) this.#others.add("ALL", `${paths.below}*`, missing(paths));
+    for (const paths of prefixes)
+      this.#others.add("ALL", paths.pattern ?? `${paths.below}*`, missing(paths));
   }
 
   resourceOf(target: string): Resource {

@@ -1,6 +1,5 @@
 /** Describes the console. */
 
-import { denoMetadata } from "./deno.ts";
 import { header, refusals, type Paths } from "./parts.ts";
 import { textSchema } from "./schemas.ts";
 
@@ -22,6 +21,5 @@ export const nodePaths: Paths = {
         ...refusals(),
       },
     },
-    post: denoMetadata,
   },
 };

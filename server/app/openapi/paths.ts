@@ -3,7 +3,6 @@
  *
  *     openapi.ts     the paths, and the document
  *     objects.ts     the path of replicated objects
- *     deno.ts        databases of Deno KV
  *     nodes.ts       the path of the console
  *     schemas.ts     the JSON of requests and answers
  *     parts.ts       types and helpers
@@ -13,7 +12,6 @@
 
 import { textSchema } from "./schemas.ts";
 import { answer, refusals, type Described, type PathItem, type Paths } from "./parts.ts";
-import { denoPaths } from "./deno.ts";
 import { objectPaths } from "./objects.ts";
 import { nodePaths } from "./nodes.ts";
 
@@ -25,7 +23,6 @@ function simple(operationId: string, summary: string, name: string, schema: obje
 }
 
 export const paths: Paths = {
-  ...denoPaths,
   ...objectPaths,
   ...nodePaths,
   "/livez": simple("live", "Whether the process works", "live", { const: true }),

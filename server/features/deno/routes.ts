@@ -17,7 +17,6 @@ import { fingerprintBytes } from "../../state/commands/command.ts";
 import type { DenoRejection, DenoWriteResult } from "../../state/commands/deno-write.ts";
 import { bytesOfText, denoPrefix } from "../../state/commands/deno-write.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { pathOf } from "../../store/format/key-path.ts";
 import {
   unbuffered,
   type HttpAnswer,
@@ -33,27 +32,14 @@ import type { WriteOptions } from "../../store/options.ts";
 import { encodingNumber } from "./databases.ts";
 import { readMessage, writeMessage, type KvEntry } from "./messages.ts";
 
-/** Unnamed databases are at the paths of Deno's own server. */
-const pathForm = /^(?:\/deno\/([\w.-]{1,64}))?(?:\/v2\/(snapshot_read|atomic_write|watch)|\/?)$/;
-
-export interface DenoPath {
-  /** An empty name is the database at the path `/`. */
-  readonly database: string;
-  readonly action: "metadata" | "snapshot_read" | "atomic_write" | "watch";
-}
-
-/** Null if the path is not one of a database. */
-export function denoPathOf(target: string): DenoPath | null {
-  const match = pathForm.exec(pathOf(target));
-  if (match === null) return null;
-  const [, database = "", action = "metadata"] = match;
-  return { database, action: action as DenoPath["action"] };
-}
+export type DenoAction = "metadata" | "snapshot_read" | "atomic_write" | "watch";
 
 export interface DenoCall {
+  /** An empty name is the database at the path `/`. */
+  readonly database: string;
+  readonly action: DenoAction;
   readonly head: RequestHead;
-  readonly target: string;
-  readonly body: Uint8Array | Failure;
+  readonly body: Uint8Array;
   readonly requester: Requester;
 }
 
@@ -98,12 +84,7 @@ function databaseIdOf(database: string): string {
 }
 
 /** The answer has exactly the fields that the clients know, because some reject others. */
-export function answerMetadata(
-  { head, body }: Pick<DenoCall, "head" | "body">,
-  { database }: DenoPath,
-  wallMs: number,
-): HttpAnswer {
-  if (!(body instanceof Uint8Array)) return denoFailure(body);
+export function answerMetadata({ head, body, database }: DenoCall, wallMs: number): HttpAnswer {
   const version = newestVersion(body);
   if (version === null) {
     return text(400, 'send {"supportedVersions": […]} as JSON, with version 2 or 3 of KV Connect');
@@ -143,11 +124,9 @@ export interface DataOptions {
 
 /** Answers reads and writes. */
 export async function answerData(
-  { head, body }: DenoCall,
-  { database, action }: DenoPath,
+  { head, body, database, action }: DenoCall,
   options: DataOptions,
 ): Promise<HttpAnswer> {
-  if (!(body instanceof Uint8Array)) return denoFailure(body);
   const given = head.headers.get("x-denokv-database-id");
   // The client has the metadata of another server, and asks for new ones.
   if (given !== null && given !== databaseIdOf(database)) return text(401, "another database");
@@ -268,11 +247,9 @@ function reasonText(why: DenoRejection, operation: string): string {
 // ------------------------------------------------------------------ watches
 
 export async function answerDenoWatch(
-  { body, requester }: DenoCall,
-  { database }: DenoPath,
+  { body, requester, database }: DenoCall,
   port: DenoPort,
 ): Promise<HttpAnswer | Response> {
-  if (!(body instanceof Uint8Array)) return denoFailure(body);
   const asked = readMessage("Watch", body);
   if (asked === null) return malformed("Watch");
   const ending = new AbortController();

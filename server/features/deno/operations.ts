@@ -1,0 +1,147 @@
+/**
+ * The paths of KV Connect (`routes.ts`). Its clients understand only a status and a text, so failures have another form than
+ * elsewhere. Therefore these operations ask the gate and the guards themselves.
+ */
+
+import * as v from "valibot";
+import { otherCluster } from "../../api/access/cluster-guard.ts";
+import type { GateAnswer } from "../../api/access/gate.ts";
+import { idempotencyOf } from "../../api/headers.ts";
+import type { Declaration } from "../../api/operations/command.ts";
+import { foreignFailure, mayNameAnyHost } from "../../api/operations/dispatcher.ts";
+import { documented, withTraits, type Field } from "../../api/operations/field.ts";
+import type { HttpOptions } from "../../api/operations/http-options.ts";
+import type { Arrived, HttpOperation, OperationAnswer } from "../../api/operations/operation.ts";
+import { bugFailure } from "../../store/failure.ts";
+import {
+  answerData,
+  answerDenoWatch,
+  answerMetadata,
+  denoFailure,
+  type DenoAction,
+} from "./routes.ts";
+
+async function answerDeno(
+  arrived: Arrived,
+  action: DenoAction,
+  options: HttpOptions,
+): Promise<OperationAnswer> {
+  const { head, target, body, requester } = arrived;
+  const admission = await admitDeno(arrived, options.gate);
+  const foreign = foreignFailure(arrived, options, mayNameAnyHost(head, admission));
+  const rejection = foreign ?? otherCluster(head, options);
+  if (rejection !== null) return denoFailure(rejection);
+  // Without the metadata the clients fail. So they get it even if the token cannot be checked now.
+  if (!admission.ok && (action !== "metadata" || admission.code === "unauthorized")) {
+    return denoFailure(admission);
+  }
+  if (!(body instanceof Uint8Array)) return denoFailure(body);
+  const [, database = ""] = /^\/deno\/([^/?]+)/.exec(target) ?? [];
+  const call = { head, body, requester, database, action };
+  if (action === "metadata" || !admission.ok) return answerMetadata(call, options.wallMs());
+  try {
+    const { deno } = admission.port;
+    if (action === "watch") return await answerDenoWatch(call, deno);
+    const repeated = idempotencyOf(head, { target, body });
+    if (!repeated.ok) return denoFailure(repeated);
+    const { idempotency } = repeated;
+    return await answerData(call, { port: deno, idempotency, random: options.jobs.random });
+  } catch (error) {
+    options.onBug?.(error);
+    // The clients would repeat a write after status 500.
+    return denoFailure({ ...bugFailure, outcome: "unknown" }, action === "atomic_write");
+  }
+}
+
+/** Deno's client always sends a token. While the cluster asks for none, any text will do. */
+function admitDeno(
+  { head, target, requester }: Arrived,
+  gate: HttpOptions["gate"],
+): GateAnswer | Promise<GateAnswer> {
+  const isOwnToken = /^Bearer +kv_/i.test(head.headers.get("authorization") ?? "");
+  const admitted = gate.isOpen && !isOwnToken ? { ...head, headers: noHeaders } : head;
+  return gate.admit(admitted, target, requester);
+}
+
+const noHeaders = { get: () => null, has: () => false };
+
+const served = (action: DenoAction, description: string, types: Record<string, Field>) =>
+  ({
+    access: "own",
+    isLenient: true,
+    serve: (call: Arrived, options: HttpOptions) => answerDeno(call, action, options),
+    ownAnswers: {
+      200: { description, types },
+      400: { description: "The request is malformed or over a limit. The text says why." },
+      401: {
+        description: "The token is not valid, or the client has the metadata of another server.",
+      },
+      503: { description: "Certainly not executed; repeat the request." },
+      default: { description: "Another failure. The text says why." },
+    },
+  }) as const;
+
+const specification = "https://github.com/denoland/denokv/blob/main/proto/kv-connect.md";
+const versions = v.looseObject({ supportedVersions: v.array(v.pipe(v.number(), v.integer())) });
+
+const ofMetadata = {
+  description: `The beginning of KV Connect (${specification}). Clients of Deno KV send this request.`,
+  ownBody: { types: { "application/json": versions } },
+  ...served("metadata", "Where the data of the database is, for one day.", {
+    "application/json": v.looseObject({}),
+  }),
+};
+
+/** The pattern of a database with a name. The database without a name is at the paths of Deno's own server. */
+const named = String.raw`/deno/:id{[\w.-]{1,64}}`;
+const protobuf = "application/x-protobuf";
+const bytes = withTraits(v.string(), { jsonSchema: { type: "string", format: "binary" } });
+
+function dataOperation(id: string, action: DenoAction, summary: string): HttpOperation {
+  const isWatch = action === "watch";
+  return {
+    id,
+    summary,
+    description: "For a named database, the path begins with `/deno/NAME`.",
+    route: `POST /v2/${action}`,
+    patterns: [`/v2/${action}`, `${named}/v2/${action}`],
+    ownBody: { types: { [protobuf]: bytes } },
+    ...served(action, "A message of KV Connect.", {
+      [isWatch ? "application/octet-stream" : protobuf]: bytes,
+    }),
+    isData: !isWatch,
+    mayStream: isWatch,
+  };
+}
+
+export const denoDeclarations: readonly Declaration[] = [
+  {
+    id: "denoMetadata",
+    summary: "Opens the Deno KV database without a name",
+    route: "POST /",
+    ...ofMetadata,
+  },
+  {
+    id: "namedDenoMetadata",
+    summary: "Opens a named Deno KV database",
+    route: "POST /deno/{id}",
+    patterns: [named, `${named}/`],
+    path: { id: documented(v.string(), "The name: at most 64 letters, digits, `-`, `_`, `.`.") },
+    ...ofMetadata,
+  },
+  dataOperation("denoRead", "snapshot_read", "Reads rows of a Deno KV database"),
+  dataOperation("denoWrite", "atomic_write", "Writes to a Deno KV database, all or nothing"),
+  dataOperation("denoWatch", "watch", "Follows rows of a Deno KV database"),
+  {
+    below: "/deno/",
+    pattern: "/deno/:rest{.*}",
+    metricLabel: "/deno/{id}",
+    isUnguarded: true,
+    failure: {
+      ok: false,
+      code: "not_found",
+      detail:
+        "no such path; use /deno/NAME, with a name of 1 to 64 letters, digits, hyphens, underscores and dots",
+    },
+  },
+];
