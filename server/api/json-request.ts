@@ -1,7 +1,7 @@
 /** Shared by the routes whose requests have a body that is not a value, mostly a JSON object. */
 
 import type { HttpAnswer, RequestHead } from "./http/answer.ts";
-import { type Failure, type Result, badRequest } from "../store/failure.ts";
+import { type Failure, type Result } from "../store/failure.ts";
 import { idempotencyOf, unsupportedHeader, type Idempotency } from "./headers.ts";
 import { parseJson } from "../store/format/json-fields.ts";
 import { queryOf } from "../store/format/key-path.ts";
@@ -57,17 +57,6 @@ export function jsonOfBody(
   const isJson = /^application\/json\s*(;|$)/i.test(headers.get("content-type") ?? "");
   return isJson ? parseJson(body) : notJson;
 }
-
-/** Reads a write without a body. */
-export function bareIn(call: JsonCall, names: readonly string[] = []): Result<Write> {
-  const write = writeIn(call, names);
-  if (!write.ok || write.bytes.byteLength === 0) return write;
-  return badRequest("this request takes no body; use only the path and the parameters", "body");
-}
-
-/** The answer to a linearizable read. */
-export const readAnswer = (value: object, revision: number): HttpAnswer =>
-  jsonAnswer(200, value, { "X-KV-Revision": String(revision), "X-KV-Level": "linearizable" });
 
 export function jsonAnswer(
   status: number,
