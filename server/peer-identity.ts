@@ -6,10 +6,11 @@
  * node id and an incarnation, and a node that has lost its data is not taken for the old member.
  */
 
+import * as v from "valibot";
 import { isAddressText } from "./socket/address.ts";
 import { membersMax } from "./raft/configuration.ts";
-import { nodeId, type NodeId, isNodeId } from "./raft/entry.ts";
-import { isCount, objectOf } from "./peer-json.ts";
+import type { NodeId } from "./raft/entry.ts";
+import { nodeIdShape, shaped, isCount } from "./peer-json.ts";
 
 export interface PeerMember {
   readonly id: NodeId;
@@ -42,41 +43,32 @@ export interface PeerIdentity {
   readonly asksForTokens?: true;
 }
 
+const hexId = v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/));
+const address = v.pipe(v.string(), v.check(isAddressText));
+
+const identityShape = v.object({
+  nodeId: nodeIdShape,
+  incarnation: hexId,
+  clusterId: v.nullable(hexId),
+  members: v.pipe(
+    v.array(
+      v.object({ id: nodeIdShape, raft: address, http: address, incarnation: v.nullable(hexId) }),
+    ),
+    v.maxLength(membersMax),
+    v.check((members) => new Set(members.map(({ id }) => id)).size === members.length),
+  ),
+  revision: v.custom<number>(isCount),
+  features: v.optional(v.array(v.string())),
+  asksForTokens: v.optional(v.unknown()),
+});
+
 /** Returns null if `value` is not a valid `PeerIdentity`. */
 export function readPeerIdentity(value: unknown): PeerIdentity | null {
-  const fields = objectOf(value);
-  if (fields === null) return null;
-  const { nodeId: id, incarnation, clusterId, members, revision, features } = fields;
-  if (!isNodeId(id) || !isHexId(incarnation)) return null;
-  if (clusterId !== null && !isHexId(clusterId)) return null;
-  if (!isCount(revision)) return null;
-  if (!Array.isArray(members) || members.length > membersMax) return null;
-  const read: PeerMember[] = [];
-  for (const item of members) {
-    const member = readMember(item);
-    if (member === null || read.some((other) => other.id === member.id)) return null;
-    read.push(member);
-  }
-  const access = fields["asksForTokens"] === true ? ({ asksForTokens: true } as const) : {};
-  const identity = {
-    nodeId: nodeId(id),
-    incarnation,
-    clusterId,
-    members: read,
-    revision,
-    ...access,
-  };
-  if (features === undefined) return identity;
-  return isNames(features) ? { ...identity, features } : null;
-}
-
-function readMember(value: unknown): PeerMember | null {
-  const fields = objectOf(value);
-  if (fields === null) return null;
-  const { id, raft, http, incarnation } = fields;
-  if (!isNodeId(id) || !isAddress(raft) || !isAddress(http)) return null;
-  if (incarnation !== null && !isHexId(incarnation)) return null;
-  return { id: nodeId(id), raft, http, incarnation };
+  const found = shaped(identityShape, value);
+  if (found === null) return null;
+  const { features, asksForTokens, ...identity } = found;
+  const access = asksForTokens === true ? ({ asksForTokens } as const) : {};
+  return { ...identity, ...access, ...(features && { features }) };
 }
 
 /** Copies exactly the fields that are sent, without other properties that the objects may have. */
@@ -99,12 +91,3 @@ export function identityFields({
   const identity = { nodeId: id, incarnation, clusterId, members: listed, revision, ...access };
   return features === undefined ? identity : { ...identity, features };
 }
-
-const isNames = (value: unknown): value is string[] =>
-  Array.isArray(value) && value.every((name) => typeof name === "string");
-
-const isHexId = (value: unknown): value is string =>
-  typeof value === "string" && /^[0-9a-f]{32}$/.test(value);
-
-const isAddress = (value: unknown): value is string =>
-  typeof value === "string" && isAddressText(value);

@@ -1,8 +1,10 @@
 /** The checksums by which a standby finds that its state differs from that of its source. */
 
+import * as v from "valibot";
 import type { PeerMessage } from "../../peer-message.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
+import { decodeJson, encodeJson, isCount, shaped } from "../../peer-json.ts";
 
 /** Checksums of a state machine after the entry `index`. */
 export interface StateMarks {
@@ -21,41 +23,32 @@ export const marksOf = ({
   state,
 });
 
-export const marksMessage = (marks: StateMarks): PeerMessage => ({
+const notice = (value: object): PeerMessage => ({
   type: "ask",
   requestId: 0,
-  body: new TextEncoder().encode(JSON.stringify(marks)),
+  body: encodeJson(value),
 });
+
+export const marksMessage = (marks: StateMarks): PeerMessage => notice(marks);
 
 /** Once in a second, this takes the place of the entries for a standby that is suspended at the source. */
-export const suspendedMessage = (newest: Index): PeerMessage => ({
-  type: "ask",
-  requestId: 0,
-  body: new TextEncoder().encode(JSON.stringify({ suspendedAt: newest })),
+export const suspendedMessage = (newest: Index): PeerMessage => notice({ suspendedAt: newest });
+
+const integer = v.pipe(v.number(), v.safeInteger());
+const marksShape = v.object({
+  index: v.pipe(integer, v.transform(index)),
+  entryChain: integer,
+  state: integer,
 });
+const suspendedShape = v.object({ suspendedAt: v.custom<Index>(isCount) });
 
 /** The newest entry of a source that has suspended this standby. Null if `body` says something else. */
-export function readSuspended(body: Uint8Array): Index | null {
-  const at = fieldsIn(body)?.["suspendedAt"];
-  return Number.isSafeInteger(at) && Number(at) >= 0 ? index(Number(at)) : null;
-}
+export const readSuspended = (body: Uint8Array): Index | null =>
+  shaped(suspendedShape, decodeJson(body))?.suspendedAt ?? null;
 
 /** Null if `body` has no checksums. A later version of the source may send something else. */
-export function readMarks(body: Uint8Array): StateMarks | null {
-  const found = fieldsIn(body);
-  const numbers = [found?.["index"], found?.["entryChain"], found?.["state"]];
-  if (!numbers.every((value) => Number.isSafeInteger(value))) return null;
-  const [at = 0, entryChain = 0, state = 0] = numbers as number[];
-  return { index: index(at), entryChain, state };
-}
-
-function fieldsIn(body: Uint8Array): Readonly<Record<string, unknown>> | null {
-  try {
-    return JSON.parse(new TextDecoder().decode(body)) as Record<string, unknown> | null;
-  } catch {
-    return null;
-  }
-}
+export const readMarks = (body: Uint8Array): StateMarks | null =>
+  shaped(marksShape, decodeJson(body));
 
 export const areEqualMarks = (a: StateMarks, b: StateMarks): boolean =>
   a.entryChain === b.entryChain && a.state === b.state;

@@ -10,11 +10,12 @@
  * named in the result.
  */
 
+import * as v from "valibot";
 import type { Ask, Answer } from "../../peer-message.ts";
 import type { Clock, Network } from "../../ports.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
-import { decodeJson, encodeJson, fieldsOf } from "../../peer-json.ts";
+import { shaped, decodeJson, encodeJson } from "../../peer-json.ts";
 
 export interface BarriersOptions {
   readonly self: NodeId;
@@ -67,6 +68,8 @@ const repeatMs = 500;
 /** Maximum barriers that this node has to pass. Further ones are not answered. */
 const passingMax = 256;
 
+const questionShape = v.strictObject({ kind: v.literal("barrier"), revision: v.number() });
+
 export class Barriers {
   readonly #options: BarriersOptions;
   #asked: Asked[] = [];
@@ -115,10 +118,9 @@ export class Barriers {
   receive(from: NodeId, message: Ask | Answer): boolean {
     const { requestId, body } = message;
     if (message.type === "answer") return this.#heard(from, requestId);
-    const fields = fieldsOf(decodeJson(body), 2);
-    const revision = fields?.["revision"];
-    if (fields?.["kind"] !== "barrier" || typeof revision !== "number") return false;
-    this.#pass({ from, requestId, revision }, () => {
+    const asked = shaped(questionShape, decodeJson(body));
+    if (asked === null) return false;
+    this.#pass({ from, requestId, revision: asked.revision }, () => {
       const { network } = this.#options;
       network.send(from, { type: "answer", requestId, body: encodeJson({ kind: "passed" }) });
       network.flush();

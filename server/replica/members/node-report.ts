@@ -1,21 +1,29 @@
 /** What a node tells about itself and its load in `/v1/nodes`, as JSON. */
 
+import * as v from "valibot";
 import type { DataRequests } from "../../histogram.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { MemberStatus, Status } from "../../store/store.ts";
 import type { ReceivedReport } from "./node-reports.ts";
-import { decodeJson, encodeJson, objectOf } from "../../peer-json.ts";
+import { shaped, decodeJson, encodeJson } from "../../peer-json.ts";
 
-export interface NodeReport extends Pick<
-  Status,
-  "role" | "appliedIndex" | "disk" | "version" | "uptimeSeconds"
-> {
-  readonly residentBytes: number;
+const count = v.pipe(v.number(), v.finite(), v.minValue(0));
+const counts = v.pipe(v.array(count), v.maxLength(64), v.readonly());
+
+const reportShape = v.object({
+  role: v.picklist(["leader", "follower", "candidate", "learner"]),
+  version: v.string(),
   /** Whether the node repairs damaged data. */
-  readonly repairing: boolean;
-  readonly requests: DataRequests["requests"];
-  readonly latency: DataRequests["latency"];
-}
+  repairing: v.boolean(),
+  appliedIndex: count,
+  uptimeSeconds: count,
+  residentBytes: count,
+  disk: v.object({ freeBytes: count, state: v.picklist(["ok", "low"]) }),
+  requests: v.object({ read: count, write: count, failed: count }),
+  latency: v.object({ le: counts, counts }),
+});
+
+export type NodeReport = v.InferOutput<typeof reportShape>;
 
 export function ownReport(status: Status, data: DataRequests): NodeReport {
   const { role, appliedIndex, disk, version, uptimeSeconds, mending } = status;
@@ -27,40 +35,8 @@ export function ownReport(status: Status, data: DataRequests): NodeReport {
 export const encodeReport = (report: NodeReport): Uint8Array => encodeJson(report);
 
 /** Reads the report of another member. Unknown fields are dropped. Null if a known one is missing or wrong. */
-export function reportIn(bytes: Uint8Array): NodeReport | null {
-  const fields = objectOf(decodeJson(bytes));
-  const disk = objectOf(fields?.["disk"]);
-  const requests = objectOf(fields?.["requests"]);
-  const latency = objectOf(fields?.["latency"]);
-  const { role, version, repairing, appliedIndex, uptimeSeconds, residentBytes } = fields ?? {};
-  const { read, write, failed } = requests ?? {};
-  const { le, counts } = latency ?? {};
-  const { freeBytes, state } = disk ?? {};
-  const isRead =
-    roles.includes(role as NodeReport["role"]) &&
-    typeof version === "string" &&
-    typeof repairing === "boolean" &&
-    (state === "ok" || state === "low") &&
-    [appliedIndex, uptimeSeconds, residentBytes, freeBytes, read, write, failed].every(isCount) &&
-    isCounts(le) &&
-    isCounts(counts);
-  if (!isRead) return null;
-  const known = { role, version, repairing, appliedIndex, uptimeSeconds, residentBytes };
-  return {
-    ...known,
-    disk: { freeBytes, state },
-    requests: { read, write, failed },
-    latency: { le, counts },
-  } as NodeReport;
-}
-
-const roles = ["leader", "follower", "candidate", "learner"] as const;
-
-const isCount = (value: unknown): value is number =>
-  typeof value === "number" && Number.isFinite(value) && value >= 0;
-
-const isCounts = (value: unknown): boolean =>
-  Array.isArray(value) && value.length <= 64 && value.every(isCount);
+export const reportIn = (bytes: Uint8Array): NodeReport | null =>
+  shaped(reportShape, decodeJson(bytes));
 
 /** A report that this node has. */
 export interface KnownReport extends Pick<ReceivedReport, "ageMs" | "commitIndex"> {

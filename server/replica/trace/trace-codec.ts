@@ -1,8 +1,9 @@
 /** What nodes ask each other for a trace, as JSON in the messages `ask` and `answer`. Received ones are checked. */
 
+import * as v from "valibot";
 import { index, isNodeId, nodeId, term, type Index } from "../../raft/entry.ts";
 import { ownSteps, type EntryRecord, type OwnStep } from "./entry-times.ts";
-import { decodeJson, encodeJson, fieldsOf, isCount, objectOf } from "../../peer-json.ts";
+import { shaped, decodeJson, encodeJson, isCount, objectOf } from "../../peer-json.ts";
 
 /** The record of one node. A node of an older version does not answer. */
 export interface RecordAnswer {
@@ -13,15 +14,16 @@ export interface RecordAnswer {
   readonly sentMs: number;
 }
 
+const questionShape = v.strictObject({
+  kind: v.literal("trace"),
+  at: v.pipe(v.number(), v.safeInteger(), v.minValue(1), v.transform(index)),
+});
+
 export const encodeRecordQuestion = (at: Index): Uint8Array => encodeJson({ kind: "trace", at });
 
 /** Returns the index of the entry, or null if the bytes are another question. */
-export function decodeRecordQuestion(body: Uint8Array): Index | null {
-  const fields = fieldsOf(decodeJson(body), 2);
-  const at = fields?.["at"];
-  if (fields?.["kind"] !== "trace" || typeof at !== "number") return null;
-  return Number.isSafeInteger(at) && at >= 1 ? index(at) : null;
-}
+export const decodeRecordQuestion = (body: Uint8Array): Index | null =>
+  shaped(questionShape, decodeJson(body))?.at ?? null;
 
 export const encodeRecordAnswer = (answer: RecordAnswer): Uint8Array => encodeJson(answer);
 
