@@ -34,7 +34,7 @@ import {
   transactionOf,
   type TransactionCommand,
 } from "../state/commands/transaction.ts";
-import type { Failure, Result } from "../store/failure.ts";
+import { notApplied, staleFailure, type Failure, type Result } from "../store/failure.ts";
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../store/cluster.ts";
 import { barrierMs } from "../replica/members/barriers.ts";
 import type { ClusterAnswer, ClusterRequest } from "../replica/members/membership.ts";
@@ -119,9 +119,6 @@ export interface NodeStoreOptions extends StatusOptions {
 const unformedRequestsMax = 64;
 
 const newest: ReadMeta = { level: "linearizable" };
-
-const notApplied = (failure: Failure): Promise<Failure> =>
-  Promise.resolve({ ...failure, outcome: "not_applied" });
 
 interface EncodedWrite {
   readonly encode: () => Uint8Array;
@@ -225,7 +222,7 @@ export class NodeStore implements Store, DenoBase {
     // A repeated request gets the answer that is stored for its key, so it needs an entry in the log.
     if (options.idempotencyKey === undefined && readsOnly(transaction)) {
       const found = await this.#read({ type: "transaction", reads: transaction }, {});
-      if (!found.ok) return { ...found, outcome: "not_applied" };
+      if (!found.ok) return notApplied(found);
       assert(found.answer.type === "transaction", "the result is that of a transaction");
       return transactionAnswer(found.answer.result);
     }
@@ -271,10 +268,10 @@ export class NodeStore implements Store, DenoBase {
     const { revision } = answer;
     if (level !== "local") return { ok: true, level, row, revision };
     if (row === null && this.#formed?.node.info.mayLackAcknowledged) {
-      const detail =
+      return staleFailure(
         "this node has just started, and its log has entries that may be committed; " +
-        "the key may be in one of them: try again, or ask another node";
-      return { ok: false, code: "stale", detail, retryAfterSeconds: 1 };
+          "the key may be in one of them: try again, or ask another node",
+      );
     }
     return { ok: true, ...answer.meta, row, revision };
   }
@@ -379,7 +376,7 @@ export class NodeStore implements Store, DenoBase {
 
   async changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
     const based = revision ?? (await this.#revision());
-    if (typeof based !== "number") return { ...based, outcome: "not_applied" };
+    if (typeof based !== "number") return notApplied(based);
     const answer = await this.#askLeader({ kind: "change", change, revision: based });
     return answer.ok ? membersAnswer(answer.configuration) : answer;
   }
@@ -392,13 +389,13 @@ export class NodeStore implements Store, DenoBase {
   async compact(revision?: number): Promise<CompactAnswer> {
     const node = await this.#node();
     const watches = this.#watches;
-    if (!node || !watches) return { ...this.#noLeader(), outcome: "not_applied" };
+    if (!node || !watches) return notApplied(this.#noLeader());
     const through = index(revision ?? node.appliedIndex);
     const { lastLogIndex } = node.info;
     if (through > lastLogIndex) return notYet(through, lastLogIndex);
     // The revision is in the log. Wait until it is applied.
     const late = await this.#whenWithin(node, { minRevision: through });
-    if (late !== null) return { ...late, outcome: "not_applied" };
+    if (late !== null) return notApplied(late);
     watches.compact(through);
     await new Promise<void>((resolve) => node.compactLog(through, resolve));
     const { firstLogIndex, checkpointIndex: snapshotIndex } = node.info;
@@ -426,7 +423,7 @@ export class NodeStore implements Store, DenoBase {
   async writeDeno(command: DenoWriteCommand, options: WriteOptions): Promise<ExecutedWrite> {
     // The access of the caller may have ended without this node's knowledge. Then `signal` aborts now.
     const failure = this.isBehind ? await this.refresh() : null;
-    return failure ? { ...failure, outcome: "not_applied" } : this.#write(command, options);
+    return failure ? notApplied(failure) : this.#write(command, options);
   }
 
   async becomeNewest(): Promise<Failure | null> {
@@ -472,8 +469,8 @@ export class NodeStore implements Store, DenoBase {
 
   async #askLeader(request: ClusterRequest): Promise<ClusterAnswer> {
     const node = await this.#node();
-    if (!node) return { ...this.#noLeader(), outcome: "not_applied" };
-    if (this.#standbyFailure !== null) return { ...this.#standbyFailure, outcome: "not_applied" };
+    if (!node) return notApplied(this.#noLeader());
+    if (this.#standbyFailure !== null) return notApplied(this.#standbyFailure);
     return new Promise((resolve) => node.changeCluster(request, resolve));
   }
 
@@ -522,8 +519,8 @@ export class NodeStore implements Store, DenoBase {
 
   #writeAt(node: Node | null, { encode, signal, machine }: EncodedWrite): Promise<ExecutedWrite> {
     // If the client has disconnected before its write was sent, the write is dropped.
-    if (!node || signal?.aborted) return notApplied(this.#noLeader());
-    if (this.#standbyFailure !== null) return notApplied(this.#standbyFailure);
+    if (!node || signal?.aborted) return Promise.resolve(notApplied(this.#noLeader()));
+    if (this.#standbyFailure !== null) return Promise.resolve(notApplied(this.#standbyFailure));
     const bytes = encode();
     const { commandBytesMax } = this.#options.limits;
     if (bytes.byteLength <= commandBytesMax) return whenWritten(node, bytes, machine);
@@ -555,8 +552,7 @@ export class NodeStore implements Store, DenoBase {
       if (late !== null) return late;
     }
     if (level === "local" && node.info.repairs?.state) {
-      const detail = "this node's data was damaged and is being repaired; ask another node";
-      return { ok: false, code: "stale", detail, retryAfterSeconds: 1 };
+      return staleFailure("this node's data was damaged and is being repaired; ask another node");
     }
     if (level === "local" && node.info.isDoubted)
       return readFailure({ ok: false, error: "doubted" }, node);
@@ -586,8 +582,7 @@ export class NodeStore implements Store, DenoBase {
       return { ok: true, answer: node.machine.lookup(query), meta, revision: node.appliedIndex };
     } catch (error) {
       this.#options.failed(error);
-      const detail = "this node has found damage in its data; ask another node";
-      return { ok: false, code: "stale", detail, retryAfterSeconds: 1 };
+      return staleFailure("this node has found damage in its data; ask another node");
     }
   }
 

@@ -10,7 +10,7 @@ import { allows } from "../api/access/rights.ts";
 import type { KnownToken } from "../api/access/token-table.ts";
 import type { TransactionCommand } from "../state/commands/transaction.ts";
 import type { MemberChange, MembersAnswer } from "../store/cluster.ts";
-import type { Failure } from "../store/failure.ts";
+import { staleFailure, type Failure } from "../store/failure.ts";
 import type {
   AtomicOperation,
   DeleteRowsOptions,
@@ -94,14 +94,11 @@ export class TokenOwner {
  */
 const tokenStaleMs = 600_000;
 
-const staleTokens = (since: string): Failure => ({
-  ok: false,
-  code: "stale",
-  detail:
+const staleTokens = (since: string): Failure =>
+  staleFailure(
     `this node has not caught up with a leader ${since}, so it cannot tell whether the token is still valid; ` +
-    "ask another node, or connect a standby to its source",
-  retryAfterSeconds: 1,
-});
+      "ask another node, or connect a standby to its source",
+  );
 
 /** Returns why a token may have been revoked without this node's knowledge. `ageMs` is the age of the node's state. */
 export function doubtAt(ageMs: number | null | undefined): Failure | null {

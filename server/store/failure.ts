@@ -68,6 +68,17 @@ export function badRequest(detail: string, field?: string): Failure {
     : { ok: false, code: "bad_request", detail, field };
 }
 
+/** The failure if this node cannot answer now, and another node or a later attempt may. */
+export const staleFailure = (detail: string): Failure => ({
+  ok: false,
+  code: "stale",
+  detail,
+  retryAfterSeconds: 1,
+});
+
+/** The failure as the answer to a write that was certainly not executed. */
+export const notApplied = (failure: Failure): Failure => ({ ...failure, outcome: "not_applied" });
+
 /** The failure of a request whose code has thrown an exception. */
 export const bugFailure: Failure = {
   ok: false,

@@ -7,7 +7,7 @@ import type { MemberChange, MembersAnswer } from "../../store/cluster.ts";
 import type { DenoPort } from "../../store/deno.ts";
 import type { Store } from "../../store/store.ts";
 import type { ClientPort, OperationsPort } from "./client-port.ts";
-import type { Failure } from "../../store/failure.ts";
+import { notApplied, type Failure } from "../../store/failure.ts";
 import { forwarded, type AnyMethod } from "./forward.ts";
 import {
   listNeeds,
@@ -118,7 +118,7 @@ export async function changeMembersOf(
   asked: { readonly revision: number | undefined; readonly endFailure: () => Failure | null },
 ): Promise<MembersAnswer> {
   const now = asked.revision === undefined ? await store.members() : null;
-  if (now?.ok === false) return { ...now, outcome: "not_applied" };
+  if (now?.ok === false) return notApplied(now);
   return asked.endFailure() ?? store.changeMembers(change, now?.revision ?? asked.revision);
 }
 

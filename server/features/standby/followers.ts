@@ -5,7 +5,7 @@
 
 import type { Clock, SnapshotStore } from "../../ports.ts";
 import { entryBytes, index, type Index, type Term } from "../../raft/entry.ts";
-import type { Failure, Result } from "../../store/failure.ts";
+import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { FollowerChange, FollowerInfo } from "../../store/standby.ts";
 import { Copies, CopyFeed, type CopyPart } from "./copy-feed.ts";
 import { Feed, type Fed, type FeedSource } from "./feed.ts";
@@ -199,8 +199,9 @@ function problemOf(
 ): Failure | null {
   const { appliedIndex } = machine.applied;
   if (after.index > appliedIndex) {
-    const detail = `this node has applied entry ${appliedIndex}, and the standby has entry ${after.index}`;
-    return { ok: false, code: "stale", detail, retryAfterSeconds: 1 };
+    return staleFailure(
+      `this node has applied entry ${appliedIndex}, and the standby has entry ${after.index}`,
+    );
   }
   const known = log.term(after.index);
   if (known === null) {

@@ -1,6 +1,6 @@
 /** Turns the reasons why a node could not answer a read or a write into failures for the client. */
 
-import { badRequest, type Failure } from "../../store/failure.ts";
+import { staleFailure, badRequest, type Failure } from "../../store/failure.ts";
 import type { Node } from "../loop/node.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
@@ -76,10 +76,8 @@ export function readFailure(answer: ReadAnswer & { ok: false }, node: Node | nul
   switch (answer.error) {
     case "noLeader":
       return noLeader(node);
-    case "stale": {
-      const detail = "this node did not catch up with the leader in time; ask another node";
-      return { ok: false, code: "stale", detail, retryAfterSeconds: 1 };
-    }
+    case "stale":
+      return staleFailure("this node did not catch up with the leader in time; ask another node");
     case "overloaded":
       return tooManyReads;
     case "doubted":

@@ -1,6 +1,6 @@
 /** Makes a read wait until this node has applied a revision, or until its state is recent enough. */
 
-import type { Failure } from "../../store/failure.ts";
+import { staleFailure, type Failure } from "../../store/failure.ts";
 import type { ReadOptions } from "../../store/options.ts";
 import type { Clock } from "../../ports.ts";
 import type { Watches } from "../watch/watches.ts";
@@ -16,12 +16,8 @@ export interface ReadBounds {
 /** Time between two checks of the age. */
 const checkEveryMs = 20;
 
-const stale = (detail: string): Failure => ({
-  ok: false,
-  code: "stale",
-  detail: `${detail}; try again, or ask another node`,
-  retryAfterSeconds: 1,
-});
+const stale = (detail: string): Failure =>
+  staleFailure(`${detail}; try again, or ask another node`);
 
 /** Resolves to null when the state is as the options require, or to a failure after `timeoutMs`. */
 export async function whenWithin(node: ReadBounds, options: ReadOptions): Promise<Failure | null> {

@@ -6,17 +6,10 @@
 import type { Node } from "../loop/node.ts";
 import { memberOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { Failure } from "../../store/failure.ts";
+import { staleFailure, type Failure } from "../../store/failure.ts";
 import { noLeader, readFailure } from "./failures.ts";
 
-const notYet = (detail: string): Failure => ({
-  ok: false,
-  code: "stale",
-  detail,
-  retryAfterSeconds: 1,
-});
-
-const repairing = notYet("this node is being repaired");
+const repairing = staleFailure("this node is being repaired");
 
 const noCopy: Failure = {
   ok: false,
@@ -37,8 +30,10 @@ export function whyNotReady(
   // A standby serves the data that it has, even if its source is gone.
   if (isStandby) return null;
   if (info.repairs !== null) return repairing;
-  if (!info.isCaughtUp) return notYet("this node has not caught up with the leader");
-  return awaitsVote(node, self) ? notYet("this node has caught up, and waits for its vote") : null;
+  if (!info.isCaughtUp) return staleFailure("this node has not caught up with the leader");
+  return awaitsVote(node, self)
+    ? staleFailure("this node has caught up, and waits for its vote")
+    : null;
 }
 
 /** Whether the node replaces a voter, or is being promoted. Until it votes, the cluster survives one failure less. */
