@@ -375,9 +375,9 @@ export class NodeStore implements Store, DenoBase {
   }
 
   async changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
-    const based = revision ?? (await this.#revision());
-    if (typeof based !== "number") return notApplied(based);
-    const answer = await this.#askLeader({ kind: "change", change, revision: based });
+    const based = revision === undefined ? await this.members() : ({ ok: true, revision } as const);
+    if (!based.ok) return notApplied(based);
+    const answer = await this.#askLeader({ kind: "change", change, revision: based.revision });
     return answer.ok ? membersAnswer(answer.configuration) : answer;
   }
 
@@ -460,11 +460,6 @@ export class NodeStore implements Store, DenoBase {
         ? "the cluster has just formed or been upgraded; try again in a moment"
         : `these nodes do not run, or run a version that does not ${what}: ${nodes}; start or update them first`;
     return { ok: false, code: "conflict", detail, retryAfterSeconds: 1 };
-  }
-
-  async #revision(): Promise<number | Failure> {
-    const answer = await this.members();
-    return answer.ok ? answer.revision : answer;
   }
 
   async #askLeader(request: ClusterRequest): Promise<ClusterAnswer> {

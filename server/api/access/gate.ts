@@ -35,6 +35,7 @@ import { hashOf, hasHash, idIn } from "./token-text.ts";
 import { sourceFor } from "./source-view.ts";
 import { KnownToken, type TokenTable } from "./token-table.ts";
 import { WrongTokens } from "./wrong-tokens.ts";
+import { delay } from "../../delay.ts";
 
 export interface GateOptions {
   readonly table: TokenTable;
@@ -142,7 +143,7 @@ export class Gate {
     const { refresh, clock } = this.#options;
     while (!this.#isCurrent) {
       if ((await refresh()) === null) this.#noteCurrent();
-      else await new Promise<void>((resolve) => void clock.after(refreshEveryMs, resolve));
+      else await delay(clock, refreshEveryMs);
     }
   }
 

@@ -16,6 +16,7 @@ import type {
 import type { Watches } from "../../replica/watch/watches.ts";
 import { Followers } from "./followers.ts";
 import { streamBodyOf } from "./stream-body.ts";
+import { whenCurrent } from "../../replica/requests/node-calls.ts";
 
 /** The running node, and the files that its standbys get. */
 export interface OfferedNode {
@@ -75,8 +76,7 @@ export class Offer implements SourcePort {
     };
     // A node that was told to follow itself has to learn it from this answer.
     if (!node) return { ok: true, source: { ...common, revision: index(0), members: [] } };
-    if (isNewest && !(await new Promise((resolve) => node.read(({ ok }) => resolve(ok)))))
-      return noLeader;
+    if (isNewest && !(await whenCurrent(node)).ok) return noLeader;
     const members = memberInfos(node.configurations.committed);
     return { ok: true, source: { ...common, revision: node.appliedIndex, members } };
   }

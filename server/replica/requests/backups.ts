@@ -7,6 +7,8 @@
 import { CutOff, type Failure, type Result } from "../../store/failure.ts";
 import type { Node } from "../loop/node.ts";
 import type { BackupMaking, BackupStore, Clock } from "../../ports.ts";
+import { whenCurrent } from "./node-calls.ts";
+import { delay } from "../../delay.ts";
 
 export interface BackupsOptions {
   readonly clock: Clock;
@@ -65,10 +67,7 @@ export class Backups {
     const source = this.#options.source();
     if (!source) return noLeader;
     const { node, store } = source;
-    const readable = await new Promise<boolean>((resolve) => {
-      node.read(({ ok }) => resolve(ok));
-    });
-    if (!readable) return noLeader;
+    if (!(await whenCurrent(node)).ok) return noLeader;
     const begun = await this.#begin(store);
     if (begun === "busy") return busy;
     if (begun === "full" || node.info.disk.room !== "ok") {
@@ -132,7 +131,7 @@ export class Backups {
     for (;;) {
       const begun = store.begin();
       if (begun !== "busy" || clock.monotonicMs() >= endMs) return begun;
-      await this.#pause(busyPollMs);
+      await delay(clock, busyPollMs);
     }
   }
 
@@ -145,13 +144,7 @@ export class Backups {
         const result = making.work(pieceBytes);
         if (result !== "more") return result;
       } while (clock.monotonicMs() < endMs);
-      await this.#pause(sliceMs);
+      await delay(clock, sliceMs);
     }
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#options.clock.after(ms, resolve);
-    });
   }
 }

@@ -24,6 +24,7 @@ import type { Failure } from "../../store/failure.ts";
 import type { CountAnswer, ListAnswer } from "../../store/store.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
+import { delay } from "../../delay.ts";
 
 export interface RangeReadsOptions {
   readonly limits: Pick<
@@ -105,7 +106,7 @@ export class RangeReads {
     while (rest !== null && bytesLeft > 0) {
       const limit = query.limit - rows.length - prefixes.length;
       if (limit === 0) break;
-      await this.#yield();
+      await delay(this.#options.clock, 0);
       const asked = { ...query, range: rest, after: null, limit, bytesMax: bytesLeft, goneMax };
       const next = await this.#options.read(asked, { level: "local" });
       if (!next.ok) return next;
@@ -138,15 +139,10 @@ export class RangeReads {
       first ??= { ...answer.meta, revision: answer.revision };
       count += answer.answer.count;
       range = answer.answer.rest;
-      if (range !== null) await this.#yield();
+      if (range !== null) await delay(this.#options.clock, 0);
     }
     assert(first !== null, "a range was counted");
     return { ok: true, ...first, count };
-  }
-
-  /** Lets the node do its other work. */
-  #yield(): Promise<void> {
-    return new Promise((resolve) => this.#options.clock.after(0, resolve));
   }
 }
 

@@ -4,6 +4,7 @@ import { staleFailure, type Failure } from "../../store/failure.ts";
 import type { ReadOptions } from "../../store/options.ts";
 import type { Clock } from "../../ports.ts";
 import type { Watches } from "../watch/watches.ts";
+import { delay } from "../../delay.ts";
 
 export interface ReadBounds {
   readonly clock: Clock;
@@ -33,7 +34,7 @@ export async function whenWithin(node: ReadBounds, options: ReadOptions): Promis
     if (node.clock.monotonicMs() >= endMs) {
       return stale(`this node's state is older than ${maxStaleMs} ms`);
     }
-    await new Promise<void>((resolve) => node.clock.after(checkEveryMs, resolve));
+    await delay(node.clock, checkEveryMs);
   }
 }
 
