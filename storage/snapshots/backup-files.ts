@@ -40,10 +40,7 @@ export class BackupFiles implements BackupStore {
     try {
       const writer = new BackupWriter({ driver, path, view, head });
       this.#isBusy = true;
-      return new BackupInProgress(writer, {
-        open: () => this.#open(),
-        onClose: () => this.#closed(),
-      });
+      return this.#inProgress(writer);
     } catch (error) {
       view.close();
       if (isFullDatabase(error)) return "full";
@@ -51,55 +48,38 @@ export class BackupFiles implements BackupStore {
     }
   }
 
-  /** Removes the name of the file at once, so the system deletes the file when the process ends. */
-  #open(): DiskFile {
+  #inProgress(writer: BackupWriter): BackupMaking {
     const { disk } = this.#options;
-    const file = disk.open(this.#path, "readWrite");
-    disk.remove(this.#path);
-    return file;
-  }
-
-  #closed(): void {
-    this.#isBusy = false;
+    let file: DiskFile | null = null;
+    let isClosed = false;
+    return {
+      work: (bytesMax) => {
+        const result = writer.step(bytesMax);
+        if (result !== "done") return result;
+        // Without its name, the system deletes the file when the process ends.
+        const opened = disk.open(this.#path, "readWrite");
+        disk.remove(this.#path);
+        file = opened;
+        return result;
+      },
+      get bytes() {
+        return file?.size() ?? 0;
+      },
+      read: (offset, bytesMax) => {
+        const bytes = new Uint8Array(bytesMax);
+        return bytes.subarray(0, file === null ? 0 : readFully(file, offset, bytes));
+      },
+      close: () => {
+        if (isClosed) return;
+        isClosed = true;
+        writer.close();
+        file?.closeLarge();
+        this.#isBusy = false;
+      },
+    };
   }
 
   get #path(): string {
     return `${this.#options.directory}/backup.sqlite`;
-  }
-}
-
-class BackupInProgress implements BackupMaking {
-  readonly #writer: BackupWriter;
-  readonly #hooks: { readonly open: () => DiskFile; readonly onClose: () => void };
-  #file: DiskFile | null = null;
-  #isClosed = false;
-
-  constructor(writer: BackupWriter, hooks: { open: () => DiskFile; onClose: () => void }) {
-    this.#writer = writer;
-    this.#hooks = hooks;
-  }
-
-  work(bytesMax: number): "more" | "done" | "full" | "lost" {
-    const result = this.#writer.step(bytesMax);
-    if (result === "done") this.#file = this.#hooks.open();
-    return result;
-  }
-
-  get bytes(): number {
-    return this.#file?.size() ?? 0;
-  }
-
-  read(offset: number, bytesMax: number): Uint8Array {
-    const bytes = new Uint8Array(bytesMax);
-    const count = this.#file === null ? 0 : readFully(this.#file, offset, bytes);
-    return bytes.subarray(0, count);
-  }
-
-  close(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    this.#writer.close();
-    this.#file?.closeLarge();
-    this.#hooks.onClose();
   }
 }
