@@ -32,13 +32,10 @@ export const chunkHeaderBytes = 16;
 /** Larger than every row. A longer chunk is damage. This limits the memory for reading. */
 export const chunkBodyBytesMax = 16 << 20;
 
-export type ChunkKind = "head" | "rows" | "end";
-const kindNumbers = { head: 1, rows: 2, end: 3 } as const;
-const kinds = new Map<number, ChunkKind>([
-  [1, "head"],
-  [2, "rows"],
-  [3, "end"],
-]);
+/** The number of a kind is its position here, from 1. */
+const kinds = ["head", "rows", "end"] as const;
+
+export type ChunkKind = (typeof kinds)[number];
 
 export interface ChunkHeader {
   readonly kind: ChunkKind;
@@ -55,7 +52,7 @@ export function encodeChunk(
   assert(body.byteLength <= chunkBodyBytesMax, "a chunk stays below its maximum");
   const bytes = Buffer.alloc(chunkHeaderBytes + body.byteLength);
   bytes.writeUInt32LE(body.byteLength, 0);
-  bytes[8] = kindNumbers[kind];
+  bytes[8] = kinds.indexOf(kind) + 1;
   bytes.writeUInt32LE(place.number, 12);
   bytes.set(body, chunkHeaderBytes);
   const chain = chunkChecksum(bytes, body, place.chain);
@@ -67,7 +64,7 @@ export function encodeChunk(
 export function decodeChunkHeader(bytes: Buffer): ChunkHeader | null {
   if (bytes.byteLength < chunkHeaderBytes) return null;
   const bodyBytes = bytes.readUInt32LE(0);
-  const kind = kinds.get(bytes.readUInt32LE(8));
+  const kind = kinds[bytes.readUInt32LE(8) - 1];
   if (kind === undefined || bodyBytes > chunkBodyBytesMax) return null;
   return { kind, bodyBytes, checksum: bytes.readUInt32LE(4), number: bytes.readUInt32LE(12) };
 }
