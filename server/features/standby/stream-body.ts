@@ -1,5 +1,6 @@
 /** The messages to a standby as the body of an HTTP answer: frames as on a connection between members. */
 
+import { Buffer } from "node:buffer";
 import { frameHeader } from "../../replica/peers/frame.ts";
 import { PeerEncoder } from "../../replica/peers/peer-codec.ts";
 import type { PeerMessage } from "../../peer-message.ts";
@@ -40,10 +41,5 @@ export function streamBodyOf(stream: FollowerStream): ReadableStream<Uint8Array>
 function frameOf(encoder: PeerEncoder, message: PeerMessage): Uint8Array {
   const { head, tail } = encoder.encode(message);
   encoder.forgetEntries();
-  const header = frameHeader(head, tail);
-  const frame = new Uint8Array(header.length + head.length + (tail?.length ?? 0));
-  frame.set(header);
-  frame.set(head, header.length);
-  if (tail !== null) frame.set(tail, header.length + head.length);
-  return frame;
+  return Buffer.concat([frameHeader(head, tail), head, ...(tail === null ? [] : [tail])]);
 }

@@ -1,8 +1,9 @@
 /** The bytes of the handshake between two nodes (`handshake.ts`): what they mean, and the MACs that cover them. */
 
+import { Buffer } from "node:buffer";
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { assert, must } from "../../raft/assert.ts";
-import { decodeJson } from "../../peer-json.ts";
+import { encodeJson, decodeJson } from "../../peer-json.ts";
 
 export const nonceBytes = 16;
 export const macBytes = 32;
@@ -18,15 +19,8 @@ const sealedBytesMax = 2 + jsonBytesMax + macBytes;
 export const equal = (a: Uint8Array, b: Uint8Array): boolean =>
   a.byteLength === b.byteLength && timingSafeEqual(a, b);
 
-function concat(parts: readonly Uint8Array[]): Uint8Array {
-  const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.byteLength, 0));
-  let offset = 0;
-  for (const part of parts) {
-    whole.set(part, offset);
-    offset += part.byteLength;
-  }
-  return whole;
-}
+/** The result has memory of its own, which a small `Buffer` has not. */
+const concat = (parts: readonly Uint8Array[]): Uint8Array => new Uint8Array(Buffer.concat(parts));
 
 const encodeUint16 = (value: number): Uint8Array => Uint8Array.of(value >> 8, value & 0xff);
 
@@ -71,7 +65,7 @@ export class Transcript {
 
   /** Encodes `body` as length, JSON and MAC, and adds them to the transcript. */
   seal(label: string, body: unknown): Uint8Array {
-    const json = new TextEncoder().encode(JSON.stringify(body));
+    const json = encodeJson(body);
     assert(json.byteLength <= jsonBytesMax, "an identity fits into the handshake");
     const signed = concat([encodeUint16(json.byteLength), json]);
     this.add(signed);
