@@ -30,6 +30,7 @@ import { memberOf, voters, type Configuration } from "../../raft/configuration.t
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
+import { setNewest } from "../../newest-entries.ts";
 
 /** A change applies only to the configuration with that revision. If the members have changed since, it fails. */
 export type ClusterRequest =
@@ -104,13 +105,8 @@ export class Membership implements LeaderView {
     const isFresh = isSame && atMs - before.atMs <= this.#options.limits.knockKeptMs;
     const hasStayed = isFresh && !this.isConnected(id);
     const sinceMs = hasStayed ? before.sinceMs : atMs;
-    this.#joinRequests.delete(id);
-    this.#joinRequests.set(id, { request: { ...newcomer, insteadOf }, atMs, sinceMs });
-    if (this.#joinRequests.size <= newcomersMax) return;
-    for (const oldest of this.#joinRequests.keys()) {
-      this.#joinRequests.delete(oldest);
-      break;
-    }
+    const request = { ...newcomer, insteadOf };
+    setNewest(this.#joinRequests, [id, { request, atMs, sinceMs }], newcomersMax);
   }
 
   /** Makes the next automatic step, if there is one. */

@@ -20,6 +20,7 @@ import {
   type Member,
 } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import { setNewest } from "../../newest-entries.ts";
 
 /** Guests that are remembered. If there are more, the oldest is forgotten. */
 const guestsMax = 16;
@@ -119,14 +120,7 @@ export class Roster {
     const member = this.#member(id);
     if (member?.incarnation === peer.incarnation) return this.moves.heard(id, own, peer.revision);
     if (this.#guests.get(id)?.raft === own.raft) return false;
-    this.#guests.delete(id);
-    this.#guests.set(id, own);
-    if (this.#guests.size > guestsMax) {
-      for (const oldest of this.#guests.keys()) {
-        this.#guests.delete(oldest);
-        break;
-      }
-    }
+    setNewest(this.#guests, [id, own], guestsMax);
     return true;
   }
 

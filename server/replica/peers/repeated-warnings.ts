@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from "../../ports.ts";
+import { setNewest } from "../../newest-entries.ts";
 
 /** For this time after a warning is printed, repetitions are only counted. */
 const countedMs = 10 * 60 * 1_000;
@@ -32,15 +33,9 @@ export class RepeatedWarnings {
       before.count++;
       return;
     }
-    this.#counted.delete(text);
-    this.#counted.set(text, { sinceMs: nowMs, count: 0 });
+    setNewest(this.#counted, [text, { sinceMs: nowMs, count: 0 }], rememberedMax);
     const times = before && before.count > 0 ? before.count + 1 : 0;
     const minutes = Math.round((nowMs - (before?.sinceMs ?? nowMs)) / 60_000);
     this.#log(times === 0 ? text : `${text} (${times} times in ${minutes} minutes)`);
-    if (this.#counted.size <= rememberedMax) return;
-    for (const oldest of this.#counted.keys()) {
-      this.#counted.delete(oldest);
-      break;
-    }
   }
 }
