@@ -122,7 +122,7 @@ export class DialerHandshake {
   #readHello(): HandshakeStep {
     const newest = newestVersion(this.#options);
     const problem = prefixProblem(this.#incoming, newest);
-    if (problem) return { state: "rejected", send: null, rejection: problem, identity: null };
+    if (problem) return rejected(problem.reason, problem.detail);
     const version = this.#incoming.version;
     if (version !== null && version !== this.#version) return olderVersion(version, this.#version);
     const hello = this.#incoming.takeHello();
@@ -229,7 +229,7 @@ export class AcceptorHandshake {
       // A node with another version learns this node's version. Any other client learns nothing.
       const isOther = problem.reason === "wrongVersion";
       const send = isOther ? encodeHello(newest, nonce) : null;
-      return { state: "rejected", send, rejection: problem, identity: null };
+      return { ...rejected(problem.reason, problem.detail), send };
     }
     const hello = this.#incoming.takeHello();
     if (hello === null) return waiting;
@@ -256,12 +256,7 @@ export class AcceptorHandshake {
       // The answer has zeros as MAC. With a real one, an attacker could test guessed secrets offline.
       const send = new Uint8Array(2 + macBytes);
       const detail = "the peer has another shared secret: start all nodes with the same secret";
-      return {
-        state: "rejected",
-        send,
-        rejection: { reason: "wrongSecret", detail },
-        identity: null,
-      };
+      return { ...rejected("wrongSecret", detail), send };
     }
     const fields = objectOf(value);
     const peer = readPeerIdentity(fields?.["identity"]);

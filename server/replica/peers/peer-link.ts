@@ -5,7 +5,7 @@
  */
 
 import type { PeerIdentity } from "../../peer-identity.ts";
-import { Outbound, type OutboundOptions } from "./outbound.ts";
+import { type OutboundEvents, Outbound, type OutboundOptions } from "./outbound.ts";
 import type { FramePieces } from "./outbox.ts";
 import type { Timer } from "../../ports.ts";
 import { must } from "../../raft/assert.ts";
@@ -20,9 +20,7 @@ export interface PeerLinkOptions extends Omit<OutboundOptions, "address" | "even
 }
 
 /** Each event may call back into the link. */
-export interface PeerLinkEvents {
-  connected(peer: PeerIdentity): void;
-  disconnected(peer: NodeId): void;
+export interface PeerLinkEvents extends Omit<OutboundEvents, "rejected"> {
   rejected(peer: NodeId, rejected: RejectedHandshake, at: SocketAddress): void;
 }
 
