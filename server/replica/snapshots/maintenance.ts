@@ -81,16 +81,10 @@ export class Maintenance {
   constructor(options: MaintenanceOptions) {
     const { clock, limits, network, snapshots, warn } = options;
     this.#options = options;
-    const transfers = {
-      store: snapshots,
-      limits,
-      clock,
-      send: network.send.bind(network),
-    };
-    this.#receiver = new SnapshotReceiver({ ...transfers, warn });
+    const transfers = { store: snapshots, limits, clock, send: network.send.bind(network), warn };
+    this.#receiver = new SnapshotReceiver(transfers);
     this.#sender = new SnapshotSender({
       ...transfers,
-      warn,
       finished: (to, arrived) => options.raft.snapshotFinished(to, arrived),
       pace: (gone) => this.#pace(gone),
     });

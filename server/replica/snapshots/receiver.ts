@@ -4,20 +4,14 @@
  * answers reads as before.
  */
 
-import type { Limits } from "../../limits.ts";
-import type { PeerMessage, SnapshotChunk, SnapshotOffer } from "../../peer-message.ts";
-import type { Clock, SnapshotInfo, SnapshotStore } from "../../ports.ts";
+import type { SnapshotChunk, SnapshotOffer } from "../../peer-message.ts";
+import type { SnapshotInfo } from "../../ports.ts";
 import { assert, must } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
+import type { SnapshotSenderOptions } from "./sender.ts";
 
-export interface SnapshotReceiverOptions {
-  readonly store: SnapshotStore;
-  readonly limits: Limits;
-  readonly clock: Clock;
-  readonly send: (to: NodeId, message: PeerMessage) => boolean;
-  readonly warn: (text: string) => void;
-}
+type SnapshotReceiverOptions = Omit<SnapshotSenderOptions, "finished" | "pace">;
 
 const noRoom =
   "the disk has no room for the snapshot that this node needs to catch up: free space on it";
