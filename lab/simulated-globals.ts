@@ -54,28 +54,11 @@ class StoryTimer implements Disposable {
   }
 }
 
-/** Replaces a property until `restore`. */
-class Replacements {
-  readonly #undo: (() => void)[] = [];
-
-  replace(target: object, name: string, value: unknown): void {
-    const before = Object.getOwnPropertyDescriptor(target, name);
-    Object.defineProperty(target, name, { configurable: true, writable: true, value });
-    this.#undo.push(() => {
-      if (before) Object.defineProperty(target, name, before);
-      else Reflect.deleteProperty(target, name);
-    });
-  }
-
-  restore(): void {
-    for (const undo of this.#undo.splice(0).toReversed()) undo();
-  }
-}
-
 export class SimulatedGlobals {
   readonly #cluster: LabCluster;
   readonly #random: SeededRandom;
-  readonly #replacements = new Replacements();
+  /** Each function restores one replaced property. */
+  readonly #undo: (() => void)[] = [];
   readonly #timers = new Set<StoryTimer>();
 
   constructor(cluster: LabCluster, random: SeededRandom) {
@@ -117,7 +100,12 @@ export class SimulatedGlobals {
     };
     const replace = (target: object, values: Readonly<Record<string, unknown>>): void => {
       for (const [name, value] of Object.entries(values)) {
-        this.#replacements.replace(target, name, value);
+        const before = Object.getOwnPropertyDescriptor(target, name);
+        Object.defineProperty(target, name, { configurable: true, writable: true, value });
+        this.#undo.push(() => {
+          if (before) Object.defineProperty(target, name, before);
+          else Reflect.deleteProperty(target, name);
+        });
       }
     };
     replace(globalThis, { setTimeout: set, setInterval: repeat, Date: dateAt(now) });
@@ -128,7 +116,7 @@ export class SimulatedGlobals {
   }
 
   restore(): void {
-    this.#replacements.restore();
+    for (const undo of this.#undo.splice(0).toReversed()) undo();
   }
 
   #timer(begin: () => SimTask): StoryTimer {

@@ -47,8 +47,7 @@ import { incarnationOf, memberNamed } from "./directories.ts";
 import { emptyShadow, type Shadow } from "../checks/shadow.ts";
 import { Contact } from "../checks/contact.ts";
 import { SimDisk, SimulatedCrash } from "../world/disk.ts";
-import { MachineFile, SimMachine } from "../state/machine.ts";
-import type { Checks } from "../checks/checks.ts";
+import { type AppliedPoint, MachineFile, SimMachine } from "../state/machine.ts";
 import { observedIn, type Observed } from "../checks/observed.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { tickingClock } from "../world/ticking.ts";
@@ -322,8 +321,7 @@ export class SimProcess {
       openMachine: (path) => {
         if (this.machineFile.isDamaged)
           return { ok: false, damage: { path, detail: "a page is damaged" } };
-        const onApplied = (point: Parameters<Checks["applied"]>[1]): void =>
-          checks.applied(this.id, point);
+        const onApplied = (point: AppliedPoint): void => checks.applied(this.id, point);
         const { formed, changes } = this.#world;
         const options = { formed, onApplied, changes, version: this.#version };
         return { ok: true, store: new SimMachine(this.machineFile, options) };

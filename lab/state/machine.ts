@@ -97,10 +97,7 @@ export class MachineFile {
   }
 
   checkpoint(): void {
-    for (const { changes, after } of this.#transactions) {
-      applyChanges(this.#rows, changes);
-      this.#state = after;
-    }
+    this.#state = this.#replay(this.#rows);
     this.#transactions = [];
   }
 
@@ -133,19 +130,18 @@ export class MachineFile {
 
   read(): { rows: Map<string, Row>; state: Bookkeeping } {
     const rows = new Map(this.#rows);
-    let state = this.#state;
-    for (const { changes, after } of this.#transactions) {
-      applyChanges(rows, changes);
-      state = after;
-    }
-    return { rows, state };
+    return { rows, state: this.#replay(rows) };
   }
-}
 
-function applyChanges(rows: Map<string, Row>, changes: readonly RowChange[]): void {
-  for (const { key, row } of changes) {
-    if (row) rows.set(key, row);
-    else rows.delete(key);
+  /** Applies the transactions since the last checkpoint to `rows`. Returns the state after them. */
+  #replay(rows: Map<string, Row>): Bookkeeping {
+    for (const { changes } of this.#transactions) {
+      for (const { key, row } of changes) {
+        if (row) rows.set(key, row);
+        else rows.delete(key);
+      }
+    }
+    return this.#transactions.at(-1)?.after ?? this.#state;
   }
 }
 
@@ -375,11 +371,7 @@ export class SimMachine implements StateMachine {
         }
         for (const row of readRows(batch)) {
           rows.set(row.key, row);
-          hash.add(
-            rowChecksum(row, row.revision, row.createRevision),
-            row.revision,
-            row.createRevision,
-          );
+          hash.add(checksumOf(row), row.revision, row.createRevision);
         }
         return null;
       },
