@@ -4,7 +4,7 @@
  */
 
 import { scopedTo } from "../api/access/key-scope.ts";
-import { changeMembersOf, unlessEnded } from "../api/access/ending.ts";
+import { writesUntil, changeMembersOf } from "../api/access/ending.ts";
 import { everyKey } from "../api/access/needs.ts";
 import { allows } from "../api/access/rights.ts";
 import type { KnownToken } from "../api/access/token-table.ts";
@@ -73,11 +73,9 @@ export class TokenOwner {
     return { ...options, signal, mayOnlyWatch: this.#mayOnlyWatch };
   }
 
-  /** The answer to a request of several steps, which takes no further step after the end of the token. */
-  async untilOver<T extends { readonly ok: true }>(
-    run: (until: { readonly signal: AbortSignal }) => Promise<T | Failure>,
-  ): Promise<T | Failure> {
-    return unlessEnded(await run({ signal: this.ended }), this.ended, this.#endFailure);
+  /** The writes of `store` that have several steps. They end with the token. */
+  writesOf(store: Store): ReturnType<typeof writesUntil> {
+    return writesUntil(store, this.ended, this.#endFailure);
   }
 
   /** Yields what `source` does. If the token has ended, the last item says so. */
@@ -119,25 +117,22 @@ export class OwnedStore implements Store {
     owner: TokenOwner,
     { sessions, self }: { readonly sessions: StoreSessions; readonly self: () => TokenInfo },
   ) {
-    const { tokens } = store;
+    const { tokens, series } = store;
+    const writes = owner.writesOf(store);
     this.#store = store;
     this.#owner = owner;
     this.sessions = new OwnedSessions(sessions, owner);
     this.tokens = {
-      create: (asked) => owner.untilOver((until) => tokens.create(asked, until)),
+      ...writes.tokens,
       list: () => tokens.list(),
       self: async () => ({ ok: true, token: self() }),
-      revoke: (id) => owner.untilOver((until) => tokens.revoke(id, until)),
     };
-    const { series } = store;
     this.series = {
-      add: (values, options) =>
-        owner.untilOver((until) => series.add(values, { ...owner.scoped(options), ...until })),
+      ...writes.series,
+      add: (values, options) => writes.series.add(values, owner.scoped(options)),
       read: (asked) => whileKnown(asked, series.read(asked)),
       names: (part) => whileKnown(part, series.names(part)),
-      remove: (selection) => owner.untilOver((until) => series.remove(selection, until)),
       levels: (options = {}) => whileKnown(options, series.levels(options)),
-      lengthen: (levels) => owner.untilOver((until) => series.lengthen(levels, until)),
     };
   }
 

@@ -28,6 +28,7 @@ import { mayChange } from "./rights.ts";
 export function portUntil(port: ClientPort, ended: AbortSignal, failure: Failure): ClientPort {
   const { store, operations, objects } = port;
   const { sessions } = store;
+  const writes = writesUntil(store, ended, failure);
   // Reading `ended.aborted` for each call would cost more.
   let isOver = ended.aborted;
   ended.addEventListener("abort", () => (isOver = true));
@@ -69,31 +70,31 @@ export function portUntil(port: ClientPort, ended: AbortSignal, failure: Failure
         watchLeaders: async (name, options) =>
           isOver ? failure : sessions.watchLeaders(name, until(options)),
       },
-      tokens: {
-        ...methodsOf(store.tokens, tokenNeeds),
-        create: async (asked) =>
-          unlessEnded(await store.tokens.create(asked, { signal: ended }), ended, failure),
-        revoke: async (id) =>
-          unlessEnded(await store.tokens.revoke(id, { signal: ended }), ended, failure),
-      },
-      series: {
-        ...methodsOf(store.series, seriesNeeds),
-        add: async (values, options) =>
-          unlessEnded(
-            await store.series.add(values, { ...options, signal: ended }),
-            ended,
-            failure,
-          ),
-        remove: async (selection) =>
-          unlessEnded(await store.series.remove(selection, { signal: ended }), ended, failure),
-        lengthen: async (levels) =>
-          unlessEnded(await store.series.lengthen(levels, { signal: ended }), ended, failure),
-      },
+      tokens: { ...methodsOf(store.tokens, tokenNeeds), ...writes.tokens },
+      series: { ...methodsOf(store.series, seriesNeeds), ...writes.series },
     },
     objects: { call: (asked) => objects.call({ ...asked, ended }) },
     lists: methodsOf(port.lists, listNeeds),
     deno: denoUntil(port.deno, ended, failure),
     operations: operationsUntil(operations, ended),
+  };
+}
+
+/** The writes that have several steps. They take no further step after `ended` aborts. */
+export function writesUntil({ tokens, series }: Store, ended: AbortSignal, failure: Failure) {
+  const until = { signal: ended };
+  const answerOf = async <T extends { readonly ok: true }>(write: Promise<T | Failure>) =>
+    unlessEnded(await write, ended, failure);
+  return {
+    tokens: {
+      create: (asked) => answerOf(tokens.create(asked, until)),
+      revoke: (id) => answerOf(tokens.revoke(id, until)),
+    } satisfies Partial<Store["tokens"]>,
+    series: {
+      add: (values, options) => answerOf(series.add(values, { ...options, ...until })),
+      remove: (selection) => answerOf(series.remove(selection, until)),
+      lengthen: (levels) => answerOf(series.lengthen(levels, until)),
+    } satisfies Partial<Store["series"]>,
   };
 }
 
@@ -123,7 +124,7 @@ export async function changeMembersOf(
 }
 
 /** The answer to a write. If it was not executed because its access has ended, it says so. */
-export const unlessEnded = <T extends { readonly ok: true }>(
+const unlessEnded = <T extends { readonly ok: true }>(
   answer: T | Failure,
   ended: AbortSignal,
   failure: Failure,
