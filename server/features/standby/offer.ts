@@ -3,7 +3,7 @@
 import type { Clock, SnapshotStore } from "../../ports.ts";
 import type { Node } from "../../replica/loop/node.ts";
 import { memberInfos } from "../../replica/requests/status.ts";
-import { index, type Index } from "../../raft/entry.ts";
+import { index } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type {
@@ -47,14 +47,12 @@ const noLeader: Failure = {
   detail: "there is no leader, so this node cannot tell what the newest entry is; try again",
 };
 
-export class Offer implements SourcePort {
+export class Offer extends Followers implements SourcePort {
   readonly #options: OfferOptions;
-  readonly #followers: Followers;
 
   constructor(options: OfferOptions) {
     const { clock, running } = options;
-    this.#options = options;
-    this.#followers = new Followers({
+    super({
       clock,
       source: () => {
         const offered = running();
@@ -64,6 +62,7 @@ export class Offer implements SourcePort {
         return { machine: node.machine, log, copies, whenApplied, failed: options.failed };
       },
     });
+    this.#options = options;
   }
 
   async source(isNewest: boolean): Promise<Result<{ readonly source: SourceInfo }>> {
@@ -86,8 +85,8 @@ export class Offer implements SourcePort {
   ): Promise<Result<{ readonly body: ReadableStream<Uint8Array> }>> {
     const started =
       asked.kind === "entries"
-        ? this.#followers.entries({ index: asked.after, term: asked.term }, asked)
-        : this.#followers.copy(asked.part, asked);
+        ? this.entries({ index: asked.after, term: asked.term }, asked)
+        : this.copy(asked.part, asked);
     return started.ok ? { ok: true, body: streamBodyOf(started.stream) } : started;
   }
 
@@ -98,25 +97,11 @@ export class Offer implements SourcePort {
   async changeFollower(
     change: FollowerChange,
   ): Promise<Result<{ readonly followers: readonly FollowerInfo[] }>> {
-    return this.#followers.change(change);
-  }
-
-  get list(): readonly FollowerInfo[] {
-    return this.#followers.list;
-  }
-
-  /** Bytes of entries and copies that standbys were sent since the start. */
-  get sentBytes(): number {
-    return this.#followers.sentBytes;
-  }
-
-  /** The last entry that every standby has. The log should keep later ones. Null without standbys. */
-  get keptIndex(): Index | null {
-    return this.#followers.keptIndex;
+    return this.change(change);
   }
 
   /** Ends all streams, because the node stops or replaces its files. */
   end(): void {
-    this.#followers.endAll("the node stops, or replaces its files");
+    this.endAll("the node stops, or replaces its files");
   }
 }
