@@ -90,7 +90,6 @@ import type { Selection } from "./values/selection.ts";
 import { millisecondsOf, type Duration } from "./values/time.ts";
 import { valueCopyOf } from "./values/value-bytes.ts";
 import { KeyCalls } from "./keys/key-calls.ts";
-import type { KeyRead } from "./keys/read-key.ts";
 import { fetchOfRuntime, isFetchReplaced } from "./sockets/runtime.ts";
 import { plainView, type Transaction } from "./keys/transaction.ts";
 import type { TransactionView } from "./keys/transaction.ts";
@@ -103,6 +102,7 @@ import type { ObjectsInUse } from "./objects/objects-in-use.ts";
 import { TypedStore } from "./typed-store.ts";
 import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import { type Change, watch, type WatchSelection } from "./watch/watch.ts";
+import type { ReadRequest, RequestPort } from "./requests/port.ts";
 
 export type { RawRequest, Reply } from "./requests/call.ts";
 export type {
@@ -228,23 +228,21 @@ export class Client {
       timeoutMs,
     });
     this.#turns = new Turns(this.#requests, timeoutMs, this.#signal);
+    const port: RequestPort = {
+      request: (request, asked) => this.#request(request, asked),
+      read: (request, asked) => this.#read(request, asked),
+      warn,
+      closing: this.#signal,
+    };
     this.#keys = new KeyCalls({
+      ...port,
       hasIdempotencyKeys: this.#idempotencyKeys,
       timeoutMs,
-      closing: this.#signal,
-      warn,
       // A program that sends the requests itself sees one request for each call.
       sharesRequests: () => !hasOwnFetch && (local !== null || !isFetchReplaced()),
       ask: (call) => this.#requests.ask(call),
-      request: (request, asked) => this.#request(request, asked),
-      read: (request, asked) => this.#read(request, asked),
     });
-    this.series = new Series({
-      read: (request, asked) => this.#read(request, asked),
-      request: (request, asked) => this.#request(request, asked),
-      warn,
-      closing: this.#signal,
-    });
+    this.series = new Series(port);
     this.#objects = fetchedObjects(this, warn);
     this.cluster = new ClusterAdmin(this, warn);
   }
@@ -553,7 +551,7 @@ export class Client {
     return follow(this.#requests, reader, signal ? [this.#signal, signal] : [this.#signal]);
   }
 
-  #read({ isWaiting, ...call }: KeyRead, { signal, ...recency }: GetOptions): Promise<Reply> {
+  #read({ isWaiting, ...call }: ReadRequest, { signal, ...recency }: GetOptions): Promise<Reply> {
     const timing = timingOf(call.path, recency, isWaiting);
     const options = signal === undefined ? {} : { signal };
     return this.#request({ ...call, method: "GET", timing }, options);

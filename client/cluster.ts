@@ -2,14 +2,11 @@
 
 import type { RawRequest, Reply } from "./requests/call.ts";
 import { badArgument } from "./values/error.ts";
-import {
-  withoutIdempotencyKey,
-  type CallOptions,
-  type RequestOptions,
-} from "./requests/options.ts";
+import { withoutIdempotencyKey, type CallOptions } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import { jsonOf, notOfNode } from "./requests/reply.ts";
 import { jsonHeaders } from "./requests/request-parts.ts";
+import type { RequestPort } from "./requests/port.ts";
 
 /** A member whose `role` is `learner` gets all data, but has no vote. */
 export interface ClusterMember {
@@ -69,8 +66,7 @@ export interface MemberChangeOptions extends CallOptions {
 }
 
 /** The methods of the client that this file uses. */
-export interface RequestPort {
-  readonly request: (request: RawRequest, options: RequestOptions) => Promise<Reply>;
+interface AdminPort extends Pick<RequestPort, "request"> {
   readonly open: (request: RawRequest, options: CallOptions) => Promise<Response>;
 }
 
@@ -82,10 +78,10 @@ const backupMsMax = 600_000;
  * the outcome `unknown`, and `members` or `status` shows what has happened.
  */
 export class ClusterAdmin {
-  readonly #port: RequestPort;
+  readonly #port: AdminPort;
   readonly #warn: (message: string) => void;
 
-  constructor(port: RequestPort, warn: (message: string) => void) {
+  constructor(port: AdminPort, warn: (message: string) => void) {
     this.#port = port;
     this.#warn = warn;
   }

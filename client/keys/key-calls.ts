@@ -9,13 +9,12 @@ import type { Written } from "./batch.ts";
 import { isDotKey } from "./dot-keys.ts";
 import { pagesOf, type Page, type PageOptions } from "./listing.ts";
 import { partsOfKey, partsOfTxn } from "./part-names.ts";
-import { readKey, type KeyRead } from "./read-key.ts";
+import { readKey } from "./read-key.ts";
 import { claimsOf, transactionSender } from "./send-transaction.ts";
 import { Together, type TogetherPort } from "./together.ts";
 import { plainView, Transaction, type TransactionView } from "./transaction.ts";
 import { isPromised, update, type ChangeOf, type UpdateOptions } from "./update.ts";
 import { deleteKey, getAndDeleteKey, incrementKey, putKey, type WritePort } from "./write-key.ts";
-import type { Reply } from "../requests/call.ts";
 import {
   optionsAtCall,
   type CallOptions,
@@ -37,21 +36,12 @@ import type { Integer } from "../values/integer.ts";
 import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
+import type { RequestPort } from "../requests/port.ts";
 
 /** The maximum number of keys that `getMany` reads at the same time. They fit into one request. */
 const keysAtOnceMax = 128;
 
-export interface KeyCallsPort extends Pick<
-  TogetherPort,
-  "hasIdempotencyKeys" | "timeoutMs" | "ask"
-> {
-  readonly closing: AbortSignal;
-  /** Whether calls can share a request at this moment. */
-  readonly sharesRequests: () => boolean;
-  readonly warn: (message: string) => void;
-  readonly request: WritePort["request"];
-  readonly read: (request: KeyRead, options: GetOptions) => Promise<Reply>;
-}
+export type KeyCallsPort = RequestPort & Omit<TogetherPort, "write" | "read">;
 
 type ReadOptions = GetOptions & Partial<WaitOptions>;
 
@@ -77,7 +67,6 @@ export class KeyCalls {
     this.#writes = writes;
     this.#together = new Together({
       ...port,
-      isOn: port.sharesRequests,
       write: ({ key, value }, options) =>
         value === null ? deleteKey(writes, key, options) : putKey(writes, { key, value }, options),
       read: async (key, options) => (await readKey(read, key, options)) ?? undefined,

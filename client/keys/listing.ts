@@ -2,11 +2,11 @@
 
 import { isJsonRow, type JsonEntry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
-import type { GetOptions, ListOptions } from "../requests/options.ts";
+import type { ListOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import type { Call, Reply } from "../requests/call.ts";
 import type { ClusterPin } from "../requests/cluster-pin.ts";
 import { queryText, recencyParameters, selectionParameters } from "../requests/request-parts.ts";
+import type { RequestPort } from "../requests/port.ts";
 
 const pageRowsDefault = 1_000;
 const pageRowsMax = 10_000;
@@ -34,9 +34,10 @@ export interface PageOptions extends ListOptions {
   readonly pin?: ClusterPin;
 }
 
-type Read = (request: Pick<Call, "path" | "pin">, options: GetOptions) => Promise<Reply>;
-
-export async function* pagesOf(read: Read, options: PageOptions): AsyncGenerator<Page, void> {
+export async function* pagesOf(
+  read: RequestPort["read"],
+  options: PageOptions,
+): AsyncGenerator<Page, void> {
   const { limit = Infinity, reverse, delimiter, keysOnly, pin } = options;
   if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit >= 0)) {
     throw badArgument("`limit` is a whole number of at least 0", "limit");

@@ -1,6 +1,6 @@
 /** Reads one key with a request of its own, and waits for its change if the caller wants that. */
 
-import type { RawRequest, Reply } from "../requests/call.ts";
+import type { Reply } from "../requests/call.ts";
 import type { GetOptions, WaitOptions } from "../requests/options.ts";
 import { headerOf, revisionOf } from "../requests/reply.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
@@ -9,12 +9,9 @@ import { keyPath, queryText, recencyParameters } from "../requests/request-parts
 import { KvError } from "../values/error.ts";
 import { Entry } from "../values/entry.ts";
 import { millisecondsOf } from "../values/time.ts";
+import type { RequestPort } from "../requests/port.ts";
 
-export interface KeyRead extends Pick<RawRequest, "path" | "also" | "waitMs" | "holdMs" | "pin"> {
-  readonly isWaiting?: boolean;
-}
-
-type Read = (request: KeyRead, options: GetOptions) => Promise<Reply>;
+type Read = RequestPort["read"];
 
 /** Resolves to undefined if the key does not exist, and to null if a wait has ended without a change. */
 export async function readKey(

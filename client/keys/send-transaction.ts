@@ -1,6 +1,5 @@
 /** Sends a transaction and returns its answer as JSON. Tells which keys it uses. */
 
-import type { RawRequest, Reply } from "../requests/call.ts";
 import type { IncrementOptions, RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
@@ -9,12 +8,11 @@ import type { Operation, TransactionJson } from "./transaction.ts";
 import { additionUse, type Claim, type Use } from "./call-order.ts";
 import type { Integer } from "../values/integer.ts";
 import type { Selection } from "../values/selection.ts";
-
-type Send = (request: RawRequest, options: RequestOptions) => Promise<Reply>;
+import type { RequestPort } from "../requests/port.ts";
 
 /** `names` are the parts of a transaction that the caller knows. */
 export const transactionSender =
-  (send: Send, names: PartNames) =>
+  (send: RequestPort["request"], names: PartNames) =>
   async (json: TransactionJson, options: RequestOptions): Promise<unknown> => {
     const call = { method: "POST", path: "/v1/txn", headers: jsonHeaders } as const;
     const request = { ...call, body: JSON.stringify(json), readsOnly: hasOnlyReads(json) };

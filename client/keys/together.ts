@@ -34,8 +34,8 @@ export interface TogetherPort {
   readonly hasIdempotencyKeys: boolean;
   /** The maximum time of a call. */
   readonly timeoutMs: number;
-  /** Whether calls can go together at this moment. */
-  readonly isOn: () => boolean;
+  /** Whether calls can share a request at this moment. */
+  readonly sharesRequests: () => boolean;
   /** Sends a request with the retries of the client. */
   readonly ask: (call: Call) => Promise<Reply>;
   /** Sends a call alone. */
@@ -51,8 +51,8 @@ export class Together {
   #resumesAtMs = -Infinity;
 
   constructor(port: TogetherPort) {
-    const { hasIdempotencyKeys, timeoutMs, isOn, ask, write: writeAlone, read: readAlone } = port;
-    this.#isOn = isOn;
+    const { hasIdempotencyKeys, timeoutMs, ask, write: writeAlone, read: readAlone } = port;
+    this.#isOn = port.sharesRequests;
     const isForSome = (error: unknown): boolean => this.#isForSome(error);
     this.#writes = new CallQueue({
       isWrite: true,

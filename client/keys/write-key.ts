@@ -2,12 +2,10 @@
 
 import type { Written } from "./batch.ts";
 import { isDotKey, writeDotKey } from "./dot-keys.ts";
-import type { RawRequest, Reply } from "../requests/call.ts";
 import type {
   DeleteOptions,
   IncrementOptions,
   PutOptions,
-  RequestOptions,
   WriteCallOptions,
 } from "../requests/options.ts";
 import { jsonOf, revisionOf } from "../requests/reply.ts";
@@ -22,10 +20,10 @@ import { putKeepingTtl, type UpdatePort } from "./update.ts";
 import { integerOf, type Integer } from "../values/integer.ts";
 import type { Entry } from "../values/entry.ts";
 import { entryOf } from "./read-key.ts";
+import type { RequestPort } from "../requests/port.ts";
 
 /** The parts of the client that writes use. */
-export interface WritePort {
-  readonly request: (request: RawRequest, options: RequestOptions) => Promise<Reply>;
+export interface WritePort extends Pick<RequestPort, "request"> {
   readonly updates: UpdatePort;
 }
 

@@ -6,11 +6,11 @@
 import { checkOptions } from "../requests/option-names.ts";
 import { optionsAtCall, type GetOptions, type RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
-import type { RawRequest, Reply } from "../requests/call.ts";
 import { jsonHeaders, queryText, recencyParameters } from "../requests/request-parts.ts";
 import { badArgument } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
-import { Summing, type SummingPort } from "./summing.ts";
+import { Summing } from "./summing.ts";
+import type { RequestPort } from "../requests/port.ts";
 
 /** The values of a time. */
 export interface SeriesBucket {
@@ -56,20 +56,15 @@ export interface SeriesOptions extends GetOptions {
   readonly points?: number;
 }
 
-export interface SeriesRequests extends SummingPort {
-  readonly read: (request: { readonly path: string }, options: GetOptions) => Promise<Reply>;
-  readonly request: (request: RawRequest, options: RequestOptions) => Promise<Reply>;
-}
-
 const path = "/v1/series";
 const levelsPath = `${path}/levels`;
 const namesPerPage = "1000";
 
 export class Series {
-  readonly #port: SeriesRequests;
+  readonly #port: RequestPort;
   readonly #summing: Summing;
 
-  constructor(port: SeriesRequests) {
+  constructor(port: RequestPort) {
     this.#port = port;
     this.#summing = new Summing(port);
   }

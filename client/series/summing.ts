@@ -13,16 +13,9 @@
 import { bytesOf } from "../values/bytes.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { afterQuietly } from "../values/time.ts";
-import type { RawRequest, Reply } from "../requests/call.ts";
 import { jsonHeaders, newIdempotencyKey } from "../requests/request-parts.ts";
-import type { RequestOptions } from "../requests/options.ts";
 import { forgetAtProgramEnd, tellAtProgramEnd, type AtProgramEnd } from "./program-end.ts";
-
-export interface SummingPort {
-  readonly request: (request: RawRequest, options: RequestOptions) => Promise<Reply>;
-  readonly warn: (message: string) => void;
-  readonly closing: AbortSignal;
-}
+import type { RequestPort } from "../requests/port.ts";
 
 const sendEveryMs = 1_000;
 /** Maximum number of series in a request. */
@@ -51,7 +44,7 @@ interface Batch {
 }
 
 export class Summing {
-  readonly #port: SummingPort;
+  readonly #port: RequestPort;
   #sums = new Map<string, Sum>();
   #batches: Batch[] = [];
   #sending: Promise<void> | null = null;
@@ -77,7 +70,7 @@ export class Summing {
       ),
   };
 
-  constructor(port: SummingPort) {
+  constructor(port: RequestPort) {
     this.#port = port;
     port.closing.addEventListener("abort", () => void (this.#parting = this.#part()));
   }
