@@ -5,7 +5,7 @@ import { badArgument } from "./values/error.ts";
 import { withoutIdempotencyKey, type CallOptions } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import { jsonOf, notOfNode } from "./requests/reply.ts";
-import { jsonHeaders } from "./requests/request-parts.ts";
+import { jsonHeaders, jsonPost } from "./requests/request-parts.ts";
 import type { RequestPort } from "./requests/port.ts";
 
 /** A member whose `role` is `learner` gets all data, but has no vote. */
@@ -136,8 +136,7 @@ export class ClusterAdmin {
   /** Resolves when the node with this id leads. */
   async transferLeadership(to: number, options: CallOptions = {}): Promise<void> {
     checkOptions("cluster.transferLeadership", options, this.#warn);
-    const body = JSON.stringify({ to });
-    const call = { method: "POST", path: "/v1/transfer", headers: jsonHeaders, body } as const;
+    const call = jsonPost("/v1/transfer", { to });
     await this.#port.request({ ...call, isExclusive: true }, withoutIdempotencyKey(options.signal));
   }
 
@@ -147,8 +146,7 @@ export class ClusterAdmin {
    */
   async compact(revision?: number, options: CallOptions = {}): Promise<CompactionResult> {
     checkOptions("cluster.compact", options, this.#warn);
-    const body = JSON.stringify({ revision });
-    const call = { method: "POST", path: "/v1/compact", headers: jsonHeaders, body } as const;
+    const call = jsonPost("/v1/compact", { revision });
     const json = jsonOf(await this.#port.request(call, withoutIdempotencyKey(options.signal)));
     if (typeof json["nodeId"] !== "number") throw notOfNode("unknown");
     return json as unknown as CompactionResult;

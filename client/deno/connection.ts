@@ -7,6 +7,7 @@ import { joined, textOf } from "../values/bytes.ts";
 import { checkLimit } from "./limits.ts";
 import { bytesIn, field, hexOf, messageOf, type MessageField } from "./message.ts";
 import { storedEntryIn, type DenoValues, type StoredEntry } from "./stored-value.ts";
+import { jsonPost } from "../requests/request-parts.ts";
 
 /** The part of the client that a database uses. */
 export interface DenoClient {
@@ -99,11 +100,8 @@ export class DenoConnection {
 
   /** Rejects if no node answers, or if the token has no rights on the database. */
   async greet(): Promise<void> {
-    await this.#client.request({
-      ...{ method: "POST", path: this.#path || "/", readsOnly: true },
-      headers: { "Content-Type": "application/json" },
-      body: JSON.stringify({ supportedVersions: [3] }),
-    });
+    const call = jsonPost(this.#path || "/", { supportedVersions: [3] });
+    await this.#client.request({ ...call, readsOnly: true });
   }
 
   /** Reads all ranges at one moment. */

@@ -1,7 +1,7 @@
 /** A job that this client has taken. The client renews its lease until the job is finished or given back. */
 
 import { Lease } from "../locks/lease.ts";
-import { jsonHeaders } from "../requests/request-parts.ts";
+import { jsonPost } from "../requests/request-parts.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { WaitPart } from "../requests/long-wait.ts";
 import { checkOptions } from "../requests/option-names.ts";
@@ -100,8 +100,9 @@ export class Job {
   async giveBack(options: { readonly delay?: Duration } = {}): Promise<void> {
     checkOptions("job.giveBack", options, this.#port.warn);
     const { delay } = options;
-    const body = JSON.stringify(delay === undefined ? {} : { delay: pauseJson(delay, "delay") });
-    return this.#end({ method: "POST", path: "/back", headers: jsonHeaders, body });
+    return this.#end(
+      jsonPost("/back", delay === undefined ? {} : { delay: pauseJson(delay, "delay") }),
+    );
   }
 
   async #end(call: Write): Promise<void> {
@@ -131,9 +132,8 @@ export async function renewedToken(
   job: Pick<HeldJob, "path" | "token" | "ttlMs">,
 ): Promise<string> {
   const path = `${job.path}/${job.token}/renew`;
-  const body = JSON.stringify({ ttl: `${job.ttlMs}ms` });
   try {
-    const reply = await write({ method: "POST", path, headers: jsonHeaders, body });
+    const reply = await write(jsonPost(path, { ttl: `${job.ttlMs}ms` }));
     const { token } = jsonOf(reply);
     if (typeof token !== "string") throw notOfNode("unknown");
     return token;

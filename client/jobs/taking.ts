@@ -13,7 +13,7 @@
 import { abortedBy } from "../requests/limit.ts";
 import { waitInParts, type WaitPart } from "../requests/long-wait.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { jsonHeaders } from "../requests/request-parts.ts";
+import { jsonPost } from "../requests/request-parts.ts";
 import { bytesOfJson } from "../values/entry.ts";
 import { isOutage, KvError } from "../values/error.ts";
 import { elapsedMs, pause, thisMoment } from "../values/time.ts";
@@ -78,8 +78,7 @@ async function claim(
   };
   throwIfAborted();
   const from = thisMoment();
-  const body = JSON.stringify({ ttl: `${ttlMs}ms` });
-  const call = { method: "POST", path: `${path}/take`, headers: jsonHeaders, body } as const;
+  const call = jsonPost(`${path}/take`, { ttl: `${ttlMs}ms` });
   const answer = jsonOf(await port.claim(call, signal));
   const { job = {} } = answer as { readonly job?: Readonly<Record<string, unknown>> | null };
   if (job === null) return undefined;
@@ -110,9 +109,8 @@ async function withFreshLease(port: TakingPort, job: HeldJob): Promise<HeldJob |
 
 /** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
 async function gaveBack(port: TakingPort, { path, token }: HeldJob): Promise<boolean> {
-  const call = { method: "POST", path: `${path}/${token}/back`, headers: jsonHeaders } as const;
   try {
-    await port.writeUncut({ ...call, body: JSON.stringify({ tried: false }) });
+    await port.writeUncut(jsonPost(`${path}/${token}/back`, { tried: false }));
     return true;
   } catch (error) {
     return KvError.is(error, "conflict");

@@ -2,7 +2,7 @@
 
 import type { IncrementOptions, RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { jsonHeaders } from "../requests/request-parts.ts";
+import { jsonPost } from "../requests/request-parts.ts";
 import { withPartNames, type PartNames } from "./part-names.ts";
 import type { Operation, TransactionJson } from "./transaction.ts";
 import { additionUse, type Claim, type Use } from "./call-order.ts";
@@ -14,8 +14,7 @@ import type { RequestPort } from "../requests/port.ts";
 export const transactionSender =
   (send: RequestPort["request"], names: PartNames) =>
   async (json: TransactionJson, options: RequestOptions): Promise<unknown> => {
-    const call = { method: "POST", path: "/v1/txn", headers: jsonHeaders } as const;
-    const request = { ...call, body: JSON.stringify(json), readsOnly: hasOnlyReads(json) };
+    const request = { ...jsonPost("/v1/txn", json), readsOnly: hasOnlyReads(json) };
     try {
       const answer = jsonOf(await send(request, options));
       if (!Array.isArray(answer["results"])) throw notOfNode("unknown");

@@ -2,7 +2,7 @@
 
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { jsonHeaders } from "../requests/request-parts.ts";
+import { jsonPost } from "../requests/request-parts.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { millisecondsOf, thisMoment, type Duration } from "../values/time.ts";
 import { Lease } from "./lease.ts";
@@ -15,10 +15,9 @@ export async function newLease(
 ): Promise<Lease> {
   const ttlMs = millisecondsOf(ttl, "ttl", "not_applied");
   const from = thisMoment();
-  const body = JSON.stringify({ ttl: `${ttlMs}ms` });
   const pin = ClusterPin.ofLease();
-  const call = { method: "POST", path: "/v1/leases", headers: jsonHeaders, body, pin } as const;
-  const { id } = jsonOf(await port.enter({ ...call, signal }));
+  const call = jsonPost("/v1/leases", { ttl: `${ttlMs}ms` });
+  const { id } = jsonOf(await port.enter({ ...call, pin, signal }));
   if (typeof id !== "number") throw notOfNode("unknown");
   const path = `/v1/leases/${id}`;
   return new Lease({

@@ -60,6 +60,17 @@ export function requestInit({
 
 export const jsonHeaders = { "Content-Type": "application/json" };
 
+/** A `POST` whose body is JSON. */
+export const jsonPost = (
+  path: string,
+  json: object,
+): Pick<RawRequest, "method" | "path" | "headers" | "body"> => ({
+  method: "POST",
+  path,
+  headers: jsonHeaders,
+  body: JSON.stringify(json),
+});
+
 /** Escapes text for a URL. Rejects what is missing or an object, and half of a surrogate pair, which has no UTF-8 form. */
 export function escaped(text: string, field: string, outcome?: Outcome): string {
   const given: unknown = text;

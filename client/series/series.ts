@@ -6,7 +6,7 @@
 import { checkOptions } from "../requests/option-names.ts";
 import { optionsAtCall, type GetOptions, type RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
-import { jsonHeaders, queryText, recencyParameters } from "../requests/request-parts.ts";
+import { queryText, recencyParameters, jsonPost } from "../requests/request-parts.ts";
 import { badArgument } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { Summing } from "./summing.ts";
@@ -156,8 +156,7 @@ export class Series {
     const asked = Object.entries(levels).map(([step, time]) => {
       return [step, `${millisecondsOf(time, `levels.${step}`, "not_applied")}ms`];
     });
-    const body = JSON.stringify({ levels: Object.fromEntries(asked) });
-    const call = { method: "POST", path: levelsPath, headers: jsonHeaders, body } as const;
+    const call = jsonPost(levelsPath, { levels: Object.fromEntries(asked) });
     return { revision: revisionOf(await this.#port.request(call, options), "unknown") };
   }
 }

@@ -15,6 +15,7 @@ import { cleanOnSignal } from "../process/interruption.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { DenoFile, type DenoQueued, type DenoRow } from "./deno-file.ts";
 import { TransferProgress } from "./progress.ts";
+import { jsonPost } from "../../client/requests/request-parts.ts";
 
 /** An election takes a second or two, and a restart of a node some seconds. */
 const timeoutMs = 30_000;
@@ -159,9 +160,7 @@ class DenoTarget {
   static async find(endpoints: readonly string[], database: string): Promise<DenoTarget> {
     const kv = directClient(endpoints, { timeout: timeoutMs, eachNodeOnce: false });
     const path = database === "" ? "/" : `/deno/${encodeURIComponent(database)}`;
-    const headers = { "Content-Type": "application/json" };
-    const body = JSON.stringify({ supportedVersions: [2, 3] });
-    const call: RawRequest = { method: "POST", path, headers, body };
+    const call = jsonPost(path, { supportedVersions: [2, 3] });
     const answer = await answered(() => kv.request(call));
     if (!answer.ok) throw new StartError(answer.detail, exitCodeOf(answer));
     const metadata = JSON.parse(new TextDecoder().decode(answer.bytes)) as {
