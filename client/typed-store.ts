@@ -28,6 +28,7 @@ import { stoppable } from "./watch/stoppable.ts";
 import { isPromised, type ChangeOf, type UpdateOptions } from "./keys/update.ts";
 import type { Value } from "./values/bytes.ts";
 import type { Change, WatchSelection } from "./watch/watch.ts";
+import type { Client } from "./client.ts";
 
 export interface TypedEntry<T> {
   /** The key without the prefix of the store. */
@@ -63,32 +64,13 @@ type ValueOfType<T> =
 type Written = Promise<{ readonly revision: number }>;
 type Deleted = Promise<{ readonly deleted: number; readonly revision: number }>;
 
+type Reading = "getMany" | "list" | "keys" | "count" | "watch";
+type Writing = "put" | "update" | "delete" | "getAndDelete" | "touch" | "incr" | "deleteRange";
+
 /** The methods of the client that a typed store needs. */
-interface UntypedStore {
-  put(key: string, value: Uint8Array, options: PutOptions): Written;
+interface UntypedStore extends Pick<Client, Reading | Writing> {
+  // The client has overloads of these, of which a typed store uses one.
   get(key: string, options: GetOptions | WaitOptions): Promise<Entry | undefined | null>;
-  getMany(keys: readonly string[], options?: GetOptions): Promise<(Entry | undefined)[]>;
-  update(
-    key: string,
-    change: ChangeOf<Entry | undefined, Value>,
-    options?: UpdateOptions,
-  ): Promise<Entry | undefined>;
-  delete(
-    key: string,
-    options?: DeleteOptions,
-  ): Promise<{ readonly deleted: boolean; readonly revision: number }>;
-  getAndDelete(key: string, options?: WriteCallOptions): Promise<Entry | undefined>;
-  touch(key: string, ttl: Duration, options?: WriteCallOptions): Promise<Entry | undefined>;
-  incr(
-    key: string,
-    by?: Integer,
-    options?: IncrementOptions,
-  ): Promise<{ readonly value: Integer; readonly revision: number }>;
-  list(options: ListOptions): Listing<Entry>;
-  keys(options: ListOptions): Listing<string>;
-  count(selection: Selection & GetOptions): Promise<number>;
-  deleteRange(selection: Selection, options?: DeleteRangeOptions): Deleted;
-  watch(selection: WatchSelection, options: CallOptions): AsyncGenerator<Change, void>;
   mirror<E>(options: MirrorOptions, view: MirrorView<E>): Promise<Mirror<E>>;
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E>;
 }

@@ -3,6 +3,7 @@
 import { bytesIn, field, fieldsIn, hexOf, messageOf, packedIn, packedOf } from "./message.ts";
 import type { MessageField } from "./message.ts";
 import type { StoredValue } from "./stored-value.ts";
+import type { Enqueued } from "./enqueued.ts";
 
 export interface DenoSet extends StoredValue {
   readonly key: Uint8Array;
@@ -10,11 +11,8 @@ export interface DenoSet extends StoredValue {
   readonly expireAtMs: number;
 }
 
-export interface DenoEnqueue {
-  readonly payload: Uint8Array;
+export interface DenoEnqueue extends Enqueued {
   readonly deadlineMs: number;
-  readonly keysIfUndelivered: readonly Uint8Array[];
-  readonly pausesMs: readonly number[];
 }
 
 export interface DenoWrite {

@@ -4,21 +4,16 @@
  */
 
 import type { Matches } from "../requests/request-parts.ts";
-import type {
-  CommitOptions,
-  Condition,
-  Operation,
-  Transaction,
-  TransactionResult,
-} from "./transaction.ts";
+import type { Condition, Operation, Transaction, TransactionResult } from "./transaction.ts";
 import { unmatched } from "./update.ts";
+import type { DeleteOptions } from "../requests/options.ts";
 
 export const isDotKey = (key: string): boolean => key === "." || key === "..";
 
 export async function writeDotKey(
   transaction: Transaction,
   operations: readonly (Operation & { readonly key: string })[],
-  options: Matches & CommitOptions,
+  options: DeleteOptions,
 ): Promise<TransactionResult> {
   const key = operations[0]?.key ?? ".";
   const conditions = conditionsOf(key, options);

@@ -27,6 +27,7 @@ import { valueCopyOf } from "../values/value-bytes.ts";
 import { ttlText } from "../requests/request-parts.ts";
 import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
+import type { WriteCallOptions } from "../requests/options.ts";
 
 /** A condition on a key, a lock or an election. A key that does not exist has revision 0. */
 export type Condition<V = Value> = { readonly not?: boolean } & (
@@ -112,11 +113,6 @@ type OperationsOf<N extends Names, V> = {
   readonly [At in keyof N]: Operation<V> & { readonly op: N[At] };
 };
 
-export interface CommitOptions {
-  readonly idempotencyKey?: string;
-  readonly signal?: AbortSignal;
-}
-
 export interface TransactionJson {
   readonly if: readonly object[];
   readonly then: readonly object[];
@@ -134,11 +130,11 @@ export class Transaction<
   readonly #conditions: Condition[] = [];
   readonly #then: Operation[] = [];
   readonly #otherwise: Operation[] = [];
-  readonly #send: (json: TransactionJson, options: CommitOptions) => Promise<unknown>;
+  readonly #send: (json: TransactionJson, options: WriteCallOptions) => Promise<unknown>;
   readonly #view: TransactionView<V, E>;
 
   constructor(
-    send: (json: TransactionJson, options: CommitOptions) => Promise<unknown>,
+    send: (json: TransactionJson, options: WriteCallOptions) => Promise<unknown>,
     view: TransactionView<V, E>,
   ) {
     this.#send = send;
@@ -176,7 +172,7 @@ export class Transaction<
    * Sends the transaction. Rejects with `conflict` if an operation is not possible, such as `incr` on text. Nothing
    * was changed then.
    */
-  async commit(options: CommitOptions = {}): Promise<Committed<Then, Else, Conditional, E>> {
+  async commit(options: WriteCallOptions = {}): Promise<Committed<Then, Else, Conditional, E>> {
     const json = {
       if: this.#conditions.map(withBytes),
       then: this.#then.map(operationJson),

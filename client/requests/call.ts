@@ -41,21 +41,7 @@ export interface Call {
 }
 
 /** A request of the HTTP interface. The client adds the rest of a `Call`. */
-export type RawRequest = Pick<
-  Call,
-  | "method"
-  | "path"
-  | "headers"
-  | "body"
-  | "also"
-  | "waitMs"
-  | "holdMs"
-  | "timing"
-  | "isExclusive"
-  | "isResumable"
-  | "isUncut"
-  | "pin"
-> & {
+export type RawRequest = Omit<Call, "write" | "repeatable" | "signal"> & {
   /** Set it for a request that only reads but is no `GET`. It needs no idempotency key to be sent again. */
   readonly readsOnly?: boolean;
 };

@@ -4,18 +4,8 @@ import type { Exchange } from "./exchange.ts";
 import { eventOf, type Observer } from "./observer.ts";
 import { encodedRequest, type PlainRequest } from "../sockets/request.ts";
 import { FetchRoutes, isFetchReplaced, netOfRuntime, type Net } from "../sockets/runtime.ts";
-import { Sockets } from "../sockets/sockets.ts";
+import { Sockets, type DirectOptions } from "../sockets/sockets.ts";
 import { thisContext } from "../values/event-loop.ts";
-
-export interface DirectOptions {
-  /** Whether the node may execute the request twice. */
-  readonly repeatable: boolean;
-  readonly timeoutMs: number;
-  /** The maximum time until there is a connection. */
-  readonly connectMs?: number | undefined;
-  /** The free connections to the node may be dead. They are closed, and the request gets a new one. */
-  readonly needsNewConnection?: boolean;
-}
 
 /** A way to the nodes that gives the same results as `fetch`, for less. */
 export interface DirectPort {

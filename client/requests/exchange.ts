@@ -1,13 +1,14 @@
 /** One request to one node, and its whole answer. */
 
 import type { Reply } from "./call.ts";
-import type { DirectOptions, DirectPort } from "./direct.ts";
+import type { DirectPort } from "./direct.ts";
 import { requestInit, type Fetch, type FetchInit } from "./request-parts.ts";
 import type { PlainRequest } from "../sockets/request.ts";
 import { after } from "../values/time.ts";
 import { answerBytesMax } from "../sockets/answer.ts";
 import { joined } from "../values/bytes.ts";
 import { silenceOf, type Silence } from "../sockets/silence.ts";
+import type { DirectOptions } from "../sockets/sockets.ts";
 
 export interface Exchange {
   /** The origin of the node. */
@@ -59,7 +60,7 @@ export class FetchExchange implements Exchange {
     this.url = url;
     const signal = AbortSignal.any([options.signal, this.#given.signal]);
     const init = {
-      ...requestInit({ ...request, signal }),
+      ...requestInit(request, signal),
       ...(connectMs === undefined ? {} : { connectMs }),
       ...(needsNewConnection === true ? { needsNewConnection } : {}),
     };

@@ -30,7 +30,7 @@
  */
 
 import type { Call, Reply, Timing } from "./call.ts";
-import { KvError } from "../values/error.ts";
+import { KvError, type ErrorAnswer } from "../values/error.ts";
 import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
 import { Limit } from "./limit.ts";
 import { Misses, type Miss } from "./misses.ts";
@@ -348,9 +348,9 @@ export class RequestLoop {
     const streams = [call.signal, this.#options.signal].filter((each) => each !== undefined);
     const signal = AbortSignal.any([...streams, given.signal]);
     if (call.isResumable === true) this.#attendStream(url, signal, giveUp);
-    let refusal: { readonly status: number; readonly headers: Headers; readonly body: string };
+    let refusal: ErrorAnswer;
     try {
-      const init = requestInit({ method: call.method, headers, body: call.body, signal });
+      const init = requestInit({ method: call.method, headers, body: call.body }, signal);
       const anew = misses.wasSilent(url) ? { needsNewConnection: true } : {};
       const response = await this.#options.fetch(url + call.path, { ...init, ...anew });
       if (response.ok) {

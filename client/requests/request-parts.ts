@@ -5,6 +5,8 @@ import { badArgument, clusterHeader, type Outcome } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
 import type { Selection } from "../values/selection.ts";
+import type { DeleteOptions, GetOptions } from "./options.ts";
+import type { PlainRequest } from "../sockets/request.ts";
 
 /** The maximum time for which a node waits until its state is recent enough. */
 const recencyMsMax = 60_000;
@@ -36,17 +38,10 @@ export function requestHeaders(
   };
 }
 
-export function requestInit({
-  method,
-  headers,
-  body,
-  signal,
-}: {
-  readonly method: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body?: Uint8Array | string | undefined;
-  readonly signal: AbortSignal;
-}): FetchInit {
+export function requestInit(
+  { method, headers, body }: Omit<PlainRequest, "path">,
+  signal: AbortSignal,
+): FetchInit {
   return {
     method,
     headers,
@@ -114,11 +109,7 @@ export const ttlText = (ttl: Duration | undefined): string | undefined =>
 
 export const selectionParameters = ({ prefix, start, end }: Selection) => ({ prefix, start, end });
 
-export interface Recency {
-  readonly level?: string;
-  readonly minRevision?: number;
-  readonly maxStale?: Duration;
-}
+export type Recency = Omit<GetOptions, "signal">;
 
 export function recencyParameters({ level, minRevision, maxStale }: Recency) {
   return {
@@ -149,10 +140,7 @@ export function timingOf(
   };
 }
 
-export interface Matches {
-  readonly ifMatch?: number | "*";
-  readonly ifNoneMatch?: number | "*";
-}
+export type Matches = Pick<DeleteOptions, "ifMatch" | "ifNoneMatch">;
 
 export function matchHeaders({ ifMatch, ifNoneMatch }: Matches): Record<string, string> {
   const tag = (match: number | "*"): string => (match === "*" ? "*" : `"${match}"`);

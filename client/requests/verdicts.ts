@@ -15,6 +15,7 @@ import {
   isPassing,
   KvError,
   objectIn,
+  type ErrorAnswer,
 } from "../values/error.ts";
 
 export interface VerdictsOptions {
@@ -58,11 +59,7 @@ export class Verdicts {
     discovery?.refresh();
   }
 
-  refused(
-    url: string,
-    call: Call,
-    answer: { readonly status: number; readonly headers: Headers; readonly body: string },
-  ): Miss {
+  refused(url: string, call: Call, answer: ErrorAnswer): Miss {
     const { endpoints, discovery, isInProcess } = this.#options;
     // If the address has proved a cluster, the endpoints decide whether the client follows to another one.
     if (endpoints.clusterFor(url) === null) call.pin?.check(answer.headers.get(clusterHeader));

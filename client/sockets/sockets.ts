@@ -23,16 +23,19 @@ import type { Net } from "./runtime.ts";
 import { silenceOf, type Silence } from "./silence.ts";
 import { afterQuietly } from "../values/time.ts";
 
-export interface SocketRequest {
-  /** The head and the body. */
-  readonly bytes: Uint8Array;
+export interface DirectOptions {
   /** Whether the node may execute the request twice. */
   readonly repeatable: boolean;
   readonly timeoutMs: number;
   /** The maximum time until there is a connection. */
   readonly connectMs?: number | undefined;
-  /** The free connections may be dead. They are closed, and the request gets a new one. */
+  /** The free connections to the node may be dead. They are closed, and the request gets a new one. */
   readonly needsNewConnection?: boolean;
+}
+
+export interface SocketRequest extends DirectOptions {
+  /** The head and the body. */
+  readonly bytes: Uint8Array;
   /** Called with the status as soon as it has come, or with an error. */
   readonly onEnd?: ((status: number | null, error?: unknown) => void) | undefined;
 }

@@ -176,15 +176,15 @@ export const isOutage = (error: unknown): boolean =>
 
 const known: ReadonlySet<unknown> = new Set(serverCodes);
 
+/** An answer with a status that is an error. */
+export interface ErrorAnswer {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly body: string;
+}
+
 /** The error that the answer describes. If a proxy has answered, the error has the code `protocol`. */
-export function errorOf(
-  {
-    status,
-    headers,
-    body,
-  }: { readonly status: number; readonly headers: Headers; readonly body: string },
-  write: boolean,
-): KvError {
+export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean): KvError {
   const fields = objectIn(body);
   const { code, detail, outcome, field, revision, oldestRevision, leader } = fields;
   const retryAfterSeconds = Number(headers.get("retry-after"));

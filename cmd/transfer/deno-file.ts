@@ -8,23 +8,18 @@ import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDatabase, type SqliteRow } from "../../storage/sqlite/port.ts";
 import { UsageError } from "../../node/process/exit.ts";
+import type { DenoEnqueue } from "../../client/deno/atomic-write.ts";
+import type { StoredValue } from "../../client/deno/stored-value.ts";
 
-export interface DenoRow {
+export interface DenoRow extends StoredValue {
   readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  /** 1: a value of V8; 2: an unsigned number of 64 bits; 3: bytes. */
-  readonly encoding: number;
   /** The time of the wall clock at which the row expires. -1: never. */
   readonly expireAtMs: number;
 }
 
 /** A value in the queue. */
-export interface DenoQueued {
+export interface DenoQueued extends DenoEnqueue {
   readonly id: string;
-  readonly payload: Uint8Array;
-  readonly deadlineMs: number;
-  readonly pausesMs: readonly number[];
-  readonly keysIfUndelivered: readonly Uint8Array[];
 }
 
 const pageRows = 256;
