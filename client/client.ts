@@ -416,11 +416,8 @@ export class Client {
       requests: this.#requests,
       closing: this.#signal,
     };
-    if (view !== undefined) return Mirror.open(port, optionsAtCall(options), view);
-    return Mirror.open(port, optionsAtCall(options), {
-      keyOf: (key) => key,
-      itemOf: (entry) => entry,
-    });
+    const plain: MirrorView<unknown> = { keyOf: (key) => key, itemOf: (entry) => entry };
+    return Mirror.open(port, optionsAtCall(options), view ?? plain);
   }
 
   /** Creates a lease, which the client keeps alive until `end`. The keys that are put with it end with it. */

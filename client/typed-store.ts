@@ -203,10 +203,9 @@ export class TypedStore<T> {
     checkOptions("the selection of watch", selection, this.#warn);
     const { since, prev, signal } = selection;
     const where =
-      "key" in selection ? { key: this.#prefix + selection.key } : this.#definedWithin(selection);
-    const from = since === undefined ? {} : { since };
-    const until = signal === undefined ? {} : { signal };
-    const asked = { ...where, ...from, ...until, prev: prev === true };
+      "key" in selection ? { key: this.#prefix + selection.key } : this.#within(selection);
+    // A watch leaves out the fields that are undefined.
+    const asked = { ...where, since, signal, prev: prev === true } as WatchSelection;
     const changes = this.#client.watch(asked, options);
     stop.addEventListener("abort", () => void changes.return());
     for await (const { type, key, value, revision, last, prev: before } of changes) {
@@ -265,13 +264,6 @@ export class TypedStore<T> {
       start: start === undefined ? undefined : this.#prefix + start,
       end: end === undefined ? undefined : this.#prefix + end,
     };
-  }
-
-  #definedWithin(selection: Selection): { prefix?: string; start?: string; end?: string } {
-    const defined = Object.entries(this.#within(selection)).filter(
-      ([, text]) => text !== undefined,
-    );
-    return Object.fromEntries(defined);
   }
 
   #typed(entry: Entry): TypedEntry<T>;

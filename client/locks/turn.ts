@@ -7,8 +7,8 @@
  */
 
 import type { Call, Reply } from "../requests/call.ts";
-import { textOf, type Value } from "../values/bytes.ts";
-import { KvError, objectIn } from "../values/error.ts";
+import type { Value } from "../values/bytes.ts";
+import { KvError } from "../values/error.ts";
 import { Lease } from "./lease.ts";
 import { lockPath, jsonOfValue, type Lock, type LockOptions, type LockPort } from "./lock.ts";
 import type { LockKind } from "./lock.ts";
@@ -17,6 +17,7 @@ import { outageMsMax, waitPartOf } from "../requests/long-wait.ts";
 import { jsonHeaders, newIdempotencyKey, jsonPost } from "../requests/request-parts.ts";
 import { elapsedMs, millisecondsOf, pause, thisMoment } from "../values/time.ts";
 import type { Duration, Moment } from "../values/time.ts";
+import { jsonOf } from "../requests/reply.ts";
 
 const ttlMsDefault = 10_000;
 /** The pause before the client enters the queue again after it has lost its place. */
@@ -161,8 +162,8 @@ class Places {
   }
 }
 
-function leaseIn({ bytes }: Reply): number | null {
-  const { lease } = objectIn(textOf(bytes));
+function leaseIn(reply: Reply): number | null {
+  const { lease } = jsonOf(reply);
   return typeof lease === "number" ? lease : null;
 }
 
@@ -178,7 +179,7 @@ async function holding(
   }: LockTarget & { readonly ttlMs: number; readonly asked: Moment; readonly pin: ClusterPin },
   reply: Reply,
 ): Promise<Held | null> {
-  const { token, lease: id } = objectIn(textOf(reply.bytes));
+  const { token, lease: id } = jsonOf(reply);
   if (typeof token !== "number" || typeof id !== "number") {
     throw new KvError("protocol", "the answer is not one of this store", { outcome: "unknown" });
   }

@@ -1,12 +1,11 @@
 /** Learns from the status of the nodes which cluster they belong to, and who its members are. No call waits for it. */
 
-import { textOf } from "../values/bytes.ts";
 import { beginExchange, type Ways } from "./exchange.ts";
 import type { Endpoints } from "./endpoints.ts";
-import { objectIn } from "../values/error.ts";
-import { statusIn } from "./node-status.ts";
+import { statusIn, type NodeStatus } from "./node-status.ts";
 import { requestHeaders } from "./request-parts.ts";
 import type { TokenSource } from "./token.ts";
+import { jsonOf } from "./reply.ts";
 
 /** The maximum age of the member list while the client makes calls. */
 const refreshMs = 30_000;
@@ -93,17 +92,20 @@ export class Discovery {
     const token = endpoints.isNamed(url) ? this.#options.token.current : null;
     try {
       const headers = requestHeaders({}, { token, cluster: null });
-      endpoints.learn(url, statusIn(objectIn(await this.#statusText(url, headers))));
+      endpoints.learn(url, await this.#status(url, headers));
     } catch {
       if (!closing.aborted) endpoints.failed(url, true);
     }
   }
 
-  async #statusText(url: string, headers: Readonly<Record<string, string>>): Promise<string> {
+  async #status(
+    url: string,
+    headers: Readonly<Record<string, string>>,
+  ): Promise<NodeStatus | null> {
     const request = { method: "GET", path: "/v1/status", headers };
     const bounds = { repeatable: true, timeoutMs: statusMs };
     const ended = await beginExchange(this.#options, url, request, bounds).ended;
     if ("sent" in ended) throw new Error(ended.why, { cause: ended.cause });
-    return textOf(ended.bytes);
+    return statusIn(jsonOf(ended));
   }
 }

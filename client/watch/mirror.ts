@@ -11,7 +11,7 @@
  * repeats all changes between A and B in order: the last change of a key decides.
  */
 
-import { entryOfJson, type Entry } from "../values/entry.ts";
+import { bytesOfJson, Entry, type JsonEntry } from "../values/entry.ts";
 import { isPassing, KvError } from "../values/error.ts";
 import { inspectMethod, printed } from "../values/print.ts";
 import { follow } from "./line-stream.ts";
@@ -264,15 +264,10 @@ export class Mirror<E = Entry> {
   /** The lines of a watch, over many connections. Throws `timeout` if no line comes for a while. */
   async *#lines(place: WatchPlace): AsyncGenerator<readonly Line[], void> {
     const { prefix = "", start, end } = this.#options;
-    const range = {
-      ...{ prefix },
-      ...(start === undefined ? {} : { start }),
-      ...(end === undefined ? {} : { end }),
-    };
     const silence = new AbortController();
     const wait = (): (() => void) => afterQuietly(silenceMsMax, () => silence.abort());
     const reader = {
-      path: () => watchPath(range, place),
+      path: () => watchPath({ prefix, start, end }, place),
       pin: place.pin,
       begin: () => place.begin(),
       read: (json: Readonly<Record<string, unknown>>): Line | null => {
@@ -340,15 +335,10 @@ function stepOf(change: ChangeJson): Step {
 }
 
 /** The time to live is left out, because it would stand still. So is what a watch does not tell. */
-const entryOf = ({ key, value, valueBase64, revision, contentType }: JsonRowParts): Entry =>
-  entryOfJson({
-    ...{ key, revision },
-    ...(value === undefined ? {} : { value }),
-    ...(valueBase64 === undefined ? {} : { valueBase64 }),
-    ...(contentType === undefined ? {} : { contentType }),
-  });
-
-type JsonRowParts = Parameters<typeof entryOfJson>[0];
+function entryOf(row: JsonEntry): Entry {
+  const { key, revision, contentType } = row;
+  return new Entry({ key, value: bytesOfJson(row), revision, contentType });
+}
 
 const endedBy = (signal: AbortSignal | undefined): KvError =>
   new KvError("aborted", "the mirror was closed, or the wait for it", { cause: signal?.reason });

@@ -23,6 +23,7 @@ import type { RequestLoop } from "../requests/request-loop.ts";
 import { wellFormed } from "../requests/request-parts.ts";
 import { stoppable } from "./stoppable.ts";
 import { WatchPlace, type ChangeJson } from "./watch-place.ts";
+import type { Selection } from "../values/selection.ts";
 
 export type WatchSelection = (
   | { readonly key: string }
@@ -122,7 +123,10 @@ async function* changesOf(
   }
 }
 
-export function watchPath(selection: WatchSelection, place: WatchPlace): string {
+export function watchPath(
+  selection: Selection & Omit<WatchSelection, keyof Selection>,
+  place: WatchPlace,
+): string {
   const { since: _since, signal: _signal, prev, ...range } = selection;
   const parameters = new URLSearchParams();
   for (const [name, value] of Object.entries(range)) {
