@@ -108,6 +108,21 @@ export function pause(ms: number, signal: AbortSignal, start = after): Promise<v
 export const quietPause = (ms: number, signal: AbortSignal): Promise<void> =>
   pause(ms, signal, afterQuietly);
 
+/** The chunks of the answer to a request. Aborts `request` if the next chunk does not arrive within `silenceMs`. */
+export async function* untilSilent<T>(
+  stream: ReadableStream<T>,
+  silenceMs: number,
+  request: AbortController,
+): AsyncGenerator<T, void> {
+  const reader = stream.getReader();
+  for (;;) {
+    const cancel = after(silenceMs, () => request.abort());
+    const { done, value } = await reader.read().finally(cancel);
+    if (done) return;
+    yield value;
+  }
+}
+
 /**
  * A moment by both clocks of this machine. The monotonic clock, and all timers with it, may stand still
  * while the machine is suspended. The wall clock continues, but it may be set.

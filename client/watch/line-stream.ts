@@ -3,7 +3,7 @@
 import type { ClusterPin } from "../requests/cluster-pin.ts";
 import { isOfOtherCluster, isPassing, KvError, objectIn } from "../values/error.ts";
 import type { RequestLoop } from "../requests/request-loop.ts";
-import { pause } from "../values/time.ts";
+import { pause, untilSilent } from "../values/time.ts";
 import { stoppable } from "./stoppable.ts";
 
 export interface LineReader<T> {
@@ -86,13 +86,10 @@ async function* linesOf(
   response: Response,
   given: AbortController,
 ): AsyncGenerator<readonly string[]> {
-  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  if (reader === undefined) return;
+  const text = response.body?.pipeThrough(new TextDecoderStream());
+  if (text === undefined) return;
   let rest = "";
-  for (;;) {
-    const timer = setTimeout(() => given.abort(), silenceMs);
-    const { done, value } = await reader.read().finally(() => clearTimeout(timer));
-    if (done) return;
+  for await (const value of untilSilent(text, silenceMs, given)) {
     const lines = (rest + value).split("\n");
     rest = lines.pop() ?? "";
     if (rest.length > lineCharactersMax) {

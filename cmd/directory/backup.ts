@@ -26,6 +26,7 @@ import { pausesForSignals } from "../process/interruption.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { directClient } from "../remote/direct-client.ts";
 import { removeOnSignal, withTemporaryFile } from "../process/temporary-file.ts";
+import { untilSilent } from "../../client/values/time.ts";
 
 export interface BackupOptions {
   readonly file: string;
@@ -111,33 +112,21 @@ function renameWithoutReplacing(temporary: string, path: string): void {
   rmSync(temporary);
 }
 
-/** The node did not send a backup. `canRetry`: another node may succeed. */
-class DownloadFailed extends Error {
-  override name = "DownloadFailed";
-  readonly canRetry: boolean;
-
-  constructor(message: string, canRetry: boolean) {
-    super(message);
-    this.canRetry = canRetry;
-  }
-}
-
+/** Asks one node after the other, unless a node refuses the backup. */
 async function fetchFromAny(endpoints: readonly string[], path: string): Promise<void> {
-  let last: DownloadFailed | null = null;
+  let last = new StartError("there are no endpoints", exitCodes.unreachable);
   for (const endpoint of endpoints) {
     try {
-      await fetchFrom(endpoint, path);
-      return;
+      return await fetchFrom(endpoint, path);
     } catch (error) {
-      if (!(error instanceof DownloadFailed)) throw error;
+      if (!(error instanceof StartError) || error.exitCode !== exitCodes.unreachable) throw error;
       last = error;
-      if (!error.canRetry) break;
     }
   }
-  const code = last?.canRetry === false ? exitCodes.refused : exitCodes.unreachable;
-  throw new StartError(last?.message ?? "there are no endpoints", code);
+  throw last;
 }
 
+/** Throws a `StartError`. Its exit code is `unreachable` if another node may succeed. */
 async function fetchFrom(endpoint: string, path: string): Promise<void> {
   const { host } = new URL(endpoint);
   const fail = (error: unknown): never => {
@@ -145,7 +134,8 @@ async function fetchFrom(endpoint: string, path: string): Promise<void> {
     const { status } = error;
     const { detail: message } = failureOf(error);
     const detail = message.startsWith(host) ? message : `${host}: ${message}`;
-    throw new DownloadFailed(detail, status === null || status >= 500);
+    const isRefused = status !== null && status < 500;
+    throw new StartError(detail, isRefused ? exitCodes.refused : exitCodes.unreachable);
   };
   const present = directClient([endpoint], { timeout: presenceMs });
   await present.request({ method: "GET", path: "/livez" }).catch(fail);
@@ -154,27 +144,14 @@ async function fetchFrom(endpoint: string, path: string): Promise<void> {
   const bytes = await cluster.backup({ signal: given.signal }).catch(fail);
   const sink = createWriteStream(path, { flags: "w", mode: 0o600, flush: true });
   try {
-    await pipeline(chunksOf(bytes, given), sink);
+    await pipeline(untilSilent(bytes, idleMs, given), sink);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOSPC" || code === "EACCES" || code === "EROFS") throw error;
-    throw new DownloadFailed(`${host}: the connection was lost (${code ?? String(error)})`, true);
+    const detail = `${host}: the connection was lost (${code ?? String(error)})`;
+    throw new StartError(detail, exitCodes.unreachable);
   } finally {
     given.abort();
-  }
-}
-
-/** Aborts the request if nothing arrives for `idleMs`. */
-async function* chunksOf(
-  bytes: ReadableStream<Uint8Array>,
-  given: AbortController,
-): AsyncGenerator<Uint8Array> {
-  const reader = bytes.getReader();
-  for (;;) {
-    const timer = setTimeout(() => given.abort(), idleMs);
-    const { done, value } = await reader.read().finally(() => clearTimeout(timer));
-    if (done) return;
-    yield value;
   }
 }
 
