@@ -15,6 +15,16 @@ export function shutdownSignals(): readonly ShutdownSignal[] {
   return ignoresHangup() ? ["SIGINT", "SIGTERM"] : ["SIGINT", "SIGTERM", "SIGHUP"];
 }
 
+/** Resolves when a signal ends the process. With `reload`, SIGHUP calls that function instead. */
+export function signalled(reload: (() => void) | null): Promise<"signal"> {
+  return new Promise((resolve) => {
+    for (const signal of shutdownSignals()) {
+      if (signal !== "SIGHUP" || reload === null) process.on(signal, () => resolve("signal"));
+    }
+    if (reload !== null) process.on("SIGHUP", reload);
+  });
+}
+
 /** Whether SIGHUP was ignored when the process was started. If so, the first call keeps it ignored. */
 export function ignoresHangup(): boolean {
   if (isHangupIgnored !== null) return isHangupIgnored;

@@ -4,14 +4,12 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { devNull } from "node:os";
-import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { useAccessToken } from "../../node/outbound/access-token.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { masterTokenOf } from "../../server/api/access/token-text.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import { runPipe, runTerminal, type TerminalPrompt } from "../../repl/repl.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { builtInCluster, parseCluster } from "../../node/config/cluster-plan.ts";
 import { nodeConfig } from "../../node/config/node-config.ts";
@@ -20,12 +18,12 @@ import { NodeSettings } from "../../node/config/node-settings.ts";
 import { type LogFormat, type LogLevel, createLog, type Log } from "../../node/process/log.ts";
 import { unknownVariables } from "../../node/config/environment.ts";
 import { exitCodes, StartError } from "../../node/process/exit.ts";
-import { lifelineVariable, localTokenVariable, standardInput } from "../../node/process/input.ts";
-import { endsWithTerminal, shutdownSignals } from "../process/signals.ts";
-import { printStderr } from "../../node/process/output.ts";
+import { lifelineVariable, localTokenVariable } from "../../node/process/input.ts";
+import { endsWithTerminal, signalled } from "../process/signals.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { requireRuntime } from "../../node/process/version.ts";
 import { subcommand } from "../command-line/subcommand.ts";
+import { ServingPrompt } from "./prompt.ts";
 
 export const clusterCommand = subcommand({
   usage: "cluster",
@@ -58,7 +56,7 @@ async function runCluster(flags: NodeFlagValues): Promise<void> {
   const configs = plan.map(({ id }) => nodeConfig({ ...flags, nodeid: String(id) }, process.env));
   await loadSqlite();
   const { logLevel, logFormat, prompt } = must(configs[0], "a cluster has members");
-  const cluster = new LocalCluster(logLevel, logFormat);
+  const cluster = new LocalCluster(logLevel, logFormat, new ServingPrompt(prompt));
   for (const { name, warning } of unknownVariables(process.env)) {
     cluster.warn(warning);
     // The nodes must not repeat the warning.
@@ -70,53 +68,13 @@ async function runCluster(flags: NodeFlagValues): Promise<void> {
   const scheme = configs[0]?.tls ? "https" : "http";
   const endpoints = plan.map(({ http }) => `${scheme}://${http}`);
   const store = new RemoteStore(endpoints);
-  const reloads = !endsWithTerminal();
-  const ending = new Promise<"signal">((resolve) => {
-    for (const signal of shutdownSignals()) {
-      if (signal !== "SIGHUP" || !reloads) process.on(signal, () => resolve("signal"));
-    }
-  });
-  if (reloads) process.on("SIGHUP", () => cluster.reloadFiles());
+  const ending = signalled(endsWithTerminal() ? null : () => cluster.reloadFiles());
   const failed = cluster.firstFailure();
-  const left = runPrompt({ store, cluster, prompt, dataDir: settings.value("data-dir").text });
+  const left = cluster.runPrompt(store, settings.value("data-dir").text);
   const why = await Promise.race([ending, failed, left]);
   await cluster.end();
   if (typeof why === "object") throw new StartError(why.message, why.code);
   process.exit(exitCodes.done);
-}
-
-/** Resolves when the user leaves the prompt. Never resolves without a prompt. */
-async function runPrompt(options: {
-  store: RemoteStore;
-  cluster: LocalCluster;
-  prompt: boolean;
-  dataDir: string;
-}): Promise<"exit"> {
-  const { store, cluster, prompt, dataDir } = options;
-  const input = prompt ? standardInput() : "none";
-  // Lines may be written, or pasted, before the nodes have started.
-  if (input !== "none") await leaderKnown(store);
-  if (cluster.isEnding) return new Promise(() => {});
-  const talk = {
-    store,
-    input: process.stdin,
-    output: process.stdout,
-    monotonicMs: () => systemClock.monotonicMs(),
-  };
-  if (input === "terminal") {
-    const terminal = runTerminal({
-      ...talk,
-      prompt: () => "kv[cluster]> ",
-      historyPath: join(dataDir, "history"),
-    });
-    cluster.showAbove(terminal);
-    return terminal.ended;
-  }
-  if (input === "pipe") {
-    const end = await runPipe({ ...talk, warn: printStderr });
-    if (end === "exit") return "exit";
-  }
-  return new Promise(() => {});
 }
 
 /** Resolves when a node knows a leader, but after `leaderWaitMs` at the latest. */
@@ -133,12 +91,13 @@ class LocalCluster {
   readonly #children: Child[] = [];
   readonly #log: Log;
   readonly #format: LogFormat;
-  #prompt: TerminalPrompt | null = null;
+  readonly #prompt: ServingPrompt;
   /** The nodes are being stopped. */
-  isEnding = false;
+  #isEnding = false;
 
-  constructor(level: LogLevel, format: LogFormat) {
-    const write = (line: string): void => this.#print(line);
+  constructor(level: LogLevel, format: LogFormat, prompt: ServingPrompt) {
+    const write = prompt.print;
+    this.#prompt = prompt;
     this.#format = format;
     this.#log = createLog({ level, format, wallMs: () => systemClock.wallMs(), write });
   }
@@ -162,15 +121,19 @@ class LocalCluster {
     });
     child.stdin.on("error", () => {});
     const lines = createInterface({ input: child.stderr });
-    lines.on("line", (line) => this.#print(this.#ofNode(id, line)));
+    lines.on("line", (line) => this.#prompt.print(this.#ofNode(id, line)));
     const ended = Promise.race([once(child, "exit"), once(child, "error")]);
     this.#children.push({ id, process: child, ended });
     // The nodes never outlive this process.
     process.once("exit", () => child.kill("SIGKILL"));
   }
 
-  showAbove(terminal: TerminalPrompt): void {
-    this.#prompt = terminal;
+  /** Resolves when the user leaves the prompt. Never resolves without a prompt. */
+  async runPrompt(store: RemoteStore, directory: string): Promise<"exit"> {
+    // Lines may be written, or pasted, before the nodes have started.
+    if (this.#prompt.input !== "none") await leaderKnown(store);
+    if (this.#isEnding) return new Promise(() => {});
+    return this.#prompt.run({ store, prompt: () => "kv[cluster]> ", directory });
   }
 
   reloadFiles(): void {
@@ -185,7 +148,7 @@ class LocalCluster {
           resolve({ message: `node ${id} cannot be started: ${error.message}`, code: 1 });
         });
         child.once("exit", (code, signal) => {
-          if (this.isEnding) return;
+          if (this.#isEnding) return;
           const how = signal ? `signal ${signal}` : `exit code ${code}`;
           const fatal = code === exitCodes.refused || code === exitCodes.damaged;
           if (!fatal) {
@@ -201,9 +164,8 @@ class LocalCluster {
   }
 
   async end(): Promise<void> {
-    this.isEnding = true;
-    this.#prompt?.close();
-    this.#prompt = null;
+    this.#isEnding = true;
+    this.#prompt.close();
     for (const { process: child } of this.#children) child.kill("SIGTERM");
     const timer = systemClock.after(endGraceMs, () => {
       for (const { process: child } of this.#children) child.kill("SIGKILL");
@@ -216,11 +178,6 @@ class LocalCluster {
   #ofNode(id: NodeId, line: string): string {
     const isJson = this.#format === "json" && line.startsWith("{");
     return isJson ? `{"node":${id},${line.slice(1)}` : `[${id}] ${line}`;
-  }
-
-  #print(line: string): void {
-    if (this.#prompt) this.#prompt.printAbove(line);
-    else printStderr(line);
   }
 }
 

@@ -3,21 +3,19 @@
  * a process of its own: the prompt, the signals that stop the node, and the exit code.
  */
 
-import { join } from "node:path";
 import { NodeServer } from "../../node/node-server.ts";
 import { lineBytesMax } from "../../repl/parse/words.ts";
-import { runPipe, runTerminal, nodePrompt, type TerminalPrompt } from "../../repl/repl.ts";
+import { nodePrompt } from "../../repl/repl.ts";
 import { misspellingWarnings, unknownVariables } from "../../node/config/environment.ts";
 import { nodeConfig, type NodeConfig } from "../../node/config/node-config.ts";
 import { nodeFlags } from "../../node/config/node-flags.ts";
 import { endAtOnce, exitCodes } from "../../node/process/exit.ts";
 import { reportFatal } from "../../node/process/fatal-error.ts";
-import { lifelineEnd, standardInput } from "../../node/process/input.ts";
-import { printStderr } from "../../node/process/output.ts";
-import { endsWithTerminal, shutdownSignals } from "../process/signals.ts";
-import { systemClock } from "../../node/process/system.ts";
+import { lifelineEnd } from "../../node/process/input.ts";
+import { endsWithTerminal, ignoresHangup, signalled } from "../process/signals.ts";
 import { requireRuntime } from "../../node/process/version.ts";
 import { subcommand } from "../command-line/subcommand.ts";
+import { ServingPrompt } from "./prompt.ts";
 
 export const nodeCommand = subcommand({
   usage: "",
@@ -44,15 +42,14 @@ export const nodeCommand = subcommand({
 
 async function runNode(config: NodeConfig): Promise<void> {
   // Deno soon hides whether SIGHUP was ignored, so this comes before the start.
-  const signals = shutdownSignals();
-  const hasPrompt = config.prompt && standardInput() === "terminal";
+  ignoresHangup();
+  const prompt = new ServingPrompt(config.prompt);
   // Released versions with a certificate read it again even if they were started in a terminal.
-  const reloads = !hasPrompt && (config.tls !== null || !endsWithTerminal());
-  const prompt = new NodePrompt(config);
+  const reloads = prompt.input !== "terminal" && (config.tls !== null || !endsWithTerminal());
   const server = new NodeServer({
     config,
     hasHttp: true,
-    print: (line) => prompt.print(line),
+    print: prompt.print,
     warnings: unknownVariables(process.env).map(({ warning }) => warning),
     programLimits: { promptLineBytesMax: lineBytesMax },
     leadershipChanged: () => prompt.refresh(),
@@ -71,66 +68,21 @@ async function runNode(config: NodeConfig): Promise<void> {
   for (const bug of ["uncaughtException", "unhandledRejection"]) {
     process.on(bug, (error: unknown) => process.exit(reportFatal(error, config.logFormat)));
   }
-  const signalled = new Promise<"exit">((resolve) => {
-    for (const signal of signals) {
-      if (signal !== "SIGHUP" || !reloads) process.on(signal, () => resolve("exit"));
-    }
-  });
-  if (reloads) process.on("SIGHUP", () => server.reloadFiles());
-  await Promise.race([signalled, lifelineEnd(), server.removed, prompt.run(server)]);
+  const ending = signalled(reloads ? () => server.reloadFiles() : null);
+  const left = runPrompt(prompt, server, config.directory);
+  await Promise.race([ending, lifelineEnd(), server.removed, left]);
   prompt.close();
   await server.shutDown();
   process.exit(exitCodes.done);
 }
 
-/** The prompt of a node. Log lines are printed above the line that is being typed. */
-class NodePrompt {
-  readonly #config: NodeConfig;
-  #terminal: TerminalPrompt | null = null;
-
-  constructor(config: NodeConfig) {
-    this.#config = config;
-  }
-
-  /** Resolves when the user leaves the prompt. Never resolves without a prompt. */
-  async run(server: NodeServer): Promise<"exit"> {
-    const { prompt, nodeId, directory } = this.#config;
-    const input = prompt ? standardInput() : "none";
-    const talk = {
-      store: server.store,
-      input: process.stdin,
-      output: process.stdout,
-      monotonicMs: () => systemClock.monotonicMs(),
-    };
-    if (input === "terminal") {
-      const terminal = runTerminal({
-        ...talk,
-        prompt: () => nodePrompt(nodeId, server.role),
-        historyPath: join(directory, "history"),
-      });
-      this.#terminal = terminal;
-      return terminal.ended;
-    }
-    if (input === "pipe") {
-      // The first line waits for a leader, because lines may be written before the start has finished.
-      await server.ready();
-      const end = await runPipe({ ...talk, warn: printStderr });
-      if (end === "exit") return "exit";
-    }
-    return new Promise(() => {});
-  }
-
-  print(line: string): void {
-    if (this.#terminal) this.#terminal.printAbove(line);
-    else printStderr(line);
-  }
-
-  refresh(): void {
-    this.#terminal?.refresh();
-  }
-
-  close(): void {
-    this.#terminal?.close();
-    this.#terminal = null;
-  }
+async function runPrompt(
+  prompt: ServingPrompt,
+  server: NodeServer,
+  directory: string,
+): Promise<"exit"> {
+  // The first line waits for a leader, because lines may be written before the start has finished.
+  if (prompt.input === "pipe") await server.ready();
+  const { id, store } = server;
+  return prompt.run({ store, prompt: () => nodePrompt(id, server.role), directory });
 }
