@@ -1,7 +1,8 @@
 /** The signals that end the process, and the meaning of SIGHUP. */
 
 import { spawnSync } from "node:child_process";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
+import { readSystemFile } from "../../node/process/system-file.ts";
 
 export type ShutdownSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
@@ -64,25 +65,19 @@ function hasIgnoringStart(): boolean {
 }
 
 function isWriteOnly(descriptor: number): boolean {
-  const flags = readOrNull(`/proc/self/fdinfo/${descriptor}`)?.match(/^flags:\s*([0-7]+)$/m)?.[1];
+  const flags = readSystemFile(`/proc/self/fdinfo/${descriptor}`)?.match(
+    /^flags:\s*([0-7]+)$/m,
+  )?.[1];
   return flags !== undefined && (Number.parseInt(flags, 8) & 3) === 1;
 }
 
 /** Systems without /proc, such as macOS, need `ps`. */
 function isIgnoredBy(pid: number): boolean {
-  const status = readOrNull(`/proc/${pid}/status`);
+  const status = readSystemFile(`/proc/${pid}/status`);
   const mask =
     status === null
       ? spawnSync("ps", ["-o", "sigignore=", "-p", `${pid}`], { encoding: "utf8" }).stdout
       : /^SigIgn:\s*(\w+)$/m.exec(status)?.[1];
   // SIGHUP is signal 1, the lowest bit.
   return /^[0-9a-f]*[13579bdf]$/i.test(String(mask).trim());
-}
-
-function readOrNull(path: string): string | null {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return null;
-  }
 }

@@ -1,6 +1,6 @@
 /** Limits connections by the file descriptors of the process, so that some remain for files. */
 
-import { readFileSync } from "node:fs";
+import { readSystemFile } from "./system-file.ts";
 
 /** Descriptors that are reserved for the log, the database, the other nodes and the runtime. */
 const reservedMax = 128;
@@ -9,12 +9,8 @@ const connectionsMin = 16;
 
 /** The limit of this process; null if the system does not provide it. */
 export function descriptorsMax(): number | null {
-  try {
-    const match = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"));
-    return match ? Number(match[1]) : null;
-  } catch {
-    return null;
-  }
+  const match = /^Max open files\s+(\d+)/m.exec(readSystemFile("/proc/self/limits") ?? "");
+  return match ? Number(match[1]) : null;
 }
 
 /**

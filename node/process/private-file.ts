@@ -2,6 +2,7 @@
 
 import { readFileSync, realpathSync, statSync } from "node:fs";
 import { UsageError } from "./exit.ts";
+import { readSystemFile } from "./system-file.ts";
 
 /**
  * Returns the content of a file. Throws a `UsageError` that begins with `from`, the flag or variable, if the file cannot
@@ -19,7 +20,7 @@ export function readPrivateFile(
   const { mode, uid } = statSync(path);
   if ((mode & (uid === 0 ? 0o004 : 0o044)) === 0) return text;
   const problem = `${from}: other users can read ${path}`;
-  if (uid !== 0 || !isReadOnly(realpathSync(path), mounts()))
+  if (uid !== 0 || !isReadOnly(realpathSync(path), readSystemFile("/proc/self/mounts") ?? ""))
     throw new UsageError(`${problem}; run chmod 600 ${path}`);
   warn(`${problem}; mount it with mode 0400 if you can`);
   return text;
@@ -33,15 +34,6 @@ export function readGivenFile(path: string, from: string): string {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new UsageError(`${from}: ${path} cannot be read (${code}); name a readable file`);
-  }
-}
-
-/** The mounts that this process sees. Empty on systems without /proc. */
-function mounts(): string {
-  try {
-    return readFileSync("/proc/self/mounts", "utf8");
-  } catch {
-    return "";
   }
 }
 
