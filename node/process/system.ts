@@ -2,20 +2,14 @@
 
 import { randomBytes } from "node:crypto";
 import type { Clock, Random, Timer } from "../../server/ports.ts";
+import { afterQuietly } from "../../client/values/time.ts";
 
 const secondMs = 1_000;
-/** The longest timer, almost 25 days. A longer one would fire immediately in every runtime. */
-const timerMsMax = 2 ** 31 - 1;
 
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
-  after(ms: number, run: () => void): Timer {
-    if (ms > timerMsMax) return afterSteps(ms, run);
-    const timer = setTimeout(run, ms);
-    timer.unref();
-    return { cancel: () => clearTimeout(timer) };
-  },
+  after: (ms, run) => ({ cancel: afterQuietly(ms, run) }),
   every(ms: number, run: () => void): Timer {
     if (ms % secondMs === 0) return everySeconds(ms, run);
     const timer = setInterval(run, ms);
@@ -26,15 +20,6 @@ export const systemClock: Clock = {
     setImmediate(run);
   },
 };
-
-/** Chains several timers, because `ms` is too long for one. */
-function afterSteps(ms: number, run: () => void): Timer {
-  const next = (): void => {
-    timer = systemClock.after(ms - timerMsMax, run);
-  };
-  let timer = systemClock.after(timerMsMax, next);
-  return { cancel: () => timer.cancel() };
-}
 
 /** Fires at whole seconds of the clock. All such timers fire together, so an idle process wakes up rarely. */
 function everySeconds(ms: number, run: () => void): Timer {
