@@ -1,6 +1,7 @@
 /** Explains why a file cannot be a backup, if the error of SQLite is not clear. */
 
-import { closeSync, openSync, readSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
+import { fileStartOf, sqliteStart } from "../process/file-start.ts";
 
 /** Compressed formats: the first bytes, the name, and the command that unpacks them. */
 const compressed: readonly (readonly [start: string, format: string, unpack: string])[] = [
@@ -11,26 +12,14 @@ const compressed: readonly (readonly [start: string, format: string, unpack: str
   ["504b0304", "zip", "unzip"],
 ];
 
-const sqliteStart = Buffer.from("SQLite format 3\0").toString("hex");
-
 /** Returns the reason why a file cannot be a backup, from its first bytes. Null if it is an SQLite database. */
 export function whyNoDatabase(path: string): string | null {
   if (statSync(path).isDirectory()) return "it is a directory; name the file of a backup";
-  const start = startOf(path);
+  const start = fileStartOf(path);
   const [, format, unpack] = compressed.find(([bytes]) => start.startsWith(bytes)) ?? [];
   if (format !== undefined)
     return `it is compressed with ${format}; unpack it first: ${unpack} ${path}`;
   return start === sqliteStart
     ? null
     : "it is not an SQLite database, and therefore not a backup of kv";
-}
-
-function startOf(path: string): string {
-  const bytes = Buffer.alloc(sqliteStart.length / 2);
-  const descriptor = openSync(path, "r");
-  try {
-    return bytes.subarray(0, readSync(descriptor, bytes)).toString("hex");
-  } finally {
-    closeSync(descriptor);
-  }
 }

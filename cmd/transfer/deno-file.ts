@@ -4,12 +4,13 @@
  * use it meanwhile.
  */
 
-import { closeSync, openSync, readSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDatabase, type SqliteRow } from "../../storage/sqlite/port.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import type { DenoEnqueue } from "../../client/deno/atomic-write.ts";
 import type { StoredValue } from "../../client/deno/stored-value.ts";
+import { fileStartOf, sqliteStart } from "../process/file-start.ts";
 
 export interface DenoRow extends StoredValue {
   readonly key: Uint8Array;
@@ -23,25 +24,16 @@ export interface DenoQueued extends DenoEnqueue {
 }
 
 const pageRows = 256;
-const sqliteStart = "SQLite format 3\0";
 const columns = ["k", "v", "v_encoding", "expiration_ms"];
 
 /** Whether the file is a database of SQLite. False if it cannot be read. */
 export function isSqlite(path: string): boolean {
-  const start = Buffer.alloc(sqliteStart.length);
   try {
     // A look into a named pipe would take bytes from it, or end its writer.
-    if (!statSync(path).isFile()) return false;
-    const file = openSync(path, "r");
-    try {
-      readSync(file, start, 0, start.length, 0);
-    } finally {
-      closeSync(file);
-    }
+    return statSync(path).isFile() && fileStartOf(path) === sqliteStart;
   } catch {
     return false;
   }
-  return start.toString("latin1") === sqliteStart;
 }
 
 export class DenoFile {
