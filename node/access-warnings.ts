@@ -1,9 +1,8 @@
 /** A node on a network warns after its start if other programs can reach its data, and repeats that every day with `--open`. */
 
 import { formatAddress } from "../server/socket/address.ts";
-import { isLoopback, type NodeConfig } from "./config/node-config.ts";
-import type { Log } from "./process/log.ts";
-import type { Clock } from "../server/ports.ts";
+import { isLoopback } from "./config/node-config.ts";
+import type { NodeContext } from "./running/node-context.ts";
 
 const dayMs = 86_400_000;
 
@@ -13,16 +12,7 @@ export interface AccessState {
   readonly hasTokens: boolean;
 }
 
-export interface AccessWarningOptions {
-  readonly config: NodeConfig;
-  readonly clock: Clock;
-  readonly log: Log;
-}
-
-export function warnOfAccess(
-  { config, clock, log }: AccessWarningOptions,
-  state: () => AccessState,
-): void {
+export function warnOfAccess({ config, clock, log }: NodeContext, state: () => AccessState): void {
   const { httpListen, isOpen: isOpenOnPurpose, tls } = config;
   if (isLoopback(httpListen.host)) return;
   const address = formatAddress(httpListen);

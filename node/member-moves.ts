@@ -5,20 +5,16 @@ import { haveSameAddresses } from "../server/replica/members/moves.ts";
 import type { Roster } from "../server/replica/members/roster.ts";
 import type { Node } from "../server/replica/loop/node.ts";
 import type { RepeatedWarnings } from "../server/replica/peers/repeated-warnings.ts";
-import type { Clock } from "../server/ports.ts";
 import { memberOf, type Configuration } from "../server/raft/configuration.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import type { NodeConfig } from "./config/node-config.ts";
-import type { Log } from "./process/log.ts";
+import type { NodeContext } from "./running/node-context.ts";
 
 /** The time before the first update of the list. It doubles after each attempt, up to the maximum. */
 const lookMsMin = 1_000;
 const lookMsMax = 60_000;
 
-export interface MemberMovesOptions {
-  readonly clock: Clock;
-  readonly config: NodeConfig;
-  readonly log: Log;
+export interface MemberMovesOptions extends NodeContext {
   readonly warnings: RepeatedWarnings;
   readonly node: () => Node | null;
   readonly roster: () => Roster | null;

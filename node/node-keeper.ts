@@ -13,22 +13,18 @@ import type { NodeStore } from "../server/app/node-store.ts";
 import type { RoleStatus } from "../server/replica/loop/leadership.ts";
 import type { Node } from "../server/replica/loop/node.ts";
 import { ReplicaDiffers } from "../server/replica/loop/replica-comparison.ts";
-import type { Clock } from "../server/ports.ts";
 import { must } from "../server/raft/assert.ts";
 import type { Offer, OfferedNode } from "../server/features/standby/offer.ts";
-import type { Hooks } from "../server/replica/trace/hooks.ts";
 import type { Suspect } from "../storage/directory/group-files.ts";
 import { LogDamaged } from "../storage/log/damage.ts";
 import { StateDamaged } from "../storage/state/key-value-store.ts";
-import type { NodeConfig } from "./config/node-config.ts";
 import { becomeCluster } from "./directory/new-cluster.ts";
-import type { NodeDirectory } from "./directory/node-directory.ts";
-import type { Log } from "./process/log.ts";
 import type { HttpService } from "./http-service.ts";
 import type { Peers } from "./peers.ts";
 import { RunningNode } from "./running/running-node.ts";
 import type { LocalReader, Replacements } from "./server-options.ts";
 import type { Following } from "./standby/following.ts";
+import type { NodeContext } from "./running/node-context.ts";
 
 /** Maximum number of repairs in one process. More damage means that the disk is failing. */
 const repairsMax = 8;
@@ -43,22 +39,14 @@ export interface LastingParts {
   readonly store: NodeStore;
 }
 
-export interface NodeKeeperOptions {
-  readonly clock: Clock;
-  readonly config: NodeConfig;
-  readonly hooks: Hooks | null;
-  readonly log: Log;
+export interface NodeKeeperOptions extends NodeContext {
   readonly replace: Replacements | undefined;
-  /** Null until the directory is open. */
-  readonly directory: () => NodeDirectory | null;
   readonly parts: () => LastingParts;
   /** Called when the files are open, before the node starts. */
   readonly opened: () => void;
   readonly leadershipChanged: (now: RoleStatus) => void;
   /** Called when the cluster has removed this node. */
   readonly retired: (detail: string) => void;
-  /** Called after an error that no repair can help. */
-  readonly failed: (error: unknown) => void;
 }
 
 export class NodeKeeper {

@@ -45,6 +45,7 @@ import type { LocalReader, NodeObjects, NodeServerOptions } from "./server-optio
 import { PromptStore } from "./running/prompt-store.ts";
 import { systemClock, systemRandom } from "./process/system.ts";
 import { version } from "./process/version.ts";
+import type { NodeContext } from "./running/node-context.ts";
 
 const leaveQueuesMs = 500;
 
@@ -55,6 +56,7 @@ const unsyncedNames =
 export class NodeServer {
   readonly #options: NodeServerOptions;
   readonly #config: NodeConfig;
+  readonly #context: NodeContext;
   readonly #log: Log;
   readonly #hooks: Hooks | null;
   readonly #store: PromptStore;
@@ -68,7 +70,6 @@ export class NodeServer {
   readonly #removal = Promise.withResolvers<"removed">();
   /** Whether this process has known a leader. */
   #hasServed = false;
-  readonly #clock: Clock;
   readonly #backups: Backups;
   readonly #keeper: NodeKeeper;
   #objects: NodeObjects = { port: noObjects, durations: () => null };
@@ -76,11 +77,10 @@ export class NodeServer {
   #isOver = false;
 
   constructor(options: NodeServerOptions) {
-    const { config, programLimits, print, replace } = options;
+    const { config, failed, programLimits, print, replace } = options;
     this.#options = options;
     this.#config = config;
     const clock = replace?.clock?.(systemClock) ?? systemClock;
-    this.#clock = clock;
     const { httpLimits } = config;
     const connectionsMax = connectionsWithin(httpLimits.connectionsMax);
     const limits = { ...httpLimits, connectionsMax };
@@ -103,9 +103,14 @@ export class NodeServer {
         return running && { node: running.node, store: running.group.backups };
       },
     });
-    this.#keeper = new NodeKeeper({
-      ...{ clock, config, replace, hooks: this.#hooks, log: this.#log },
+    const context: NodeContext = {
+      ...{ clock, config, failed, hooks: this.#hooks, log: this.#log },
       directory: () => this.#directory,
+    };
+    this.#context = context;
+    this.#keeper = new NodeKeeper({
+      ...context,
+      replace,
       parts: () => ({
         ...{ backups: this.#backups, following: this.#following, http: this.#http },
         ...{ offer: this.#offer, peers: this.#peers, store: this.#store },
@@ -113,18 +118,12 @@ export class NodeServer {
       opened: () => this.#logFirstLines(),
       leadershipChanged: (now) => this.#leadershipChanged(now),
       retired: (detail) => this.#retired(detail),
-      failed: (error) => this.#die(error),
     });
     this.#peers = new Peers({
-      clock,
-      hooks: this.#hooks,
-      config,
-      log: this.#log,
-      directory: () => this.#directory,
+      ...context,
       node: () => this.#keeper.node,
       formed: (formed) => this.#form(formed),
       retired: (detail) => this.#retired(detail),
-      failed: (error) => this.#die(error),
       onBug: bugs.report,
       isStandby: () => this.#following.isActive,
       secretsChanged: () => this.#http.gate.secretsChanged(),
@@ -161,14 +160,10 @@ export class NodeServer {
       usesHttps: () => this.#usesHttps,
     });
     this.#following = new Following({
-      clock,
-      config,
-      log: this.#log,
-      directory: () => this.#directory,
+      ...context,
       running: () => this.#keeper.offered,
       differs: (detail) => this.#keeper.failed(new ReplicaDiffers(detail)),
       formed: (formed) => this.#isOver || this.#keeper.start(formed),
-      failed: (error) => this.#die(error),
       promote: (own, promotedAt) => {
         try {
           const clusterId = this.#keeper.promote(own, promotedAt);
@@ -176,17 +171,15 @@ export class NodeServer {
           return clusterId;
         } catch (error) {
           // A request has asked for it, but the files of the node may be changed in part.
-          this.#die(error);
+          this.#options.failed(error);
           throw error;
         }
       },
     });
     this.#http = new HttpService({
-      clock,
+      ...context,
       offer: this.#offer,
       following: this.#following,
-      config,
-      log: this.#log,
       limits,
       store: this.#store,
       objects: { call: (asked) => this.#objects.port.call(asked) },
@@ -282,7 +275,7 @@ export class NodeServer {
   }
 
   get clock(): Clock {
-    return this.#clock;
+    return this.#context.clock;
   }
 
   /** Reads the data of this node at this moment. Null if this node has no data that it can vouch for. */
@@ -343,7 +336,7 @@ export class NodeServer {
   /** A removed node that was serving ends normally. A start with the directory of a removed node is an error. */
   #retired(detail: string): void {
     if (!this.#hasServed) {
-      this.#die(new StartError(`${this.#config.directory}: ${detail}`));
+      this.#options.failed(new StartError(`${this.#config.directory}: ${detail}`));
       return;
     }
     if (!this.#isRemoved) this.#log.warn(`${detail}; this node stops`);
@@ -364,7 +357,7 @@ export class NodeServer {
       // New connections carry the new identity, which tells nodes that still wait that the cluster has formed.
       this.#peers.transport.redial();
     } catch (error) {
-      this.#die(error);
+      this.#options.failed(error);
     }
   }
 
@@ -386,7 +379,7 @@ export class NodeServer {
     // The tokens of a standby arrive with its first entries.
     const hasTokens = this.#following.isActive || tokenTable.hasKnown;
     const state = () => ({ isOpen: gate.isOpen, hasTokens });
-    warnOfAccess({ config: this.#config, clock: this.#clock, log: this.#log }, state);
+    warnOfAccess(this.#context, state);
     this.#keepClosed();
   }
 
@@ -394,13 +387,9 @@ export class NodeServer {
     keepClosed(this.#store, {
       config: this.#config,
       identity: this.#directory?.identity,
-      clock: this.#clock,
+      clock: this.#context.clock,
       isOver: () => this.#isOver,
     });
-  }
-
-  #die(error: unknown): void {
-    this.#options.failed(error);
   }
 
   /**

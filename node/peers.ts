@@ -10,7 +10,6 @@ import { Formation, judgePeer, type Formed } from "../server/replica/members/for
 import type { PeerIdentity } from "../server/peer-identity.ts";
 import type { PeerRejection } from "../server/replica/members/rejection-reasons.ts";
 import type { Node } from "../server/replica/loop/node.ts";
-import type { Clock } from "../server/ports.ts";
 import type { Configurations } from "../server/raft/configuration.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import { majority } from "../server/raft/quorum.ts";
@@ -21,17 +20,14 @@ import type { SocketAddress } from "../server/socket/socket.ts";
 import { formationListenMs } from "../server/replica/peers/transport-limits.ts";
 import { PeerTransport } from "../server/replica/peers/transport.ts";
 import { addressOf } from "./config/flag-parsers.ts";
-import type { NodeConfig } from "./config/node-config.ts";
 import { StartError } from "./process/exit.ts";
 import { RepeatedWarnings } from "../server/replica/peers/repeated-warnings.ts";
-import type { Hooks } from "../server/replica/trace/hooks.ts";
-import type { Log } from "./process/log.ts";
 import { untilTrue } from "./running/last-requests.ts";
 import { MemberMoves } from "./member-moves.ts";
 import { SecretFile } from "./secret-file.ts";
-import type { NodeDirectory } from "./directory/node-directory.ts";
 import { foreignDirectory } from "./start-errors.ts";
 import { systemRandom } from "./process/system.ts";
+import type { NodeContext } from "./running/node-context.ts";
 
 /** With `--bootstrap`: time to find nodes that already belong to a cluster. */
 const bootstrapWaitMs = 2_000;
@@ -43,21 +39,13 @@ const partingMs = 500;
 /** Members that are reachable connect within this time after a start. */
 const firstContactMs = 1_000;
 
-export interface PeersOptions {
-  readonly clock: Clock;
-  readonly config: NodeConfig;
-  readonly log: Log;
-  readonly hooks: Hooks | null;
-  /** Null until the directory is open. */
-  readonly directory: () => NodeDirectory | null;
+export interface PeersOptions extends NodeContext {
   /** Null until the cluster has formed. */
   readonly node: () => Node | null;
   /** Called when the cluster has formed with this node, or when this node has joined it. */
   readonly formed: (formed: Formed) => void;
   /** Called when the cluster has removed this node. Each member that reports it causes another call. */
   readonly retired: (detail: string) => void;
-  /** Called if the node cannot continue with its directory or flags. */
-  readonly failed: (error: Error) => void;
   /** Gets an exception that has closed one connection. */
   readonly onBug: (error: unknown) => void;
   /** Whether this node follows a cluster at a distance. It has no connections to other nodes then. */

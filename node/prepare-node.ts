@@ -81,16 +81,16 @@ export function prepareNode(setup: NodeSetup): PreparedNode {
 }
 
 function created(
-  { config, hasHttp, observe, print, replace, warnings }: NodeSetup,
+  setup: NodeSetup,
   publicError: (cause: unknown) => Error,
   failed: (error: unknown) => void,
 ): NodeServer {
   try {
     requireRuntime();
     return new NodeServer({
-      ...{ config: config(), hasHttp, print, warnings, failed },
-      ...(observe && { observe }),
-      ...(replace && { replace }),
+      ...setup,
+      config: setup.config(),
+      failed,
       programLimits: {},
       leadershipChanged: () => {},
     });

@@ -11,7 +11,6 @@ import {
   type PlannedMember,
 } from "../../server/replica/members/formation.ts";
 import type { Node } from "../../server/replica/loop/node.ts";
-import type { Clock } from "../../server/ports.ts";
 import { must, unreachable } from "../../server/raft/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
@@ -29,27 +28,21 @@ import type { Identity, StandbySettings } from "../../storage/directory/identity
 import { readClientToken } from "../config/client-token.ts";
 import { parseEndpoints } from "../config/endpoints.ts";
 import { parseRate } from "../config/follow-settings.ts";
-import { isLoopback, isOnNetwork, type NodeConfig } from "../config/node-config.ts";
+import { isLoopback, isOnNetwork } from "../config/node-config.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
 import { StartError, UsageError } from "../process/exit.ts";
-import type { Log } from "../process/log.ts";
 import { HttpSource, type FormedSource, type SourceProblem } from "./http-source.ts";
+import type { NodeContext } from "../running/node-context.ts";
 
-export interface FollowingOptions {
-  readonly clock: Clock;
-  readonly config: NodeConfig;
-  readonly directory: () => NodeDirectory | null;
+export interface FollowingOptions extends NodeContext {
   /** Null while there is no node. */
   readonly running: () => { readonly node: Node; readonly log: LogReader } | null;
   /** The data differs from that of the source, and has to be replaced. */
   readonly differs: (detail: string) => void;
   /** Called when the source is known. Starts the node. */
   readonly formed: (source: Formed) => void;
-  /** Called if this node cannot follow. */
-  readonly failed: (error: unknown) => void;
   /** Makes this node a cluster of its own, in this process. Returns its id. */
   readonly promote: (own: PlannedMember, promotedAt: number) => string;
-  readonly log: Log;
 }
 
 /** Time between two attempts to reach the source for the first time. */
