@@ -17,7 +17,7 @@ export interface EmbeddedNode extends AsyncDisposable {
    */
   readonly failed: Promise<never>;
   /** Resolves when the node can serve requests. Rejects as `failed` does. */
-  ready(): Promise<void>;
+  ready(this: void): Promise<void>;
   /** Answers a request of the HTTP interface. Use it behind a server of your own. */
   fetch(request: Request): Promise<Response>;
   /** Transfers the leadership, finishes pending requests and closes the files. Takes at most three seconds. */

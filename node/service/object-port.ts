@@ -16,17 +16,11 @@ export const objectPort = (
   async call(asked) {
     const kind = registry.kind(asked.kind);
     if (kind === undefined) return noSuchKind(asked.kind);
-    const { id, method, args, ended } = asked;
     try {
-      const answer = await registry.objects.call(kind, id, {
-        method,
-        args,
-        once: onceOf(asked),
-        ended,
-      });
+      const answer = await registry.objects.call(kind, asked.id, { ...asked, once: onceOf(asked) });
       return { ok: true, result: answer.result ?? "null", revision: answer.revision };
     } catch (error) {
-      return failureFor(error, `${asked.kind}.${method}`, report);
+      return failureFor(error, `${asked.kind}.${asked.method}`, report);
     }
   },
 });

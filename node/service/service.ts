@@ -20,7 +20,6 @@
  * Both files are in `client/objects/`, because a client can call objects without a node, too.
  */
 
-import type { Client } from "../../client/client.ts";
 import { checkOptions } from "../../client/requests/option-names.ts";
 import { setupOf, setupOfCommandLine } from "../flags.ts";
 import { prepareNode } from "../prepare-node.ts";
@@ -38,12 +37,8 @@ export type { RowsOptions, Self, Stub } from "../../client/objects/kind.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
 export type { EmbeddedNodeOptions } from "../options.ts";
 
-export interface Service extends AsyncDisposable {
-  readonly id: number;
-  /** The client of `kv/client`, without a connection. It has all rights. */
-  readonly kv: Client;
-  /** Rejects if the node cannot continue. */
-  readonly failed: Promise<never>;
+/** A node that is ready, with the objects that it serves. */
+export interface Service extends Omit<EmbeddedNode, "ready"> {
   /**
    * An object. Its methods reject with a `Refusal` or another error that the method has thrown, and otherwise with a
    * `KvError`.
@@ -54,10 +49,6 @@ export interface Service extends AsyncDisposable {
     kind: Kind<S, M>,
     options?: ChangesOptions,
   ): AsyncGenerator<ObjectChange<S>, void>;
-  /** Answers a request of the HTTP interface. Use it behind a server of your own. */
-  fetch(request: Request): Promise<Response>;
-  /** Transfers the leadership, finishes pending requests and closes the files. */
-  stop(): Promise<void>;
 }
 
 /**
@@ -82,18 +73,15 @@ export async function serve(
   server.host({ port, durations: () => registry.durations });
   await start();
   if (options === undefined) void endWithNode(node);
-  await node.ready();
-  const { id, kv, failed } = node;
+  const { ready, ...served } = node;
+  await ready();
   return {
-    ...{ id, kv, failed },
+    ...served,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
     changes(kind, asked = {}) {
       checkOptions("changes", asked, warn);
-      return changesOf(kv, kind, asked);
+      return changesOf(node.kv, kind, asked);
     },
-    fetch: (request) => node.fetch(request),
-    stop: () => node.stop(),
-    [Symbol.asyncDispose]: () => node.stop(),
   };
 }
 
