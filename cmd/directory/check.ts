@@ -1,9 +1,8 @@
 /** `kv check`: verifies the files of stopped nodes, and says how to repair damage. It changes nothing. */
 
 import { counted } from "../../server/store/format/counted.ts";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { configuration, hasOtherVoter } from "../../server/raft/configuration.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
 import { DirectoryLock } from "../../storage/directory/directory-lock.ts";
 import {
   checkGroup,
@@ -12,25 +11,20 @@ import {
   type GroupCheck,
 } from "../../storage/directory/group-check.ts";
 import { readIdentity } from "../../storage/directory/identity.ts";
-import { NodeDisk } from "../../storage/disk/node-disk.ts";
-import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
 import { compareNodes, type ComparedNode } from "./comparison.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import {
   adviceAlone,
-  withDiskErrors,
   groupDirectory,
-  group,
-  ownersIn,
+  groupIn,
+  inDirectory,
+  type DiskPlace,
 } from "../../node/directory/node-directory.ts";
 
 /** Checks every `node-N` in `dataDir`, or `dataDir` itself if it is the directory of a node. */
 export async function check(dataDir: string): Promise<Report> {
-  const path = resolve(dataDir);
-  const disk = new NodeDisk();
-  const driver = await loadSqlite();
-  return withDiskErrors(path, async () => {
+  return inDirectory(dataDir, async ({ disk, driver, path }) => {
     if (!disk.exists(path)) throw new StartError(`${path} does not exist; see --data-dir`);
     const names = disk.list(path);
     const nodes = names.filter((name) => /^node-\d+$/.test(name)).map((name) => join(path, name));
@@ -43,7 +37,7 @@ export async function check(dataDir: string): Promise<Report> {
     try {
       let isWhole = true;
       for (const node of nodes.length > 0 ? nodes : [path]) {
-        const findings = await checkNode(node, { disk, driver, lines, whole, locks });
+        const findings = await checkNode({ disk, driver, path: node }, { lines, whole, locks });
         if (findings > 0) isWhole = false;
       }
       const compared = compareNodes(whole);
@@ -55,9 +49,7 @@ export async function check(dataDir: string): Promise<Report> {
   });
 }
 
-interface Tools {
-  readonly disk: Disk;
-  readonly driver: SqliteDriver;
+interface Progress {
   readonly lines: string[];
   /** Undamaged nodes, whose data is compared afterwards. */
   readonly whole: ComparedNode[];
@@ -66,10 +58,8 @@ interface Tools {
 }
 
 /** Returns the number of findings. */
-async function checkNode(
-  path: string,
-  { disk, driver, lines, whole, locks }: Tools,
-): Promise<number> {
+async function checkNode(place: DiskPlace, { lines, whole, locks }: Progress): Promise<number> {
+  const { disk, driver, path } = place;
   // A missing lock file is not created.
   const lock = disk.exists(`${path}/lock`) ? lockOf(driver, path) : undefined;
   if (lock === null) {
@@ -92,8 +82,7 @@ async function checkNode(
     lines.push(`${path}: no damage; the node has not joined a cluster yet`);
     return 0;
   }
-  const place = { directory: groupDirectory(path), group, ...ownersIn(identity) };
-  const options = { disk, driver, ...place };
+  const options = groupIn(place, identity);
   const checked = checkGroup(options);
   const members = checked.configuration ?? configuration(identity.members);
   const hasPeers = hasOtherVoter(members, identity.nodeId);

@@ -1,24 +1,22 @@
 /** `kv recover`: creates a new cluster from one remaining node after the majority is lost for good. */
 
 import { counted } from "../../server/store/format/counted.ts";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
 import type { Member } from "../../server/raft/configuration.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import { DirectoryLock } from "../../storage/directory/directory-lock.ts";
 import { checkGroup, type Finding, type GroupCheck } from "../../storage/directory/group-check.ts";
 import { readIdentity, type Identity } from "../../storage/directory/identity.ts";
-import { NodeDisk } from "../../storage/disk/node-disk.ts";
-import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { advised } from "./check.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { becomeCluster } from "../../node/directory/new-cluster.ts";
 import {
-  withDiskErrors,
-  group,
   groupDirectory,
   isLogFile,
-  ownersIn,
+  groupIn,
+  inDirectory,
+  type DiskPlace,
 } from "../../node/directory/node-directory.ts";
 
 export interface RecoverOptions {
@@ -28,20 +26,16 @@ export interface RecoverOptions {
 }
 
 export async function recover(options: RecoverOptions): Promise<Report> {
-  const path = resolve(join(options.dataDir, `node-${options.nodeId}`));
-  const disk = new NodeDisk();
-  const driver = await loadSqlite();
-  return withDiskErrors(path, async () => {
+  return inDirectory(join(options.dataDir, `node-${options.nodeId}`), async (place) => {
+    const { disk, driver, path } = place;
     // The lock file may be missing: kv restore has created the directory, and no node has used it yet.
     if (!disk.exists(`${path}/identity`) && !disk.exists(groupDirectory(path)))
       throw new StartError(`${path} does not contain the files of a node; see --data-dir`);
     const lock = DirectoryLock.acquire(driver, path);
     if (!lock) throw new StartError(`${path} is in use by another kv process; stop that one first`);
     try {
-      const identity = identityIn(disk, path, options.nodeId);
-      const directory = groupDirectory(path);
-      const owners = ownersIn(identity);
-      const found = checkGroup({ disk, driver, directory, group, ...owners });
+      const identity = identityIn(place, options.nodeId);
+      const found = checkGroup(groupIn(place, identity));
       if (found.configuration) refuseNewerFeatures(found.configuration);
       const own = requireRecoverable(identity, found);
       const warning = warningOf(identity, found);
@@ -53,7 +47,7 @@ export async function recover(options: RecoverOptions): Promise<Report> {
         return { lines, code: exitCodes.usage };
       }
       const features = found.configuration?.features ?? [];
-      const { clusterId } = becomeCluster({ disk, driver, path, identity, own, features });
+      const { clusterId } = becomeCluster({ ...place, identity, own, features });
       const done = `Done. Node ${identity.nodeId} is now cluster ${clusterId}. Start it, then add other nodes.`;
       return { lines: [...warning, done], code: exitCodes.done };
     } finally {
@@ -62,7 +56,7 @@ export async function recover(options: RecoverOptions): Promise<Report> {
   });
 }
 
-function identityIn(disk: NodeDisk, path: string, id: number): Identity {
+function identityIn({ disk, path }: DiskPlace, id: number): Identity {
   const found = readIdentity(disk, path);
   if (found.kind === "damaged") throw new StartError(`${found.path} is damaged: ${found.detail}`);
   if (found.kind === "none" || found.identity.clusterId === null) {

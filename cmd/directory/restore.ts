@@ -12,9 +12,6 @@ import { BackupReader } from "../../storage/snapshots/backup-file.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreGroup } from "../../storage/directory/group-making.ts";
 import { writeIdentity, type Identity } from "../../storage/directory/identity.ts";
-import { NodeDisk } from "../../storage/disk/node-disk.ts";
-import { loadSqlite } from "../../storage/sqlite/open.ts";
-import type { SqliteDriver } from "../../storage/sqlite/port.ts";
 import { StateDamaged } from "../../storage/tables/schema.ts";
 import { isOnNetwork } from "../../node/config/node-config.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
@@ -22,11 +19,9 @@ import { whyNoDatabase } from "./file-access.ts";
 import {
   createDirectory,
   drawIncarnation,
-  drawSalt,
-  withDiskErrors,
-  group,
-  groupDirectory,
-  ownersIn,
+  groupIn,
+  inDirectory,
+  type DiskPlace,
 } from "../../node/directory/node-directory.ts";
 import { pausesForSignals, cleanOnSignal } from "../process/interruption.ts";
 import { systemClock } from "../../node/process/system.ts";
@@ -39,21 +34,16 @@ export interface RestoreOptions {
   readonly keepsTokens: boolean;
 }
 
-export async function restore({
-  file,
-  dataDir,
-  plan,
-  keepsTokens,
-}: RestoreOptions): Promise<Report> {
-  const path = resolve(dataDir);
-  const disk = new NodeDisk();
-  const driver = await loadSqlite();
-  return withDiskErrors(path, async () => {
+export async function restore(options: RestoreOptions): Promise<Report> {
+  const { dataDir, plan, keepsTokens } = options;
+  const file = resolve(options.file);
+  return inDirectory(dataDir, async (place) => {
+    const { disk, path } = place;
     for (const { id } of plan) requireEmpty(disk, join(path, `node-${id}`));
-    const backup = opened(disk, driver, resolve(file));
+    const backup = opened(place, file);
     try {
       refuseNewerFeatures(configurationOf(backup));
-      const rowCount = verified(backup, resolve(file));
+      const rowCount = fromBackup(file, () => backup.verify());
       const members: Member[] = plan.map(({ id, raft, http }) => {
         return { id, role: "voter", raft, http, incarnation: drawIncarnation() };
       });
@@ -63,16 +53,15 @@ export async function restore({
       const before = configurationOf(backup).members;
       const asksForTokens = (): boolean =>
         isOnNetwork(plan) && !(tokens.wasOpen && isOnNetwork(before));
-      const made = { path, members, clusterId, wallMs, tokens, asksForTokens };
-      await makeAll({ disk, driver, backup, ...made });
+      await makeAll({ ...place, backup, members, clusterId, wallMs, tokens, asksForTokens });
       const { appliedIndex } = backup.head.applied;
-      return {
-        lines: [
-          ...summaryLines({ path, members, clusterId, rowCount, appliedIndex }),
-          ...tokens.lines,
-        ],
-        code: exitCodes.done,
-      };
+      const places = members.map(({ id }) => `${path}/node-${id}`);
+      const lines = [
+        `new cluster ${clusterId} with ${counted(rowCount, "row", "rows")} as of entry ${appliedIndex}: ${places.join(", ")}`,
+        "to use several machines, copy each directory to the machine of its node",
+        ...tokens.lines,
+      ];
+      return { lines, code: exitCodes.done };
     } finally {
       backup.close();
     }
@@ -82,10 +71,7 @@ export async function restore({
 const configurationOf = ({ head }: BackupReader): Configuration =>
   must(head.applied.configuration, "a backup has members");
 
-interface Making {
-  readonly disk: Disk;
-  readonly driver: SqliteDriver;
-  readonly path: string;
+interface Making extends DiskPlace {
   readonly backup: BackupReader;
   readonly members: readonly Member[];
   readonly clusterId: string;
@@ -150,7 +136,7 @@ async function makeAll(making: Making): Promise<void> {
   const pause = pausesForSignals();
   try {
     createDirectory(disk, temporary);
-    for (const { id } of members) await makeNode(making, id, pause);
+    for (const member of members) await makeNode(making, member, pause);
     for (const { id } of members) disk.rename(`${temporary}/node-${id}`, `${path}/node-${id}`);
     disk.remove(temporary);
     disk.syncDirectory(path);
@@ -167,22 +153,16 @@ const temporaryIn = (path: string): string => `${path}/.restoring`;
 
 async function makeNode(
   making: Making,
-  id: Member["id"],
+  { id, incarnation }: Member,
   pause: () => Promise<void>,
 ): Promise<void> {
   const path = `${temporaryIn(making.path)}/node-${id}`;
-  const { disk, driver, backup, members, clusterId, wallMs, tokens, asksForTokens } = making;
-  const incarnation = members.find((member) => member.id === id)?.incarnation ?? "";
+  const { disk, backup, members, clusterId, wallMs, tokens, asksForTokens } = making;
   const identity: Identity = { nodeId: id, incarnation, clusterId, members };
   disk.makeDirectory(path);
   const work = restoreGroup(
     {
-      disk,
-      driver,
-      directory: groupDirectory(path),
-      group,
-      drawSalt,
-      ...ownersIn(identity),
+      ...groupIn({ ...making, path }, identity),
       members: configuration(members, { features: configurationOf(backup).features ?? [] }),
       wallMs,
       changes: (machine) => tokens.changes(machine),
@@ -200,41 +180,19 @@ function requireEmpty(disk: Disk, path: string): void {
   throw new StartError(`${path} is not empty; use another --data-dir, or delete it`);
 }
 
-function opened(disk: Disk, driver: SqliteDriver, file: string): BackupReader {
+function opened({ disk, driver }: DiskPlace, file: string): BackupReader {
   if (!disk.exists(file)) throw new StartError(`${file} does not exist; use the path of a backup`);
   const reason = whyNoDatabase(file);
   if (reason !== null) throw new StartError(`${file} cannot be restored: ${reason}`);
+  return fromBackup(file, () => BackupReader.open(driver, file));
+}
+
+/** Returns what `read` returns. Throws a `StartError` if the backup is damaged. */
+function fromBackup<T>(file: string, read: () => T): T {
   try {
-    return BackupReader.open(driver, file);
+    return read();
   } catch (error) {
-    throw asStartError(error, file);
+    if (!(error instanceof StateDamaged)) throw error;
+    throw new StartError(`${file} cannot be restored: ${error.detail}`);
   }
-}
-
-function verified(backup: BackupReader, file: string): number {
-  try {
-    return backup.verify();
-  } catch (error) {
-    throw asStartError(error, file);
-  }
-}
-
-function asStartError(error: unknown, file: string): unknown {
-  if (!(error instanceof StateDamaged)) return error;
-  return new StartError(`${file} cannot be restored: ${error.detail}`);
-}
-
-function summaryLines(made: {
-  readonly path: string;
-  readonly members: readonly Member[];
-  readonly clusterId: string;
-  readonly rowCount: number;
-  readonly appliedIndex: number;
-}): string[] {
-  const { path, members, clusterId, rowCount, appliedIndex } = made;
-  const places = members.map(({ id }) => `${path}/node-${id}`);
-  return [
-    `new cluster ${clusterId} with ${counted(rowCount, "row", "rows")} as of entry ${appliedIndex}: ${places.join(", ")}`,
-    "to use several machines, copy each directory to the machine of its node",
-  ];
 }

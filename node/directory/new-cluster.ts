@@ -4,16 +4,11 @@ import { clusterIdOf, type PlannedMember } from "../../server/replica/members/fo
 import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { recoverGroup } from "../../storage/directory/group-making.ts";
 import { writeIdentity, type Identity } from "../../storage/directory/identity.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
-import type { SqliteDriver } from "../../storage/sqlite/port.ts";
 import { systemClock } from "../process/system.ts";
-import { drawIncarnation, drawSalt, group, groupDirectory, ownersIn } from "./node-directory.ts";
+import { drawIncarnation, groupIn, type DiskPlace } from "./node-directory.ts";
 
-export interface SurvivorOptions {
-  readonly disk: Disk;
-  readonly driver: SqliteDriver;
-  /** The directory of the node. No process may use its files. */
-  readonly path: string;
+/** `path` is the directory of the node. No process may use its files. */
+export interface SurvivorOptions extends DiskPlace {
   readonly identity: Identity;
   /** The only member of the new cluster. */
   readonly own: PlannedMember;
@@ -25,9 +20,9 @@ export interface SurvivorOptions {
 
 /** Returns the new identity of the directory. If this is interrupted, `kv recover` completes it. */
 export function becomeCluster(options: SurvivorOptions): Identity {
-  const { disk, driver, path, identity, own, features } = options;
+  const { disk, path, identity, own, features } = options;
   // An interrupted recovery continues. Some files may name the new owner already.
-  const { formerOwner = ownersIn(identity).owner, nodeId, clusterId: former } = identity;
+  const { formerOwner = groupIn(options, identity).owner, nodeId, clusterId: former } = identity;
   const isNew = identity.formerOwner === undefined;
   const incarnation = isNew ? drawIncarnation() : identity.incarnation;
   const promotedFrom = identity.standby === undefined ? identity.promotedFrom : former;
@@ -44,9 +39,8 @@ export function becomeCluster(options: SurvivorOptions): Identity {
   // The identity is written first. Until the end of the recovery, it prevents that the node starts.
   writeIdentity(disk, path, { ...made, formerOwner });
   const members = configuration([member], { features });
-  const making = { disk, driver, directory: groupDirectory(path), group, drawSalt, members };
   const wallMs = systemClock.wallMs();
-  recoverGroup({ ...making, wallMs, ...ownersIn({ ...made, formerOwner }) });
+  recoverGroup({ ...groupIn(options, { ...made, formerOwner }), members, wallMs });
   writeIdentity(disk, path, made);
   return made;
 }

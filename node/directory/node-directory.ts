@@ -27,7 +27,7 @@ import {
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";
 import { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { MemberNote } from "../../storage/directory/member-note.ts";
-import { ownerOf, type Owners } from "../../storage/disk/owner.ts";
+import { ownerOf } from "../../storage/disk/owner.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
@@ -40,7 +40,7 @@ import { whyNotWritable } from "../process/permission.ts";
 import { systemRandom } from "../process/system.ts";
 
 /** The number of the Raft group. A node has one group. */
-export const group = 0;
+const group = 0;
 
 export interface OpenedGroup extends GroupFiles<KeyValueStore> {
   readonly space: DiskSpace;
@@ -51,10 +51,14 @@ export interface OpenedGroup extends GroupFiles<KeyValueStore> {
   readonly history: HistoryFile;
 }
 
-interface Parts {
+/** A directory, and the ways to its files. */
+export interface DiskPlace {
   readonly disk: Disk;
   readonly driver: SqliteDriver;
   readonly path: string;
+}
+
+interface Parts extends DiskPlace {
   readonly lock: DirectoryLock;
   readonly identity: Identity;
 }
@@ -78,10 +82,7 @@ export class NodeDirectory {
     nodeId: NodeId;
     beforeCreation: () => Promise<void>;
   }): Promise<NodeDirectory> {
-    const path = resolve(options.path);
-    const disk = new NodeDisk();
-    const driver = await loadSqlite();
-    return withDiskErrors(path, async () => {
+    return inDirectory(options.path, async ({ disk, driver, path }) => {
       const isNew = !disk.exists(path);
       if (isNew) await options.beforeCreation();
       if (isNew) createDirectory(disk, path);
@@ -113,7 +114,7 @@ export class NodeDirectory {
     if (disk.exists(directory)) disk.remove(directory);
     const { clusterId, members } = formed;
     this.#identity = { ...this.#identity, clusterId, members, ...more };
-    createGroup({ disk, directory, group, drawSalt, ...ownersIn(this.#identity) });
+    createGroup(groupIn(this.#parts, this.#identity));
     disk.syncDirectory(path);
     writeIdentity(disk, path, this.#identity);
   }
@@ -130,7 +131,7 @@ export class NodeDirectory {
   }
 
   /** Replaces the identity after `make` has changed the files. Call `leaveGroup` first. */
-  become(make: (place: Pick<Parts, "disk" | "driver" | "path" | "identity">) => Identity): Formed {
+  become(make: (place: Omit<Parts, "lock">) => Identity): Formed {
     this.#identity = make({ ...this.#parts, identity: this.#identity });
     const { clusterId, members } = this.#identity;
     return { clusterId: must(clusterId, "the directory belongs to a cluster"), members };
@@ -157,11 +158,7 @@ export class NodeDirectory {
       identity.standby !== undefined || hasOtherVoter(newest ?? formed, identity.nodeId);
     const directory = groupDirectory(path);
     const opened = openGroup({
-      disk,
-      directory,
-      group,
-      drawSalt,
-      ...ownersIn(identity),
+      ...groupIn(this.#parts, identity),
       logSizes: logSizes(limits),
       openMachine: (file, ownership) => KeyValueStore.open({ driver, path: file, ownership }),
       setMachineAside: setStateAside,
@@ -226,15 +223,19 @@ const logSizes = ({ logBytesMax, logEntriesMax }: Limits): LogSizes => ({
   segmentEntries: Math.min(1 << 16, Math.ceil(logEntriesMax / 4)),
 });
 
-/** The owner that is noted in the files of the group. The cluster must have formed. */
-export const ownersIn = ({ clusterId, incarnation, formerOwner }: Identity): Owners => ({
+/** Where the files of the group are, and the owner that is noted in them. The cluster must have formed. */
+export const groupIn = (
+  { disk, driver, path }: DiskPlace,
+  { clusterId, incarnation, formerOwner }: Identity,
+) => ({
+  ...{ disk, driver, directory: groupDirectory(path), group, drawSalt },
   owner: ownerOf(must(clusterId, "a group belongs to a cluster"), incarnation),
   ...(formerOwner !== undefined && { formerOwner }),
 });
 
 export const groupDirectory = (path: string): string => `${path}/group-${group}`;
 
-export const drawSalt = (): number => Math.floor(systemRandom.fraction() * 2 ** 32);
+const drawSalt = (): number => Math.floor(systemRandom.fraction() * 2 ** 32);
 
 export const drawIncarnation = (): string => Buffer.from(systemRandom.bytes(16)).toString("hex");
 
@@ -325,12 +326,16 @@ function damaged(damage: FileDamage, hasPeers = true): StartError {
   );
 }
 
-/** Calls `run`, and turns disk errors into one line for the user. */
-export async function withDiskErrors<T>(directory: string, run: () => Promise<T>): Promise<T> {
+/** Calls `run` with the absolute path of `directory`, and turns disk errors into one line for the user. */
+export async function inDirectory<T>(
+  directory: string,
+  run: (place: DiskPlace) => Promise<T>,
+): Promise<T> {
+  const place = { disk: new NodeDisk(), driver: await loadSqlite(), path: resolve(directory) };
   try {
-    return await run();
+    return await run(place);
   } catch (error) {
-    throw explainDiskError(directory, error);
+    throw explainDiskError(place.path, error);
   }
 }
 
