@@ -4,6 +4,7 @@ import { AnswerReader, type SocketAnswer } from "./answer.ts";
 import type { Net, NetSocket } from "./runtime.ts";
 import { isUnsent } from "./silence.ts";
 import { elapsedMs, thisMoment, type Moment } from "../values/time.ts";
+import { addressOfUrl } from "./origin.ts";
 
 /** The node closes a connection that has been free for 75 seconds. A request must not meet that. */
 const freeMsMax = 30_000;
@@ -45,13 +46,9 @@ export class Connection {
   #freeSince: Moment | null = null;
 
   constructor(net: Net, origin: string, owner: ConnectionOwner) {
-    const { hostname, port } = new URL(origin);
+    const { host, port } = addressOfUrl(origin);
     this.#owner = owner;
-    this.#socket = net.connect({
-      host: hostname.replace(/^\[(.*)\]$/, "$1"),
-      port: port === "" ? 80 : Number(port),
-      noDelay: true,
-    });
+    this.#socket = net.connect({ host, port, noDelay: true });
     this.#socket
       .on("connect", () => {
         this.#isConnected = true;

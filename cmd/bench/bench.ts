@@ -8,7 +8,6 @@
  */
 
 import { RemoteStore } from "../remote/remote-store.ts";
-import type { BenchEndpoint } from "./connection.ts";
 import { keyBytesMax, valueBytesMax } from "../../server/state/commands/row.ts";
 import { UsageError, exitCodeOf, exitCodes, StartError } from "../../node/process/exit.ts";
 import { shutdownSignals } from "../process/signals.ts";
@@ -20,6 +19,7 @@ import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints
 import { subcommand } from "../command-line/subcommand.ts";
 import type { FlagDeclaration, FlagValues } from "../../node/config/flag.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
+import { addressOfUrl } from "../../client/sockets/origin.ts";
 
 const clientsMax = 16_384;
 const keyCountMax = 1_000_000_000;
@@ -85,13 +85,6 @@ function numberOf(
   return value;
 }
 
-function addressOf(endpoint: string): BenchEndpoint {
-  const { hostname, port, protocol } = new URL(endpoint);
-  const isSecure = protocol === "https:";
-  const host = hostname.replace(/^\[(.*)\]$/, "$1");
-  return { host, port: port === "" ? (isSecure ? 443 : 80) : Number(port), isSecure };
-}
-
 function prefixOf(flags: BenchFlags): string {
   const prefix = flags.prefix ?? benchFlags.prefix.default;
   const room = keyBytesMax - String(keyCountMax).length;
@@ -103,7 +96,7 @@ function prefixOf(flags: BenchFlags): string {
 
 function loadOptions(flags: BenchFlags, endpoints: readonly string[]): LoadOptions {
   return {
-    endpoints: endpoints.map(addressOf),
+    endpoints: endpoints.map(addressOfUrl),
     clients: numberOf(flags, "clients", { least: 1, most: clientsMax }),
     valueBytes: numberOf(flags, "size", { least: 0, most: valueBytesMax }),
     keyCount: numberOf(flags, "keys", { least: 1, most: keyCountMax }),

@@ -69,19 +69,19 @@ export class Load {
   /** Requests of an open load that were not sent because no client was free. */
   missed = 0;
   #came = 0;
+  readonly #begun = Promise.withResolvers<void>();
   /** Resolves when the clients are connected. The measured time starts then. */
-  readonly begun: Promise<void>;
+  readonly begun = this.#begun.promise;
   #isBegun = false;
-  #whenBegun: () => void = () => {};
   #arrivals: Timer | null = null;
   #connecting: Timer | null = null;
   /** Free clients. The client that became free last is at the end. */
   readonly #free = new Set<Client>();
   readonly options: LoadOptions;
   readonly value: Buffer;
+  readonly #filled = Promise.withResolvers<void>();
   /** Resolves when every key is written. Only for a load with `isFill`. */
-  readonly filled: Promise<void>;
-  #isFilled: () => void = () => {};
+  readonly filled = this.#filled.promise;
   #nextKey = 0;
   readonly #clients: Client[] = [];
   readonly #keyDigits: number;
@@ -91,12 +91,6 @@ export class Load {
 
   constructor(options: LoadOptions) {
     this.options = options;
-    this.filled = new Promise((resolve) => {
-      this.#isFilled = resolve;
-    });
-    this.begun = new Promise((resolve) => {
-      this.#whenBegun = resolve;
-    });
     const letters = Array.from({ length: options.valueBytes }, () =>
       String.fromCharCode(97 + Math.floor(26 * options.random.fraction())),
     );
@@ -122,7 +116,7 @@ export class Load {
     this.#connecting?.cancel();
     const { clock, perSecond } = this.options;
     this.#startedMs = clock.monotonicMs();
-    this.#whenBegun();
+    this.#begun.resolve();
     if (perSecond !== null) {
       this.#arrivals = clock.every(arrivalMs, () => this.#arrive());
       return;
@@ -213,7 +207,7 @@ export class Load {
     this[operation].latencies.record(1000 * elapsedMs);
     this.recent.record(1000 * elapsedMs);
     const { isFill, keyCount } = this.options;
-    if (isFill && this.put.latencies.count === keyCount) this.#isFilled();
+    if (isFill && this.put.latencies.count === keyCount) this.#filled.resolve();
   }
 
   fail(operation: LoadOperation, kind: string): void {

@@ -7,6 +7,7 @@ import { Agent, request as httpRequest, type IncomingMessage } from "node:http";
 import { Agent as SecureAgent, request as httpsRequest } from "node:https";
 import type { FetchInit } from "../../client/client.ts";
 import { clientCertificates } from "./certificates.ts";
+import { addressOfUrl } from "../../client/sockets/origin.ts";
 
 export class HttpTransport {
   /** Idle connections of the agent do not keep the process alive. */
@@ -16,14 +17,13 @@ export class HttpTransport {
 
   readonly fetch = (url: string, init: FetchInit): Promise<Response> =>
     new Promise((resolve, reject) => {
-      const { hostname, port, protocol } = new URL(url);
-      const isSecure = protocol === "https:";
+      const { host, port, isSecure } = addressOfUrl(url);
       const { method = "GET", headers, body, signal, connectMs } = init;
       const hasLength = method === "PUT" || method === "POST";
       const request = (isSecure ? httpsRequest : httpRequest)({
         agent: isSecure ? this.#secured() : this.#agent,
-        host: hostname.replace(/^\[(.*)\]$/, "$1"),
-        port: port === "" ? (isSecure ? 443 : 80) : port,
+        host,
+        port,
         method,
         // The URL parser would remove dot segments. Its `origin` may differ from the text, as with a default port.
         path: url.replace(/^https?:\/\/[^/]*/, ""),
