@@ -54,14 +54,16 @@ const unsyncedNames =
   "acknowledged writes with them; use a local disk to prevent this";
 
 export class NodeServer {
+  readonly id: NodeId;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly store: PromptStore;
+  readonly http: HttpService;
   readonly #options: NodeServerOptions;
   readonly #config: NodeConfig;
   readonly #context: NodeContext;
-  readonly #log: Log;
   readonly #hooks: Hooks | null;
-  readonly #store: PromptStore;
   readonly #peers: Peers;
-  readonly #http: HttpService;
   readonly #offer: Offer;
   readonly #following: Following;
   #directory: NodeDirectory | null = null;
@@ -81,21 +83,23 @@ export class NodeServer {
     this.#options = options;
     this.#config = config;
     const clock = replace?.clock?.(systemClock) ?? systemClock;
+    this.id = config.nodeId;
+    this.clock = clock;
     const { httpLimits } = config;
     const connectionsMax = connectionsWithin(httpLimits.connectionsMax);
     const limits = { ...httpLimits, connectionsMax };
-    this.#log = createLog({
+    this.log = createLog({
       level: config.logLevel,
       format: config.logFormat,
       wallMs: () => clock.wallMs(),
       write: print,
     });
     const bugs = new RequestBugs({
-      log: this.#log,
+      log: this.log,
       repairs: (error) => this.#keeper.repairs(error),
     });
     const { observe } = options;
-    this.#hooks = observe ? new Hooks(observe, (text) => this.#log.warn(text)) : null;
+    this.#hooks = observe ? new Hooks(observe, (text) => this.log.warn(text)) : null;
     this.#backups = new Backups({
       clock,
       source: () => {
@@ -104,7 +108,7 @@ export class NodeServer {
       },
     });
     const context: NodeContext = {
-      ...{ clock, config, failed, hooks: this.#hooks, log: this.#log },
+      ...{ clock, config, failed, hooks: this.#hooks, log: this.log },
       directory: () => this.#directory,
     };
     this.#context = context;
@@ -112,8 +116,8 @@ export class NodeServer {
       ...context,
       replace,
       parts: () => ({
-        ...{ backups: this.#backups, following: this.#following, http: this.#http },
-        ...{ offer: this.#offer, peers: this.#peers, store: this.#store },
+        ...{ backups: this.#backups, following: this.#following, http: this.http },
+        ...{ offer: this.#offer, peers: this.#peers, store: this.store },
       }),
       opened: () => this.#logFirstLines(),
       leadershipChanged: (now) => this.#leadershipChanged(now),
@@ -126,10 +130,10 @@ export class NodeServer {
       retired: (detail) => this.#retired(detail),
       onBug: bugs.report,
       isStandby: () => this.#following.isActive,
-      secretsChanged: () => this.#http.gate.secretsChanged(),
-      asksForTokens: () => !this.#http.gate.isOpen,
+      secretsChanged: () => this.http.gate.secretsChanged(),
+      asksForTokens: () => !this.http.gate.isOpen,
     });
-    this.#store = new PromptStore(
+    this.store = new PromptStore(
       {
         self: config.nodeId,
         version,
@@ -147,7 +151,7 @@ export class NodeServer {
         random: systemRandom,
         standbyFailure: () => this.#following.failure,
       },
-      () => this.#http.reach,
+      () => this.http.reach,
     );
     this.#offer = new Offer({
       clock,
@@ -156,7 +160,7 @@ export class NodeServer {
       clusterId: () => this.#directory?.identity.clusterId ?? null,
       origin: () => this.#following.origin,
       directories: () => [this.#directory?.identity.incarnation ?? "", ...this.#following.through],
-      asksForTokens: () => !this.#http.gate.isOpen,
+      asksForTokens: () => !this.http.gate.isOpen,
       usesHttps: () => this.#usesHttps,
     });
     this.#following = new Following({
@@ -176,12 +180,12 @@ export class NodeServer {
         }
       },
     });
-    this.#http = new HttpService({
+    this.http = new HttpService({
       ...context,
       offer: this.#offer,
       following: this.#following,
       limits,
-      store: this.#store,
+      store: this.store,
       objects: { call: (asked) => this.#objects.port.call(asked) },
       backups: this.#backups,
       clusterId: () => this.#directory?.identity.clusterId ?? null,
@@ -214,7 +218,7 @@ export class NodeServer {
       beforeCreation: () => this.#openPorts(),
     });
     this.#directory = opened;
-    if (!syncDirectory(this.#config.directory)) this.#log.warn(unsyncedNames);
+    if (!syncDirectory(this.#config.directory)) this.log.warn(unsyncedNames);
     const { identity } = opened;
     if (this.#following.isWanted(identity)) {
       this.#logFirstLines();
@@ -235,23 +239,23 @@ export class NodeServer {
     if (this.#hasLoggedFirstLines) return;
     this.#hasLoggedFirstLines = true;
     const { nodeId, directory } = this.#config;
-    this.#log.info(`node ${nodeId} stores its data in ${absolute(directory)}`);
-    for (const warning of this.#options.warnings) this.#log.warn(warning);
+    this.log.info(`node ${nodeId} stores its data in ${absolute(directory)}`);
+    for (const warning of this.#options.warnings) this.log.warn(warning);
   }
 
   /** Releases the ports and the directory after a failed start. */
   async abandon(): Promise<void> {
-    await this.#http.listener?.close(0);
+    await this.http.listener?.close(0);
     this.#peers.transport.close();
     this.#directory?.close();
   }
 
   /** Reads the files of the certificate and of the shared secret again, after SIGHUP. */
   reloadFiles(): void {
-    this.#log.info(
+    this.log.info(
       "SIGHUP: reading the certificate and the shared secret again, if they are in files",
     );
-    this.#http.certificates?.reload();
+    this.http.certificates?.reload();
     this.#peers.secrets?.reload();
   }
 
@@ -262,7 +266,7 @@ export class NodeServer {
 
   /** Resolves when this node knows a leader, or when it has stopped. */
   ready(): Promise<void> {
-    return untilTrue(() => this.#store.notReady?.code !== "no_leader" || this.#isOver, Infinity);
+    return untilTrue(() => this.store.notReady?.code !== "no_leader" || this.#isOver, Infinity);
   }
 
   /** Call it before `start`. */
@@ -270,29 +274,9 @@ export class NodeServer {
     this.#objects = objects;
   }
 
-  get log(): Log {
-    return this.#log;
-  }
-
-  get clock(): Clock {
-    return this.#context.clock;
-  }
-
   /** Reads the data of this node at this moment. Null if this node has no data that it can vouch for. */
   reader(): LocalReader | null {
     return this.#isOver ? null : this.#keeper.reader();
-  }
-
-  get id(): NodeId {
-    return this.#config.nodeId;
-  }
-
-  get store(): PromptStore {
-    return this.#store;
-  }
-
-  get http(): HttpService {
-    return this.#http;
   }
 
   /** The role of this node. `forming` before the cluster has formed. */
@@ -304,25 +288,25 @@ export class NodeServer {
   async shutDown(): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#log.info("stopping");
-    this.#http.listener?.drain();
+    this.log.info("stopping");
+    this.http.listener?.drain();
     const node = this.#keeper.node;
     // Requests that wait for a lock leave their queues while this node can still write.
-    const { waits } = this.#store;
+    const { waits } = this.store;
     waits.stop();
     await untilTrue(() => waits.count === 0, leaveQueuesMs);
-    if (node) await finishRequests(node, { listener: this.#http.listener, log: this.#log });
-    this.#store.endWatches();
+    if (node) await finishRequests(node, { listener: this.http.listener, log: this.log });
+    this.store.endWatches();
     this.#offer.end();
     this.#keeper.running?.stop();
-    await this.#http.listener?.close(200);
-    this.#http.certificates?.stop();
+    await this.http.listener?.close(200);
+    this.http.certificates?.stop();
     this.#peers.transport.close();
     this.#backups.closeAll();
     this.#offer.end();
     this.#following.close();
     const unsaved = this.#keeper.running?.saveHistory() ?? null;
-    if (unsaved !== null) this.#log.warn(`${unsaved}; watchers of this node must start again`);
+    if (unsaved !== null) this.log.warn(`${unsaved}; watchers of this node must start again`);
     this.#directory?.close();
   }
 
@@ -330,7 +314,7 @@ export class NodeServer {
     await this.#peers.transport.listen().catch((error: unknown) => {
       throw portError(error, formatAddress(this.#config.raftListen), "peers (--raft)");
     });
-    if (this.#options.hasHttp) await this.#http.open();
+    if (this.#options.hasHttp) await this.http.open();
   }
 
   /** A removed node that was serving ends normally. A start with the directory of a removed node is an error. */
@@ -339,7 +323,7 @@ export class NodeServer {
       this.#options.failed(new StartError(`${this.#config.directory}: ${detail}`));
       return;
     }
-    if (!this.#isRemoved) this.#log.warn(`${detail}; this node stops`);
+    if (!this.#isRemoved) this.log.warn(`${detail}; this node stops`);
     this.#isRemoved = true;
     this.#removal.resolve("removed");
   }
@@ -352,7 +336,7 @@ export class NodeServer {
       const isOwn = isFounder && formed.members.some((each) => each.incarnation === incarnation);
       const asks = isOwn && !isLoopback(this.#config.httpListen.host);
       this.#directory.saveFormation(formed, asks ? { asksForTokens: true } : {});
-      this.#log.info(`cluster ${formed.clusterId} has formed`);
+      this.log.info(`cluster ${formed.clusterId} has formed`);
       this.#keeper.start(formed);
       // New connections carry the new identity, which tells nodes that still wait that the cluster has formed.
       this.#peers.transport.redial();
@@ -367,15 +351,15 @@ export class NodeServer {
     this.#hooks?.leader(now.leaderId);
     if (this.#following.link !== null) return;
     const leader = now.leaderId === null ? "no leader" : `leader ${now.leaderId}`;
-    this.#log.info(`${now.role}, term ${now.term}, ${leader}`);
+    this.log.info(`${now.role}, term ${now.term}, ${leader}`);
     this.#options.leadershipChanged();
   }
 
   /** Runs once, when the node can serve. */
   async #startAccess(): Promise<void> {
-    const { tokenTable } = this.#store;
-    await this.#store.refresh();
-    const { gate } = this.#http;
+    const { tokenTable } = this.store;
+    await this.store.refresh();
+    const { gate } = this.http;
     // The tokens of a standby arrive with its first entries.
     const hasTokens = this.#following.isActive || tokenTable.hasKnown;
     const state = () => ({ isOpen: gate.isOpen, hasTokens });
@@ -384,10 +368,10 @@ export class NodeServer {
   }
 
   #keepClosed(): void {
-    keepClosed(this.#store, {
+    keepClosed(this.store, {
       config: this.#config,
       identity: this.#directory?.identity,
-      clock: this.#context.clock,
+      clock: this.clock,
       isOver: () => this.#isOver,
     });
   }
@@ -398,10 +382,10 @@ export class NodeServer {
    */
   halt(): void {
     this.#isOver = true;
-    this.#store.waits.stop();
-    this.#store.endWatches();
+    this.store.waits.stop();
+    this.store.endWatches();
     this.#keeper.running?.stop();
-    void this.#http.listener?.close(0);
+    void this.http.listener?.close(0);
     this.#peers.transport.close();
   }
 }
