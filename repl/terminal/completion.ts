@@ -79,11 +79,12 @@ function offeredFor({ words, text }: PartialWord): readonly string[] | "keys" {
     if (kind === "key" || (kind === "prefix" && !text.startsWith("--"))) return "keys";
   }
   const last = words.at(-1) ?? "";
-  if (last.startsWith("--") && commandFlags[command]?.[last.slice(2)]?.isKey) return "keys";
+  const known = Object.hasOwn(commandFlags, command) ? commandFlags[command] : undefined;
+  if (last.startsWith("--") && known?.[last.slice(2)]?.isKey) return "keys";
   if (words.length > 1 && last === "--level") return levels;
-  if (!text.startsWith("--") || !Object.hasOwn(commandFlags, command)) return [];
+  if (!text.startsWith("--") || known === undefined) return [];
   if (words[1] !== undefined && takesNoFlags(command, words[1])) return [];
-  const flags = Object.keys(commandFlags[command] ?? {}).map((flag) => `--${flag}`);
+  const flags = Object.keys(known).map((flag) => `--${flag}`);
   return flags.filter((flag) => !words.includes(flag));
 }
 

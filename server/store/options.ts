@@ -105,9 +105,7 @@ export interface DeleteRowsOptions extends WriteOptions {
 }
 
 /** Operations that change one value in place. */
-export const atomicOperations = ["incr", "max", "min", "append", "getdel", "touch"] as const;
-
 export type AtomicOperation = Extract<
   TransactionOperation,
-  { readonly op: (typeof atomicOperations)[number] }
+  { readonly op: "incr" | "max" | "min" | "append" | "getdel" | "touch" }
 >;
