@@ -117,7 +117,7 @@ export class HttpService {
   /** Throws a `UsageError` if the files for HTTPS cannot be used. */
   constructor(options: HttpServiceOptions) {
     const { clock, config, log, store, objects, backups, offer, following } = options;
-    this.#admission = new Admission(admissionLimits, clock.monotonicMs());
+    this.#admission = new Admission(admissionLimits, clock.monotonicMs(), routes);
     const { tls } = config;
     this.certificates = tls === null ? null : new CertificateFiles({ files: tls, clock, log });
     this.#options = options;

@@ -1,12 +1,34 @@
 /** `kv call KIND/ID METHOD [ARGUMENT …]`: calls a method of a replicated object. */
 
 import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
-import { pathOfObject } from "../../server/store/format/key-path.ts";
+import { sentRequestOf } from "../../server/api/operations/sending.ts";
+import { callObject } from "../../server/features/objects/operations.ts";
 import type { Result } from "../../server/store/failure.ts";
 import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
-import { UsageError } from "../../node/process/exit.ts";
-import { printStderr } from "../../node/process/output.ts";
+import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
+import { UsageError, exitCodes } from "../../node/process/exit.ts";
+import { printStderr, write } from "../../node/process/output.ts";
+import { subcommand } from "../command-line/subcommand.ts";
+import { aboutRequests, refuse } from "./client-commands.ts";
+
+export const callCommand = subcommand({
+  usage: "call <object> <method> [...arguments]",
+  help: "Call a method of a replicated object, KIND/ID",
+  group: "coordination",
+  flags: clientFlags,
+  example: "kv call counter/visits add 5",
+  footer: aboutRequests,
+  async run({ words, flags }) {
+    const mode = parseMode(flags.output);
+    const answer = await runCall(endpointsOf(flags.endpoints), words);
+    if (!answer.ok) refuse(answer, mode);
+    const value: unknown = mode === "json" ? answer.json : JSON.parse(answer.json);
+    const line = typeof value === "string" ? value : answer.json;
+    await write(process.stdout, `${mode === "json" ? line : renderLine(line)}\n`);
+    process.exit(exitCodes.done);
+  },
+});
 
 /** The JSON of the result. */
 export async function runCall(
@@ -17,11 +39,11 @@ export async function runCall(
   if (kind === "" || id === "" || more.length > 0) {
     throw new UsageError(`"${object}" is not KIND/ID, such as counter/visits`);
   }
-  const path = pathOfObject({ kind, id, method });
+  const request = sentRequestOf(callObject, { kind, id, method });
   const body = JSON.stringify(words.map(argumentOf));
   const headers = { "Content-Type": "application/json" };
   const answer = await answered(() =>
-    directClient(endpoints).request({ method: "POST", path, headers, body }),
+    directClient(endpoints).request({ ...request, headers, body }),
   );
   return answer.ok ? { ok: true, json: new TextDecoder().decode(answer.bytes) } : answer;
 }

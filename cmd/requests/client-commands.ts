@@ -6,6 +6,11 @@
  * `list` without a limit (`listing.ts`), and `lock acquire NAME -- COMMAND` (`hold.ts`).
  */
 
+import type { FlagTable } from "../../node/config/flag.ts";
+import type { Invocation, Subcommand } from "../command-line/subcommand.ts";
+import { usageOf } from "../../repl/parse/usage.ts";
+import { declared } from "../../server/app/operations.ts";
+import type { Family } from "../../server/api/operations/command.ts";
 import { existsSync, writeFileSync } from "node:fs";
 import type { Failure, WriteOutcome } from "../../server/store/failure.ts";
 import { defaultLimits } from "../../server/limits.ts";
@@ -26,11 +31,8 @@ import { UsageError, exitCodeOf, exitCodes, type ExitCode } from "../../node/pro
 import { readInput, standardInputName, standardInput } from "../../node/process/input.ts";
 import { masterTokenIn, safeForSecrets } from "../command-line/master-token.ts";
 import { useAccessToken } from "../../node/outbound/access-token.ts";
-import { endpointsOf, parseMode } from "../../node/config/endpoints.ts";
-import type { ClientCommandName } from "./command-table.ts";
-import { runCall } from "./call.ts";
+import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
 import type { CommandWords } from "./child-command.ts";
-import { runHealth } from "./health.ts";
 import { runHolding } from "./hold.ts";
 import { runJob, type TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
@@ -38,20 +40,62 @@ import { RemoteStore } from "../remote/remote-store.ts";
 import { runStream } from "./watch.ts";
 import { OutputError, printStderr, write } from "../../node/process/output.ts";
 
-export interface ClientOptions {
-  readonly endpoints: string | undefined;
-  readonly output: string | undefined;
-  /** The flags of the command, without `--endpoints` and `--output`. */
+/** What a shell has given besides the words. */
+interface ClientOptions {
+  /** The flags that the prompt has too. */
   readonly flags: GivenFlags;
   /** The number of words after `--`; null if there is no `--`. */
   readonly wordsBehind: number | null;
   /** The file with the value. */
   readonly file: string | undefined;
-  /** The file for a new token. */
-  readonly out: string | undefined;
-  /** The file with the secret of the nodes, which stands for a token with all rights. */
-  readonly secretFile: string | undefined;
 }
+
+/** The last paragraphs of the help of each command that sends a request. */
+export const aboutRequests =
+  "An argument that begins with a dash goes after --, as in kv put key -- --value. A negative number\n" +
+  "does not need this.\n\n" +
+  "Exit codes: 0 done; 1 the answer is no, such as not found; 2 wrong usage; 3 no node was reached,\n" +
+  "the outcome is unknown, or the answer could not be written.";
+
+const fileFlag = { value: "FILE", help: "Read the value from a file (-: standard input)" };
+
+/** Flags that exist in a shell but not at the prompt. */
+const shellFlags: Readonly<Record<string, FlagTable>> = {
+  put: { file: fileFlag },
+  append: { file: fileFlag },
+  txn: { file: { ...fileFlag, help: "Read the JSON from a file (-: standard input)" } },
+  token: {
+    "secret-file": {
+      value: "FILE",
+      help: "Use the secret of the nodes instead of a token, on a machine of a node or over HTTPS",
+    },
+    out: {
+      value: "FILE",
+      help: "create: store the token in a new file that other users cannot read",
+    },
+  },
+};
+
+const groups = { key: "keys", session: "coordination", cluster: "cluster" } as const;
+
+function requestCommand({ family: name, subject, inShell, ...atPrompt }: Family): Subcommand {
+  const { actions, flags, commands } = usageOf(name);
+  const { help = atPrompt.help } = inShell;
+  const needsAction = commands.every((command) => command.name !== name);
+  return {
+    group: groups[subject],
+    example: `kv ${atPrompt.example}`,
+    ...inShell,
+    help: needsAction ? `${help}: ${Object.keys(actions).join(", ")}` : help,
+    flags: { ...shellFlags[name], ...flags, ...clientFlags },
+    actions,
+    footer: aboutRequests,
+    run: (given) => runClientCommand(name, given),
+  };
+}
+
+/** The commands that the prompt has too. */
+export const requestCommands = declared.families.map(requestCommand);
 
 const outcomes: Readonly<Record<WriteOutcome, string>> = {
   not_applied: "not_applied: nothing was changed",
@@ -59,21 +103,22 @@ const outcomes: Readonly<Record<WriteOutcome, string>> = {
 };
 
 /** Runs the command and ends the process with its exit code. */
-export async function runClientCommand(
-  name: ClientCommandName,
-  words: readonly string[],
-  options: ClientOptions,
+async function runClientCommand(
+  name: string,
+  { words, wordsBehind, flags }: Invocation,
 ): Promise<void> {
-  const mode = parseMode(options.output);
-  const { secretFile } = options;
-  const endpoints = (secretFile === undefined ? endpointsOf : safeForSecrets)(options.endpoints);
+  const text = (flag: string): string | undefined => flags[flag]?.toString();
+  const mode = parseMode(text("output"));
+  const [secretFile, out] = [text("secret-file"), text("out")];
+  const endpoints = (secretFile === undefined ? endpointsOf : safeForSecrets)(text("endpoints"));
   if (secretFile !== undefined) useAccessToken(masterTokenIn(secretFile));
-  const { out } = options;
+  const own = Object.keys(usageOf(name).flags).flatMap((flag) =>
+    flags[flag] === undefined ? [] : [[flag, flags[flag]] as const],
+  );
+  const options = { flags: new Map(own), wordsBehind, file: text("file") };
   if (out !== undefined && existsSync(out)) throw new UsageError(`--out: ${out} exists already`);
-  if (name === "health") process.exit(await runHealth(endpoints, mode));
-  if (name === "call") process.exit(await call(endpoints, words, mode));
-  const { own, command: held } = cutCommand(words, options.wordsBehind, name);
-  const command = await commandOf(name, own, options);
+  const { own: before, command: held } = cutCommand(words, wordsBehind, name);
+  const command = await commandOf(name, before, options);
   if (name === "compact") process.exit(await askEach(endpoints, command as DeclaredQuestion, mode));
   if (held !== null) return hold(command, held, { endpoints, mode, flags: options.flags });
   const store = new RemoteStore(endpoints);
@@ -90,19 +135,6 @@ export async function runClientCommand(
   }
   if (mode !== "json" && answer.remark !== null) printStderr(answer.remark);
   process.exit(answer.isNo ? exitCodes.refused : exitCodes.done);
-}
-
-async function call(
-  endpoints: readonly string[],
-  words: readonly string[],
-  mode: Mode,
-): Promise<ExitCode> {
-  const answer = await runCall(endpoints, words);
-  if (!answer.ok) refuse(answer, mode);
-  const value: unknown = mode === "json" ? answer.json : JSON.parse(answer.json);
-  const line = typeof value === "string" ? value : answer.json;
-  await write(process.stdout, `${mode === "json" ? line : renderLine(line)}\n`);
-  return exitCodes.done;
 }
 
 /** Stores a new token in a file instead of printing it. Null if it was stored. */
@@ -166,21 +198,16 @@ export function refuse(failure: Failure, mode: Mode): never {
   process.exit(exitCodeOf(failure));
 }
 
-/** The number of words before the command that does a job, or that runs while a lock is held. */
-const wordsBefore: ReadonlyMap<string, number> = new Map([
-  ["job take", 2],
-  ["lock acquire", 2],
-  ["election campaign", 3],
-]);
-
 /** Splits off the command after `--`. If required words are missing before `--`, it has no special meaning. */
 function cutCommand(
   words: readonly string[],
   wordsBehind: number | null,
-  name: ClientCommandName,
+  name: string,
 ): { readonly own: readonly string[]; readonly command: CommandWords | null } {
-  const needed = wordsBefore.get(`${name} ${words[0]}`);
-  if (needed === undefined || wordsBehind === null) return { own: words, command: null };
+  const action = usageOf(name).commands.find((each) => each.name === `${name} ${words[0]}`);
+  if (action?.withProgram === undefined || wordsBehind === null)
+    return { own: words, command: null };
+  const needed = 1 + (action.words?.length ?? 0);
   let at = words.length - wordsBehind;
   const isMark = at < needed;
   if (isMark) at = words.indexOf("--", needed);
@@ -223,7 +250,7 @@ const isChanging = ({ command, family }: ClientCommand): boolean =>
 type ClientCommand = DeclaredQuestion | StreamQuestion;
 
 async function commandOf(
-  name: Exclude<ClientCommandName, "health" | "call">,
+  name: string,
   words: readonly string[],
   options: ClientOptions,
 ): Promise<ClientCommand> {
@@ -238,7 +265,7 @@ function questionIn(parsed: Parsed): ClientCommand {
   return parsed.command as ClientCommand;
 }
 
-const takesValue = (name: ClientCommandName, [action]: readonly string[]): boolean =>
+const takesValue = (name: string, [action]: readonly string[]): boolean =>
   name === "put" || name === "append" || (name === "job" && action === "add");
 
 /**
@@ -248,7 +275,7 @@ const takesValue = (name: ClientCommandName, [action]: readonly string[]): boole
 async function withValue(
   words: readonly string[],
   { file, wordsBehind }: ClientOptions,
-  name: ClientCommandName,
+  name: string,
 ): Promise<readonly (string | Uint8Array)[]> {
   const before = name === "job" ? 2 : 1;
   const [value, ...more] = words.slice(before);

@@ -4,8 +4,24 @@ import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
 import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
+import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
 import { exitCodes, type ExitCode } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
+import { subcommand } from "../command-line/subcommand.ts";
+import { aboutRequests } from "./client-commands.ts";
+
+export const healthCommand = subcommand({
+  usage: "health",
+  help: "Check whether each node is ready; exit code 1 if one is not",
+  group: "cluster",
+  flags: clientFlags,
+  example: "kv health --endpoints 127.0.0.1:8001",
+  footer: aboutRequests,
+  async run({ flags }) {
+    const mode = parseMode(flags.output);
+    process.exit(await runHealth(endpointsOf(flags.endpoints), mode));
+  },
+});
 
 /** Short enough for the probes of container runtimes. */
 const timeoutMs = 3_000;
@@ -19,7 +35,7 @@ interface Health {
 }
 
 /** Asks all nodes in parallel and prints one line for each. The exit code is 1 if one is not ready. */
-export async function runHealth(endpoints: readonly string[], mode: Mode): Promise<ExitCode> {
+async function runHealth(endpoints: readonly string[], mode: Mode): Promise<ExitCode> {
   const found = await Promise.all(endpoints.map(healthOf));
   for (const health of found) {
     const line = mode === "json" ? jsonLine(health) : textOf(health);

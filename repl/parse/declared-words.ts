@@ -12,7 +12,7 @@ import {
   type WordProblem,
 } from "../../server/api/operations/field.ts";
 import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
-import { actionForms, commandsOf, flagNameOf, flagOwner, wordsUsage } from "./usage.ts";
+import { commandUsage, flagNameOf } from "./usage.ts";
 import type { WordArguments } from "./word-arguments.ts";
 import type { Problem } from "./words.ts";
 
@@ -36,17 +36,18 @@ type ReadValue = { readonly ok: true; readonly value: unknown } | Problem;
 
 export function parseDeclared(words: WordArguments, family: Family): ParsedWords {
   const name = family.family;
-  const commands = commandsOf(name);
+  const { commands } = words.usage;
   const [action = family.defaultAction] = words.texts();
   const command = commands.find((each) => each.name === name || each.name === `${name} ${action}`);
-  const actions = `the actions are: ${actionForms(name)}`;
+  const forms = Object.values(words.usage.actions).map(({ usage }) => usage.slice(name.length + 1));
+  const actions = `the actions are: ${forms.join(", ")}`;
   if (command === undefined) {
     const { wrongAction = () => `${name} has no such action` } = family;
     const detail = action === undefined ? `${name} needs an action` : wrongAction(action);
-    return words.wrong({ position: 0, detail, advice: actions });
+    return words.problem(0, [detail, actions]);
   }
   const { example = family.example } = command;
-  const usage = `${command.name} ${wordsUsage(command)}`.trimEnd();
+  const usage = commandUsage(command);
   const reader = new CommandReader(words, command, { name: command.name, usage, example, actions });
   const values = reader.read(family);
   if (!values.ok) return values;
@@ -90,11 +91,11 @@ class CommandReader {
     }
     const wrong = this.#command.check?.(values) ?? null;
     if (wrong === null) return { ok: true, value: values };
-    if (wrong.at === undefined) return this.#atWord(Infinity, wrong.problem);
+    if (wrong.at === undefined) return this.#words.problem(Infinity, wrong.problem);
     const at = this.#names.indexOf(wrong.at);
     return at < 0
-      ? this.#atFlag(flagNameOf(wrong.at), wrong.problem)
-      : this.#atWord(this.#first + at, wrong.problem);
+      ? this.#words.wrongFlag(flagNameOf(wrong.at), wrong.problem)
+      : this.#words.problem(this.#first + at, wrong.problem);
   }
 
   #field(name: string): Field {
@@ -106,9 +107,9 @@ class CommandReader {
     const own = Object.keys(this.#command.flags ?? {}).map(flagNameOf);
     const flag = [...this.#words.flags.keys()].find((each) => !own.includes(each));
     if (flag === undefined) return null;
-    const owner = flagOwner(this.#words.name);
-    const advice = owner === null ? "remove it" : `use it with ${owner}`;
-    return this.#atFlag(flag, [`${this.#form.name} has no flag --${flag}`, advice]);
+    const owner = this.#words.usage.flagOwner;
+    const advice = owner === undefined ? "remove it" : `use it with ${owner}`;
+    return this.#words.wrongFlag(flag, [`${this.#form.name} has no flag --${flag}`, advice]);
   }
 
   #extraWord({ extraWord }: Family): Problem | null {
@@ -116,9 +117,9 @@ class CommandReader {
     const count = this.#first + this.#names.length;
     const { withProgram } = this.#command;
     const extra = this.#words.texts()[count];
-    if (withProgram !== undefined && extra === "--") return this.#atWord(count, withProgram);
+    if (withProgram !== undefined && extra === "--") return this.#words.problem(count, withProgram);
     const isUsual = extraWord === undefined || extra === undefined || extra.startsWith("--");
-    return isUsual ? this.#words.tooMany(count) : this.#atWord(count, extraWord(this.#form));
+    return isUsual ? this.#words.tooMany(count) : this.#words.problem(count, extraWord(this.#form));
   }
 
   #word(field: Field, position: number): ReadValue {
@@ -128,10 +129,9 @@ class CommandReader {
     if (!words.has(position)) {
       if (isOptional(field)) return { ok: true, value: v.parse(field, undefined) };
       const problem = [`${form.name} needs ${label}`, `usage: ${form.usage}`] as const;
-      return this.#atWord(position, missingWord?.(form) ?? problem);
+      return this.#words.problem(position, missingWord?.(form) ?? problem);
     }
-    if (word === "bytes")
-      return checked(field, words.bytes(position), () => words.tooMany(0) as Problem);
+    if (word === "bytes") return { ok: true, value: words.bytes(position) };
     const texts = words.texts().slice(position, isRepeated ? undefined : position + 1);
     const key =
       word === undefined ? "" : word === "key" ? words.keyAt(position) : words.text(position);
@@ -141,7 +141,7 @@ class CommandReader {
       const at = isRepeated ? Number(path?.[0].key ?? 0) : 0;
       const text = texts[at] ?? "";
       const problem = invalid(text, label, wordForm ?? message);
-      return this.#atWord(position + at, wrongWord?.(form, text) ?? problem);
+      return this.#words.problem(position + at, wrongWord?.(form, text) ?? problem);
     });
   }
 
@@ -154,16 +154,8 @@ class CommandReader {
       typeof given !== "string" ? given : isRepeated ? text.split("\0") : inputOfText(field, text);
     return checked(field, input, ({ message }) => {
       const problem = invalid(text, `--${flag}`, wordForm ?? message);
-      return this.#atFlag(flag, wrongWord?.(this.#form, text) ?? problem);
+      return this.#words.wrongFlag(flag, wrongWord?.(this.#form, text) ?? problem);
     });
-  }
-
-  #atWord(position: number, [detail, advice]: WordProblem): Problem {
-    return this.#words.wrong({ position, detail, advice });
-  }
-
-  #atFlag(flag: string, problem: WordProblem): Problem {
-    return this.#words.wrongFlag(flag, problem);
   }
 }
 

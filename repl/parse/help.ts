@@ -1,6 +1,6 @@
 /** The texts of `help` at the prompt: all commands, or one command with its actions and flags. */
 
-import { actionsOf, commandFlags, commandNames, usageOf, type CommandName } from "./usage.ts";
+import { promptUsages, usageOf, type PromptUsage } from "./usage.ts";
 
 const quoting = [
   "Put quotes around a word that contains spaces: 'as it is', or \"with escapes\".",
@@ -9,41 +9,32 @@ const quoting = [
 
 const aboutFlags = "Flags follow the other words. help COMMAND lists them and shows an example.";
 
-export function helpText(command: CommandName | null): string {
-  if (command === null) return [...commandNames.map(helpLine), aboutFlags, ...quoting].join("\n");
+export function helpText(name: string | null): string {
+  if (name === null)
+    return [...Array.from(promptUsages.values(), helpLine), aboutFlags, ...quoting].join("\n");
+  const command = usageOf(name);
   return [
     helpLine(command),
     ...actionLines(command),
     ...flagLines(command),
-    ...(command === "put" ? quoting : []),
-    `Example: ${usageOf(command).example}`,
+    ...(name === "put" ? quoting : []),
+    `Example: ${command.example}`,
   ].join("\n");
 }
 
-function helpLine(name: CommandName): string {
-  const { usage, meaning } = usageOf(name);
-  return `${usage.padEnd(20)}${meaning}`;
+const helpLine = ({ usage, help }: PromptUsage): string => `${usage.padEnd(20)}${help}`;
+
+function actionLines(command: PromptUsage): string[] {
+  const actions = Object.values(command.actions);
+  const width = Math.max(...actions.map(({ usage }) => usage.length)) + 2;
+  return actions.map(({ usage, help }) => `  ${usage.padEnd(width)}${help}`);
 }
 
-/** One line for each action of a command such as `lock`. */
-export function actionLines(command: string): string[] {
-  const lines = Object.entries(actionsOf(command)).map(([action, { words, meaning }]) => ({
-    form: `${command} ${action} ${words}`.trimEnd(),
-    meaning,
-  }));
-  const width = Math.max(...lines.map(({ form }) => form.length)) + 2;
-  return lines.map(({ form, meaning }) => `  ${form.padEnd(width)}${meaning}`);
-}
-
-function flagLines(command: CommandName): string[] {
-  const flags = Object.entries(commandFlags[command] ?? {});
-  const [action] = Object.keys(actionsOf(command));
-  const lines = flags.map(([name, { value, meaning }]) => {
-    const form = value === null ? `--${name}` : `--${name} ${value}`;
-    return `  ${form.padEnd(26)}${meaning}`;
+function flagLines({ flags, actions, flagOwner }: PromptUsage): string[] {
+  const lines = Object.entries(flags).map(([name, { value, help }]) => {
+    const form = value === undefined ? `--${name}` : `--${name} ${value}`;
+    return `  ${form.padEnd(26)}${help}`;
   });
-  if (action === undefined || flags.length === 0) return lines;
-  // Flags of several actions say which one takes them.
-  const isShared = flags.some(([, { meaning }]) => /^[a-z]+: /.test(meaning));
-  return [isShared ? "Flags:" : `Flags of ${command} ${action}:`, ...lines];
+  if (Object.keys(actions).length === 0 || lines.length === 0) return lines;
+  return [flagOwner === undefined ? "Flags:" : `Flags of ${flagOwner}:`, ...lines];
 }

@@ -1,10 +1,10 @@
 /** Finds the command that a user probably meant by an unknown word. */
 
 import { editDistance } from "../../server/store/format/edit-distance.ts";
-import { commandNames, type CommandName } from "./usage.ts";
+import { commandNames } from "./usage.ts";
 
 /** Commands of other systems, and the command that does the same here. */
-const synonyms: ReadonlyMap<string, CommandName> = new Map([
+const synonyms: ReadonlyMap<string, string> = new Map([
   ["set", "put"],
   ["write", "put"],
   ["read", "get"],
@@ -46,12 +46,12 @@ const synonyms: ReadonlyMap<string, CommandName> = new Map([
 const misspelledLengthMax = 12;
 
 /** The command that `word` probably stands for; null if no command is similar. */
-export function nearestCommand(word: string): CommandName | null {
+export function nearestCommand(word: string): string | null {
   if (word.length > misspelledLengthMax) return null;
   const lower = word.toLowerCase();
   const synonym = synonyms.get(lower);
   if (synonym !== undefined) return synonym;
-  let nearest: CommandName | null = null;
+  let nearest: string | null = null;
   let least = 3;
   for (const name of commandNames) {
     const distance = editDistance(lower, name);

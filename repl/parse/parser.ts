@@ -9,7 +9,7 @@
  * problem names its column and a correction.
  */
 
-import { unreachable } from "../../server/raft/assert.ts";
+import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { modes, type Mode } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
@@ -18,8 +18,8 @@ import { parseDeclared, type DeclaredQuestion, type StreamQuestion } from "./dec
 import { nearestCommand } from "./misspellings.ts";
 import { slipProblem, slipWarning } from "./slips.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
-import { commandNames, exampleOf, familyNamed, type CommandName } from "./usage.ts";
-import { decode, WordArguments, type GivenFlags } from "./word-arguments.ts";
+import { commandNames, usageOf } from "./usage.ts";
+import { WordArguments, type GivenFlags } from "./word-arguments.ts";
 import {
   splitWords,
   lineBytesMax,
@@ -33,7 +33,7 @@ import {
 export type ReplCommand =
   | DeclaredQuestion
   | StreamQuestion
-  | { readonly name: "help"; readonly command: CommandName | null }
+  | { readonly name: "help"; readonly command: string | null }
   /** Null shows the current mode. */
   | { readonly name: ".mode"; readonly mode: Mode | null }
   /** Null shows the current setting. */
@@ -53,13 +53,13 @@ export function parseLine(line: string): Parsed {
   if (!cut.ok) return cut;
   const [first, ...rest] = cut.words;
   if (first === undefined) return { ok: true, command: null };
-  const name = commandName(first);
+  const name = namedCommand(textIfUtf8(first.bytes) ?? "");
   if (name === null) return unknownCommand(line, first);
   const words = WordArguments.of(line, name, rest);
   if (!(words instanceof WordArguments)) return words;
   const slip = slipProblem(line, rest);
   if (slip !== null) return slip;
-  if (name === "txn") return words.missing("txn needs JSON", exampleOf(name));
+  if (name === "txn") return words.problem(Infinity, ["txn needs JSON", transactionExample]);
   const parsed = parseCommand(words);
   const warning = slipWarning(line, rest) ?? words.flagWarning();
   return parsed.ok && warning !== null ? { ...parsed, warning } : parsed;
@@ -67,7 +67,7 @@ export function parseLine(line: string): Parsed {
 
 /** Parses the words and flags of a shell command, such as `kv put key value`. */
 export function parseWords(
-  name: CommandName,
+  name: string,
   words: readonly (string | Uint8Array)[],
   flags: GivenFlags,
 ): Parsed {
@@ -75,20 +75,10 @@ export function parseWords(
 }
 
 function parseCommand(words: WordArguments): Parsed {
-  const { name } = words;
-  const family = familyNamed(name);
-  if (family !== undefined) return parseDeclared(words, family);
-  switch (name) {
-    case "help":
-      return parseHelp(words);
-    case ".mode":
-    case ".timing":
-      return parseSetting(words, name);
-    case "exit":
-      return withAtMost(words, 0, { name });
-    default:
-      return unreachable(name as never);
-  }
+  const { name, usage } = words;
+  if (usage.family !== undefined) return parseDeclared(words, usage.family);
+  if (name === ".mode" || name === ".timing") return parseSetting(words, name);
+  return name === "help" ? parseHelp(words) : withAtMost(words, 0, { name: "exit" });
 }
 
 /** The command, or the problem if there are more than `count` arguments. */
@@ -102,6 +92,8 @@ export function withTransaction(parsed: Parsed, transaction: TransactionCommand)
   return { ok: true, command: { ...parsed.command, values } };
 }
 
+const transactionExample = `for example: ${usageOf("txn").example}`;
+
 function parseTransaction(line: string, text: string): Parsed {
   const at = line.length - text.length;
   if (line.length > lineBytesMax) return lineTooLong;
@@ -111,7 +103,7 @@ function parseTransaction(line: string, text: string): Parsed {
     json = JSON.parse(text.slice(0, length));
   } catch (error) {
     const detail = renderLine(error instanceof Error ? error.message : String(error));
-    return problemAt(line, at, [`this is not JSON: ${detail}`, `for example: ${exampleOf("txn")}`]);
+    return problemAt(line, at, [`this is not JSON: ${detail}`, transactionExample]);
   }
   const read = transactionOfJson(json);
   if (!read.ok) return problemAt(line, at, [renderLine(read.detail), "nothing was changed"]);
@@ -130,7 +122,7 @@ function parseHelp(words: WordArguments): Parsed {
   if (!words.has(0)) return { ok: true, command: { name: "help", command: null } };
   const topic = words.text(0);
   if (typeof topic !== "string") return topic;
-  const command = toCommandName(topic);
+  const command = namedCommand(topic);
   if (command === null) {
     const known = commandNames.join(", ");
     return words.problem(0, ["there is no such command", `the commands are ${known}`]);
@@ -155,20 +147,15 @@ function parseSetting(words: WordArguments, name: ".mode" | ".timing"): Parsed {
   return withAtMost(words, 1, { name, mode });
 }
 
-function commandName(word: Word): CommandName | null {
-  const text = decode(word.bytes);
-  return text === null ? null : toCommandName(text);
-}
-
 /** The dot commands are what SQLite's prompt calls them. */
-const aliases: ReadonlyMap<string, CommandName> = new Map([
+const aliases: ReadonlyMap<string, string> = new Map([
   ["quit", "exit"],
   [".exit", "exit"],
   [".quit", "exit"],
   [".help", "help"],
 ]);
 
-function toCommandName(text: string): CommandName | null {
+function namedCommand(text: string): string | null {
   return aliases.get(text) ?? commandNames.find((name) => name === text) ?? null;
 }
 
@@ -184,7 +171,7 @@ const shellCommands: readonly string[] = [
 ];
 
 function unknownCommand(line: string, word: Word): Problem {
-  const text = decode(word.bytes) ?? "";
+  const text = textIfUtf8(word.bytes) ?? "";
   if (shellCommands.includes(text)) {
     return problemAt(line, word.start, [
       `${text} is not a command of the prompt`,
@@ -193,7 +180,7 @@ function unknownCommand(line: string, word: Word): Problem {
   }
   const nearest = nearestCommand(text);
   return problemAt(line, word.start, [
-    `there is no command ${renderKey(shorten(decode(word.bytes) ?? "\ufffd"))}`,
+    `there is no command ${renderKey(shorten(textIfUtf8(word.bytes) ?? "\ufffd"))}`,
     nearest === null
       ? "help lists the commands"
       : `did you mean ${nearest}? help lists all commands`,

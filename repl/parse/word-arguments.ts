@@ -1,34 +1,20 @@
 /** The words after a command's name, sorted into arguments and flags. */
 
+import type { WordProblem } from "../../server/api/operations/field.ts";
+import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { keyBytesMax } from "../../server/state/commands/row.ts";
-import { commandFlags, keyWordsNeeded, usageOf, type CommandName } from "./usage.ts";
+import { keyWordsNeeded, usageOf, type PromptUsage } from "./usage.ts";
 import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { problemAt, type Problem, type Word } from "./words.ts";
 
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();
-
-/** Null if the bytes are not valid UTF-8. */
-export function decode(bytes: Uint8Array): string | null {
-  try {
-    return decoder.decode(bytes);
-  } catch {
-    return null;
-  }
-}
 
 /** The flags of one command line, by name. The value is true for a flag that takes none. */
 export type GivenFlags = ReadonlyMap<string, string | true>;
 
-/** An invalid word at `position` (from 0, without the command), with the error and the correction. */
-interface WrongWord {
-  readonly position: number;
-  readonly detail: string;
-  readonly advice: string;
-}
-
 export class WordArguments {
-  readonly name: CommandName;
+  readonly name: string;
+  readonly usage: PromptUsage;
   readonly flags: GivenFlags;
   readonly #line: string;
   readonly #words: readonly Word[];
@@ -36,44 +22,45 @@ export class WordArguments {
   readonly #flagStarts: ReadonlyMap<string, number>;
 
   private constructor(
-    at: { readonly line: string; readonly name: CommandName },
+    at: { readonly line: string; readonly name: string },
     words: readonly Word[],
     flags: { readonly given: GivenFlags; readonly starts: ReadonlyMap<string, number> },
   ) {
     this.#line = at.line;
     this.name = at.name;
+    this.usage = usageOf(at.name);
     this.#words = words;
     this.flags = flags.given;
     this.#flagStarts = flags.starts;
   }
 
   /** `words` are the words of `line` after the name. */
-  static of(line: string, name: CommandName, words: readonly Word[]): WordArguments | Problem {
-    const known = commandFlags[name] ?? {};
+  static of(line: string, name: string, words: readonly Word[]): WordArguments | Problem {
+    const known = usageOf(name).flags;
     const given = new Map<string, string | true>();
     const starts = new Map<string, number>();
-    const plain: Word[] = words.slice(0, keyWordsNeeded(name));
+    const plain: Word[] = words.slice(0, keyWordsNeeded(usageOf(name)));
     for (let at = plain.length; at < words.length; at++) {
       const word = words[at] as Word;
       const [flag, attached] = flagIn(line, word);
-      const value = Object.hasOwn(known, flag) ? known[flag]?.value : undefined;
-      if (value === undefined) {
+      if (!Object.hasOwn(known, flag)) {
         plain.push(word);
         continue;
       }
+      const { value, isList = false } = known[flag] ?? {};
       const wrong = (detail: string, advice: string): Problem =>
         problemAt(line, word.start, [detail, advice]);
       const before = given.get(flag);
-      const isMore = before !== undefined && known[flag]?.isList === true;
+      const isMore = before !== undefined && isList;
       if (before !== undefined && !isMore) return wrong(`--${flag} is given twice`, "give it once");
       starts.set(flag, word.start);
-      if (value === null) {
+      if (value === undefined) {
         if (attached !== null) return wrong(`--${flag} takes no value`, `write --${flag} alone`);
         given.set(flag, true);
         continue;
       }
       const next = attached === null ? words[++at] : undefined;
-      const text = attached ?? (next === undefined ? null : (decode(next.bytes) ?? "\ufffd"));
+      const text = attached ?? (next === undefined ? null : (textIfUtf8(next.bytes) ?? "\ufffd"));
       if (text === null) return wrong(`--${flag} needs a value`, `write --${flag} ${value}`);
       given.set(flag, isMore ? `${before}\0${text}` : text);
     }
@@ -82,7 +69,7 @@ export class WordArguments {
 
   /** Makes the arguments of a shell command, whose flags are parsed already. A word may be the bytes of a file. */
   static ofShell(
-    name: CommandName,
+    name: string,
     given: readonly (string | Uint8Array)[],
     flags: GivenFlags,
   ): WordArguments {
@@ -103,25 +90,20 @@ export class WordArguments {
 
   /** The arguments as text. A word that is not valid UTF-8 becomes U+FFFD, which no command accepts. */
   texts(): string[] {
-    return this.#words.map(({ bytes }) => decode(bytes) ?? "\ufffd");
+    return this.#words.map(({ bytes }) => textIfUtf8(bytes) ?? "\ufffd");
   }
 
   /** Says that an argument looks like a flag. Null if none does. */
   flagWarning(): string | null {
     const word = this.#words.find((each) => /^[a-z]/.test(flagIn(this.#line, each)[0]));
     if (word === undefined) return null;
-    const text = renderLine(shorten(decode(word.bytes) ?? ""));
+    const text = renderLine(shorten(textIfUtf8(word.bytes) ?? ""));
     return `${text} is read as an argument, not as a flag (help ${this.name} lists the flags, which come last)`;
   }
 
-  wrong({ position, detail, advice }: WrongWord): Problem {
-    if (this.has(position)) return this.problem(position, [detail, advice]);
-    return problemAt(this.#line, this.#line.trimEnd().length, [detail, advice]);
-  }
-
-  wrongFlag(flag: string, [detail, advice]: readonly [string, string]): Problem {
+  wrongFlag(flag: string, what: WordProblem): Problem {
     const start = this.#flagStarts.get(flag) ?? this.#line.trimEnd().length;
-    return problemAt(this.#line, start, [detail, advice]);
+    return problemAt(this.#line, start, what);
   }
 
   /** The argument at `position`, which must be there, as a key. */
@@ -140,8 +122,8 @@ export class WordArguments {
         "use a shorter key",
       ]);
     }
-    const text = decode(bytes);
-    if (text === null) {
+    const text = textIfUtf8(bytes);
+    if (text === undefined) {
       return this.problem(position, [
         "the key is not valid UTF-8",
         "keys are text; write characters as \\u{HEX} instead of bytes as \\xHH",
@@ -156,10 +138,10 @@ export class WordArguments {
   /** The problem if there are more than `count` arguments, otherwise null. */
   tooMany(count: number): Problem | null {
     if (!this.has(count)) return null;
-    const usage = `usage: ${usageOf(this.name).usage}`;
+    const usage = `usage: ${this.usage.usage}`;
     const word = this.texts()[count] ?? "";
     if (word.startsWith("--")) {
-      const flags = Object.keys(commandFlags[this.name] ?? {}).map((flag) => `--${flag}`);
+      const flags = Object.keys(this.usage.flags).map((flag) => `--${flag}`);
       const known = flags.length === 0 ? "it has none" : `its flags are ${flags.join(", ")}`;
       return this.problem(count, [`${this.name} has no flag ${renderLine(shorten(word))}`, known]);
     }
@@ -170,18 +152,16 @@ export class WordArguments {
     ]);
   }
 
-  missing(detail: string, example: string): Problem {
-    return problemAt(this.#line, this.#line.trimEnd().length, [detail, `for example: ${example}`]);
-  }
-
-  problem(position: number, what: [string, string]): Problem {
-    return problemAt(this.#line, this.#words[position]?.start ?? this.#line.length, what);
+  /** Points to the argument at `position` (from 0, without the command), or to the end of the line if it is missing. */
+  problem(position: number, what: WordProblem): Problem {
+    return problemAt(this.#line, this.#words[position]?.start ?? this.#line.trimEnd().length, what);
   }
 }
 
 /** The name and value of an unquoted word that looks like a flag. The name is empty for other words. */
 function flagIn(line: string, { bytes, start }: Word): [name: string, value: string | null] {
   if (line.slice(start, start + 2) !== "--") return ["", null];
-  const [, name = "", value = null] = /^--([a-z-]+)(?:=([^]*))?$/.exec(decode(bytes) ?? "") ?? [];
+  const [, name = "", value = null] =
+    /^--([a-z-]+)(?:=([^]*))?$/.exec(textIfUtf8(bytes) ?? "") ?? [];
   return [name, value];
 }

@@ -74,7 +74,7 @@ export function splitWords(line: string): Words {
   return { ok: true, words };
 }
 
-export function problemAt(line: string, offset: number, what: [string, string]): Problem {
+export function problemAt(line: string, offset: number, what: readonly [string, string]): Problem {
   let column = 1;
   for (let unit = 0; unit < offset; unit++) {
     const code = line.charCodeAt(unit);

@@ -1,14 +1,7 @@
 /** Tab completion: commands, actions, flags and keys. The keys come from a local read of this node. */
 
 import type { CommandStore } from "../../server/store/command-store.ts";
-import {
-  commandFlags,
-  commandNames,
-  actionsOf,
-  familyNamed,
-  firstWordOf,
-  flagOwner,
-} from "../parse/usage.ts";
+import { commandNames, promptUsages } from "../parse/usage.ts";
 import { modes } from "../../server/store/format/mode.ts";
 import { renderKey, renderKeyStart } from "../../server/store/format/terminal-text.ts";
 import { splitWords } from "../parse/words.ts";
@@ -31,16 +24,8 @@ export interface Completion {
 /** `before` is the line up to the cursor. Resolves with null if nothing can be completed. */
 export type Complete = (before: string) => Promise<Completion | null>;
 
-const actionNames = Object.fromEntries(
-  commandNames.flatMap((name) => {
-    const actions = Object.keys(actionsOf(name));
-    return actions.length === 0 ? [] : [[name, actions]];
-  }),
-);
-
-/** The possible first words after a command. */
+/** The possible first words after the commands that concern only the prompt. */
 const choices: Readonly<Record<string, readonly string[]>> = {
-  ...actionNames,
   help: commandNames,
   ".mode": modes,
   ".timing": ["on", "off"],
@@ -73,25 +58,25 @@ export function completer(
 function offeredFor({ words, text }: PartialWord): readonly string[] | "keys" {
   const [command] = words;
   if (command === undefined) return commandsFrom(text);
+  const usage = promptUsages.get(command);
+  if (usage === undefined) return [];
+  const { actions, firstWord, flagOwner, family } = usage;
   if (words.length === 1) {
-    if (Object.hasOwn(choices, command)) return choices[command] ?? [];
-    const kind = firstWordOf(command);
-    if (kind === "key" || (kind === "prefix" && !text.startsWith("--"))) return "keys";
+    if (firstWord === "key" || (firstWord === "prefix" && !text.startsWith("--"))) return "keys";
+    const first = choices[command] ?? Object.keys(actions);
+    if (first.length > 0) return first;
   }
   const last = words.at(-1) ?? "";
-  const known = Object.hasOwn(commandFlags, command) ? commandFlags[command] : undefined;
-  if (last.startsWith("--") && known?.[last.slice(2)]?.isKey) return "keys";
-  if (words.length > 1 && last === "--level") return levels;
-  if (!text.startsWith("--") || known === undefined) return [];
-  if (words[1] !== undefined && takesNoFlags(command, words[1])) return [];
-  const flags = Object.keys(known).map((flag) => `--${flag}`);
+  if (last.startsWith("--") && usage.flags[last.slice(2)]?.isKey) return "keys";
+  if (last === "--level") return levels;
+  // Only the first action of leases, locks and elections takes flags.
+  const isOther =
+    family?.subject === "session" &&
+    flagOwner !== undefined &&
+    flagOwner !== `${command} ${words[1]}`;
+  if (!text.startsWith("--") || isOther) return [];
+  const flags = Object.keys(usage.flags).map((flag) => `--${flag}`);
   return flags.filter((flag) => !words.includes(flag));
-}
-
-/** Only the first action of leases, locks and elections takes flags. */
-function takesNoFlags(command: string, action: string): boolean {
-  const owner = familyNamed(command)?.subject === "session" ? flagOwner(command) : null;
-  return owner !== null && owner !== `${command} ${action}`;
 }
 
 /** Completes to the shortest command: `get` stays `get`, although `getdel` also begins with it. */

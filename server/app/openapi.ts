@@ -1,27 +1,44 @@
 /** `/openapi.json`: describes every operation to clients, as OpenAPI 3.1. */
 
+import * as v from "valibot";
+import { plainJson, plainKind } from "../api/operations/answer-kinds.ts";
+import { operation } from "../api/operations/command.ts";
 import { describeOperations } from "../api/operations/description.ts";
-import { served } from "./openapi/paths.ts";
+import type { HttpOperation } from "../api/operations/operation.ts";
 import { declared } from "./operations.ts";
 
+const describeApi = operation({
+  id: "describe",
+  summary: "This document",
+  route: "GET /openapi.json",
+  answer: plainKind("OpenAPI 3.1.", v.looseObject({})),
+  handle: ({ node }) => plainJson(openApi(node.version)),
+});
+
+export const servedOperations: readonly HttpOperation[] = [...declared.operations, describeApi];
+
+const description =
+  "A strongly consistent, replicated key-value store. Every node answers every request: a follower asks the " +
+  "leader. A revision is the number of the log entry that made a change. `X-KV-Cluster` names the cluster " +
+  "that a request is meant for, by the `clusterId` of the status. Nodes of other clusters reject the request. " +
+  "Lists, watches, reads that wait, leases, locks and elections name their cluster in this header of the answer.";
+
+/** It is made once, because that takes many milliseconds of the node's only thread. */
+let described: ReturnType<typeof describeOperations> | undefined;
+
 export function openApi(version: string): object {
-  const described = describeOperations(declared.operations);
-  const description =
-    "A strongly consistent, replicated key-value store. Every node answers every request: a follower asks the " +
-    "leader. A revision is the number of the log entry that made a change. `X-KV-Cluster` names the cluster " +
-    "that a request is meant for, by the `clusterId` of the status. Nodes of other clusters reject the request. " +
-    "Lists, watches, reads that wait, leases, locks and elections name their cluster in this header of the answer.";
+  const { paths, schemas, responses } = (described ??= describeOperations(servedOperations));
   return {
     openapi: "3.1.0",
     info: { title: "kv", version, description, license: { name: "MIT", identifier: "MIT" } },
     servers: [{ url: "/" }],
     // An empty requirement: without tokens, the cluster is open.
     security: [{ token: [] }, {}],
-    paths: { ...served, ...described.paths, "/": { ...served["/"], ...described.paths["/"] } },
+    paths,
     components: {
-      schemas: described.schemas,
+      schemas,
       securitySchemes: { token: { type: "http", scheme: "bearer" } },
-      responses: described.responses,
+      responses,
     },
   };
 }

@@ -9,14 +9,18 @@ import { seriesDeclarations } from "../features/series/commands.ts";
 import { clusterDeclarations } from "../features/cluster/operations.ts";
 import { tokenDeclarations } from "../features/tokens/operations.ts";
 import { standbyDeclarations } from "../features/standby/operations.ts";
+import { objectDeclarations } from "../features/objects/operations.ts";
+import { nodeDeclarations } from "./node-operations.ts";
 
 export const declared = sortedDeclarations([
   ...keyDeclarations,
   ...leaseDeclarations,
   ...jobDeclarations,
   ...seriesDeclarations,
+  ...objectDeclarations,
   ...clusterDeclarations,
   ...tokenDeclarations,
   ...standbyDeclarations,
   ...denoDeclarations,
+  ...nodeDeclarations,
 ]);

@@ -8,7 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { commands } from "../../cmd/commands.ts";
 import { completionScript, shells } from "../../cmd/completion.ts";
-import { actionsOf } from "../../repl/parse/usage.ts";
+import { promptUsages } from "../../repl/parse/usage.ts";
 import { skipped } from "../harness/skipped.ts";
 
 /** Prints what the shell offers for the words of a command line, of which the last one is unfinished. */
@@ -65,7 +65,7 @@ for (const shell of shells) {
     const script = completionScript(shell, commands);
     for (const [name, { flags }] of commands) {
       assert.ok(script.includes(name), name);
-      const actions = Object.keys(actionsOf(name)).join(" ");
+      const actions = Object.keys(promptUsages.get(name)?.actions ?? {}).join(" ");
       if (shell === "bash") assert.ok(script.includes(`first='${actions}`), `${name} ${actions}`);
       for (const flag of Object.keys(flags)) {
         assert.ok(script.includes(shell === "fish" ? `-l ${flag} ` : `--${flag}`), flag);

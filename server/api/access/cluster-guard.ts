@@ -42,9 +42,3 @@ export function clusterHeaders({ clusterId }: ClusterGuardOptions): Record<strin
   const own = clusterId?.() ?? null;
   return own === null ? {} : { [clusterIdHeader]: own };
 }
-
-export function withClusterId(response: Response, { clusterId }: ClusterGuardOptions): Response {
-  const own = clusterId?.() ?? null;
-  if (own !== null) response.headers.set(clusterIdHeader, own);
-  return response;
-}

@@ -102,17 +102,6 @@ export function corsHeaders(request: RequestHead, { origins }: WebGuardOptions) 
   };
 }
 
-/** Lets a page of an allowed origin read `response`. */
-export function addCorsHeaders(
-  request: Request,
-  response: Response,
-  options: WebGuardOptions,
-): void {
-  const cors = corsHeaders(request, options);
-  if (cors === null) return;
-  for (const [name, value] of Object.entries(cors)) response.headers.append(name, value);
-}
-
 /** Lets a page of an allowed origin read an answer that the server has made without a route. */
 export function withCorsHeaders(
   request: RequestHead,

@@ -14,8 +14,6 @@ import { problemAnswer } from "./problem.ts";
 
 export type Lane = "read" | "write";
 
-/** The paths of requests on data, the most frequent first. */
-const dataPaths = ["/v1/kv", "/v1/batch", "/v1/txn", "/v1/unstorage/"];
 const denoDataPath = /^(?:\/deno\/[^/]+)?\/v2\/(?:snapshot_read|atomic_write)$/;
 
 /** Parameters with which the client itself says how long the request may wait. */
@@ -46,11 +44,9 @@ type Asked = { readonly method: string; readonly target: string };
  * The lane of a request, or null if it is always admitted. Health, status, metrics, members, leases, locks and
  * watches must work under load, or the load would cost clients their leases. They have limits of their own.
  */
-export function laneOf({ method, target }: Asked): Lane | null {
+export function laneOf({ method, target }: Asked, isData: boolean): Lane | null {
   // If a browser's preflight request is rejected, the page learns nothing, not even when to retry.
-  if (method === "OPTIONS") return null;
-  const isData = dataPaths.some((path) => target.startsWith(path)) || denoDataPath.test(target);
-  if (!isData) return null;
+  if (!isData || method === "OPTIONS") return null;
   if (target.includes("?") && waits.test(target)) return null;
   return isWrite(method, target) ? "write" : "read";
 }
@@ -64,13 +60,21 @@ function isMeasured({ target }: Asked, lane: Lane, status: number): boolean {
   return (status < 400 || status === 404) && !target.includes("?");
 }
 
+/** Tells which paths are those of data. */
+interface DataPaths {
+  resourceOf(target: string): { readonly isData: boolean };
+}
+
 export class Admission {
   readonly #lanes: Readonly<Record<Lane, AdmissionLimit>>;
   readonly #pace: RejectionPace;
   /** Made once for each number of seconds, because an overloaded node must reject cheaply. */
   readonly #answers = new Map<string, HttpAnswer>();
 
-  constructor(limits: AdmissionLimits, nowMs: number) {
+  readonly #paths: DataPaths;
+
+  constructor(limits: AdmissionLimits, nowMs: number, paths: DataPaths) {
+    this.#paths = paths;
     this.#lanes = {
       read: new AdmissionLimit(limits, nowMs),
       write: new AdmissionLimit(limits, nowMs),
@@ -80,6 +84,10 @@ export class Admission {
 
   get lanes(): Readonly<Record<Lane, AdmissionLimit>> {
     return this.#lanes;
+  }
+
+  laneOf(asked: Asked): Lane | null {
+    return laneOf(asked, this.#paths.resourceOf(asked.target).isData);
   }
 
   /** Decides by the head alone, before the body arrives. */

@@ -18,7 +18,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { laneOf, type Admission, type Lane } from "./admission.ts";
+import type { Admission, Lane } from "./admission.ts";
 import { isWrite, type HttpAnswer, type Requester } from "./answer.ts";
 import type { BodyReader, BodyStep } from "./body.ts";
 import type { BodyWriter } from "./body-writer.ts";
@@ -171,7 +171,7 @@ export class HttpRequest implements Requester, RestingClient {
       const head = this.#knownHead;
       const { admission } = this.#services;
       if (admission !== null) {
-        this.#lane = laneOf(head);
+        this.#lane = admission.laneOf(head);
         this.#isShed = this.#lane !== null && admission.rejects(this.#lane);
       }
       if (head.body === 0) return this.#execute(emptyBody);

@@ -4,7 +4,6 @@
  */
 
 import type { Routes } from "../operations/routes.ts";
-import { objectPathPrefix, pathOf } from "../../store/format/key-path.ts";
 import { laneOf } from "../http/admission.ts";
 import { bucketBounds, Histogram, type DataRequests } from "../../histogram.ts";
 import { histogramSamples, type Sample } from "./metrics.ts";
@@ -18,25 +17,6 @@ const methods: ReadonlySet<string> = new Set([
   "DELETE",
   "OPTIONS",
 ]);
-
-/** Routes without a variable part. */
-const routes: ReadonlySet<string> = new Set([
-  "/",
-  "/livez",
-  "/readyz",
-  "/version",
-  "/openapi.json",
-  "/metrics",
-]);
-
-const prefixes = [[objectPathPrefix, "/v1/objects/{kind}/{id}/{method}"]] as const;
-
-/** The name of the route of `target` in the metrics. */
-export function routeOf(target: string): string {
-  const path = pathOf(target);
-  if (routes.has(path)) return path;
-  return prefixes.find(([prefix]) => path.startsWith(prefix))?.[1] ?? "other";
-}
 
 interface Route {
   /** By method and status, such as `GET 200`. */
@@ -61,8 +41,7 @@ export class RequestCounts {
     status: number,
     ms: number,
   ) {
-    const { metricLabel } = this.#paths.resourceOf(asked.target);
-    const name = metricLabel === "other" ? routeOf(asked.target) : metricLabel;
+    const { metricLabel: name, isData } = this.#paths.resourceOf(asked.target);
     let route = this.#routes.get(name);
     if (route === undefined) {
       route = { counts: new Map(), durations: new Histogram() };
@@ -72,7 +51,7 @@ export class RequestCounts {
     const label = `${method} ${status}`;
     route.counts.set(label, (route.counts.get(label) ?? 0) + 1);
     route.durations.add(ms);
-    const lane = laneOf(asked);
+    const lane = laneOf(asked, isData);
     if (lane === null) return;
     this.#data[lane]++;
     if (status >= 500) this.#data.failed++;

@@ -23,7 +23,15 @@ export interface Family {
   readonly help: string;
   readonly example: string;
   /** The texts of `kv NAME --help`, where they differ. The help of a family with actions is followed by their names. */
-  readonly inShell: { readonly usage: string; readonly help?: string; readonly example?: string };
+  readonly inShell: {
+    readonly usage: string;
+    readonly help?: string;
+    readonly example?: string;
+    /** A paragraph before the flags. */
+    readonly details?: string;
+    /** The heading in `kv --help`, if it does not follow from `subject`. */
+    readonly group?: "coordination";
+  };
   /** What its writes change. Messages about a failed write depend on it. */
   readonly subject: "key" | "session" | "cluster";
   /** The command that shows whether a write has happened. */

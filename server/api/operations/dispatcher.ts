@@ -31,7 +31,7 @@ export const mayNameAnyHost = ({ headers }: RequestHead, admission: GateAnswer):
 
 /** Returns the failure if a request is rejected before its path is looked at, otherwise null. */
 export function foreignFailure(
-  { head, target }: Pick<Arrived, "head" | "target">,
+  { head, target }: Asked,
   options: HttpOptions,
   isTrusted: boolean,
 ): Failure | null {
@@ -39,8 +39,16 @@ export function foreignFailure(
   return foreignRequest(head, options, isTrusted) ?? (isPath ? null : notOriginForm);
 }
 
-const refusal = ({ head, target }: Arrived, failure: Failure): HttpAnswer =>
+type Asked = Pick<Arrived, "head" | "target">;
+
+const refusal = ({ head, target }: Asked, failure: Failure): HttpAnswer =>
   problemAnswer(failure, { write: isWrite(head.method, target) });
+
+/** Reports an exception, and returns the answer to its request. */
+export function bugAnswer(call: Asked, error: unknown, options: HttpOptions): HttpAnswer {
+  options.onBug?.(error);
+  return refusal(call, bugFailure);
+}
 
 /** Answers a request that has passed the gate. The prompt of a node sends its requests here. */
 export function answerAdmitted(resource: Resource, call: Admitted): Answering {
@@ -79,15 +87,11 @@ export class HttpDispatcher {
   answer(resource: Resource, call: Arrived): Answering {
     try {
       const answer = this.#enter(resource, call);
-      return answer instanceof Promise ? answer.catch((error) => this.#bug(call, error)) : answer;
+      if (!(answer instanceof Promise)) return answer;
+      return answer.catch((error) => bugAnswer(call, error, this.#options));
     } catch (error) {
-      return this.#bug(call, error);
+      return bugAnswer(call, error, this.#options);
     }
-  }
-
-  #bug(call: Arrived, error: unknown): HttpAnswer {
-    this.#options.onBug?.(error);
-    return refusal(call, bugFailure);
   }
 
   #enter(resource: Resource, call: Arrived): Answering {

@@ -104,13 +104,18 @@ export class Routes {
         byPattern.set(pattern, [...(byPattern.get(pattern) ?? []), operation]);
       }
     }
-    // `/v1/jobs` lacks the name of the queue, as `/v1/jobs/` does.
-    for (const [pattern, each] of [...byPattern]) {
-      const stem = /^(\/v1\/\w+)\/:\w+\{\[\^\/\]\*\}$/.exec(pattern)?.[1];
-      if (stem !== undefined && !byPattern.has(stem)) byPattern.set(stem, each);
-    }
-    for (const [pattern, each] of [...byPattern].sort(([a], [b]) => vagueness(a) - vagueness(b))) {
+    const resources = new Map<string, Resource>();
+    for (const [pattern, each] of byPattern) {
       const resource = resourceOf(pattern, each, prefixes);
+      resources.set(pattern, resource);
+      // `/v1/jobs` lacks the name of the queue, as `/v1/jobs/` does. It is no route of its own.
+      const stem = /^(\/v1\/\w+)\/(?:\*|:\w+\{\[\^\/\]\*\})$/.exec(pattern)?.[1];
+      if (stem === undefined || byPattern.has(stem)) continue;
+      resources.set(stem, { ...resource, metricLabel: otherwise.metricLabel });
+    }
+    for (const [pattern, resource] of [...resources].sort(
+      ([a], [b]) => vagueness(a) - vagueness(b),
+    )) {
       (resource.isData ? this.#frequent : this.#others).add("ALL", pattern, resource);
     }
     for (const paths of prefixes)

@@ -336,6 +336,9 @@ export const jobDeclarations: readonly Declaration[] = [
     example: "job add mail 'to Ada' --delay 5m",
     inShell: {
       usage: "job <action> [...words]",
+      details:
+        "kv job take QUEUE -- COMMAND does one job with a command, which reads the value from standard input.\n" +
+        "The job is finished if the command ends with exit code 0. Otherwise it is given back.",
       example: "kv job add mail 'to Ada' --delay 5m\n  kv job take mail --wait 1h -- ./send.sh",
     },
     subject: "session",

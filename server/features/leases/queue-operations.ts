@@ -248,14 +248,22 @@ export const queueDeclarations: readonly Declaration[] = [
   sessionFamily(
     "lock",
     { help: "Acquire, show or release a lock", example: `${acquiring} 10s` },
-    { help: "Manage locks", example: `kv ${acquiring} 1m -- ./deploy.sh` },
+    {
+      help: "Manage locks",
+      details: "kv lock acquire NAME -- COMMAND runs a command while it holds the lock.",
+      example: `kv ${acquiring} 1m -- ./deploy.sh`,
+    },
   ),
   listQueues("lock", "Lists the locks that are held"),
   ...[enterCommand("lock"), showLock, enterOperations.lock, releaseLock],
   sessionFamily(
     "election",
     { help: "Elect a leader among your programs", example: campaigning },
-    { help: "Elect a leader", example: `kv ${campaigning} --wait 5m` },
+    {
+      help: "Elect a leader",
+      details: "kv election campaign NAME VALUE -- COMMAND runs a command while it is the leader.",
+      example: `kv ${campaigning} --wait 5m`,
+    },
   ),
   listQueues("election", "Lists the elections that have a leader"),
   ...[enterCommand("election"), showLeader, watchElection, enterOperations.election],

@@ -1,47 +1,70 @@
-/** `POST /v1/objects/KIND/ID/METHOD`: calls a method of a replicated object. The body is the list of its arguments. */
+/** `/v1/objects`: calls of replicated objects (`node/service/`). `cmd/requests/call.ts` has the command. */
 
-import { decodedPath, objectPathPrefix, pathOf } from "../../store/format/key-path.ts";
-import type { HttpAnswer } from "../../api/http/answer.ts";
-import { methodNotAllowed, problemAnswer } from "../../api/http/problem.ts";
-import { badRequest, type Result } from "../../store/failure.ts";
-import type { AskedCall, ObjectPort } from "../../store/objects.ts";
-import { jsonIn, writeIn, type JsonCall } from "../../api/json-request.ts";
+import * as v from "valibot";
+import { jsonAnswer, jsonOfBody } from "../../api/json-request.ts";
+import { writtenKind } from "../../api/operations/answer-kinds.ts";
+import { operation, type Declaration } from "../../api/operations/command.ts";
+import { documented, withTraits } from "../../api/operations/field.ts";
+import { badRequest } from "../../store/failure.ts";
+import { decodedPath, pathOf } from "../../store/format/key-path.ts";
 
-const asWrite = { write: true };
+const idBytesMax = 512;
 
-export async function answerObject(call: JsonCall, objects: ObjectPort): Promise<HttpAnswer> {
-  const { method } = call.head;
-  if (method !== "POST") return methodNotAllowed(method, "POST");
-  const read = callIn(call);
-  if (!read.ok) return problemAnswer(read, asWrite);
-  const answer = await objects.call(read.asked);
-  if (!answer.ok) return problemAnswer(answer, asWrite);
-  const headers = {
-    "Content-Type": "application/json",
-    "X-Content-Type-Options": "nosniff",
-    "Cross-Origin-Resource-Policy": "same-origin",
-    "Cache-Control": "no-store",
-    "X-KV-Revision": String(answer.revision),
-  };
-  return { status: 200, headers, body: answer.result };
-}
+/** The service checks the length of an id. */
+const idSegment = withTraits(v.string(), {
+  jsonSchema: { type: "string", minLength: 1, maxLength: idBytesMax },
+});
 
-function callIn(call: JsonCall): Result<{ readonly asked: AskedCall }> {
-  const parts = pathOf(call.target).slice(objectPathPrefix.length).split("/");
-  const [kind = "", rawId = "", method = ""] = parts;
-  if (parts.length !== 3 || parts.includes("")) {
-    const example = "/v1/objects/counter/visits/add";
-    return badRequest(`the path has to name a kind, an id and a method, as in ${example}`);
-  }
-  const id = decodedPath(rawId);
-  if (!id.ok) return id;
-  const write = writeIn(call);
-  if (!write.ok) return write;
-  const json = write.bytes.length === 0 ? { ok: true as const, value: [] } : jsonIn(call);
-  if (!json.ok) return json;
-  if (!Array.isArray(json.value)) {
-    return badRequest("the body is not an array; send the arguments as one, such as [5]", "body");
-  }
-  const args: readonly unknown[] = json.value;
-  return { ok: true, asked: { kind, id: id.text, method, args, ...write.idempotency } };
-}
+const completePath = /^\/v1\/objects(?:\/[^/]+){3}$/;
+const incompletePath = badRequest(
+  "the path has to name a kind, an id and a method, as in /v1/objects/counter/visits/add",
+);
+const notAnArray = badRequest(
+  "the body is not an array; send the arguments as one, such as [5]",
+  "body",
+);
+
+export const callObject = operation({
+  id: "call",
+  summary: "Calls a method of a replicated object",
+  description: "Only nodes inside a service have the methods.",
+  route: "POST /v1/objects/{kind}/{id}/{method}",
+  patterns: ["/v1/objects/*"],
+  path: {
+    kind: documented(v.string(), "Such as `counter`."),
+    id: documented(idSegment, "The name of the object, percent-encoded."),
+    method: documented(v.string(), "Such as `add`."),
+  },
+  ownBody: {
+    description: "The arguments. Without a body there are none.",
+    types: { "application/json": v.array(v.unknown()) },
+  },
+  answer: writtenKind("What the method returned, or `null`.", v.unknown()),
+  errors: {
+    404: "This node has no objects of this kind, or they have no such method.",
+    409: "The method has refused the call.",
+    413: "The object would be too large.",
+    415: "The body is not `application/json`.",
+  },
+  async run({ objects }, { kind, id, method }, { head, target, body, once }) {
+    if (!completePath.test(pathOf(target))) return incompletePath;
+    const decoded = decodedPath(id);
+    if (!decoded.ok) return decoded;
+    const json = body.length === 0 ? ({ ok: true, value: [] } as const) : jsonOfBody(head, body);
+    if (!json.ok) return json;
+    if (!Array.isArray(json.value)) return notAnArray;
+    const called = await objects.call({
+      kind,
+      id: decoded.text,
+      method,
+      args: json.value,
+      ...once,
+    });
+    if (!called.ok) return called;
+    // The result is JSON already.
+    const answer = jsonAnswer(200, {}, { "X-KV-Revision": String(called.revision) });
+    return { ...answer, body: called.result };
+  },
+});
+
+export const objectDeclarations: readonly Declaration[] = [callObject];

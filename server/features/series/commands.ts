@@ -204,7 +204,11 @@ export const seriesDeclarations: readonly Declaration[] = [
     usage: "series ACTION …",
     help: "Add numbers over time, and show them",
     example: "series get cpu/web1 --from -1h",
-    inShell: { usage: "series <action> [...words]", help: "Numbers over time" },
+    inShell: {
+      usage: "series <action> [...words]",
+      group: "coordination",
+      help: "Numbers over time",
+    },
     subject: "key",
     checkWith: "series get",
   },

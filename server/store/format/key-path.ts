@@ -135,17 +135,7 @@ export function pathOfName(name: string): string {
   return /^\.{1,2}$/.test(name) ? escaped.replaceAll(".", "%2E") : escaped;
 }
 
-export const objectPathPrefix = "/v1/objects/";
-
 /** Followed by the name of a queue of jobs, percent-encoded. */
 export const jobPathPrefix = "/v1/jobs/";
 
 export const pathOfJobs = (queue: string): string => jobPathPrefix + pathOfName(queue);
-
-/** The path that calls a method of an object. */
-export const pathOfObject = (call: {
-  readonly kind: string;
-  readonly id: string;
-  readonly method: string;
-}): string =>
-  objectPathPrefix + [call.kind, call.id, call.method].map((part) => pathOfName(part)).join("/");

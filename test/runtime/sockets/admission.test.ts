@@ -1,9 +1,10 @@
 /** Refusals at the HTTP port of a node that cannot keep up. */
 
+import { routes } from "../../../server/app/app.ts";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { systemClock } from "../../../node/process/system.ts";
-import { Admission, laneOf, type Lane } from "../../../server/api/http/admission.ts";
+import { Admission, type Lane } from "../../../server/api/http/admission.ts";
 import { admissionLimits } from "../../../server/api/http/admission-limit.ts";
 import { listen } from "../../../server/api/http/server.ts";
 import { MapStore } from "../../server/map-store.ts";
@@ -42,7 +43,7 @@ interface Scene {
 
 async function scene(run: (scene: Scene) => Promise<void>, lane: Lane = "write"): Promise<void> {
   const store = new MapStore();
-  const admission = new Admission(admissionLimits, systemClock.monotonicMs());
+  const admission = new Admission(admissionLimits, systemClock.monotonicMs(), routes);
   const listener = await listen(listenOptions(store, { admission }));
   try {
     await run({ store, port: listener.port, admission, relieve: overloaded(admission, lane) });
@@ -55,6 +56,8 @@ const put = "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n";
 
 const statuses = ({ received }: RawConnection): number[] =>
   [...received.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => Number(status));
+
+const lanes = new Admission(admissionLimits, 0, routes);
 
 test("a refusal says when to come again and that nothing was done", () =>
   scene(async ({ port, store }) => {
@@ -97,12 +100,12 @@ test("a full lane of reads refuses reads", () =>
 test("whoever waits by his own wish, holds a session or watches is always let in", () => {
   const free = ["/v1/kv/k?wait=30s", "/v1/kv/k?a=b&min_revision=7", "/v1/leases/7/keepalive"];
   for (const target of [...free, "/v1/watch", "/v1/locks/a", "/v1/members", "/v1/backup"]) {
-    assert.is(laneOf({ method: "GET", target }), null, target);
+    assert.is(lanes.laneOf({ method: "GET", target }), null, target);
   }
-  assert.is(laneOf({ method: "HEAD", target: "/v1/kv/k?level=local" }), "read");
-  assert.is(laneOf({ method: "POST", target: "/v1/txn" }), "write");
-  assert.is(laneOf({ method: "POST", target: "/v1/batch" }), "write");
-  assert.is(laneOf({ method: "POST", target: "/v1/batch/read" }), "read");
+  assert.is(lanes.laneOf({ method: "HEAD", target: "/v1/kv/k?level=local" }), "read");
+  assert.is(lanes.laneOf({ method: "POST", target: "/v1/txn" }), "write");
+  assert.is(lanes.laneOf({ method: "POST", target: "/v1/batch" }), "write");
+  assert.is(lanes.laneOf({ method: "POST", target: "/v1/batch/read" }), "read");
 });
 
 const friend = "Origin: https://friend.example\r\n";
@@ -198,7 +201,7 @@ test("when there is room, those who were refused do not wait until they were tol
 
 test("a connection that is cut while it is answered leaves its place", async () => {
   const store = new MapStore();
-  const admission = new Admission(admissionLimits, systemClock.monotonicMs());
+  const admission = new Admission(admissionLimits, systemClock.monotonicMs(), routes);
   const held = Promise.withResolvers<void>();
   const get = store.get.bind(store);
   store.get = (key) => held.promise.then(() => get(key));

@@ -1,5 +1,6 @@
 /** HTTP/2 on the HTTP port: the answers and the limits of HTTP/1.1, with many requests at a time. */
 
+import { routes } from "../../../server/app/app.ts";
 import { connect, type ClientHttp2Session, type OutgoingHttpHeaders } from "node:http2";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -23,7 +24,7 @@ test.after.each(async () => {
 
 async function start(limits: Partial<Http1Limits> = {}) {
   const store = new MapStore();
-  const admission = new Admission(admissionLimits, 0);
+  const admission = new Admission(admissionLimits, 0, routes);
   const listener = await listen(listenOptions(store, { limits, admission }));
   listeners.push(listener);
   return { store, listener };

@@ -1,5 +1,6 @@
 /** The life cycle of a request is the same in HTTP/1.1 and HTTP/2, and an exception ends only its request. */
 
+import { routes } from "../../../server/app/app.ts";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { systemClock } from "../../../node/process/system.ts";
@@ -23,7 +24,7 @@ test.after.each(async () => {
 /** A server whose time limits pass only when the test calls `sweep`. */
 async function start(protocol: Protocol, more: Partial<ListenOptions> = {}) {
   const store = new MapStore();
-  const admission = new Admission(admissionLimits, 0);
+  const admission = new Admission(admissionLimits, 0, routes);
   const bugs: unknown[] = [];
   const opened: WireRequest[] = [];
   let sweepOnce = (): void => {};
@@ -224,8 +225,8 @@ test("HTTP/2: a body that differs from its declared length is not stored", async
 test("HTTP/2: a slow reader is cut off only when it stops to read", async () => {
   const body = new Uint8Array(1 << 20);
   const whole = { direct: () => ({ status: 200, headers: {}, body }) };
-  for (const routes of [whole, streaming({ pull: (controller) => controller.enqueue(body) })]) {
-    const { open, sweep, settled } = await start("HTTP/2", routes);
+  for (const answering of [whole, streaming({ pull: (controller) => controller.enqueue(body) })]) {
+    const { open, sweep, settled } = await start("HTTP/2", answering);
     const request = open({ ...get, stalls: true }) as Http2Request;
     await untilHolds("the answer has begun", () => request.status === 200);
     for (let bytes = 1_000; bytes <= 5_000; bytes += 1_000) {

@@ -1,0 +1,101 @@
+/**
+ * The paths of a node that belong to no feature. Health checks and the console's page need neither a token nor a known host,
+ * because they say nothing about data. `openapi.ts` declares `/openapi.json`, because it reads all other declarations.
+ */
+
+import { documented } from "../api/operations/field.ts";
+import { answerWebPage } from "../api/http/web-page.ts";
+import * as v from "valibot";
+import { problemAnswer } from "../api/http/problem.ts";
+import { metricsContentType } from "../api/metrics/metrics.ts";
+import { plainJson, plainKind } from "../api/operations/answer-kinds.ts";
+import { operation, type Declaration } from "../api/operations/command.ts";
+import type { Failure } from "../store/failure.ts";
+
+const notLive: Failure = {
+  ok: false,
+  code: "internal",
+  detail: "this node has stopped working; restart it",
+};
+
+const noPage: Failure = {
+  ok: false,
+  code: "not_found",
+  detail: "this checkout has no console, because it was not built; run `npm run ready`",
+};
+
+const pageTag = { ETag: documented(v.string(), "Identifies the version of the page.") };
+
+const showConsole = operation({
+  id: "console",
+  summary: "The console, a web page",
+  route: "GET /",
+  access: "public",
+  headers: {
+    "If-None-Match": documented(v.string(), "304 if the page still has one of these ETags."),
+  },
+  ownAnswers: {
+    200: {
+      description: "The page, without any data.",
+      headers: pageTag,
+      types: { "text/html": v.string() },
+    },
+    304: { description: "The page has not changed.", headers: pageTag },
+  },
+  async serve({ head }, node) {
+    const page = (await node.page?.()) ?? null;
+    return page === null ? problemAnswer(noPage) : answerWebPage(head, page);
+  },
+});
+
+const checkLive = operation({
+  id: "live",
+  summary: "Whether the process works",
+  route: "GET /livez",
+  access: "public",
+  answer: plainKind("The process works.", v.looseObject({ live: v.boolean() })),
+  serve: (_, node) => (node.live() ? plainJson({ live: true }) : problemAnswer(notLive)),
+});
+
+const checkReady = operation({
+  id: "ready",
+  summary: "Whether the node has caught up with a leader; 503 if not",
+  route: "GET /readyz",
+  access: "public",
+  answer: plainKind("The node is ready.", v.looseObject({ ready: v.boolean() })),
+  serve(_, node) {
+    const failure = node.notReady();
+    return failure === null ? plainJson({ ready: true }) : problemAnswer(failure);
+  },
+});
+
+const showVersion = operation({
+  id: "version",
+  summary: "The version of the program",
+  route: "GET /version",
+  access: "public",
+  answer: plainKind("The version.", v.looseObject({ version: v.string() })),
+  serve: (_, { version }) => plainJson({ version }),
+});
+
+const showMetrics = operation({
+  id: "metrics",
+  summary: "Metrics for Prometheus",
+  route: "GET /metrics",
+  isLenient: true,
+  ownAnswers: { 200: { description: "Text, version 0.0.4.", types: { "text/plain": v.string() } } },
+  async run({ operations }) {
+    const metrics = await operations.metrics();
+    if (!metrics.ok) return metrics;
+    const headers = { "Content-Type": metricsContentType, "Cache-Control": "no-store" };
+    return { status: 200, headers, body: metrics.text };
+  },
+});
+
+export const nodeDeclarations: readonly Declaration[] = [
+  showConsole,
+  checkLive,
+  checkReady,
+  showVersion,
+  showMetrics,
+];
