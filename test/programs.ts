@@ -18,6 +18,10 @@ const bench: Record<string, Program> = {
     summary: "puts and gets beside etcd, or with --beside FILE beside another build",
     command: ["node", "test/bench/compare.ts"],
   },
+  builds: {
+    summary: "CPU time of a get and of a put beside another executable; fails from 3 % more",
+    command: ["node", "test/bench/builds.ts"],
+  },
   program: {
     summary: "one JavaScript program with 1, 64 and 512 calls under way, on each runtime",
     command: ["node", "test/bench/program/compare.ts"],

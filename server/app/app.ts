@@ -35,7 +35,7 @@ export function createDirect(options: HttpOptions): DirectHandler {
   const dispatcher = new HttpDispatcher(options);
   return (head, body, requester) => {
     const { target } = head;
-    const resource = routes.resourceOf(target);
+    const resource = routes.resourceOfHead(head);
     const operation = resource.operations.get(head.method);
     if (operation === undefined ? !resource.isData : operation.mayStream === true) return null;
     const answer = dispatcher.answer(resource, { head, target, body, requester });

@@ -41,7 +41,7 @@ export class RequestCounts {
     status: number,
     ms: number,
   ) {
-    const { metricLabel: name, isData } = this.#paths.resourceOf(asked.target);
+    const { metricLabel: name, isData } = this.#paths.resourceOfHead(asked);
     let route = this.#routes.get(name);
     if (route === undefined) {
       route = { counts: new Map(), durations: new Histogram() };

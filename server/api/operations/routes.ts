@@ -122,11 +122,16 @@ export class Routes {
       this.#others.add("ALL", paths.pattern ?? `${paths.below}*`, missing(paths));
   }
 
+  /** Notes the resource on the head of a request, because the metrics ask for it again after other requests have begun. */
+  resourceOfHead(head: { readonly target: string; resource?: Resource }): Resource {
+    return (head.resource ??= this.resourceOf(head.target));
+  }
+
   resourceOf(target: string): Resource {
     if (target === this.#lastTarget) return this.#last;
     if (!target.startsWith("/")) return otherwise;
     const path = pathOf(target);
-    const found = this.#frequent.match("GET", path)[0][0] ?? this.#others.match("GET", path)[0][0];
+    const found = this.#frequent.match("ALL", path)[0][0] ?? this.#others.match("ALL", path)[0][0];
     this.#lastTarget = target;
     this.#last = found?.[0] ?? otherwise;
     return this.#last;

@@ -1,0 +1,67 @@
+/**
+ * `npm run bench -- builds OTHER`: the processor time of a get and of a put, beside that of another executable.
+ *
+ * Each round starts three nodes of each build, and loads both clusters at the same time with `kv bench`. So
+ * both meet the same noise of the machine. New processes in each round average out how well the
+ * compiler has optimized one of them. Prints the medians, and fails if this build needs over 3 % more.
+ */
+
+import { execFile } from "node:child_process";
+import { parseArgs, promisify } from "node:util";
+import type { BenchReport } from "../../cmd/bench/report.ts";
+import { BenchCluster, kvExecutable } from "./cluster.ts";
+import { cpuUs } from "./processor-time.ts";
+
+const { values: flags, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    rounds: { type: "string", default: "7" },
+    seconds: { type: "string", default: "4" },
+    nodes: { type: "string", default: "3" },
+  },
+});
+const [other] = positionals;
+if (other === undefined) throw new Error("name the executable of the other build");
+const ratioMax = 1.03;
+const reads = { put: "0", get: "100" };
+
+/** The processor time of all nodes for one request. The same program makes the load for both builds. */
+async function costUs(cluster: BenchCluster, share: string, seconds: string): Promise<number> {
+  const endpoint = `127.0.0.1:${(await cluster.leader()).httpPort}`;
+  const ids = cluster.nodes.map(({ process }) => process.pid ?? 0);
+  const load = ["--reads", share, "--keys", "1000", "--duration", seconds, "--endpoints", endpoint];
+  const before = cpuUs(ids);
+  const { stdout } = await promisify(execFile)(kvExecutable, ["bench", ...load, "-o", "json"]);
+  const { count, errorCount } = JSON.parse(stdout) as BenchReport;
+  if (errorCount > 0 || count === 0) throw new Error(`${errorCount} of ${count} requests failed`);
+  return (cpuUs(ids) - before) / count;
+}
+
+const median = (numbers: readonly number[]): number =>
+  numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? Number.NaN;
+
+const costs = { put: [] as number[][], get: [] as number[][] };
+for (let round = 0; round < Number(flags.rounds); round++) {
+  const clusters = [
+    await BenchCluster.start(Number(flags.nodes), [], kvExecutable),
+    await BenchCluster.start(Number(flags.nodes), [], other),
+  ];
+  for (const kind of ["put", "get"] as const) {
+    const both = (seconds: string) =>
+      Promise.all(clusters.map((cluster) => costUs(cluster, reads[kind], seconds)));
+    // The first seconds are those of the compiler.
+    await both("3");
+    costs[kind].push(await both(flags.seconds));
+  }
+  for (const cluster of clusters) cluster.end();
+}
+
+for (const [kind, pairs] of Object.entries(costs)) {
+  const [own, others] = [0, 1].map((at) => median(pairs.map((pair) => pair[at] ?? 0)).toFixed(1));
+  const ratios = pairs.map(([a = 0, b = 0]) => a / b);
+  const spread = `${Math.min(...ratios).toFixed(3)} to ${Math.max(...ratios).toFixed(3)}`;
+  console.log(
+    `${kind}  ${own} µs, the other build ${others} µs; ratio ${median(ratios).toFixed(3)} (${spread})`,
+  );
+  if (median(ratios) > ratioMax) process.exitCode = 1;
+}
