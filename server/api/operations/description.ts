@@ -67,6 +67,15 @@ function bodySchema({ component: name, fields }: JsonBody<FieldSet>): Field {
 
 const refOf = (name: string | undefined): string => `#/components/schemas/${name}`;
 
+/** What the converter leaves out, and a generator of clients does not infer. */
+function impliedBy(source: { readonly type: string }, schema: JsonSchema): JsonSchema {
+  if (typeof schema.const === "string") return { type: "string" };
+  if (source.type === "object") return { additionalProperties: false };
+  const isAnyObject =
+    source.type === "loose_object" && Object.keys(schema.properties ?? {}).length === 0;
+  return isAnyObject ? { additionalProperties: true } : {};
+}
+
 /** Tells generated clients which option of a variant an object is. Each option is a component. */
 function discriminatorOf(source: { readonly type: string }): object {
   if (source.type !== "variant") return {};
@@ -98,8 +107,7 @@ class Description {
   #final(source: { readonly type: string }, converted: JsonSchema): JsonSchema {
     const { component: name, jsonSchema } = ownTraits(source);
     const { description, ...own } = converted;
-    const closed = source.type === "object" ? { additionalProperties: false } : {};
-    const schema = jsonSchema ?? { ...own, ...closed, ...discriminatorOf(source) };
+    const schema = jsonSchema ?? { ...own, ...impliedBy(source, own), ...discriminatorOf(source) };
     const about = description === undefined ? {} : { description };
     if (name === undefined) return { ...schema, ...about };
     if (!("$ref" in schema)) this.schemas[name] = schema;

@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import { plainKind } from "../../api/operations/answer-kinds.ts";
+import { answerBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
 import { natural } from "../../api/operations/common-fields.ts";
 import { component } from "../../api/operations/field.ts";
@@ -91,7 +92,7 @@ const backup = operation({
   mayStream: true,
   // A HEAD would have to make the whole backup.
   lacksHead: true,
-  ownAnswers: { 200: { description: "The backup.", types: { [sqliteType]: v.unknown() } } },
+  ownAnswers: { 200: { description: "The backup.", types: answerBytesTypes(sqliteType) } },
   async run({ operations }) {
     const made = await operations.backup();
     if (!made.ok) return made;

@@ -7,9 +7,10 @@ import * as v from "valibot";
 import { otherCluster } from "../../api/access/cluster-guard.ts";
 import type { GateAnswer } from "../../api/access/gate.ts";
 import { idempotencyOf } from "../../api/headers.ts";
+import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types.ts";
 import type { Declaration } from "../../api/operations/command.ts";
 import { foreignFailure, mayNameAnyHost } from "../../api/operations/dispatcher.ts";
-import { documented, withTraits, type Field } from "../../api/operations/field.ts";
+import { documented, type Field } from "../../api/operations/field.ts";
 import type { HttpOptions } from "../../api/operations/http-options.ts";
 import type { Arrived, HttpOperation, OperationAnswer } from "../../api/operations/operation.ts";
 import { bugFailure } from "../../store/failure.ts";
@@ -94,21 +95,18 @@ const ofMetadata = {
 
 /** The pattern of a database with a name. The database without a name is at the paths of Deno's own server. */
 const named = String.raw`/deno/:id{[\w.-]{1,64}}`;
-const protobuf = "application/x-protobuf";
-const bytes = withTraits(v.string(), { jsonSchema: { type: "string", format: "binary" } });
 
 function dataOperation(id: string, action: DenoAction, summary: string): HttpOperation {
   const isWatch = action === "watch";
+  const types = isWatch ? anyBytesTypes : answerBytesTypes("application/x-protobuf");
   return {
     id,
     summary,
     description: "For a named database, the path begins with `/deno/NAME`.",
     route: `POST /v2/${action}`,
     patterns: [`/v2/${action}`, `${named}/v2/${action}`],
-    ownBody: { types: { [protobuf]: bytes } },
-    ...served(action, "A message of KV Connect.", {
-      [isWatch ? "application/octet-stream" : protobuf]: bytes,
-    }),
+    ownBody: { description: "A message of KV Connect, in Protobuf.", types: anyBytesTypes },
+    ...served(action, "A message of KV Connect.", types),
     isData: !isWatch,
     mayStream: isWatch,
   };

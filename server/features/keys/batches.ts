@@ -3,15 +3,15 @@
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { writeIn } from "../../api/json-request.ts";
+import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation } from "../../api/operations/command.ts";
 import type { Admitted } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import { keysIn, operationsIn, rowsBody, writtenBody } from "./batch-body.ts";
-import { binaryBody } from "./fields.ts";
 
 const { batchOperationsMax, batchBytesMax, batchReadBytesMax } = defaultLimits;
 
-const types = { "application/vnd.kv.batch": binaryBody };
+const types = answerBytesTypes("application/vnd.kv.batch");
 const tooLarge = {
   413: `There are more than ${batchOperationsMax} items or ${batchBytesMax} bytes.`,
 };
@@ -27,7 +27,7 @@ export const writeBatch = operation({
   route: "POST /v1/batch",
   ownBody: {
     description: `${lineAndValues}\`["put", KEY, BYTES]\` and \`["delete", KEY]\`.`,
-    types,
+    types: anyBytesTypes,
     isRequired: true,
   },
   ownAnswers: {
@@ -48,7 +48,11 @@ export const readBatch = operation({
   summary: "Reads many keys",
   description: "For client libraries.",
   route: "POST /v1/batch/read",
-  ownBody: { description: "A line of JSON: an array of different keys.", types, isRequired: true },
+  ownBody: {
+    description: "A line of JSON: an array of different keys.",
+    types: anyBytesTypes,
+    isRequired: true,
+  },
   ownAnswers: {
     200: {
       description:

@@ -128,13 +128,6 @@ export const integerField = withTraits(
   },
 );
 
-export const binaryBody = withTraits(v.unknown(), {
-  jsonSchema: { type: "string", format: "binary" },
-});
-
-/** A value has the media type with which it was stored. Generated clients need a definite one. */
-export const valueTypes = { "application/octet-stream": binaryBody };
-
 export const writtenHeaders = {
   ETag: documented(v.string(), 'The revision in quotes, such as "12".'),
   ...revisionHeaders,

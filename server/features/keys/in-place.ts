@@ -7,6 +7,7 @@ import * as v from "valibot";
 import { refusedConditions } from "../../api/headers.ts";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
+import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import type { Declaration, DeclaredCommand } from "../../api/operations/command.ts";
 import {
   natural,
@@ -29,14 +30,7 @@ import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
 import { queryOf } from "../../store/format/key-path.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
 import type { AtomicOperation } from "../../store/options.ts";
-import {
-  definedIn,
-  integerField,
-  requestedTtl,
-  ttlHeader,
-  valueTypes,
-  writtenHeaders,
-} from "./fields.ts";
+import { definedIn, integerField, requestedTtl, ttlHeader, writtenHeaders } from "./fields.ts";
 import { ofOneKey } from "./key.ts";
 import { keyCommand, keyWord, type KeyCommandTexts } from "./words.ts";
 
@@ -158,15 +152,16 @@ export function changeInPlace(all: readonly InPlace[]): HttpOperation {
   const change: HttpOperation = {
     id: "change",
     summary: "Changes a value in place",
+    // The body is not declared, because some generated clients could then send no request without one.
+    description: "`append` also takes bytes as the body, in place of `value`.",
     route: "POST /v1/kv/{key}",
     ...ofOneKey,
     query: { op: documented(v.picklist(names), "The operation."), ...allParameters(all) },
     headers: ttlHeader,
-    ownBody: { description: "For `append`: the bytes to append.", types: valueTypes },
     ownAnswers: {
       200: {
         description: "The new value. `getdel` returns the deleted value.",
-        types: { "application/json": changed, ...valueTypes },
+        types: { "application/json": changed, ...anyBytesTypes },
         headers: writtenHeaders,
       },
     },
@@ -192,6 +187,7 @@ export function changeInPlace(all: readonly InPlace[]): HttpOperation {
     byOp.set(each.op, {
       ...change,
       query,
+      ownBody: { types: anyBytesTypes },
       run: (_, values, call) => runInPlace(each, values, call),
     });
   }

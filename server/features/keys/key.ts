@@ -18,6 +18,7 @@ import {
 } from "../../api/headers.ts";
 import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
+import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation } from "../../api/operations/command.ts";
 import {
   durationField,
@@ -54,7 +55,6 @@ import {
   requestedLease,
   requestedTtl,
   ttlHeader,
-  valueTypes,
   writtenHeaders,
 } from "./fields.ts";
 
@@ -117,7 +117,7 @@ export const getOperation = operation({
   ownAnswers: {
     200: {
       description: "The value, with the content type that it was stored with.",
-      types: valueTypes,
+      types: anyBytesTypes,
       headers: rowHeaders,
     },
     304: {
@@ -168,7 +168,7 @@ export const putOperation = operation({
     "X-Lease": documented(keyLeaseField, "Equivalent to `lease`."),
     ...conditionHeaders,
   },
-  ownBody: { description: `The value, at most ${valueBytesMax} bytes.`, types: valueTypes },
+  ownBody: { description: `The value, at most ${valueBytesMax} bytes.`, types: anyBytesTypes },
   ownAnswers: {
     200: { description: "The value is replaced.", ...written },
     201: { description: "The key is created.", ...written },

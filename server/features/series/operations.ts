@@ -31,7 +31,7 @@ import {
   seriesLevelsSchema,
   seriesNameField,
   seriesNamesSchema,
-  seriesValueTypes,
+  seriesValuesBody,
 } from "./schemas.ts";
 import {
   lineOrder,
@@ -57,7 +57,7 @@ export const addToSeries = operation({
   summary: "Adds values to series",
   description: "Adds all values or, if one of them is invalid, none.",
   route: "POST /v1/series",
-  ownBody: { types: seriesValueTypes, isRequired: true },
+  ownBody: seriesValuesBody,
   answer: writtenKind(
     "The values were added.",
     v.object({ added: natural, revision: natural, warning: v.optional(v.string()) }),

@@ -40,19 +40,20 @@ const value = v.object({
   bucket: v.optional(bucket),
 });
 
-/** The body with values, by its media type. */
-export const seriesValueTypes = {
-  "application/json": v.object({
-    values: documented(
-      v.pipe(v.array(value), v.maxLength(seriesValuesMax)),
-      "Each has either a `value`, or a `bucket` of values that were summed up before.",
-    ),
-  }),
-  "text/plain": documented(
-    v.string(),
-    "One value in a line: `NAME VALUE`, `NAME TIME VALUE` or `NAME TIME SUM SQUARES MIN MAX COUNT`, " +
-      "with times in seconds since 1970. `*` before a name: the series counts events.",
-  ),
+/** The body with values. Text is no declared type, because a generator of clients warns about it. */
+export const seriesValuesBody = {
+  description:
+    "The body may also be `text/plain`, with one value in a line: `NAME VALUE`, `NAME TIME VALUE` or " +
+    "`NAME TIME SUM SQUARES MIN MAX COUNT`, with times in seconds since 1970. `*` before a name: the series counts events.",
+  types: {
+    "application/json": v.object({
+      values: documented(
+        v.pipe(v.array(value), v.maxLength(seriesValuesMax)),
+        "Each has either a `value`, or a `bucket` of values that were summed up before.",
+      ),
+    }),
+  },
+  isRequired: true,
 };
 
 const point = v.object({

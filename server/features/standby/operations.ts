@@ -6,6 +6,7 @@
 import * as v from "valibot";
 import { unbuffered } from "../../api/http/answer.ts";
 import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
+import { answerBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
 import { frozenList, natural } from "../../api/operations/common-fields.ts";
 import {
@@ -111,7 +112,7 @@ const readLog = operation({
   ownAnswers: {
     200: {
       description: "The cluster, or a stream that does not end.",
-      types: { "application/json": sourceJson, [streamType]: v.unknown() },
+      types: { "application/json": sourceJson, ...answerBytesTypes(streamType) },
     },
   },
   errors: {
@@ -140,7 +141,7 @@ const copyState = operation({
     offset: documented(v.optional(wholeNumber), "The bytes of it that have arrived."),
     ...streamParameters,
   },
-  ownAnswers: { 200: { description: "The copy.", types: { [streamType]: v.unknown() } } },
+  ownAnswers: { 200: { description: "The copy.", types: answerBytesTypes(streamType) } },
   run: (_, { id, offset = 0, ...given }, call) =>
     follow(call, given, { kind: "copy", part: id === undefined ? null : { id, offset } }),
 });
