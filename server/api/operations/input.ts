@@ -160,7 +160,9 @@ function asWrite(operation: HttpOperation, call: Admitted): Checked {
 
 function jsonOf(declared: JsonBody<FieldSet> | undefined, { head, body }: CheckedCall) {
   const isLeftOut = declared === undefined || (declared.isOptional === true && body.length === 0);
-  return isLeftOut ? ({ ok: true, value: {} } as const) : jsonOfBody(head, body);
+  return isLeftOut
+    ? ({ ok: true, value: {} } as const)
+    : (declared.parse ?? jsonOfBody)(head, body);
 }
 
 function bodyValues({ fields }: JsonBody<FieldSet>, json: unknown): Read {

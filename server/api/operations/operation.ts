@@ -60,6 +60,8 @@ export interface JsonBody<Body extends FieldSet> {
   readonly fields: Body;
   /** The request may have no body. */
   readonly isOptional?: boolean;
+  /** Replaces `jsonOfBody`, to check the body as a whole before its fields. */
+  readonly parse?: (head: RequestHead, body: Uint8Array) => Result<{ readonly value: unknown }>;
 }
 
 /** A body that the operation reads or writes itself: its schema for each media type. */
@@ -110,7 +112,7 @@ export interface HttpOperation<
 
   /** The write takes no `Idempotency-Key`, and fails with this detail if it has one. */
   readonly refusesKey?: string;
-  /** The write accepts an `Idempotency-Key`, but is executed again with it. So the document does not name the header. */
+  /** An `Idempotency-Key` does not keep the write from running again. So the document does not name the header. */
   readonly ignoresKey?: boolean;
   /** A command sends the request to one node at a time, because it must not run twice. */
   readonly isExclusive?: boolean;

@@ -38,7 +38,7 @@ function resourceOf(
   const template = templateOf(first);
   const prefix = prefixes.find(({ below }) => template.startsWith(below));
   // A second path of an operation has the label of its own prefix.
-  const other = prefixes.find((each) => each !== prefix && pattern.startsWith(each.below));
+  const other = prefixes.find(({ below }) => below !== prefix?.below && pattern.startsWith(below));
   const byMethod = new Map<string, HttpOperation>();
   // `Allow` has this order.
   const read = operations.find((each) => methodOf(each) === "GET");

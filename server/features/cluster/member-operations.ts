@@ -21,12 +21,12 @@ import type { CheckedCall, HttpOperation } from "../../api/operations/operation.
 import { sendOperation } from "../../api/operations/sending.ts";
 import { isAddressText } from "../../socket/address.ts";
 import type { MemberChange } from "../../store/cluster.ts";
-import type { Failure } from "../../store/failure.ts";
+import { badRequest, type Failure } from "../../store/failure.ts";
 import { counted } from "../../store/format/counted.ts";
 import { parseMemberId, parseMemberText } from "../../store/format/member-text.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
-import { memberProperties, neededWord, nodeIdField } from "./fields.ts";
+import { memberProperties, neededWord, nodeIdField, shortBody } from "./fields.ts";
 import { memberWords } from "./status-text.ts";
 
 const memberJson = component(
@@ -101,6 +101,12 @@ const conditionRequired: Failure = {
   field: "if-match",
 };
 
+/** Idempotency keys are remembered with the data, and a change of members is no change of data. */
+const needlessKey = badRequest(
+  "a change of members takes no `Idempotency-Key`; remove it, because `If-Match` keeps it from happening twice",
+  "idempotency-key",
+);
+
 const ofMember = {
   id: withTraits(
     v.pipe(
@@ -120,7 +126,7 @@ const address = v.message(
   v.pipe(v.string(), v.check(isAddressText)),
   "HOST:PORT, such as 10.0.0.4:63001",
 );
-const place = { component: "Place", fields: { raft: address, http: address } };
+const place = shortBody("Place", { raft: address, http: address });
 
 /** What all changes declare. */
 const changing = {
@@ -130,9 +136,6 @@ const changing = {
       { isRequired: true },
     ),
   },
-  // Idempotency keys are remembered with the data, and a change of members is no change of data.
-  refusesKey:
-    "a change of members takes no `Idempotency-Key`; remove it, because `If-Match` keeps it from happening twice",
   isLenient: true,
   isExclusive: true,
   answer: membersKind(200),
@@ -146,6 +149,7 @@ const changing = {
 };
 
 async function change({ head, port: { store } }: CheckedCall, what: MemberChange) {
+  if (head.headers.has("idempotency-key")) return needlessKey;
   const condition = head.headers.get("if-match");
   if (condition === null) return conditionRequired;
   const match = matchOf(condition, "strong");
@@ -165,7 +169,7 @@ const addMember = operation({
   id: "addMember",
   summary: "Adds a learner",
   route: "POST /v1/members",
-  body: { component: "NewMember", fields: { id: nodeIdField, ...place.fields } },
+  body: shortBody("NewMember", { id: nodeIdField, ...place.fields }),
   answer: membersKind(201),
   run: (_, member, call) => change(call, { kind: "add", ...member }),
 });
@@ -237,12 +241,8 @@ const changeCommand = (action: string, sent: HttpOperation, word: Field<object>,
     words: ["member"],
     isWrite: true,
     async run(store, { member }) {
-      const done = await sendOperation(
-        store,
-        sent,
-        { ...member },
-        { headers: { "If-Match": "*" } },
-      );
+      const options = { headers: { "If-Match": "*" }, idempotencyKey: false } as const;
+      const done = await sendOperation(store, sent, { ...member }, options);
       return done.ok ? membersReply(done.answer as Members) : done;
     },
   });

@@ -7,7 +7,7 @@ import { operation, type Declaration } from "../../api/operations/command.ts";
 import { natural } from "../../api/operations/common-fields.ts";
 import { component } from "../../api/operations/field.ts";
 import { reply } from "../../store/format/reply-forms.ts";
-import { neededWord, nodeIdField, writeRevisionField } from "./fields.ts";
+import { neededWord, nodeIdField, shortBody, writeRevisionField } from "./fields.ts";
 import { memberDeclarations } from "./member-operations.ts";
 import { statusDeclarations } from "./status-operations.ts";
 import { traceDeclarations } from "./trace-operations.ts";
@@ -27,10 +27,9 @@ const transfer = operation({
   id: "transfer",
   summary: "Transfers leadership, and answers when the node is the leader",
   route: "POST /v1/transfer",
-  body: {
-    component: "Transfer",
-    fields: { to: wordFor(nodeIdField, "transfer needs the id of the new leader") },
-  },
+  body: shortBody("Transfer", {
+    to: wordFor(nodeIdField, "transfer needs the id of the new leader"),
+  }),
   isExclusive: true,
   answer: plainKind(
     "The node is the leader.",
@@ -58,10 +57,9 @@ const compact = operation({
   summary: "Deletes the log and the change history of this node, as far as they are not needed",
   route: "POST /v1/compact",
   body: {
-    component: "Compact",
-    fields: {
+    ...shortBody("Compact", {
       revision: v.optional(wordFor(writeRevisionField, "the revision is not a number from 1")),
-    },
+    }),
     isOptional: true,
   },
   answer: plainKind(

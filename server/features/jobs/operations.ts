@@ -26,6 +26,7 @@ import {
   withTraits,
   type CommandForm,
 } from "../../api/operations/field.ts";
+import type { PathPrefix } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import {
   isOfQueue,
@@ -185,6 +186,11 @@ const takenJson = ({ token, attempt, value: { value, contentType } }: TakenJob) 
   contentType: contentType ?? undefined,
 });
 
+const needlessKey = badRequest(
+  "this request takes no idempotency key; without an answer, the job returns after its lease",
+  "idempotency-key",
+);
+
 const takeJob = operation({
   id: "takeJob",
   summary: "Takes the job that is due first, or waits for one",
@@ -192,13 +198,13 @@ const takeJob = operation({
   route: "POST /v1/jobs/{queue}/take",
   path: ofQueue,
   body: { component: "Take", fields: { ttl: lease, wait: v.optional(heldAtMost(pauseField)) } },
-  refusesKey:
-    "this request takes no idempotency key; without an answer, the job returns after its lease",
+  ignoresKey: true,
   answer: jsonKind(
     "The job, or `null` if there is none in time.",
     component("TakenJob", v.object({ job: v.nullable(takenJob) })),
   ),
   async run(_, { queue, ttl, wait = 0 }, call) {
+    if (call.once.idempotencyKey !== undefined) return needlessKey;
     const gone = call.requester.disconnectSignal();
     const taken = await jobsOf(call).take(queue, { leaseMs: ttl, waitMs: wait, gone });
     return taken.ok ? { ok: true, job: taken.job && takenJson(taken.job) } : taken;
@@ -328,6 +334,20 @@ export const countJobs = operation({
   },
 });
 
+/** `action` is what follows the name of the queue in the label of the metrics. */
+const otherPaths = (action: string): PathPrefix => ({
+  below: "/v1/jobs/",
+  // In JSON, a value takes up to six times its size.
+  bodyBytesMax: defaultLimits.transactionBytesMax,
+  metricLabel: `/v1/jobs/{queue}/${action}`,
+  failure: {
+    ok: false,
+    code: "not_found",
+    detail:
+      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+  },
+});
+
 export const jobDeclarations: readonly Declaration[] = [
   {
     family: "job",
@@ -345,16 +365,7 @@ export const jobDeclarations: readonly Declaration[] = [
     checkWith: "job show",
   },
   ...[addJob, awaitJob, takeJob, jobTakeCommand, finishJob, renewJob, giveJobBack, countJobs],
-  {
-    below: "/v1/jobs/",
-    // In JSON, a value takes up to six times its size.
-    bodyBytesMax: defaultLimits.transactionBytesMax,
-    metricLabel: "/v1/jobs/{queue}/{token}",
-    failure: {
-      ok: false,
-      code: "not_found",
-      detail:
-        "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
-    },
-  },
+  { ...otherPaths("due"), pattern: "/v1/jobs/:queue{[^/]*}/due/*" },
+  { ...otherPaths("take"), pattern: "/v1/jobs/:queue{[^/]*}/take/*" },
+  otherPaths("{token}"),
 ];
