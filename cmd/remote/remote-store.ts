@@ -12,33 +12,23 @@
  */
 
 import { Buffer } from "node:buffer";
-import { KvError, type Client, type RawRequest, type Reply } from "../../client/client.ts";
+import type { Client, KvError, RawRequest, Reply } from "../../client/client.ts";
 import { errorOf } from "../../client/values/error.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
-import {
-  headerText,
-  jsonHeaders,
-  queryText,
-  timingOf,
-} from "../../client/requests/request-parts.ts";
-import { keyBytesMax, type Row } from "../../server/state/commands/row.ts";
-import { readsOnly, type TransactionCommand } from "../../server/state/commands/transaction.ts";
+import { headerText, queryText, timingOf } from "../../client/requests/request-parts.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import { rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
-import { pathOfKey, queryOf } from "../../server/store/format/key-path.ts";
-import { resultOfJson, transactionJson } from "../../server/store/format/transaction-json.ts";
+import { pathOfKey, queryOf, unsendableKey } from "../../server/store/format/key-path.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type {
-  AtomicAnswer,
   DeleteAnswer,
   DeleteRangeAnswer,
   GetAnswer,
   ListAnswer,
   PutAnswer,
   Status,
-  TransactionAnswer,
 } from "../../server/store/store.ts";
 import type {
-  AtomicOperation,
   DeleteRowsOptions,
   ListRowsOptions,
   ReadOptions,
@@ -108,7 +98,10 @@ export class RemoteStore implements CommandStore {
     };
     return answered(async () => {
       const timed = { ...request, timing: timingFor(request.path) };
-      const { status, headers, bytes } = await this.#kv.request(timed, options);
+      const reply = await this.#kv.request(timed, options);
+      // Without a revision, it is not a key that does not exist, but a path.
+      if (reply.status === 404 && revisionIn(reply) === undefined) throw errorIn(reply);
+      const { status, headers, bytes } = reply;
       return { status, headers, bytes };
     });
   }
@@ -118,24 +111,24 @@ export class RemoteStore implements CommandStore {
   }
 
   put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
-    return answered(async () => {
-      const path = pathOf(key) + queryText(lastingParameters(options));
+    return answeredOn(key, async () => {
+      const path = pathOfKey(key) + queryText(lastingParameters(options));
       const reply = await this.#write({ method: "PUT", path, body: value }, options);
       return { created: reply.status === 201, revision: mustRevisionIn(reply, "unknown") };
     });
   }
 
   delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {
-    return answered(async () => {
-      const reply = await this.#write({ method: "DELETE", path: pathOf(key) }, options);
+    return answeredOn(key, async () => {
+      const reply = await this.#write({ method: "DELETE", path: pathOfKey(key) }, options);
       const { deleted } = numbersIn(reply, ["deleted"], "unknown");
       return { deleted: deleted === 1 ? 1 : 0, revision: mustRevisionIn(reply, "unknown") };
     });
   }
 
   get(key: string, options: ReadOptions = {}): Promise<GetAnswer> {
-    return answered(async () => {
-      const reply = await this.#read(pathOf(key), {}, { ...options, also: [404] });
+    return answeredOn(key, async () => {
+      const reply = await this.#read(pathOfKey(key), {}, { ...options, also: [404] });
       return { ...recencyOf(reply), row: reply.status === 404 ? null : rowOf(key, reply) };
     });
   }
@@ -157,44 +150,6 @@ export class RemoteStore implements CommandStore {
       const more = cursor !== undefined;
       const last = more ? Buffer.from(cursor, "base64url").toString() : null;
       return { ...recencyOf(reply), rows: rows.map(rowOfJson), prefixes, more, last, revision };
-    });
-  }
-
-  atomic(operation: AtomicOperation, options: WriteOptions = {}): Promise<AtomicAnswer> {
-    return answered(async () => {
-      const { op, key } = operation;
-      const also = op === "getdel" || op === "touch" ? [404] : [];
-      const call = { method: "POST", also, ...requestOf(operation) } as const;
-      const reply = await this.#write(call, options);
-      const revision = revisionIn(reply);
-      if (reply.status === 404) {
-        // Without a revision, it is not the key that does not exist, but a lease or a path.
-        if (revision === undefined) throw errorIn(reply);
-        return { result: { op: op === "touch" ? op : "getdel", row: null }, revision };
-      }
-      if (revision === undefined) throw notOfNode("unknown");
-      if (op === "getdel") return { result: { op, row: rowOf(key, reply) }, revision };
-      const result = resultOfJson(operation, jsonOf(reply), revision);
-      if (result === null) throw notOfNode("unknown");
-      return { result, revision };
-    });
-  }
-
-  transact(
-    transaction: TransactionCommand,
-    options: WriteOptions = {},
-  ): Promise<TransactionAnswer> {
-    return answered(async () => {
-      const body = JSON.stringify(transactionJson(transaction));
-      const call = { method: "POST", path: "/v1/txn", headers: jsonHeaders, body } as const;
-      const request = { ...call, readsOnly: readsOnly(transaction) };
-      const json = jsonOf(await this.#write(request, options));
-      const { succeeded, results, revision: at } = json as unknown as TransactionReply;
-      if (typeof succeeded !== "boolean" || !Array.isArray(results)) throw notOfNode("unknown");
-      const side = succeeded ? transaction.then : transaction.otherwise;
-      const found = side.flatMap((each, place) => resultOfJson(each, results[place], at) ?? []);
-      if (found.length < side.length) throw notOfNode("unknown");
-      return { succeeded, results: found, revision: at };
     });
   }
 
@@ -257,6 +212,11 @@ export class RemoteStore implements CommandStore {
   }
 }
 
+const answeredOn = async <T extends object>(
+  key: string,
+  ask: () => Promise<T>,
+): Promise<Result<T>> => unsendableKey(key) ?? answered(ask);
+
 /** Unless the query has a `timeout`, the client tells each node how long it may wait until it is recent enough. */
 function timingFor(path: string): RawRequest["timing"] {
   const query = new URLSearchParams(queryOf(path));
@@ -275,21 +235,6 @@ interface Listing {
   readonly revision: Row["revision"];
 }
 
-interface TransactionReply {
-  readonly succeeded: unknown;
-  readonly results: unknown;
-  readonly revision: Row["revision"];
-}
-
-/** Throws if `key` is not a key, so that nothing is sent. */
-function pathOf(key: string): string {
-  const bytes = Buffer.byteLength(key);
-  const isKey = bytes >= 1 && bytes <= keyBytesMax && !key.includes("\0") && key.isWellFormed();
-  if (isKey) return pathOfKey(key);
-  const detail = `a key is 1 to ${keyBytesMax} bytes of text without NUL`;
-  throw new KvError("bad_request", detail, { field: "key", outcome: "not_applied" });
-}
-
 function etagsOf(match: RowMatch): string {
   if (match === "*") return "*";
   const revisions = typeof match === "number" ? [match] : match;
@@ -304,20 +249,6 @@ const lastingParameters = ({ ttlMs, lease }: Pick<WriteOptions, "ttlMs" | "lease
   ttl: milliseconds(ttlMs),
   lease: lease?.toString(),
 });
-
-/** Each property of the operation is the parameter of its name. Bytes are the body. */
-function requestOf({ key, ...operation }: AtomicOperation): Pick<RawRequest, "path" | "body"> {
-  const parameters: Record<string, string | undefined> = {};
-  let body: { body?: Uint8Array } = {};
-  for (const [name, value] of Object.entries<string | number | bigint | Uint8Array | null>(
-    operation,
-  )) {
-    if (value instanceof Uint8Array) body = { body: value };
-    else if (name === "ttlMs") parameters["ttl"] = `${value}ms`;
-    else parameters[name] = value?.toString();
-  }
-  return { path: pathOf(key) + queryText(parameters), ...body };
-}
 
 const errorIn = ({ status, headers, bytes }: Reply): KvError =>
   errorOf({ status, headers, body: Buffer.from(bytes).toString() }, true);

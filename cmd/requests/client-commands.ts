@@ -322,9 +322,11 @@ async function transactionCommand(
   if (bytes.length === 0)
     throw new UsageError(`${shown} is empty; it must contain a transaction as JSON`);
   const json = parseJson(bytes);
-  const read = json.ok ? transactionOfJson(json.value) : json;
-  if (!read.ok) throw new UsageError(read.detail.replace("the body", shown));
-  return questionIn(withTransaction(parsed, read.value));
+  const wrong = ({ detail }: Failure) => new UsageError(detail.replace("the body", shown));
+  if (!json.ok) throw wrong(json);
+  const read = transactionOfJson(json.value);
+  if (!read.ok) throw wrong(read);
+  return questionIn(withTransaction(parsed, json.value));
 }
 
 /** A pipe gets the exact bytes of a value. A terminal gets text without control characters. */

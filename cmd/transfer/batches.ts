@@ -1,9 +1,11 @@
 /** Collects keys and stores them in transactions. */
 
+import { Buffer } from "node:buffer";
+import { sendTransaction } from "../../server/features/keys/transaction.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import type { Store } from "../../server/store/store.ts";
-import type { Exported, Put } from "./entry.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
+import type { Exported } from "./entry.ts";
 
 /** Maximum bytes of the values in a batch, if it has more than one. */
 const batchBytesMax = 1 << 20;
@@ -29,29 +31,38 @@ export interface Batches {
   flush(): Promise<void>;
 }
 
+/** The value is in base64, because escapes could make text six times as long. */
+const putJson = ({ key, value, contentType, ttlMs, lease }: Exported): object => ({
+  op: "put",
+  key,
+  valueBase64: Buffer.from(value).toString("base64"),
+  contentType: contentType ?? undefined,
+  ttl: ttlMs === undefined ? undefined : `${ttlMs}ms`,
+  lease,
+});
+
 export class BatchWriter implements Batches {
   count = 0;
   line: number | null = null;
-  readonly #store: Pick<Store, "transact">;
-  #puts: Put[] = [];
+  readonly #store: Pick<CommandStore, "send">;
+  #puts: object[] = [];
   #bytes = 0;
 
-  constructor(store: Pick<Store, "transact">) {
+  constructor(store: Pick<CommandStore, "send">) {
     this.#store = store;
   }
 
-  async add({ dueInMs: _dueInMs, ...put }: Exported, line: number | null): Promise<void> {
+  async add(put: Exported, line: number | null): Promise<void> {
     const isFull = this.#puts.length === operationsMax;
     if (isFull || this.#bytes + put.value.length > batchBytesMax) await this.flush();
     if (this.#puts.length === 0) this.line = line;
-    this.#puts.push({ ...put, op: "put" });
+    this.#puts.push(putJson(put));
     this.#bytes += put.value.length;
   }
 
   async flush(): Promise<void> {
     if (this.#puts.length === 0) return;
-    const transaction = { op: "transaction", conditions: [], otherwise: [] } as const;
-    const answer = await this.#store.transact({ ...transaction, then: this.#puts });
+    const answer = await sendTransaction(this.#store, { then: this.#puts });
     if (!answer.ok) throw new StoreRefused(answer);
     this.count += this.#puts.length;
     this.#puts = [];

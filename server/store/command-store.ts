@@ -16,6 +16,8 @@ export interface SentRequest {
   readonly body?: Uint8Array | string;
   /** Statuses other than 2xx that are answers and not failures. */
   readonly also?: readonly number[];
+  /** The request changes nothing, although it is no `GET`. So it needs no idempotency key. */
+  readonly readsOnly?: boolean;
   /** The request must not run on two nodes at the same time. */
   readonly isExclusive?: boolean;
   /** How long the node may hold the request before it answers. */
@@ -37,7 +39,15 @@ export interface NodeAnswer {
 
 export interface CommandStore extends Omit<
   Store,
-  "count" | "getMany" | "series" | "sessions" | keyof ClusterPort | "trace" | "tokens"
+  | "atomic"
+  | "count"
+  | "transact"
+  | "getMany"
+  | "series"
+  | "sessions"
+  | keyof ClusterPort
+  | "trace"
+  | "tokens"
 > {
   readonly sessions: Pick<Store["sessions"], "watchLeaders">;
   /** Draws the text of a new token. */

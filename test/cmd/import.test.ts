@@ -8,7 +8,6 @@ import { lineOf, type Put } from "../../cmd/transfer/entry.ts";
 import { runImport } from "../../cmd/transfer/import.ts";
 import { lineLengthMax } from "../../cmd/transfer/json-records.ts";
 import { startBytes } from "../../cmd/transfer/text-source.ts";
-import { index } from "../../server/raft/entry.ts";
 import { badRequest } from "../../server/store/failure.ts";
 import { Random } from "../raft/random.ts";
 import { importedPairs, importProblem, readImport } from "./import-reading.ts";
@@ -277,10 +276,12 @@ test("what is exported is imported as it was, however the file is cut", async ()
 test("each batch is one transaction, and a refused one counts none of its keys", async () => {
   const stored: string[] = [];
   const writer = new BatchWriter({
-    transact: async ({ then }) => {
+    send: async ({ body }) => {
+      const { then } = JSON.parse(String(body)) as { then: { key: string }[] };
       if (stored.length > 0) return badRequest("no", "then");
-      stored.push(...then.map((operation) => ("key" in operation ? operation.key : "")));
-      return { ok: true, succeeded: true, results: [], revision: index(1) };
+      stored.push(...then.map(({ key }) => key));
+      const bytes = Buffer.from(JSON.stringify({ succeeded: true, results: [], revision: 1 }));
+      return { ok: true, status: 200, headers: new Headers(), bytes };
     },
   });
   const { puts } = await readImport(

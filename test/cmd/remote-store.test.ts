@@ -126,41 +126,41 @@ test("a missing row is null, with the level it was read at", async () => {
 });
 
 test("conditions, atoms, transactions and ranges come through", async () => {
-  const { port, listener } = await serveRows();
+  const { port, store, listener } = await serveRows();
   const client = new RemoteStore([url(port)]);
   const created = await client.put("k", bytes("v"), { ifNoneMatch: "*" });
   assert.ok(created.ok && created.created);
   const refused = failed(await client.put("k", bytes("w"), { ifMatch: 99 }));
   assert.equal([refused.code, refused.revision], ["condition_failed", created.revision]);
   assert.is(failed(await client.delete("k", { ifNoneMatch: "*" })).outcome, "not_applied");
-  const incr = { op: "incr", key: "c", by: 2n ** 60n, min: 0n, max: null } as const;
-  const counted = await client.atomic(incr);
-  assert.ok(counted.ok);
-  assert.equal(counted.result, { op: "incr", value: 2n ** 60n, revision: counted.revision });
-  const appended = await client.atomic({ op: "append", key: "k", value: new Uint8Array([255]) });
-  assert.ok(appended.ok && appended.result.op === "append");
-  assert.equal([...appended.result.value], [118, 255]);
-  const taken = await client.atomic({ op: "getdel", key: "k" });
-  assert.ok(taken.ok && taken.result.op === "getdel");
-  assert.equal([...(taken.result.row?.value ?? [])], [118, 255]);
-  const gone = await client.atomic({ op: "getdel", key: "k" });
-  assert.ok(gone.ok && gone.result.op === "getdel" && gone.result.row === null);
-  const done = await client.transact({
-    op: "transaction",
-    conditions: [{ kind: "value", key: "c", not: false, value: bytes(String(2n ** 60n)) }],
+  const asked = async (line: string) => {
+    const parsed = parseLine(line);
+    assert.ok(parsed.ok && parsed.command?.name === "declared", line);
+    const answer = await ask(client, parsed.command);
+    assert.ok(answer.ok, line);
+    return JSON.parse(JSON.stringify(answer.json));
+  };
+  const large = String(2n ** 60n);
+  const counted = await asked(`incr c ${large} --min 0`);
+  assert.equal(counted, { key: "c", value: large, revision: store.rows.get("c")?.revision });
+  const both = Buffer.from([118, 255]).toString("base64");
+  assert.is((await asked(String.raw`append k "\xff"`)).valueBase64, both);
+  assert.is((await asked("getdel k")).valueBase64, both);
+  assert.equal(await asked("getdel k"), { key: "k", found: false });
+  const transaction = {
+    if: [{ key: "c", value: large }],
     then: [
-      { op: "put", key: "p/1", value: new Uint8Array([254]), contentType: "a/b" },
+      { op: "put", key: "p/1", valueBase64: "/g==", contentType: "a/b" },
       { op: "get", key: "p/1" },
-      { op: "range", range: { start: "p/", end: "p0" }, limit: 5 },
-      { op: "max", key: "c", value: 1n },
+      { op: "range", start: "p/", end: "p0", limit: 5 },
+      { op: "max", key: "c", value: 1 },
     ],
-    otherwise: [],
-  });
-  assert.ok(done.ok && done.succeeded);
+  };
+  const done = await asked(`txn ${JSON.stringify(transaction)}`);
+  assert.ok(done.succeeded);
   const [, got, range, max] = done.results;
-  assert.ok(got?.op === "get" && range?.op === "range" && max?.op === "max");
-  assert.equal([...(got.row?.value ?? [])], [254]);
-  assert.equal([range.rows.length, range.more, max.value], [1, false, 2n ** 60n]);
+  assert.is(got.valueBase64, "/g==");
+  assert.equal([range.rows.length, range.more, max.value], [1, undefined, large]);
   const counts = await sendOperation(client, countRange, { prefix: "p/", count: true });
   assert.is(counts.ok && counts.answer.count, 1);
   const removed = await client.deleteRange({ start: "p", end: "q" }, { limit: 3 });

@@ -179,9 +179,8 @@ test("a word that would lose the quotes of JSON or the backslashes of a path is 
       assert.match(problemOf(line).advice, `single quotes around it: '${word}'`);
     }
     assert.equal(commandOf(`append k '${word}'`), {
-      name: "atomic",
-      operation: { op: "append", key: "k", value: text(word) },
-      options: {},
+      name: "send",
+      request: { method: "POST", path: "/v1/kv/k?op=append", also: [404], body: text(word) },
     });
   }
   assert.match(problemOf('put k {"a": "b"}').advice, "single quotes");

@@ -22,7 +22,7 @@ function storeCallOf(question: ReplCommand | null): object | null {
     put: (key, value, options) => never({ name: "put", key, value, options }),
     get: (key, options) => never({ name: "get", key, options }),
     delete: (key, options) => never({ name: "del", key, options }),
-    atomic: (operation, options) => never({ name: "atomic", operation, options }),
+    send: (request) => never({ name: "send", request }),
     watch(given) {
       const { signal: _, ...options } = given;
       return never({ name: "watch", options });

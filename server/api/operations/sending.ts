@@ -36,7 +36,7 @@ export function sentRequestOf(operation: HttpOperation, values: Values): SentReq
   return { method, path, headers: { "Content-Type": "application/json" }, body };
 }
 
-const foreignAnswer: Failure = {
+export const foreignAnswer: Failure = {
   ok: false,
   code: "internal",
   detail: "the answer is not one of this store; check the endpoints",

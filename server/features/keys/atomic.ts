@@ -16,7 +16,13 @@ import {
 } from "../../api/operations/field.ts";
 import { badRequest } from "../../store/failure.ts";
 import { durationForm } from "../../store/format/duration.ts";
-import { integerJson, valueJson } from "../../store/format/json-row.ts";
+import {
+  integerJson,
+  rowOfJson,
+  valueJson,
+  valueOfJson,
+  type JsonRow,
+} from "../../store/format/json-row.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { tableOf } from "../../store/format/row-text.ts";
 import { renderKey, renderValue, shorten } from "../../store/format/terminal-text.ts";
@@ -24,7 +30,7 @@ import { renderTime } from "../../store/format/time-text.ts";
 import { definedIn, integerField } from "./fields.ts";
 import { inPlace } from "./in-place.ts";
 import { deletedValueAnswer } from "./key.ts";
-import { keyNotFound, needsWord } from "./words.ts";
+import { needsWord } from "./words.ts";
 
 /** `revision` is that of the row. */
 const changedAnswer = (key: string, value: object, revision: number): HttpAnswer => ({
@@ -47,11 +53,7 @@ const noKeyAnswer = (consequence: string, revision: number): HttpAnswer =>
     { write: true, headers: { "X-KV-Revision": String(revision) } },
   );
 
-const numberReply = (
-  { value }: { readonly value: bigint },
-  { key }: { readonly key: string },
-  revision: number,
-) => reply(() => value.toString(), { key, value: integerJson(value), revision });
+const numberReply = (changed: JsonRow) => reply(() => String(changed.value), changed);
 
 const isNot =
   (what: string) =>
@@ -154,9 +156,7 @@ const append = inPlace({
     },
     fields: { body: valueField },
     words: ["body"],
-    asRequest: ({ body }) => ({ body }),
-    reply: ({ value }, { key }, revision) =>
-      reply(() => renderValue(value), { key, ...valueJson(value), revision }),
+    reply: (changed) => reply(() => renderValue(valueOfJson(changed)), changed),
   },
 });
 
@@ -172,10 +172,9 @@ const getdel = inPlace({
     example: "getdel job/7",
     inShell: { usage: "getdel <key>", help: "Print the value of a key and delete the key" },
     fields: {},
-    reply({ row }, { key }, revision) {
-      if (row === null) return keyNotFound(key);
-      const contentType = row.contentType ?? undefined;
-      const json = { key, ...valueJson(row.value), contentType, deleted: 1, revision };
+    reply({ revision, ...deleted }) {
+      const row = rowOfJson({ ...deleted, revision });
+      const json = { ...deleted, deleted: 1, revision };
       return reply(() => renderValue(row.value), json, {
         table: () => tableOf([row]),
         bytes: row.value,
@@ -214,10 +213,8 @@ const touch = inPlace({
         ? { problem: ["touch needs exactly one time", "for example: touch job/7 30s"] }
         : null,
     asRequest: ({ time, ttl }) => ({ ttl: time ?? ttl }),
-    reply: ({ row }, { key, ttlMs }) =>
-      row === null
-        ? keyNotFound(key)
-        : reply(() => `expires in ${renderTime(ttlMs)}`, { key, revision: row.revision, ttlMs }),
+    reply: ({ key, revision }, { time = 0, ttl: ttlMs = time }) =>
+      reply(() => `expires in ${renderTime(ttlMs)}`, { key, revision, ttlMs }),
   },
 });
 

@@ -25,14 +25,18 @@ import {
 } from "../../api/operations/field.ts";
 import { pathValues, runOperation } from "../../api/operations/input.ts";
 import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
+import { foreignAnswer, sentRequestOf } from "../../api/operations/sending.ts";
 import type { TransactionOperationResult } from "../../state/commands/transaction.ts";
+import type { NodeAnswer } from "../../store/command-store.ts";
 import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
-import { queryOf } from "../../store/format/key-path.ts";
+import { parseJson } from "../../store/format/json-fields.ts";
+import { valueJson, type JsonRow } from "../../store/format/json-row.ts";
+import { queryOf, unsendableKey } from "../../store/format/key-path.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
 import type { AtomicOperation } from "../../store/options.ts";
 import { definedIn, integerField, requestedTtl, ttlHeader, writtenHeaders } from "./fields.ts";
 import { ofOneKey } from "./key.ts";
-import { keyCommand, keyWord, type KeyCommandTexts } from "./words.ts";
+import { keyCommand, keyNotFound, keyWord, type KeyCommandTexts } from "./words.ts";
 
 type Op = AtomicOperation["op"];
 
@@ -55,19 +59,15 @@ export interface InPlace<
     key: string,
     revision: number,
   ): HttpAnswer;
-  readonly command: InPlaceCommand<Name, Query, Words>;
+  readonly command: InPlaceCommand<Query, Words>;
 }
 
 /** The command has the name of the operation. Its first word is the key, and it has `--idempotency-key`. */
-interface InPlaceCommand<Name extends Op, Query extends FieldSet, Words extends FieldSet>
+interface InPlaceCommand<Query extends FieldSet, Words extends FieldSet>
   extends KeyCommandTexts, Pick<DeclaredCommand<Words>, "fields" | "words" | "flags" | "check"> {
-  /** Default: each field is the parameter of its name. */
-  asRequest?(values: ValuesOf<Words>): Partial<ValuesOf<Query>> & { readonly body?: Uint8Array };
-  reply(
-    result: TransactionOperationResult & { readonly op: Name },
-    stored: AtomicOperation & { readonly op: Name },
-    revision: number,
-  ): ReplyForms;
+  /** Default: each field is the parameter of its name. The field `body` is the body. */
+  asRequest?(values: ValuesOf<Words>): Partial<ValuesOf<Query>>;
+  reply(changed: JsonRow, values: ValuesOf<Words>): ReplyForms;
 }
 
 export const inPlace = <Name extends Op, Query extends FieldSet, Words extends FieldSet>(
@@ -77,24 +77,45 @@ export const inPlace = <Name extends Op, Query extends FieldSet, Words extends F
 type Executed = Parameters<InPlace["answer"]>[0];
 
 export function inPlaceCommand(declared: InPlace): Declaration[] {
-  const { command } = declared;
+  const { op, command } = declared;
+  const sent = { ...changeInPlace([declared]), query: { op: v.string(), ...declared.query } };
   return keyCommand({
     ...command,
-    name: declared.op,
+    name: op,
     fields: { key: keyWord, ...command.fields, ...onceField },
     words: ["key", ...(command.words ?? [])],
     flags: { ...command.flags, ...onceFlag },
     isWrite: true,
     async run(store, values, signal) {
       const { key, idempotencyKey } = values as { key: string; idempotencyKey?: string };
-      const { body = new Uint8Array(), ...query } = command.asRequest?.(values) ?? {};
-      const stored = declared.stored({ ...values, ...query, key }, body);
-      if ("ok" in stored) return stored;
-      const answer = await store.atomic(stored, definedIn({ idempotencyKey, signal }));
-      return answer.ok ? command.reply(answer.result as Executed, stored, answer.revision) : answer;
+      const { body } = values;
+      const refused = unsendableKey(key);
+      if (refused !== null) return refused;
+      const request = sentRequestOf(sent, { ...(command.asRequest?.(values) ?? values), key, op });
+      const received = await store.send(
+        { ...request, also: [404], ...(body instanceof Uint8Array && { body }) },
+        { signal, idempotencyKey },
+      );
+      if (!received.ok) return received;
+      if (received.status === 404) return keyNotFound(key);
+      const row = op === "getdel" ? deletedRowIn(received, key) : parsedRowIn(received);
+      return row?.revision ? command.reply(row, values) : { ...foreignAnswer, outcome: "unknown" };
     },
   });
 }
+
+function parsedRowIn({ bytes }: NodeAnswer): JsonRow | null {
+  const json = parseJson(bytes);
+  return json.ok ? (json.value as JsonRow | null) : null;
+}
+
+/** The body is the value itself. */
+const deletedRowIn = ({ headers, bytes }: NodeAnswer, key: string): JsonRow => ({
+  key,
+  ...valueJson(bytes),
+  ...definedIn({ contentType: headers.get("content-type") ?? undefined }),
+  revision: Number(headers.get("x-kv-revision")) as JsonRow["revision"],
+});
 
 async function runInPlace(
   declared: InPlace,

@@ -2,18 +2,17 @@
 
 import * as v from "valibot";
 import { onceField, onceFlag } from "../../api/operations/common-fields.ts";
-import { unreachable } from "../../raft/assert.ts";
-import type {
-  TransactionCommand,
-  TransactionOperationResult,
-} from "../../state/commands/transaction.ts";
-import { typedTransaction } from "../../store/format/content-type.ts";
+import { readsOnly, type TransactionOperation } from "../../state/commands/transaction.ts";
+import { contentTypeOf } from "../../store/format/content-type.ts";
+import { rowOfJson, valueOfJson, type JsonRow } from "../../store/format/json-row.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { renderRow } from "../../store/format/row-text.ts";
 import { renderValue } from "../../store/format/terminal-text.ts";
-import { resultJson } from "../../store/format/transaction-json.ts";
-import { definedIn } from "./fields.ts";
+import { transactionOfJson } from "../../store/format/transaction-json.ts";
+import { sendTransaction } from "./transaction.ts";
 import { keyCommand } from "./words.ts";
+
+type Sides = Readonly<Partial<Record<"then" | "else", readonly object[] | null>>>;
 
 export const txnCommand = keyCommand({
   name: "txn",
@@ -25,55 +24,40 @@ export const txnCommand = keyCommand({
     help: "Run a transaction: JSON, a file, or standard input (-)",
     example: "kv txn transaction.json",
   },
-  fields: { transaction: v.custom<TransactionCommand>(() => true), ...onceField },
+  fields: { transaction: v.custom<Sides>(() => true), ...onceField },
   flags: onceFlag,
   extraWord: () => ["only flags can follow the JSON of a transaction", "usage: txn JSON"],
   isWrite: true,
   async run(store, { transaction, idempotencyKey }, signal) {
-    const answer = await store.transact(
-      typedTransaction(transaction),
-      definedIn({ idempotencyKey, signal }),
-    );
-    if (!answer.ok) return answer;
-    const { succeeded, results, revision } = answer;
+    const read = transactionOfJson(transaction);
+    if (!read.ok) return read;
+    const { then, otherwise } = read.value;
+    const sides = { then: typed(transaction.then, then), else: typed(transaction.else, otherwise) };
+    const options = { idempotencyKey, signal, readsOnly: readsOnly(read.value) };
+    const sent = await sendTransaction(store, { ...transaction, ...sides }, options);
+    if (!sent.ok) return sent;
+    const { succeeded, results, revision } = sent.answer;
     const side = `${succeeded ? "then" : "else"}, revision ${revision}`;
-    const json = { succeeded, results: results.map(resultJson), revision };
+    const lines = () =>
+      (succeeded ? then : otherwise).map(({ op }, at) => renderResult(op, results[at] ?? null));
     // A script can branch on the exit code, as for a missing key.
-    return reply(() => [side, ...results.map(renderResult)].join("\n"), json, { isNo: !succeeded });
+    return reply(() => [side, ...lines()].join("\n"), sent.answer, { isNo: !succeeded });
   },
 });
 
-function renderResult(result: TransactionOperationResult): string {
-  switch (result.op) {
-    case "put":
-      return "put";
-    case "delete":
-    case "deleteRange":
-      return `deleted ${result.deleted}`;
-    case "get":
-    case "getdel":
-    case "touch":
-      return result.row === null ? "not found" : renderValue(result.row.value);
-    case "range": {
-      const rows = result.rows.map((row) => renderRow(row));
-      return [...rows, `(${rows.length}${result.more ? ", incomplete" : ""})`].join("\n");
-    }
-    case "incr":
-    case "max":
-    case "min":
-      return result.value.toString();
-    case "append":
-      return renderValue(result.value);
-    case "revision":
-    case "setValue":
-      return String(result.revision);
-    case "leaseGrant":
-    case "leaseRenew":
-    case "leaseRevoke":
-    case "join":
-    case "leave":
-      return result.op;
-    default:
-      return unreachable(result);
-  }
+/** Adds the default content type to the JSON of each `put` that has none. */
+const typed = (given: Sides["then"], operations: readonly TransactionOperation[]): object[] =>
+  operations.map((operation, at) => ({
+    contentType: (operation.op === "put" ? contentTypeOf(operation.value) : null) ?? undefined,
+    ...given?.[at],
+  }));
+
+function renderResult(op: string, result: Readonly<Record<string, unknown>> | null): string {
+  if (result === null) return "not found";
+  if (op === "put") return "put";
+  if (op === "delete" || op === "deleteRange") return `deleted ${String(result["deleted"])}`;
+  if (op === "incr" || op === "max" || op === "min") return String(result["value"]);
+  if (op !== "range") return renderValue(valueOfJson(result));
+  const rows = (result["rows"] as JsonRow[]).map((row) => renderRow(rowOfJson(row)));
+  return [...rows, `(${rows.length}${result["more"] === true ? ", incomplete" : ""})`].join("\n");
 }

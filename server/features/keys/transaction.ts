@@ -15,6 +15,7 @@ import {
 } from "../../api/operations/common-fields.ts";
 import { component, documented } from "../../api/operations/field.ts";
 import type { Admitted } from "../../api/operations/operation.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
 import { defaultLimits } from "../../limits.ts";
 import {
   conditionsMax,
@@ -22,6 +23,7 @@ import {
   rangeRowsMax,
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
+import type { CommandStore, SendOptions, SentRequest } from "../../store/command-store.ts";
 import type { Failure } from "../../store/failure.ts";
 import { resultJson, transactionOfJson } from "../../store/format/transaction-json.ts";
 import { integerField as integer, keyLeaseField } from "./fields.ts";
@@ -114,6 +116,15 @@ export const transactOperation = operation({
   bodyBytesMax: defaultLimits.transactionBytesMax,
   handle: answerTransaction,
 });
+
+export function sendTransaction(
+  store: Pick<CommandStore, "send">,
+  json: object,
+  options: SendOptions & Pick<SentRequest, "readsOnly"> = {},
+) {
+  const content = { headers: { "Content-Type": "application/json" }, body: JSON.stringify(json) };
+  return sendOperation(store, transactOperation, {}, { ...options, ...content });
+}
 
 const asWrite = { write: true };
 

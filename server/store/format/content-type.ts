@@ -1,7 +1,6 @@
 /** The default content type of values that are typed at the prompt or passed to a shell command. */
 
 import { textIfUtf8 } from "./json-row.ts";
-import type { TransactionCommand } from "../../state/commands/transaction.ts";
 
 const text = "text/plain; charset=utf-8";
 
@@ -11,15 +10,3 @@ const text = "text/plain; charset=utf-8";
  */
 export const contentTypeOf = (value: Uint8Array): string | null =>
   !value.includes(0) && textIfUtf8(value) !== undefined ? text : null;
-
-/** Adds the default content type to each `put` that has none. */
-export function typedTransaction(transaction: TransactionCommand): TransactionCommand {
-  const typed = (operations: TransactionCommand["then"]): TransactionCommand["then"] =>
-    operations.map((operation) =>
-      operation.op === "put" && operation.contentType === null
-        ? { ...operation, contentType: contentTypeOf(operation.value) }
-        : operation,
-    );
-  const { then, otherwise } = transaction;
-  return { ...transaction, then: typed(then), otherwise: typed(otherwise) };
-}

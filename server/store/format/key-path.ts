@@ -122,6 +122,14 @@ function checkLength(key: string): Result<{ readonly key: string }> {
   return { ok: true, key };
 }
 
+/** The failure of a request that is not sent, because no path names `key`. Null if `key` is valid. */
+export function unsendableKey(key: string): Failure | null {
+  const bytes = Buffer.byteLength(key);
+  if (bytes >= 1 && bytes <= keyBytesMax && !key.includes("\0") && key.isWellFormed()) return null;
+  const detail = `a key is 1 to ${keyBytesMax} bytes of text without NUL`;
+  return { ok: false, code: "bad_request", detail, outcome: "not_applied", field: "key" };
+}
+
 /** The path that names `key`. */
 export const pathOfKey = (key: string): string => keyPathPrefix + pathOfName(key);
 

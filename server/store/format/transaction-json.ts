@@ -1,9 +1,5 @@
 /**
- * Transactions as JSON, in both directions:
- *
- *     client                        node
- *     transactionJson  --request--> transactionOfJson
- *     resultOfJson     <--answer--  resultJson
+ * Transactions as JSON: `transactionOfJson` reads a request, and `resultJson` writes a result of its answer.
  *
  * A request looks like this. `if` has the conditions, `then` and `else` have the operations:
  *
@@ -12,18 +8,10 @@
 
 import { Buffer } from "node:buffer";
 import type { Result } from "../failure.ts";
-import {
-  integerJson,
-  rowJson,
-  rowOfJson,
-  valueJson,
-  valueOfJson,
-  type JsonRow,
-} from "./json-row.ts";
+import { integerJson, rowJson, valueJson } from "./json-row.ts";
 import { durationForm } from "./duration.ts";
 import { Fields, reading } from "./json-fields.ts";
-import { AssertionError, unreachable } from "../../raft/assert.ts";
-import type { Index } from "../../raft/entry.ts";
+import { unreachable } from "../../raft/assert.ts";
 import { rangeOf } from "../options.ts";
 import {
   queueNameBytesMax,
@@ -35,8 +23,7 @@ import {
   type TransactionOperationResult,
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
-import { parseInteger } from "../../state/commands/integer.ts";
-import { afterEveryKey, compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
+import { compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
 
 /** The `limit` of a range that does not name one. */
 const rangeRowsDefault = 1_000;
@@ -197,78 +184,6 @@ function readRange(fields: Fields): KeyRange {
   return rangeOf(selection);
 }
 
-/** The JSON that `transactionOfJson` reads. */
-export function transactionJson({ conditions, then, otherwise }: TransactionCommand): object {
-  return {
-    if: conditions.map(conditionJson),
-    then: then.map(operationJson),
-    else: otherwise.map(operationJson),
-  };
-}
-
-const inBase64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
-
-function conditionJson(condition: TransactionCondition): object {
-  const { key, not, kind } = condition;
-  switch (kind) {
-    case "exists":
-      return { key, exists: true, not };
-    case "revision":
-    case "createRevision":
-      return { key, [kind]: condition.revision, not };
-    case "value":
-      return { key, valueBase64: inBase64(condition.value), not };
-    case "holder": {
-      const slash = key.indexOf("/");
-      return { [key.slice(0, slash)]: key.slice(slash + 1), token: condition.token, not };
-    }
-    default:
-      return unreachable(kind);
-  }
-}
-
-const ttlJson = ({ ttlMs }: { readonly ttlMs?: number }): { ttl?: string } =>
-  ttlMs === undefined ? {} : { ttl: `${ttlMs}ms` };
-
-function operationJson(operation: TransactionOperation): object {
-  const { op } = operation;
-  switch (op) {
-    case "put": {
-      const { key, value, contentType } = operation;
-      const type = contentType ?? undefined;
-      const { lease } = operation;
-      const lasts = { ...ttlJson(operation), lease };
-      return { op, key, valueBase64: inBase64(value), contentType: type, ...lasts };
-    }
-    case "append":
-      return { op, key: operation.key, valueBase64: inBase64(operation.value) };
-    case "max":
-    case "min":
-      return { op, key: operation.key, value: operation.value.toString() };
-    case "incr": {
-      const { key, by, min, max } = operation;
-      const bounds = { min: min?.toString(), max: max?.toString() };
-      return { op, key, by: by.toString(), ...bounds, ...ttlJson(operation) };
-    }
-    case "touch":
-      return { op, key: operation.key, ...ttlJson(operation) };
-    case "range":
-    case "deleteRange": {
-      const { range, limit } = operation;
-      // No valid key is as long as this end. Without an end, a range ends after the last key.
-      const end = range.end === afterEveryKey ? undefined : range.end;
-      return { op, start: range.start, end, limit: limit ?? undefined };
-    }
-    case "get":
-    case "getdel":
-    case "delete":
-    case "revision":
-      return { op, key: operation.key };
-    default:
-      throw new AssertionError(`${op} has routes of its own`);
-  }
-}
-
 // ------------------------------------------------------------------ results
 
 export function resultJson(result: TransactionOperationResult): unknown {
@@ -304,49 +219,5 @@ export function resultJson(result: TransactionOperationResult): unknown {
       return { ...result, op: undefined };
     default:
       return unreachable(op);
-  }
-}
-
-function numberOf(
-  op: "incr" | "max" | "min",
-  value: unknown,
-  revision: Index,
-): TransactionOperationResult | null {
-  const number = parseInteger(String(value));
-  return number === null ? null : { op, value: number, revision };
-}
-
-/** Reads what `resultJson` returns. Null if `json` is not a result of the operation. */
-export function resultOfJson(
-  { op }: TransactionOperation,
-  json: unknown,
-  revision: Index,
-): TransactionOperationResult | null {
-  if (typeof json !== "object") return null;
-  if (op === "get" || op === "getdel" || op === "touch") {
-    return { op, row: json && rowOfJson(json as JsonRow) };
-  }
-  if (json === null) return null;
-  const found = json as Readonly<Record<string, unknown>>;
-  switch (op) {
-    case "put":
-      return { op, created: false, revision };
-    case "delete":
-      return { op, deleted: found["deleted"] === 1 ? 1 : 0 };
-    case "deleteRange":
-      return { op, deleted: Number(found["deleted"]) };
-    case "range": {
-      const { rows } = found;
-      if (!Array.isArray(rows)) return null;
-      return { op, rows: rows.map(rowOfJson), more: found["more"] === true };
-    }
-    case "incr":
-    case "max":
-    case "min":
-      return numberOf(op, found["value"], revision);
-    case "append":
-      return { op, value: valueOfJson(found), revision };
-    default:
-      return null;
   }
 }

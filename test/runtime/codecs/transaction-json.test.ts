@@ -3,25 +3,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { keyBytesMax } from "../../../server/state/commands/row.ts";
-import type {
-  TransactionOperation,
-  TransactionCommand,
-} from "../../../server/state/commands/transaction.ts";
-import {
-  transactionJson,
-  transactionOfJson,
-} from "../../../server/store/format/transaction-json.ts";
+import { transactionOfJson } from "../../../server/store/format/transaction-json.ts";
 import { rangeOf } from "../../../server/store/options.ts";
 
 /** The operation after its way through JSON. */
-function sent(operation: TransactionOperation): TransactionOperation | undefined {
-  const transaction: TransactionCommand = {
-    op: "transaction",
-    conditions: [],
-    then: [operation],
-    otherwise: [],
-  };
-  const read = transactionOfJson(JSON.parse(JSON.stringify(transactionJson(transaction))));
+function sent(operation: object) {
+  const read = transactionOfJson(JSON.parse(JSON.stringify({ then: [operation] })));
   assert.ok(read.ok, JSON.stringify(read));
   return read.ok ? read.value.then[0] : undefined;
 }
@@ -36,7 +23,11 @@ test("a range keeps its end, however long the keys are", () => {
     { start: "a", end: longest },
   ]) {
     const operation = { op: "deleteRange", range: rangeOf(selection), limit: null } as const;
-    assert.equal(sent(operation), operation, JSON.stringify(selection).slice(0, 40));
+    assert.equal(
+      sent({ op: "deleteRange", ...selection }),
+      operation,
+      JSON.stringify(selection).slice(0, 40),
+    );
   }
 });
 
