@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes the messages between nodes. A message is a msgpack array `[type, field, …]`, with the fields in
- * the order of `raft/message.ts`. An entry is `[index, term, kind, timeMs, data]`. A configuration is encoded as in its
+ * the order of `layouts`. An entry is `[index, term, kind, timeMs, data]`. A configuration is encoded as in its
  * log entry.
  *
  * The decoder checks the type and the range of every field, and returns an error for an invalid message. Appends and
@@ -18,14 +18,8 @@ import {
 } from "./message-fields.ts";
 import { refuseUnsafe, type GuardLimits } from "./msgpack-guard.ts";
 import { MsgpackReader, headBytesMax, MsgpackWriter, uintBytesMax } from "./append-msgpack.ts";
-import type {
-  ForwardRefused,
-  PeerMessage,
-  Room,
-  SnapshotOffer,
-  SnapshotProgress,
-} from "../../peer-message.ts";
-import { assert, unreachable } from "../../raft/assert.ts";
+import type { PeerMessage } from "../../peer-message.ts";
+import { assert } from "../../raft/assert.ts";
 import {
   decodeConfiguration,
   encodeConfiguration,
@@ -77,21 +71,87 @@ const typeNumbers = {
 const typeNames = namesByNumber<PeerMessage["type"]>(typeNumbers);
 const kindNumbers = { command: 1, noop: 2, configuration: 3 } as const;
 const kinds = namesByNumber<keyof typeof kindNumbers>(kindNumbers);
-const reasonNumbers = { notLeader: 1, overloaded: 2, noSpace: 3 } as const;
-const reasons = namesByNumber<ForwardRefused["reason"]>(reasonNumbers);
-const roomNumbers = { ok: 1, low: 2, full: 3 } as const;
-const rooms = namesByNumber<Room>(roomNumbers);
-const phaseNumbers = {
-  ...{ receiving: 1, building: 2, installed: 3, refused: 4, damaged: 5 },
-  noRoom: 6,
-} as const;
-const phases = namesByNumber<SnapshotProgress["phase"]>(phaseNumbers);
 
 function namesByNumber<Name extends string>(
   numbers: Record<Name, number>,
 ): ReadonlyMap<unknown, Name> {
   return new Map((Object.entries(numbers) as [Name, number][]).map(([name, n]) => [n, name]));
 }
+
+// ------------------------------------------------------------------ fields
+
+interface WireField<T> {
+  /** `earlier` has the fields of the message that were read before this one. */
+  read(fields: MessageFields, earlier: Readonly<Record<string, unknown>>): T;
+  /** Returns the value for the msgpack encoder. Default: the value itself. */
+  write?(value: T): unknown;
+}
+
+const aTerm: WireField<Term> = { read: (f) => f.term() };
+const anIndex: WireField<Index> = { read: (f) => f.index() };
+const anInteger: WireField<number> = { read: (f) => f.integer() };
+const aBoolean: WireField<boolean> = { read: (f) => f.boolean() };
+const someBytes: WireField<Uint8Array> = { read: (f) => f.bytes() };
+
+const listOf = <T>(readItem: (value: unknown) => T): WireField<readonly T[]> => ({
+  read: (f) => f.list(listLengthMax).map(readItem),
+});
+
+/** A name that is sent as its number. */
+function oneOf<Name extends string>(numbers: Record<Name, number>): WireField<Name> {
+  const names = namesByNumber(numbers);
+  return { read: (f) => f.oneOf(names), write: (name) => numbers[name] };
+}
+
+type Tabled = Exclude<PeerMessage, Append>;
+type Layout<M> = { readonly [Name in Exclude<keyof M, "type">]: WireField<M[Name]> };
+
+/** The fields of every message except appends, in the order in which they are sent. The order must never change. */
+const layouts: { readonly [M in Tabled as M["type"]]: Layout<M> } = {
+  preVote: { term: aTerm, lastLogIndex: anIndex, lastLogTerm: aTerm },
+  preVoteResponse: { term: aTerm, granted: aBoolean },
+  vote: { term: aTerm, lastLogIndex: anIndex, lastLogTerm: aTerm, transfer: aBoolean },
+  voteResponse: { term: aTerm, granted: aBoolean },
+  appendAccepted: { term: aTerm, matchIndex: anIndex },
+  appendRejected: { term: aTerm, previousIndex: anIndex, hintIndex: anIndex, hintTerm: aTerm },
+  heartbeat: { term: aTerm, commitIndex: anIndex, readRound: anInteger },
+  heartbeatResponse: { term: aTerm, readRound: anInteger },
+  snapshotOffer: {
+    term: aTerm,
+    lastIndex: anIndex,
+    lastTerm: { read: (f, offer) => snapshotTerm(f.term(), offer["term"] as Term) },
+    configuration: { read: (f) => readConfiguration(f.bytes()), write: encodeConfiguration },
+    id: anInteger,
+    bytes: anInteger,
+  },
+  timeoutNow: { term: aTerm },
+  readIndex: { term: aTerm, requestId: anInteger },
+  readIndexResponse: { term: aTerm, requestId: anInteger, readIndex: anIndex },
+  forward: { commands: listOf(readBytes) },
+  forwardRefused: {
+    reason: oneOf({ notLeader: 1, overloaded: 2, noSpace: 3 }),
+    runId: anInteger,
+    sequences: listOf(readInteger),
+  },
+  snapshotChunk: { id: anInteger, offset: anInteger, data: someBytes },
+  snapshotProgress: {
+    id: anInteger,
+    offset: anInteger,
+    phase: oneOf({ receiving: 1, building: 2, installed: 3, refused: 4, damaged: 5, noRoom: 6 }),
+  },
+  diskReport: { room: oneOf({ ok: 1, low: 2, full: 3 }) },
+  recoveryPoint: { term: aTerm, requestId: anInteger, lastIndex: anIndex },
+  recoveryPointResponse: { term: aTerm, requestId: anInteger, lastIndex: anIndex },
+  ask: { requestId: anInteger, body: someBytes },
+  answer: { requestId: anInteger, body: someBytes },
+  askReport: {},
+  report: { body: someBytes },
+};
+
+/** The entries of each layout. They are listed once, and not for each message. */
+const fieldLists = Object.fromEntries(
+  Object.entries(layouts).map(([type, layout]) => [type, Object.entries(layout)]),
+) as Record<Tabled["type"], [name: string, field: WireField<unknown>][]>;
 
 // ------------------------------------------------------------------ encoding
 
@@ -181,64 +241,13 @@ function encodeEntries(entries: readonly LogEntry[]): Uint8Array {
   return writer.done();
 }
 
-/** The fields of every message except appends. */
-function tuple(m: Exclude<PeerMessage, Append>): unknown[] {
-  const type = typeNumbers[m.type];
-  switch (m.type) {
-    case "preVote":
-      return [type, m.term, m.lastLogIndex, m.lastLogTerm];
-    case "preVoteResponse":
-    case "voteResponse":
-      return [type, m.term, m.granted];
-    case "vote":
-      return [type, m.term, m.lastLogIndex, m.lastLogTerm, m.transfer];
-    case "appendAccepted":
-      return [type, m.term, m.matchIndex];
-    case "appendRejected":
-      return [type, m.term, m.previousIndex, m.hintIndex, m.hintTerm];
-    case "heartbeat":
-      return [type, m.term, m.commitIndex, m.readRound];
-    case "heartbeatResponse":
-      return [type, m.term, m.readRound];
-    case "snapshotOffer":
-      return [
-        type,
-        m.term,
-        m.lastIndex,
-        m.lastTerm,
-        encodeConfiguration(m.configuration),
-        m.id,
-        m.bytes,
-      ];
-    case "snapshotChunk":
-      return [type, m.id, m.offset, m.data];
-    case "snapshotProgress":
-      return [type, m.id, m.offset, phaseNumbers[m.phase]];
-    case "timeoutNow":
-      return [type, m.term];
-    case "readIndex":
-      return [type, m.term, m.requestId];
-    case "readIndexResponse":
-      return [type, m.term, m.requestId, m.readIndex];
-    case "recoveryPoint":
-    case "recoveryPointResponse":
-      return [type, m.term, m.requestId, m.lastIndex];
-    case "ask":
-    case "answer":
-      return [type, m.requestId, m.body];
-    case "forward":
-      return [type, m.commands];
-    case "forwardRefused":
-      return [type, reasonNumbers[m.reason], m.runId, m.sequences];
-    case "diskReport":
-      return [type, roomNumbers[m.room]];
-    case "askReport":
-      return [type];
-    case "report":
-      return [type, m.body];
-    default:
-      return unreachable(m);
+function tuple(message: Tabled): unknown[] {
+  const values: unknown[] = [typeNumbers[message.type]];
+  for (const [name, field] of fieldLists[message.type]) {
+    const value: unknown = message[name as keyof Tabled];
+    values.push(field.write ? field.write(value) : value);
   }
+  return values;
 }
 
 // ------------------------------------------------------------------ decoding
@@ -320,91 +329,22 @@ function decodeEntry(reader: MsgpackReader): LogEntry | null {
 
 function readMessage(fields: MessageFields): PeerMessage {
   const type = fields.oneOf(typeNames);
-  const message = readFields(type, fields);
+  const message = type === "append" ? readAppend(fields) : readFields(type, fields);
   fields.end(type);
   return message;
 }
 
-function readFields(type: PeerMessage["type"], f: MessageFields): PeerMessage {
-  switch (type) {
-    case "preVote":
-      return { type, term: f.term(), lastLogIndex: f.index(), lastLogTerm: f.term() };
-    case "preVoteResponse":
-    case "voteResponse":
-      return { type, term: f.term(), granted: f.boolean() };
-    case "vote":
-      return {
-        type,
-        term: f.term(),
-        lastLogIndex: f.index(),
-        lastLogTerm: f.term(),
-        transfer: f.boolean(),
-      };
-    case "append":
-      return readAppend(f);
-    case "appendAccepted":
-      return { type, term: f.term(), matchIndex: f.index() };
-    case "appendRejected":
-      return {
-        type,
-        term: f.term(),
-        previousIndex: f.index(),
-        hintIndex: f.index(),
-        hintTerm: f.term(),
-      };
-    case "heartbeat":
-      return { type, term: f.term(), commitIndex: f.index(), readRound: f.integer() };
-    case "heartbeatResponse":
-      return { type, term: f.term(), readRound: f.integer() };
-    case "snapshotOffer":
-      return readOffer(f);
-    case "snapshotChunk":
-      return { type, id: f.integer(), offset: f.integer(), data: f.bytes() };
-    case "snapshotProgress":
-      return { type, id: f.integer(), offset: f.integer(), phase: f.oneOf(phases) };
-    case "timeoutNow":
-      return { type, term: f.term() };
-    case "readIndex":
-      return { type, term: f.term(), requestId: f.integer() };
-    case "readIndexResponse":
-      return { type, term: f.term(), requestId: f.integer(), readIndex: f.index() };
-    case "recoveryPoint":
-    case "recoveryPointResponse":
-      return { type, term: f.term(), requestId: f.integer(), lastIndex: f.index() };
-    case "ask":
-    case "answer":
-      return { type, requestId: f.integer(), body: f.bytes() };
-    case "forward":
-      return { type, commands: f.list(listLengthMax).map(readBytes) };
-    case "forwardRefused":
-      return {
-        type,
-        reason: f.oneOf(reasons),
-        runId: f.integer(),
-        sequences: f.list(listLengthMax).map(readInteger),
-      };
-    case "diskReport":
-      return { type, room: f.oneOf(rooms) };
-    case "askReport":
-      return { type };
-    case "report":
-      return { type, body: f.bytes() };
-    default:
-      return unreachable(type);
-  }
+function readFields(type: Tabled["type"], f: MessageFields): Tabled {
+  const read: Record<string, unknown> = { type };
+  for (const [name, field] of fieldLists[type]) read[name] = field.read(f, read);
+  return read as unknown as Tabled;
 }
 
-/** Also checks that the last entry of the snapshot is not newer than the leader's term. */
-function readOffer(f: MessageFields): SnapshotOffer {
-  const termOfLeader = f.term();
-  const lastIndex = f.index();
-  const lastTerm = f.term();
+/** Checks that the last entry of a snapshot is not newer than the leader's term. */
+function snapshotTerm(lastTerm: Term, termOfLeader: Term): Term {
   if (lastTerm > termOfLeader)
     throw new MalformedMessage("a snapshot's term is newer than its leader's");
-  const configuration = readConfiguration(f.bytes());
-  const [id, bytes] = [f.integer(), f.integer()];
-  const place = { term: termOfLeader, lastIndex, lastTerm };
-  return { type: "snapshotOffer", ...place, configuration, id, bytes };
+  return lastTerm;
 }
 
 /** Also checks that the entries are consecutive, and that no term is newer than the leader's. */
