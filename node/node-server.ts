@@ -246,7 +246,7 @@ export class NodeServer {
   /** Releases the ports and the directory after a failed start. */
   async abandon(): Promise<void> {
     await this.http.listener?.close(0);
-    this.#peers.transport.close();
+    this.#peers.close();
     this.#directory?.close();
   }
 
@@ -301,7 +301,7 @@ export class NodeServer {
     this.#keeper.running?.stop();
     await this.http.listener?.close(200);
     this.http.certificates?.stop();
-    this.#peers.transport.close();
+    this.#peers.close();
     this.#backups.closeAll();
     this.#offer.end();
     this.#following.close();
@@ -386,6 +386,6 @@ export class NodeServer {
     this.store.endWatches();
     this.#keeper.running?.stop();
     void this.http.listener?.close(0);
-    this.#peers.transport.close();
+    this.#peers.close();
   }
 }

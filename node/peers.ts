@@ -151,6 +151,11 @@ export class Peers {
     });
   }
 
+  close(): void {
+    this.secrets?.stop();
+    this.transport.close();
+  }
+
   /** Called after the time in which nodes of an existing cluster would have connected. */
   #mayForm(): void {
     const { config, formed } = this.#options;
