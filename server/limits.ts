@@ -24,300 +24,221 @@ import {
 
 import type { RaftOptions } from "./raft/raft.ts";
 
-export interface Limits {
+const commandBytesMax = 4 << 20;
+
+const defaults = {
   // ---------------------------------------------------------------- Raft
 
   /** A node starts an election if it hears from no leader for a random time, from this to twice this. */
-  readonly electionTimeoutMs: number;
+  electionTimeoutMs: 1_000,
   /** Replaces `electionTimeoutMs` once after a start, and after the connection to the leader broke. */
-  readonly firstElectionTimeoutMs: number;
+  firstElectionTimeoutMs: 250,
   /** Time between two heartbeats of a leader. */
-  readonly heartbeatMs: number;
+  heartbeatMs: 100,
   /** Time between two heartbeats while the cluster is idle. */
-  readonly restHeartbeatMs: number;
+  restHeartbeatMs: 200,
   /** Unit of time of the Raft core. */
-  readonly tickMs: number;
+  tickMs: 25,
   /** A write without a result after this time is answered with the outcome `unknown`. */
-  readonly requestDeadlineMs: number;
+  requestDeadlineMs: 5_000,
   /** A request is rejected if there is no leader for this time. */
-  readonly leaderlessHoldMs: number;
+  leaderlessHoldMs: 2_000,
 
   // ---------------------------------------------------------------- rows, lists and transactions
 
-  readonly keyBytesMax: number;
-  readonly valueBytesMax: number;
-  readonly contentTypeBytesMax: number;
+  keyBytesMax,
+  valueBytesMax,
+  contentTypeBytesMax,
   /** Maximum rows in the answer of a list. */
-  readonly listRowsMax: number;
+  listRowsMax: 10_000,
   /** Rows in the answer of a list if the request names no limit. */
-  readonly listRowsDefault: number;
+  listRowsDefault: 1_000,
   /** Maximum bytes of keys and values in the answer of a list. One row is always returned. */
-  readonly listBytesMax: number;
+  listBytesMax: 4 << 20,
   /** Maximum rows that a count reads before other work gets a turn. */
-  readonly countRowsMax: number;
+  countRowsMax: 10_000,
   /** Maximum deleted rows that a list or a count skips before other work gets a turn. */
-  readonly listGoneMax: number;
+  listGoneMax: 10_000,
   /** Maximum bytes of a command in the log. */
-  readonly commandBytesMax: number;
+  commandBytesMax,
   /**
    * Maximum bytes of a transaction as JSON, which is larger than in the log because of base64 and escapes.
    */
-  readonly transactionBytesMax: number;
+  transactionBytesMax: 2 * commandBytesMax,
   /** Maximum conditions in a transaction. */
-  readonly conditionsMax: number;
+  conditionsMax,
   /** Maximum operations in each of the two lists of a transaction. */
-  readonly operationsMax: number;
+  operationsMax,
   /** Maximum rows that a transaction deletes by ranges, and maximum rows that it reads by ranges. */
-  readonly rangeRowsMax: number;
+  rangeRowsMax,
   /** Maximum bytes of values that a transaction reads into its results or appends to. */
-  readonly resultBytesMax: number;
+  resultBytesMax,
   /** Maximum operations in a batch of writes, and maximum keys in a batch of reads. */
-  readonly batchOperationsMax: number;
+  batchOperationsMax: operationsMax,
   /** Maximum bytes of a batch as a request. */
-  readonly batchBytesMax: number;
+  batchBytesMax: 1 << 20,
   /** Maximum bytes of values in the answer to a batch of reads. One row is always returned. */
-  readonly batchReadBytesMax: number;
+  batchReadBytesMax: 4 << 20,
 
   // ---------------------------------------------------------------- expiry, leases and idempotency keys
 
   /** Maximum time to live. */
-  readonly ttlMsMax: number;
+  ttlMsMax,
   /** Maximum rows with a time to live, including leases. */
-  readonly deadlinesMax: number;
+  deadlinesMax,
   /** Maximum rows that are attached to one lease. */
-  readonly leaseKeysMax: number;
+  leaseKeysMax,
   /** Maximum rows that are attached to all leases together. */
-  readonly leasedKeysMax: number;
+  leasedKeysMax,
   /** Maximum bytes of the name of a lock or an election. */
-  readonly queueNameBytesMax: number;
+  queueNameBytesMax,
   /** Rows that expire with one log entry. */
-  readonly expiredPerEntry: number;
+  expiredPerEntry,
   /** Maximum characters of an idempotency key. */
-  readonly requestKeyBytesMax: number;
+  requestKeyBytesMax,
   /** Maximum stored results of idempotent requests. */
-  readonly requestsMax: number;
+  requestsMax,
   /** Maximum bytes of all stored results of idempotent requests. */
-  readonly requestsBytesMax: number;
+  requestsBytesMax,
   /** Time for which the result of an idempotent request is available. */
-  readonly requestKeptMs: number;
+  requestKeptMs,
   /** Maximum bytes of the results of one idempotent transaction. */
-  readonly onceResultBytesMax: number;
+  onceResultBytesMax,
 
   // ---------------------------------------------------------------- requests that wait
 
   /** Maximum writes on this node that wait for their result. */
-  readonly pendingWritesMax: number;
+  pendingWritesMax: 16_384,
   /** Maximum bytes of the writes on this node that wait for their result. */
-  readonly pendingWriteBytesMax: number;
+  pendingWriteBytesMax: 64 << 20,
   /** Maximum reads that wait on this node. */
-  readonly pendingReadsMax: number;
+  pendingReadsMax: 65_536,
   /** Maximum watchers on this node, including reads that wait for a change. */
-  readonly watchersMax: number;
+  watchersMax: 1_250,
   /** Maximum changes that this node stores for watchers that reconnect. */
-  readonly watchChangesMax: number;
+  watchChangesMax: 65_536,
   /** Maximum bytes of the changes that this node stores for watchers. */
-  readonly watchBytesMax: number;
+  watchBytesMax: 8 << 20,
   /** Time between two `progress` messages to a watcher. */
-  readonly watchProgressMs: number;
+  watchProgressMs: 5_000,
   /** Time between two comparisons of the members' data, while there are writes. `Infinity`: never. */
-  readonly compareMs: number;
+  compareMs: 1_000,
   /** Maximum time for which a read may wait for a change. */
-  readonly changeWaitMsMax: number;
+  changeWaitMsMax: waitMsMax,
   /** Maximum time for which a read may wait until the node's data is recent enough. */
-  readonly recencyWaitMsMax: number;
+  recencyWaitMsMax: 60_000,
 
   // ---------------------------------------------------------------- replication
 
   /** Maximum bytes of entries in one message to a node. */
-  readonly appendBytesMax: number;
+  appendBytesMax: 1 << 20,
   /**
    * Bytes of entries that followers that lag behind get in each tick, while there are writes. If clients
    * write a lot, the followers get more (`server/raft/catch-up.ts`).
    */
-  readonly catchUpTickBytes: number;
+  catchUpTickBytes: 128 << 10,
   /** Maximum appends to one node that are not answered yet. */
-  readonly inflightMessagesMax: number;
+  inflightMessagesMax: 256,
   /** Maximum bytes of the appends to one node that are not answered yet. */
-  readonly inflightBytesMax: number;
+  inflightBytesMax: 16 << 20,
   /** A leader rejects writes while it has this many bytes of uncommitted entries. */
-  readonly uncommittedBytesMax: number;
-  /** Maximum messages of other nodes that wait to be processed. Further messages are dropped. */
-  readonly inboxMessagesMax: number;
+  uncommittedBytesMax: 64 << 20,
 
   // ---------------------------------------------------------------- from the log to SQLite
 
   /** Maximum bytes of entries that are read from the log at once to apply them. */
-  readonly applyBytesMax: number;
+  applyBytesMax: 2 << 20,
   /** Applied changes are flushed to SQLite after this many bytes of entries. */
-  readonly flushBytes: number;
+  flushBytes: 4 << 20,
   /**
    * Applied changes are flushed at the latest after this time. After a crash they are applied again from
    * the log.
    */
-  readonly flushMs: number;
+  flushMs: 15_000,
   /**
    * Applied changes are flushed, and a checkpoint follows, after they concern this many database pages, if
    * the changed rows are scattered over the whole database. Then waiting for more changes saves no writes.
    */
-  readonly flushPages: number;
+  flushPages: 1_000,
   /**
    * Rows that are flushed at a time before other work gets a turn. If clients write a lot, more are
    * flushed.
    */
-  readonly flushRows: number;
+  flushRows: 16,
   /** Start a checkpoint before this many database bytes are unsynced. */
-  readonly checkpointBytes: number;
-  /** Start a checkpoint if no entry was applied for this time. */
-  readonly checkpointIdleMs: number;
-  /** Unused bytes of the database file that are released in a tick, if much of the file is unused. */
-  readonly shrinkTickBytes: number;
-  /** Start a checkpoint after this many bytes were released, because it makes the file shorter. */
-  readonly shrinkBytes: number;
+  checkpointBytes: 24 << 20,
 
-  // ---------------------------------------------------------------- disk space
+  // ---------------------------------------------------------------- disk space and idle time
 
   /**
    * If a voter has less free space than this, the cluster rejects writes that need space. At least the size
    * of the data, so that a snapshot fits, and at most an eighth of the disk.
    */
-  readonly diskFreeBytesMin: number;
+  diskFreeBytesMin: 64 << 20,
   /**
    * Size of the file that reserves space for writes that must be possible on a full disk. At most 1/32 of
    * the disk.
    */
-  readonly diskReserveBytes: number;
+  diskReserveBytes: 4 << 20,
   /** Time between two checks of the free space, and between two attempts to write to a full disk. */
-  readonly diskCheckMs: number;
+  diskCheckMs: 500,
+  /** Unused bytes of the database file that are released in a tick, if much of the file is unused. */
+  shrinkTickBytes: 256 << 10,
+  /** Start a checkpoint after this many bytes were released, because it makes the file shorter. */
+  shrinkBytes: 32 << 20,
+  /** Start a checkpoint if no entry was applied for this time. */
+  checkpointIdleMs: 5_000,
 
   // ---------------------------------------------------------------- log compaction and snapshots
 
   /** Maximum entries that stay in the log for followers that reconnect. */
-  readonly logEntriesMax: number;
+  logEntriesMax: 65_536,
   /**
    * Bytes of these entries that always may stay in the log. More than this stays only up to half the size
    * of the data, because a snapshot is cheaper then.
    */
-  readonly logTailBytesMin: number;
+  logTailBytesMin: 4 << 20,
   /** Maximum bytes of the log that are kept for followers, or the size of the data if that is more. */
-  readonly logBytesMax: number;
+  logBytesMax: 64 << 20,
   /** Bytes of a snapshot in one message. */
-  readonly snapshotChunkBytes: number;
+  snapshotChunkBytes: 128 << 10,
   /** Maximum bytes of a snapshot to one follower that are not acknowledged yet. */
-  readonly snapshotWindowBytes: number;
+  snapshotWindowBytes: 2 << 20,
   /** Maximum bytes of snapshots that are sent in a tick, to all followers together. */
-  readonly snapshotTickBytes: number;
+  snapshotTickBytes: 512 << 10,
   /** Maximum bytes of snapshots that are sent in a tick while clients write, if there is time. */
-  readonly snapshotLeisureBytes: number;
+  snapshotLeisureBytes: 128 << 10,
   /** Maximum steps of work on snapshots in a tick. A step is 128 KiB or one row. */
-  readonly snapshotTickSteps: number;
+  snapshotTickSteps: 8,
   /** If the steps take longer than this, the rest waits for the next tick. */
-  readonly snapshotTickMs: number;
+  snapshotTickMs: 4,
   /** Maximum followers that get a snapshot at the same time. */
-  readonly snapshotTransfersMax: number;
+  snapshotTransfersMax: 2,
   /** Parts of a snapshot that are not acknowledged after this time are sent again. */
-  readonly snapshotRetryMs: number;
+  snapshotRetryMs: 1_000,
   /** A transfer of a snapshot is aborted if the follower does not answer for this time. */
-  readonly snapshotTimeoutMs: number;
+  snapshotTimeoutMs: 10_000,
   /** Time for which a snapshot is kept after its last transfer. */
-  readonly snapshotKeptMs: number;
+  snapshotKeptMs: 30_000,
 
   // ---------------------------------------------------------------- members
 
   /** Maximum entries that a learner may lack when it is promoted. */
-  readonly caughtUpEntries: number;
+  caughtUpEntries: 1_000,
   /** A node that asks to join counts as present for this time after its last request. */
-  readonly knockKeptMs: number;
+  knockKeptMs: 6_000,
   /**
    * If a node returns with a new data directory, the old one is retired after the new one was present, and
    * the old one absent, for this time. The wait gives the operator time to notice a wrong directory,
    * because retiring is final.
    */
-  readonly takeInMs: number;
-}
-
-const commandBytesMax = 4 << 20;
-
-export const defaultLimits: Limits = {
-  electionTimeoutMs: 1_000,
-  firstElectionTimeoutMs: 250,
-  heartbeatMs: 100,
-  restHeartbeatMs: 200,
-  tickMs: 25,
-  requestDeadlineMs: 5_000,
-  leaderlessHoldMs: 2_000,
-  keyBytesMax,
-  valueBytesMax,
-  contentTypeBytesMax,
-  listRowsMax: 10_000,
-  listRowsDefault: 1_000,
-  listBytesMax: 4 << 20,
-  countRowsMax: 10_000,
-  listGoneMax: 10_000,
-  commandBytesMax,
-  transactionBytesMax: 2 * commandBytesMax,
-  conditionsMax,
-  operationsMax,
-  rangeRowsMax,
-  resultBytesMax,
-  batchOperationsMax: operationsMax,
-  batchBytesMax: 1 << 20,
-  batchReadBytesMax: 4 << 20,
-  ttlMsMax,
-  deadlinesMax,
-  leaseKeysMax,
-  leasedKeysMax,
-  queueNameBytesMax,
-  expiredPerEntry,
-  requestKeyBytesMax,
-  requestsMax,
-  requestsBytesMax,
-  requestKeptMs,
-  onceResultBytesMax,
-  pendingWritesMax: 16_384,
-  pendingWriteBytesMax: 64 << 20,
-  pendingReadsMax: 65_536,
-  watchersMax: 1_250,
-  watchChangesMax: 65_536,
-  watchBytesMax: 8 << 20,
-  watchProgressMs: 5_000,
-  compareMs: 1_000,
-  changeWaitMsMax: waitMsMax,
-  recencyWaitMsMax: 60_000,
-  appendBytesMax: 1 << 20,
-  catchUpTickBytes: 128 << 10,
-  inflightMessagesMax: 256,
-  inflightBytesMax: 16 << 20,
-  uncommittedBytesMax: 64 << 20,
-  applyBytesMax: 2 << 20,
-  flushBytes: 4 << 20,
-  flushMs: 15_000,
-  flushPages: 1_000,
-  flushRows: 16,
-  checkpointBytes: 24 << 20,
-  diskFreeBytesMin: 64 << 20,
-  diskReserveBytes: 4 << 20,
-  diskCheckMs: 500,
-  shrinkTickBytes: 256 << 10,
-  shrinkBytes: 32 << 20,
-  checkpointIdleMs: 5_000,
-  logEntriesMax: 65_536,
-  logTailBytesMin: 4 << 20,
-  logBytesMax: 64 << 20,
-  snapshotChunkBytes: 128 << 10,
-  snapshotWindowBytes: 2 << 20,
-  snapshotTickBytes: 512 << 10,
-  snapshotLeisureBytes: 128 << 10,
-  snapshotTickSteps: 8,
-  snapshotTickMs: 4,
-  snapshotTransfersMax: 2,
-  snapshotRetryMs: 1_000,
-  snapshotTimeoutMs: 10_000,
-  snapshotKeptMs: 30_000,
-  caughtUpEntries: 1_000,
-  knockKeptMs: 6_000,
   takeInMs: 2_000,
+  /** Maximum messages of other nodes that wait to be processed. Further messages are dropped. */
   inboxMessagesMax: 100_000,
 };
+
+export type Limits = Readonly<typeof defaults>;
+export const defaultLimits: Limits = defaults;
 
 const goldenRatio = 0.618_034;
 

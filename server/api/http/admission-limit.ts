@@ -19,20 +19,17 @@
 
 import { assert } from "../../raft/assert.ts";
 
-export interface AdmissionLimits {
+const defaults = {
   /** Maximum time that requests wait in a queue. If they wait longer, the node admits fewer. */
-  readonly admissionDelayMs: number;
-  /** Minimum time between two decisions. */
-  readonly admissionIntervalMs: number;
-  /** The limit is never lower than this number of requests in flight. */
-  readonly admissionInFlightMin: number;
-}
-
-export const admissionLimits: AdmissionLimits = {
   admissionDelayMs: 250,
+  /** Minimum time between two decisions. */
   admissionIntervalMs: 250,
+  /** The limit is never lower than this number of requests in flight. */
   admissionInFlightMin: 64,
 };
+
+export type AdmissionLimits = Readonly<typeof defaults>;
+export const admissionLimits: AdmissionLimits = defaults;
 
 /** Up to this number of requests in flight there is no queue. */
 const calmInFlight = 16;

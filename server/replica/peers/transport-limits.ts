@@ -1,57 +1,42 @@
 /** Limits and timings of the connections between nodes. */
 
-export interface TransportLimits {
-  /** Maximum frames and bytes in the queue of one peer. Further messages are dropped and counted. */
-  readonly outboxFramesMax: number;
-  readonly outboxBytesMax: number;
-  /** Maximum bytes in one write to the socket. The next write waits until the kernel has taken them. */
-  readonly writeBytesMax: number;
-  /** Time limit of a handshake, including the connection. */
-  readonly handshakeMs: number;
-  /** Pause before the second attempt to connect. It doubles with each further attempt. */
-  readonly redialMinMs: number;
-  /** Longest pause. It is shorter than `formationListenMs`, so that members reach an empty node in time. */
-  readonly redialMaxMs: number;
-  /** Other addresses of a peer are dialed if the one in the list of members has not answered for this long. */
-  readonly otherAddressMs: number;
-  /** After a connection that lasted this long, pauses start again at `redialMinMs`. */
-  readonly stableMs: number;
-  /** Time between two pings on an idle connection. */
-  readonly pingMs: number;
-  /** This node closes a connection that it has dialed after this many unanswered pings. */
-  readonly unansweredPingsMax: number;
-  /** This node closes an inbound connection after this many ping intervals without a byte. */
-  readonly idlePingsMax: number;
-  /** A second connection of a peer replaces the first after this many ping intervals without a byte. */
-  readonly replacedPingsMin: number;
-  /** Maximum inbound connections whose handshake is not done. If there are more, one of them is closed. */
-  readonly strangersMax: number;
-  /** Maximum peers with an inbound connection. */
-  readonly inboundPeersMax: number;
-  /** Maximum warnings in one ping interval. Further ones are only counted. */
-  readonly warningsMax: number;
-}
-
 /**
  * How long an empty node waits for connections before it forms a cluster. If its data directory was lost, the members
  * of the old cluster connect in this time.
  */
 export const formationListenMs = 400;
 
-export const defaultTransportLimits: TransportLimits = {
+const defaults = {
+  /** Maximum frames and bytes in the queue of one peer. Further messages are dropped and counted. */
   outboxFramesMax: 4_096,
   outboxBytesMax: 32 << 20,
+  /** Maximum bytes in one write to the socket. The next write waits until the kernel has taken them. */
   writeBytesMax: 1 << 20,
+  /** Time limit of a handshake, including the connection. */
   handshakeMs: 2_000,
+  /** Pause before the second attempt to connect. It doubles with each further attempt. */
   redialMinMs: 50,
+  /** Longest pause. It is shorter than `formationListenMs`, so that members reach an empty node in time. */
   redialMaxMs: 250,
+  /** Other addresses of a peer are dialed if the one in the list of members has not answered for this long. */
   otherAddressMs: 250,
+  /** After a connection that lasted this long, pauses start again at `redialMinMs`. */
   stableMs: 1_000,
+  /** Time between two pings on an idle connection. */
   pingMs: 1_000,
+  /** This node closes a connection that it has dialed after this many unanswered pings. */
   unansweredPingsMax: 4,
+  /** This node closes an inbound connection after this many ping intervals without a byte. */
   idlePingsMax: 10,
+  /** A second connection of a peer replaces the first after this many ping intervals without a byte. */
   replacedPingsMin: 2,
+  /** Maximum inbound connections whose handshake is not done. If there are more, one of them is closed. */
   strangersMax: 64,
+  /** Maximum peers with an inbound connection. */
   inboundPeersMax: 64,
+  /** Maximum warnings in one ping interval. Further ones are only counted. */
   warningsMax: 10,
 };
+
+export type TransportLimits = Readonly<typeof defaults>;
+export const defaultTransportLimits: TransportLimits = defaults;
