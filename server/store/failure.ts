@@ -5,34 +5,38 @@
 
 import type { NodeId } from "../raft/entry.ts";
 
-/** Each code has one HTTP status (`server/api/http/problem.ts`). Clients rely on both, so no code is ever removed. */
-export const failureCodes = [
-  "bad_request",
-  "unauthorized",
-  "forbidden",
-  "not_found",
-  "method_not_allowed",
-  "conflict",
-  "refused",
-  "compacted",
-  "condition_failed",
-  "condition_required",
-  "idempotency_mismatch",
-  "too_large",
-  "key_too_long",
-  "unsupported_media_type",
-  "wrong_host",
-  "overloaded",
-  "not_implemented",
-  "no_leader",
-  "stale",
-  "timeout",
-  "no_space",
-  "unreachable",
-  "internal",
-] as const;
+/** Each code has one HTTP status. Clients rely on both, so no code is ever removed. */
+const statuses = {
+  bad_request: 400,
+  unauthorized: 401,
+  forbidden: 403,
+  not_found: 404,
+  method_not_allowed: 405,
+  conflict: 409,
+  refused: 409,
+  compacted: 410,
+  condition_failed: 412,
+  condition_required: 428,
+  idempotency_mismatch: 422,
+  too_large: 413,
+  key_too_long: 414,
+  unsupported_media_type: 415,
+  wrong_host: 421,
+  overloaded: 429,
+  not_implemented: 501,
+  no_leader: 503,
+  stale: 503,
+  timeout: 504,
+  no_space: 507,
+  unreachable: 503,
+  internal: 500,
+};
 
-export type FailureCode = (typeof failureCodes)[number];
+export type FailureCode = keyof typeof statuses;
+
+export const failureCodes = Object.keys(statuses) as readonly FailureCode[];
+
+export const httpStatusOf = (code: FailureCode): number => statuses[code];
 
 /** Whether `text` is a code that this version knows. Another version may send others. */
 export const isFailureCode = (text: unknown): text is FailureCode =>

@@ -5,33 +5,7 @@
 
 import { type HttpAnswer, responseOf } from "./answer.ts";
 import { reasonPhrase } from "./encode-answer.ts";
-import { withoutTokens, type Failure, type FailureCode } from "../../store/failure.ts";
-
-const statuses: Readonly<Record<FailureCode, number>> = {
-  bad_request: 400,
-  unauthorized: 401,
-  forbidden: 403,
-  not_found: 404,
-  method_not_allowed: 405,
-  conflict: 409,
-  refused: 409,
-  compacted: 410,
-  condition_failed: 412,
-  too_large: 413,
-  key_too_long: 414,
-  unsupported_media_type: 415,
-  wrong_host: 421,
-  idempotency_mismatch: 422,
-  condition_required: 428,
-  overloaded: 429,
-  internal: 500,
-  not_implemented: 501,
-  no_leader: 503,
-  stale: 503,
-  unreachable: 503,
-  timeout: 504,
-  no_space: 507,
-};
+import { withoutTokens, httpStatusOf, type Failure } from "../../store/failure.ts";
 
 /** `Retry-After` for failures that do not name a time. */
 const retryAfterSecondsDefault = 1;
@@ -45,10 +19,6 @@ export interface ProblemOptions {
   readonly headers?: Readonly<Record<string, string>>;
   /** Additional fields of the document. */
   readonly fields?: Readonly<Record<string, unknown>>;
-}
-
-export function httpStatusOf(code: FailureCode): number {
-  return statuses[code];
 }
 
 function outcomeOf(failure: Failure, write: boolean): string | undefined {

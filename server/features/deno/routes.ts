@@ -23,11 +23,10 @@ import {
   type RequestHead,
   type Requester,
 } from "../../api/http/answer.ts";
-import { httpStatusOf } from "../../api/http/problem.ts";
 import type { Random } from "../../ports.ts";
 import { unreachable } from "../../raft/assert.ts";
 import type { AtomicWrite, DenoPort, WatchedStates } from "../../store/deno.ts";
-import { withoutTokens, type Failure } from "../../store/failure.ts";
+import { withoutTokens, httpStatusOf, type Failure } from "../../store/failure.ts";
 import type { WriteOptions } from "../../store/options.ts";
 import { encodingNumber } from "./databases.ts";
 import { readMessage, writeMessage, type KvEntry } from "./messages.ts";

@@ -2,8 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Failure, badRequest } from "../../../server/store/failure.ts";
-import { problemResponse, httpStatusOf } from "../../../server/api/http/problem.ts";
+import { httpStatusOf, type Failure, badRequest } from "../../../server/store/failure.ts";
+import { problemResponse } from "../../../server/api/http/problem.ts";
 
 function failure(code: Failure["code"], more: Partial<Failure> = {}): Failure {
   return { ok: false, code, detail: "why", ...more };
