@@ -22,7 +22,7 @@ import { RaftLog, type OpenLogResult } from "../log/raft-log.ts";
 import { segmentFirstIndex } from "../log/segment.ts";
 import { SyncedNote } from "../log/synced-note.ts";
 import { SqliteError, type SqliteDriver } from "../sqlite/port.ts";
-import { appliedState } from "../state/bookkeeping.ts";
+import { appliedState } from "../state/current-state.ts";
 import { verifyRows } from "../tables/row-check.ts";
 import {
   isTruncated,
@@ -134,8 +134,8 @@ function checkedState({ meta, rowCount }: FoundState): CheckedState {
 }
 
 const hashesOf = (meta: StateMeta): Pick<StateDigest, "stateHash" | "bookHash"> => ({
-  stateHash: hex32(meta.hashHigh) + hex32(meta.hashLow),
-  bookHash: hex32(meta.bookHigh) + hex32(meta.bookLow),
+  stateHash: meta.rowsHash.toString(),
+  bookHash: meta.requestsHash.toString(),
 });
 
 type Note = (path: string, detail: string, isRepairedAtStart?: boolean) => void;

@@ -29,6 +29,7 @@ import {
   StateDamaged,
   stateTables,
   stateTablesSql,
+  insertSql,
 } from "../tables/schema.ts";
 
 /** Increase this number if the meaning of the tables changes. */
@@ -82,10 +83,7 @@ export class BackupWriter {
     writeHead(database, head);
     this.#writeBack = new WriteBack(openSync(path, "r+"));
     this.#inserts = new Map(
-      stateTables.map(({ name, columns }) => {
-        const marks = columns.map(() => "?").join(", ");
-        return [name, database.prepare(`INSERT INTO ${name} VALUES (${marks})`)];
-      }),
+      stateTables.map((table) => [table.name, database.prepare(insertSql(table))]),
     );
   }
 

@@ -9,7 +9,7 @@ import { answerQuery } from "../../server/state/answer-query.ts";
 import { applyCommand, isRemembered } from "../../server/state/machines.ts";
 import { assert, unreachable } from "../../server/raft/assert.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
-import type { LogEntry, Index } from "../../server/raft/entry.ts";
+import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import type { AppliedState, StateDigest } from "../../server/state/keys/port.ts";
@@ -20,7 +20,6 @@ import { RequestTable } from "../tables/request-table.ts";
 import { asDamage, type StateMeta } from "../tables/schema.ts";
 import { hex32, stateMarkOf } from "../tables/state-hash.ts";
 import type { Statements } from "../tables/statements.ts";
-import { appliedState, requestsHashIn, rowsHashIn, type Bookkeeping } from "./bookkeeping.ts";
 
 export class CurrentState {
   readonly #path: string;
@@ -41,8 +40,8 @@ export class CurrentState {
 
   constructor(database: SqliteDatabase, statements: Statements, meta: StateMeta) {
     this.#path = database.path;
-    this.rows = new RowTable(database, statements, rowsHashIn(meta));
-    this.requests = new RequestTable(database, requestsHashIn(meta));
+    this.rows = new RowTable(database, statements, meta.rowsHash.copy());
+    this.requests = new RequestTable(database, meta.requestsHash.copy());
     this.#watched = this.rows;
     this.#applied = appliedState(meta);
     this.#configuration = meta.configuration;
@@ -145,9 +144,12 @@ export class CurrentState {
   // ------------------------------------------------------------------ flushing
 
   /** The contents of the table `meta` after the current state is flushed. */
-  bookkeeping(): Bookkeeping {
+  meta(): StateMeta {
+    const { appliedIndex, appliedTerm, appliedTimeMs } = this.#applied;
     return {
-      applied: this.#applied,
+      appliedIndex,
+      appliedTerm,
+      appliedTimeMs,
       configuration: this.#configuration,
       entryChain: this.#entryChain,
       rowsHash: this.rows.hash.copy(),
@@ -157,11 +159,11 @@ export class CurrentState {
   }
 
   /** Begins a flush. It writes the current state. Later changes wait for the next flush. */
-  freeze(): Bookkeeping {
+  freeze(): StateMeta {
     this.appliedBytes = 0;
     this.rows.freeze();
     this.requests.freeze();
-    return this.bookkeeping();
+    return this.meta();
   }
 
   /** Continues the flush. The caller has begun a transaction. */
@@ -183,8 +185,9 @@ export class CurrentState {
   }
 
   /** Returns to the state in the database, whose table `meta` contains `flushed`. */
-  rollBack({ applied, configuration, entryChain, rowsHash, requestsHash }: Bookkeeping): void {
-    this.#applied = applied;
+  rollBack(meta: StateMeta): void {
+    const { configuration, entryChain, rowsHash, requestsHash } = meta;
+    this.#applied = appliedState(meta);
     this.#configuration = configuration;
     this.#entryChain = entryChain;
     this.appliedBytes = 0;
@@ -192,3 +195,10 @@ export class CurrentState {
     this.requests.rollBack(requestsHash.copy());
   }
 }
+
+export const appliedState = (meta: StateMeta): AppliedState => ({
+  appliedIndex: index(meta.appliedIndex),
+  appliedTerm: term(meta.appliedTerm),
+  appliedTimeMs: meta.appliedTimeMs,
+  configuration: meta.configuration && decodeConfiguration(meta.configuration),
+});

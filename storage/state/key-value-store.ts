@@ -40,11 +40,9 @@ import type { FileDamage } from "../disk/disk.ts";
 import { replaceLarge } from "../disk/large-file.ts";
 import { unowned, type Owner, type Ownership } from "../disk/owner.ts";
 import type { SqliteDriver } from "../sqlite/port.ts";
-import { StateTally } from "../tables/row-check.ts";
-import { asDamage, StateDamaged, stateTables, type StateMeta } from "../tables/schema.ts";
+import { asDamage, StateDamaged, type StateMeta } from "../tables/schema.ts";
 import { StateHash } from "../tables/state-hash.ts";
 import { configure } from "../tables/statements.ts";
-import { metaOf } from "./bookkeeping.ts";
 import { systemSyncs, type FileSyncs } from "./checkpoint.ts";
 import { StateDatabase } from "./state-database.ts";
 import { openStateFile, type Found, type StateFile } from "./state-file.ts";
@@ -223,24 +221,21 @@ export class KeyValueStore implements StateMachine {
 
   beginRecovery(applied: AppliedState, digest: StateDigest): StateRecovery {
     assert(this.#recovery === null, "only one state is received at a time");
-    const tally = new StateTally();
-    const meta = metaOf({
-      applied,
+    const meta: StateMeta = {
+      ...applied,
       configuration: encodeConfiguration(must(applied.configuration, "a snapshot has members")),
       entryChain: Number.parseInt(digest.entryChainHash, 16),
       rowsHash: StateHash.parse(digest.stateHash),
       requestsHash: StateHash.parse(digest.bookHash),
       needsFeatures:
         this.#state.current.needsFeatures || applied.configuration?.features !== undefined,
-    });
+    };
     this.#recovery = new SqliteStateRecovery({
       driver: this.#engine.driver,
       path: this.#state.path,
-      tables: stateTables,
       meta,
       owner: this.#engine.owner,
-      check: (table, row) => tally.add(table, row),
-      contradiction: () => tally.contradiction(digest),
+      digest,
       install: () => this.#replace(meta),
       onEnd: () => {
         this.#recovery = null;

@@ -22,7 +22,6 @@ import {
   type StateMeta,
 } from "../tables/schema.ts";
 import { prepareStatements, type Statements } from "../tables/statements.ts";
-import { metaOf, type Bookkeeping } from "./bookkeeping.ts";
 import { StateCheckpoint, type FileSyncs } from "./checkpoint.ts";
 import { CurrentState } from "./current-state.ts";
 import { StateShrinking } from "./shrinking.ts";
@@ -48,9 +47,9 @@ export class StateDatabase {
   readonly #shrinking: StateShrinking;
   readonly current: CurrentState;
   /** Content of the table `meta`. */
-  #flushed: Bookkeeping;
+  #flushed: StateMeta;
   /** Content of the table `meta` after the current flush. Null if no flush is under way. */
-  #flushing: Bookkeeping | null = null;
+  #flushing: StateMeta | null = null;
   #isInTransaction = false;
   /** Bytes of the entries that the current flush writes. */
   #flushingBytes = 0;
@@ -72,7 +71,7 @@ export class StateDatabase {
     this.current = new CurrentState(database, this.#statements, meta);
     this.#checkpoint = new StateCheckpoint(database, this.#statements, syncs);
     this.#shrinking = new StateShrinking(database);
-    this.#flushed = this.current.bookkeeping();
+    this.#flushed = this.current.meta();
     const { databaseBytes, walBytes } = this.#checkpoint.files.verify();
     this.#stateBytes = databaseBytes;
     this.#walBytes = walBytes;
@@ -155,7 +154,7 @@ export class StateDatabase {
     try {
       if (!this.#isInTransaction) this.#begin();
       if (this.current.writeSome(rowsMax, bytesMax) === "more") return "more";
-      saveMeta(this.#statements.saveMeta, metaOf(flushing));
+      saveMeta(this.#statements.saveMeta, flushing);
       this.#statements.commit.run();
     } catch (error) {
       this.#endTransaction();
@@ -174,8 +173,8 @@ export class StateDatabase {
 
   /** Entries were applied that neither the database nor the current flush contains. */
   get #hasChanges(): boolean {
-    const { applied } = this.#flushing ?? this.#flushed;
-    return this.current.applied.appliedIndex > applied.appliedIndex;
+    const { appliedIndex } = this.#flushing ?? this.#flushed;
+    return this.current.applied.appliedIndex > appliedIndex;
   }
 
   #begin(): void {
@@ -222,7 +221,7 @@ export class StateDatabase {
       // With this setting, the commit also syncs the write-ahead log.
       this.#database.exec("PRAGMA main.synchronous = FULL");
       this.#begin();
-      saveMeta(this.#statements.saveMeta, metaOf(marked));
+      saveMeta(this.#statements.saveMeta, marked);
       this.#statements.commit.run();
     } catch (error) {
       this.#endTransaction();
@@ -270,7 +269,7 @@ export class StateDatabase {
 
   /** Everything that was flushed is durable. */
   #checkpointDone(): Index {
-    const { appliedIndex } = this.#flushed.applied;
+    const appliedIndex = index(this.#flushed.appliedIndex);
     this.#checkpointIndex = appliedIndex;
     this.#stateBytes = this.#checkpoint.files.verify().databaseBytes;
     this.#walBytes = 0;

@@ -7,7 +7,7 @@
 import { fdatasyncSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { assert } from "../../server/raft/assert.ts";
-import type { RowBatch, StateRecovery } from "../../server/state/keys/port.ts";
+import type { RowBatch, StateDigest, StateRecovery } from "../../server/state/keys/port.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
 import { removeDatabase, WriteBack } from "../disk/large-file.ts";
@@ -18,7 +18,14 @@ import {
   type SqliteStatement,
   type SqliteValue,
 } from "../sqlite/port.ts";
-import { createSchema, makeShrinkable, type StateMeta, type StateTable } from "../tables/schema.ts";
+import { StateTally } from "../tables/row-check.ts";
+import {
+  createSchema,
+  insertSql,
+  makeShrinkable,
+  stateTables,
+  type StateMeta,
+} from "../tables/schema.ts";
 
 const cacheKib = 8 << 10;
 
@@ -26,13 +33,10 @@ export interface StateRecoveryOptions {
   readonly driver: SqliteDriver;
   /** Path of the current database. */
   readonly path: string;
-  readonly tables: readonly StateTable[];
   readonly meta: StateMeta;
   readonly owner: number;
-  /** Counts a row. Returns an error text if the row is invalid, otherwise null. */
-  readonly check: (table: string, row: readonly SqliteValue[]) => string | null;
-  /** Returns an error text if the counted rows do not have the expected hashes, otherwise null. */
-  readonly contradiction: () => string | null;
+  /** The rows must have these hashes. */
+  readonly digest: StateDigest;
   /** Replaces the current database by the file at `incomingPath`. */
   readonly install: () => void;
   readonly onEnd: () => void;
@@ -49,6 +53,7 @@ export class SqliteStateRecovery implements StateRecovery {
   readonly #database: SqliteDatabase;
   readonly #inserts: ReadonlyMap<string, { columns: number; statement: SqliteStatement }>;
   readonly #written: WriteBack;
+  readonly #tally = new StateTally();
   /**
    * Descriptor for the last sync. The system reports a failed write once to each descriptor, and the
    * background sync may get the error too late.
@@ -57,7 +62,7 @@ export class SqliteStateRecovery implements StateRecovery {
   #state: "open" | "finished" | "ended" = "open";
 
   constructor(options: StateRecoveryOptions) {
-    const { driver, path, tables, meta, owner } = options;
+    const { driver, path, meta, owner } = options;
     this.#options = options;
     removeIncoming(path);
     const database = driver.open(incomingPath(path));
@@ -72,11 +77,10 @@ export class SqliteStateRecovery implements StateRecovery {
     database.exec(`PRAGMA cache_size = -${cacheKib}`);
     createSchema(database, meta, owner);
     this.#inserts = new Map(
-      tables.map(({ name, columns }) => {
-        const marks = columns.map(() => "?").join(", ");
-        const sql = `INSERT INTO ${name} (${columns.join(", ")}) VALUES (${marks})`;
-        return [name, { columns: columns.length, statement: database.prepare(sql) }];
-      }),
+      stateTables.map((table) => [
+        table.name,
+        { columns: table.columns.length, statement: database.prepare(insertSql(table)) },
+      ]),
     );
     this.#file = openSync(incomingPath(path), "r+");
     this.#written = new WriteBack(openSync(incomingPath(path), "r+"));
@@ -94,7 +98,7 @@ export class SqliteStateRecovery implements StateRecovery {
     this.#database.exec("BEGIN");
     for (const row of rows) {
       if (row.length !== insert.columns) return `a row of ${table} has ${row.length} columns`;
-      const wrong = this.#options.check(table, row);
+      const wrong = this.#tally.add(table, row);
       if (wrong !== null) return wrong;
       try {
         insert.statement.run(...row);
@@ -111,7 +115,7 @@ export class SqliteStateRecovery implements StateRecovery {
 
   finish(): string | null {
     assert(this.#state === "open", "a new state is completed only once");
-    const contradiction = this.#options.contradiction();
+    const contradiction = this.#tally.contradiction(this.#options.digest);
     if (contradiction !== null) return contradiction;
     this.#database.close();
     fdatasyncSync(this.#file);

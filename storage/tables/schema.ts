@@ -24,6 +24,7 @@ import {
   type SqliteStatement,
   type SqliteValue,
 } from "../sqlite/port.ts";
+import { StateHash } from "./state-hash.ts";
 
 /** Increase this number if the meaning of the tables changes. */
 const formatVersion = 5;
@@ -122,6 +123,10 @@ export const requestTable: StateTable = {
 /** All tables except `meta`. A snapshot has this information in its head. */
 export const stateTables: readonly StateTable[] = [userTable, requestTable];
 
+/** SQL that inserts one row. Its parameters are the columns, in order. */
+export const insertSql = ({ name, columns }: StateTable): string =>
+  `INSERT INTO ${name} (${columns.join(", ")}) VALUES (${columns.map(() => "?").join(", ")})`;
+
 /** SQL that creates these tables and their indexes. */
 export const stateTablesSql: string = [
   kvTable,
@@ -147,6 +152,7 @@ const schemaBefore = schemaOf([
   leaseIndex.replace(", key)", ")"),
 ]);
 
+/** The content of `meta` at one moment. Its hashes are never changed. */
 export interface StateMeta {
   readonly appliedIndex: number;
   readonly appliedTerm: number;
@@ -154,15 +160,12 @@ export interface StateMeta {
   readonly appliedTimeMs: number;
   /** Checksum of all entries that were ever applied, in order. */
   readonly entryChain: number;
-  /** Upper and lower 32 bits of the hash of all rows. */
-  readonly hashHigh: number;
-  readonly hashLow: number;
-  /** Upper and lower 32 bits of the hash of all stored requests. */
-  readonly bookHigh: number;
-  readonly bookLow: number;
+  readonly rowsHash: StateHash;
+  /** Hash of the stored results of idempotent requests. */
+  readonly requestsHash: StateHash;
   /** The result of `encodeConfiguration`. Null before the first configuration. */
   readonly configuration: Uint8Array | null;
-  /** Versions without features must reject the file. */
+  /** Versions without features must reject the file. Once true, it stays true. */
   readonly needsFeatures: boolean;
 }
 
@@ -171,10 +174,8 @@ const emptyMeta: StateMeta = {
   appliedTerm: 0,
   appliedTimeMs: 0,
   entryChain: 0,
-  hashHigh: 0,
-  hashLow: 0,
-  bookHigh: 0,
-  bookLow: 0,
+  rowsHash: new StateHash(0, 0),
+  requestsHash: new StateHash(0, 0),
   configuration: null,
   needsFeatures: false,
 };
@@ -300,10 +301,10 @@ export function saveMeta(statement: SqliteStatement, meta: StateMeta): void {
     meta.appliedTerm,
     meta.appliedTimeMs,
     meta.entryChain,
-    meta.hashHigh,
-    meta.hashLow,
-    meta.bookHigh,
-    meta.bookLow,
+    meta.rowsHash.high,
+    meta.rowsHash.low,
+    meta.requestsHash.high,
+    meta.requestsHash.low,
     meta.configuration,
     metaChecksum(meta),
   );
@@ -311,8 +312,8 @@ export function saveMeta(statement: SqliteStatement, meta: StateMeta): void {
 
 function metaChecksum(meta: StateMeta): number {
   const { appliedIndex, appliedTerm, appliedTimeMs, configuration } = meta;
-  const { hashHigh, hashLow, bookHigh, bookLow } = meta;
-  const hashes = `${meta.entryChain} ${hashHigh} ${hashLow} ${bookHigh} ${bookLow}`;
+  const { entryChain, rowsHash, requestsHash } = meta;
+  const hashes = `${entryChain} ${rowsHash.high} ${rowsHash.low} ${requestsHash.high} ${requestsHash.low}`;
   const head = `${appliedIndex} ${appliedTerm} ${appliedTimeMs} ${hashes}`;
   const checksum = crc32(`${formatOf(meta)} ${head} ${configuration === null ? "-" : "+"}`);
   return configuration === null ? checksum : crc32(configuration, checksum);
@@ -325,10 +326,8 @@ function readMeta(path: string, row: SqliteRow): StateMeta {
     appliedTerm: row["applied_term"],
     appliedTimeMs: row["applied_time_ms"],
     entryChain: row["history"],
-    hashHigh: row["hash_high"],
-    hashLow: row["hash_low"],
-    bookHigh: row["book_high"],
-    bookLow: row["book_low"],
+    rowsHash: new StateHash(row["hash_high"] as number, row["hash_low"] as number),
+    requestsHash: new StateHash(row["book_high"] as number, row["book_low"] as number),
     configuration: row["configuration"],
     needsFeatures: format === featuredFormat,
   } as StateMeta;
