@@ -60,12 +60,11 @@ export function nodeMetrics(figures: NodeFigures): string {
   const { admission, listener, requests } = figures;
   const answered: readonly Metric[] = [
     counter("kv_http_requests_total", "Answered requests.", requests.totals),
-    {
-      name: "kv_http_request_duration_seconds",
-      type: "histogram",
-      help: "Time from the complete request to the beginning of its answer.",
-      samples: requests.durations,
-    },
+    histogram(
+      "kv_http_request_duration_seconds",
+      "Time from the complete request to the beginning of its answer.",
+      requests.durations,
+    ),
     gauge(
       "kv_http_open_requests",
       "Requests that have begun and not ended.",
@@ -77,9 +76,11 @@ export function nodeMetrics(figures: NodeFigures): string {
       listener?.bodyBytes ?? 0,
     ),
     gauge("kv_lock_waiters", "Requests that wait for a lock or an election.", figures.queueWaits),
-    counter("kv_request_bugs_total", "Requests and connections that a bug has ended.", [
-      { labels: {}, value: figures.bugs },
-    ]),
+    counter(
+      "kv_request_bugs_total",
+      "Requests and connections that a bug has ended.",
+      figures.bugs,
+    ),
   ];
   return metricsText([
     ...processMetrics(),
@@ -92,20 +93,21 @@ export function nodeMetrics(figures: NodeFigures): string {
     ...(figures.methods === null ? [] : methodMetrics(figures.methods)),
     ...answered,
     ...admissionMetrics(admission),
-    counter("kv_wrong_tokens_total", "Requests with a token that is not valid.", [
-      { labels: {}, value: figures.wrongTokens },
-    ]),
+    counter(
+      "kv_wrong_tokens_total",
+      "Requests with a token that is not valid.",
+      figures.wrongTokens,
+    ),
     ...(figures.certificates === null ? [] : certificateMetrics(figures.certificates)),
   ]);
 }
 
 const methodMetrics = (samples: readonly Sample[]): Metric[] => [
-  {
-    name: "kv_object_call_seconds",
-    type: "histogram",
-    help: "Time that the methods of objects ran, while the node did nothing else.",
+  histogram(
+    "kv_object_call_seconds",
+    "Time that the methods of objects ran, while the node did nothing else.",
     samples,
-  },
+  ),
 ];
 
 const certificateMetrics = ({
