@@ -4,48 +4,16 @@ import type { Load, RequestTally } from "./load.ts";
 
 const shares = { p50: 0.5, p95: 0.95, p99: 0.99, "p99.9": 0.999 } as const;
 
-/** Rates are per second, and latencies are in milliseconds. */
-interface OperationReport {
-  readonly count: number;
-  readonly perSecond: number;
-  readonly latencyMs: Readonly<Record<keyof typeof shares | "mean" | "max", number>>;
-  readonly errors: Readonly<Record<string, number>>;
-  /** Errors with a `Retry-After` header. */
-  readonly refused: {
-    readonly count: number;
-    readonly latencyMs: { readonly p50: number; readonly p99: number };
-  };
-}
-
-export interface BenchReport {
-  readonly seconds: number;
-  readonly clients: number;
-  readonly endpoints: number;
-  readonly valueBytes: number;
-  readonly keys: number;
-  readonly readPercent: number;
-  readonly count: number;
-  readonly perSecond: number;
-  readonly errorCount: number;
-  /** Reads of keys that do not exist. */
-  readonly notFound: number;
-  /** The rate of an open load (`--rate`); null for a closed load. */
-  readonly rate: number | null;
-  /** Requests of an open load that were not sent because no client was free. */
-  readonly missed: number;
-  readonly put: OperationReport;
-  readonly get: OperationReport;
-}
+type OperationReport = ReturnType<typeof operationReport>;
+export type BenchReport = ReturnType<typeof benchReport>;
 
 const rounded = (value: number, digits = 3): number => Number(value.toFixed(digits));
 const ms = (us: number): number => rounded(us / 1000);
 const perSecond = (count: number, elapsedMs: number): number =>
   elapsedMs === 0 ? 0 : Math.round((1000 * count) / elapsedMs);
 
-function operationReport(
-  { latencies, errors, refusals }: RequestTally,
-  elapsedMs: number,
-): OperationReport {
+/** Rates are per second, and latencies are in milliseconds. */
+function operationReport({ latencies, errors, refusals }: RequestTally, elapsedMs: number) {
   const of = (name: keyof typeof shares): number => ms(latencies.quantileUs(shares[name]));
   return {
     count: latencies.count,
@@ -59,6 +27,7 @@ function operationReport(
       max: ms(latencies.maxUs),
     },
     errors: Object.fromEntries(errors),
+    /** Errors with a `Retry-After` header. */
     refused: {
       count: refusals.count,
       latencyMs: { p50: ms(refusals.quantileUs(0.5)), p99: ms(refusals.quantileUs(0.99)) },
@@ -66,7 +35,7 @@ function operationReport(
   };
 }
 
-export function benchReport(load: Load): BenchReport {
+export function benchReport(load: Load) {
   const { elapsedMs, options } = load;
   const count = load.put.latencies.count + load.get.latencies.count;
   return {
@@ -79,8 +48,11 @@ export function benchReport(load: Load): BenchReport {
     count,
     perSecond: perSecond(count, elapsedMs),
     errorCount: load.errorCount,
+    /** Reads of keys that do not exist. */
     notFound: load.notFound,
+    /** The rate of an open load (`--rate`); null for a closed load. */
     rate: options.perSecond,
+    /** Requests of an open load that were not sent because no client was free. */
     missed: load.missed,
     put: operationReport(load.put, elapsedMs),
     get: operationReport(load.get, elapsedMs),
