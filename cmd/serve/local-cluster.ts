@@ -24,6 +24,7 @@ import { systemClock } from "../../node/process/system.ts";
 import { requireRuntime } from "../../node/process/version.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import { ServingPrompt } from "./prompt.ts";
+import { delay } from "../../server/delay.ts";
 
 export const clusterCommand = subcommand({
   usage: "cluster",
@@ -83,7 +84,7 @@ async function leaderKnown(store: RemoteStore): Promise<void> {
   while (systemClock.monotonicMs() < endMs) {
     const answer = await store.status();
     if (answer.ok && answer.status.leaderId !== null) return;
-    await new Promise<void>((resolve) => void systemClock.after(leaderPollMs, resolve));
+    await delay(systemClock, leaderPollMs);
   }
 }
 

@@ -27,9 +27,6 @@ export interface Requester {
   readonly receivedMs?: number;
 }
 
-/** The path of a batch of reads. */
-export const batchReadPath = "/v1/batch/read";
-
 /** Requests that are a POST only because what they read is in the body: a batch of reads, and reads of Deno KV. */
 const readPaths = /^\/v1\/batch\/read$|\/v2\/(?:snapshot_read|watch)$/;
 

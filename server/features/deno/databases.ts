@@ -38,6 +38,7 @@ import type { WriteOptions } from "../../store/options.ts";
 import type { WatchAnswer } from "../../store/watching.ts";
 
 import { readMessage } from "./messages.ts";
+import { delay } from "../../delay.ts";
 
 /** What a node does for the databases. */
 export interface DenoBase {
@@ -104,7 +105,7 @@ export class DenoDatabases implements DenoPort {
     for (;;) {
       const answer = await run();
       if (answer.ok || !isPassing(answer) || this.#clock.monotonicMs() >= untilMs) return answer;
-      await new Promise<void>((resolve) => void this.#clock.after(retryMs, resolve));
+      await delay(this.#clock, retryMs);
       if (signal?.aborted) return answer;
     }
   }

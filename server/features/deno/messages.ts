@@ -117,15 +117,11 @@ function makeRegistry(): FileRegistry {
 
 /** Made for the first message, because most nodes never get one. */
 let registry: FileRegistry | null = null;
-const descriptions = new Map<string, DescMessage>();
 
 function describe(name: string): DescMessage {
-  const known = descriptions.get(name);
-  if (known !== undefined) return known;
   registry ??= makeRegistry();
   const found = registry.getMessage(`${packageName}.${name}`);
   if (found === undefined) throw new Error(`the schema has no message ${name}`);
-  descriptions.set(name, found);
   return found;
 }
 

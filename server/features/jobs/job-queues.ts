@@ -28,7 +28,7 @@ import {
 import type { Row } from "../../state/commands/row.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import type { Random } from "../../ports.ts";
-import type { Failure, Result } from "../../store/failure.ts";
+import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import type {
   JobCountAnswer,
   JobWrite,
@@ -87,8 +87,6 @@ const lost: Failure = {
   outcome: "not_applied",
 };
 
-const unapplied = (failure: Failure): Failure => ({ ...failure, outcome: "not_applied" });
-
 /** The ids of a node, and its queues for each view of the store. Each token has its own view. */
 const ofNodes = new WeakMap<JobSurroundings, { ids: JobIds; queues: WeakMap<Store, JobQueues> }>();
 
@@ -133,7 +131,7 @@ export class JobQueues {
     if (!this.#options.time().isRecent) {
       const nothing = { conditions: [], then: [], otherwise: [] };
       const answer = await this.#store.transact({ op: "transaction", ...nothing });
-      if (!answer.ok) return unapplied(answer);
+      if (!answer.ok) return notApplied(answer);
     }
     return this.#options.time().ms;
   }
@@ -160,7 +158,7 @@ export class JobQueues {
     let wasSlower = false;
     for (;;) {
       const listed = await this.#look(queue);
-      if (!listed.ok) return unapplied(listed);
+      if (!listed.ok) return notApplied(listed);
       const nowMs = await this.#now();
       if (typeof nowMs !== "number") return nowMs;
       if (gone.aborted) return null;
@@ -186,7 +184,7 @@ export class JobQueues {
         ...{ queue, since: listed.revision, signal: gone },
         untilMs: Math.min(endMs, ...next),
       });
-      if (failure !== null) return unapplied(failure);
+      if (failure !== null) return notApplied(failure);
     }
   }
 
@@ -285,7 +283,7 @@ export class JobQueues {
   /** The token of the same job, due now and before all others. A job was the first when it was taken. */
   async #firstToken(queue: string, token: string): Promise<string | Failure> {
     const listed = await this.#store.list({ prefix: duePrefix(queue), limit: 1 });
-    if (!listed.ok) return unapplied(listed);
+    if (!listed.ok) return notApplied(listed);
     const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
     const firstMs = Math.min(this.#options.time().ms, ...times);
     return jobToken(Math.max(0, firstMs - 1), partsOfToken(token)?.id ?? "");
@@ -304,13 +302,13 @@ export class JobQueues {
     const nowMs = await this.#now();
     if (typeof nowMs !== "number") return nowMs;
     const answer = await this.#store.get(dueKey(queue, token));
-    if (!answer.ok) return unapplied(answer);
+    if (!answer.ok) return notApplied(answer);
     return answer.row === null ? { attempt: 0 } : jobStateIn(answer.row.value);
   }
 
   async #fail(queue: string, token: string, state: JobState, once: JobWrite): Promise<MovedAnswer> {
     const value = await this.#store.get(jobValueKey(queue, partsOfToken(token)?.id ?? ""));
-    if (!value.ok) return unapplied(value);
+    if (!value.ok) return notApplied(value);
     const about = { token, state, found: value.row, nowMs: this.#options.time().ms };
     return this.#moved(queue, lastMoveOf(queue, about), once);
   }

@@ -7,7 +7,7 @@
  *     revision that created a row is its *token*: it only grows, so it can fence off earlier holders.
  */
 
-import type { Failure, Result } from "../../store/failure.ts";
+import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { turnOf, type QueuePlace, type SessionStore } from "./queue-turn.ts";
 import type { QueueWaits } from "./queue-waits.ts";
 import { stoppingFailure } from "../../replica/requests/failures.ts";
@@ -137,8 +137,7 @@ export class StoreSessions implements SessionPort {
   // ------------------------------------------------------------------ entering and leaving
 
   async enter(name: QueueName, asked: Entering, options: SessionWrite = {}): Promise<EnterAnswer> {
-    if (this.#waits.isStopping && asked.waitMs > 0)
-      return { ...stoppingFailure, outcome: "not_applied" };
+    if (this.#waits.isStopping && asked.waitMs > 0) return notApplied(stoppingFailure);
     return this.#waits.run(options.signal, (ended) =>
       this.#enter(name, asked, { ...options, ended }),
     );

@@ -24,7 +24,7 @@ import { seriesKey, seriesNameOf } from "../../state/series/series-rows.ts";
 import type { Clock } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
-import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
 import type { QueryAnswer, ReadMeta, ReadOptions } from "../../store/options.ts";
 import {
   seriesPointsDefault,
@@ -47,6 +47,7 @@ import {
   wrongValues,
 } from "./checks.ts";
 import { planOf } from "./plan.ts";
+import { delay } from "../../delay.ts";
 
 export interface NodeSeriesOptions {
   readonly clock: Pick<Clock, "wallMs" | "after">;
@@ -79,11 +80,11 @@ export class NodeSeries implements SeriesPort {
     const values = given.some(isRelative) ? given.map((value) => withTime(value, nowMs)) : given;
     const isOld = values.some(({ timeMs }) => timeMs !== null && timeMs <= nowMs - keptMsMin);
     const kept = isOld ? await this.levels() : null;
-    if (kept?.ok === false) return { ...kept, outcome: "not_applied" } as const;
+    if (kept?.ok === false) return notApplied(kept);
     const keptMs = Math.max(keptMsMin, ...(kept?.levels ?? []).map((level) => level.keptMs));
     const clock = { nowMs, oldestMs: nowMs - keptMs };
     const failure = wrongValues(values, clock) ?? this.#options.obstacle();
-    if (failure !== null) return { ...failure, outcome: "not_applied" } as const;
+    if (failure !== null) return notApplied(failure);
     const answer = await this.#options.write({ op: "add", nowMs, values }, options);
     if (!answer.ok) return answer;
     return { ok: true, added: values.length, revision: answer.result.revision } as const;
@@ -94,7 +95,7 @@ export class NodeSeries implements SeriesPort {
     const name = isPrefix ? selection.prefix : selection.name;
     const wrong = isPrefix ? wrongPrefix(name) : wrongName(name, "name");
     const failure = wrong ?? this.#options.obstacle();
-    if (failure !== null) return { ...failure, outcome: "not_applied" } as const;
+    if (failure !== null) return notApplied(failure);
     for (let deleted = 0; ;) {
       const answer = await this.#options.write({ op: "delete", name, isPrefix }, options);
       if (!answer.ok) return deleted === 0 ? answer : { ...answer, outcome: "unknown" as const };
@@ -115,7 +116,7 @@ export class NodeSeries implements SeriesPort {
   async lengthen(asked: readonly SeriesLevel[], options: Pick<SeriesWrite, "signal"> = {}) {
     const kept = await this.levels();
     const failure = kept.ok ? (wrongLevels(asked, kept.levels) ?? this.#options.obstacle()) : kept;
-    if (failure !== null) return { ...failure, outcome: "not_applied" } as const;
+    if (failure !== null) return notApplied(failure);
     const answer = await this.#options.write({ op: "lengthen", levels: asked }, options);
     return answer.ok ? ({ ok: true, revision: answer.result.revision } as const) : answer;
   }
@@ -179,7 +180,7 @@ export class NodeSeries implements SeriesPort {
   }
 
   #yield(): Promise<void> {
-    return new Promise((resolve) => this.#options.clock.after(0, resolve));
+    return delay(this.#options.clock, 0);
   }
 }
 

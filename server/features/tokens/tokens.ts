@@ -14,7 +14,13 @@ import { ttlMsMax } from "../../state/commands/command.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import type { Clock, Random } from "../../ports.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
-import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
+import {
+  badRequest,
+  invalidValue,
+  notApplied,
+  type Failure,
+  type Result,
+} from "../../store/failure.ts";
 import type { Store } from "../../store/store.ts";
 import type {
   CreatedToken,
@@ -77,9 +83,9 @@ export class StoreTokens implements TokenPort {
     const { name, rights, ttlMs = ttlMsMax, made } = asked;
     const { table, clock, random, refresh, barrier, obstacle } = this.#options;
     const problem = problemOf(asked);
-    if (problem !== null) return { ...problem, outcome: "not_applied" };
+    if (problem !== null) return notApplied(problem);
     const failure = (await refresh()) ?? obstacle() ?? (table.count >= tokensMax ? tooMany : null);
-    if (failure !== null) return { ...failure, outcome: "not_applied" };
+    if (failure !== null) return notApplied(failure);
     const text = made === undefined ? newTokenText((count) => random.bytes(count)) : null;
     const id = made?.id ?? idIn(text ?? "") ?? "";
     const hash = made === undefined ? hashOf(text ?? "") : Buffer.from(made.sha256, "hex");
@@ -134,7 +140,7 @@ export class StoreTokens implements TokenPort {
   ): Promise<Result<RevokedToken>> {
     const { table, refresh, barrier } = this.#options;
     const failure = table.find(id) === null ? await refresh() : null;
-    if (failure !== null) return { ...failure, outcome: "not_applied" };
+    if (failure !== null) return notApplied(failure);
     const token = table.find(id);
     if (token === null) return noSuchToken(id);
     const leave = { op: "leave", key: tokenQueue(id), token: token.place } as const;
