@@ -124,7 +124,8 @@ class CommandReader {
 
   #word(field: Field, position: number): ReadValue {
     const words = this.#words;
-    const { word, label = "", isRepeated, missingWord, wrongWord, wordForm } = traitsOf(field);
+    const { word, label = "", isRepeated, wordForm, badWord, ...own } = traitsOf(field);
+    const { missingWord = badWord, wrongWord = badWord } = own;
     const form = this.#form;
     if (!words.has(position)) {
       if (isOptional(field)) return { ok: true, value: v.parse(field, undefined) };

@@ -4,7 +4,8 @@ import * as v from "valibot";
 import type { HttpAnswer } from "../http/answer.ts";
 import { jsonAnswer } from "../json-request.ts";
 import { natural } from "./common-fields.ts";
-import { documented, type Field } from "./field.ts";
+import { documented, namedObject, type Field } from "./field.ts";
+import type { HttpOperation } from "./operation.ts";
 
 export interface AnswerKind<Schema extends Field> {
   readonly status: number;
@@ -46,8 +47,23 @@ export const revisionHeaders = {
   "X-KV-Revision": documented(natural, "The revision of the row or the write."),
 };
 
+export const etagHeaders = {
+  ETag: documented(v.string(), 'The revision in quotes, such as "12".'),
+};
+
+export const deletedSchema = namedObject("Deleted", { deleted: natural, revision: natural });
+
 /** An answer without a revision. */
 export const jsonKind = kind({}, (status, body) => jsonAnswer(status, body));
+
+/** An operation that has several answers, for a command that knows which one it asks for. */
+export const answeredWith = <Operation extends HttpOperation, Schema extends Field>(
+  operation: Operation,
+  schema: Schema,
+): Omit<Operation, "run" | "answer"> & { readonly answer: AnswerKind<Schema> } => ({
+  ...operation,
+  answer: jsonKind(operation.summary, schema),
+});
 
 /** The answer to a write. The result has a `revision`. */
 export const writtenKind = kind(revisionHeaders, (status, body, result) =>

@@ -8,7 +8,7 @@ import { durationForm, parseDuration, parsePause, pauseForm } from "../../store/
 import { valueJson } from "../../store/format/json-row.ts";
 import { queueNameProblem } from "../../store/format/transaction-json.ts";
 import { queueNameBytesMax } from "../../state/commands/transaction.ts";
-import { parsedBy, refusedIf, withTraits, type Field } from "./field.ts";
+import { needsWord, parsedBy, refusedIf, withTraits, type Field } from "./field.ts";
 
 // ------------------------------------------------------------------ numbers and texts
 
@@ -17,6 +17,15 @@ export const countField = (
   max = Number.MAX_SAFE_INTEGER,
   form = `a whole number from ${min} to ${max}`,
 ) => v.message(v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max)), form);
+
+/** A number from 1 on. As text, it has no leading zero. */
+export const positiveField = (form: string, max = Number.MAX_SAFE_INTEGER) =>
+  withTraits(countField(1, max, form), {
+    fromText: (text) => (/^[1-9]\d{0,15}$/.test(text) ? Number(text) : text),
+  });
+
+/** The maximum length of a list. */
+export const lengthField = (max: number) => countField(1, max, `a number from 1 to ${max}`);
 
 /** A revision, a count or a time in an answer. */
 export const natural = countField();
@@ -104,7 +113,7 @@ export const valueField = withTraits(
     inBody: { properties: valueProperties, read: (fields) => fields.value(), write: valueJson },
     label: "VALUE",
     word: "bytes",
-    missingWord: ({ name, example }) => [`${name} needs a value`, `for example: ${example}`],
+    missingWord: needsWord("a value"),
   },
 );
 
@@ -148,3 +157,10 @@ export const nameSegment = (what: string) =>
       word: "name",
     },
   );
+
+/** A key as a word of a command. */
+export const keyWord = withTraits(v.string(), {
+  label: "KEY",
+  word: "key",
+  missingWord: needsWord("a key"),
+});

@@ -9,6 +9,8 @@ import {
   component,
   documented,
   isOptional,
+  namedObject,
+  optionalField,
   ownTraits,
   traitsOf,
   type Field,
@@ -30,11 +32,11 @@ const problem = component(
     status: countField(400, 599),
     code: v.picklist(failureCodes),
     detail: documented(v.string(), "The error, and how to correct it, for people to read."),
-    outcome: documented(
-      v.optional(v.picklist(["not_applied", "unknown"])),
+    outcome: optionalField(
+      v.picklist(["not_applied", "unknown"]),
       "In every failed write: it was not executed, or it is unknown whether it was.",
     ),
-    field: documented(v.optional(v.string()), "The field, parameter or header that is wrong."),
+    field: optionalField(v.string(), "The field, parameter or header that is wrong."),
     revision: v.optional(natural),
     oldestRevision: v.optional(natural),
     leader: v.optional(countField(1)),
@@ -62,7 +64,7 @@ function bodySchema({ component: name, fields }: JsonBody<FieldSet>): Field {
   const properties = Object.entries(fields).flatMap(([each, field]) =>
     Object.entries(traitsOf(field).inBody?.properties ?? { [each]: field }),
   );
-  return component(name, v.object(Object.fromEntries(properties)));
+  return namedObject(name, Object.fromEntries(properties));
 }
 
 const refOf = (name: string | undefined): string => `#/components/schemas/${name}`;

@@ -68,6 +68,8 @@ export interface Traits<T = never> {
   readonly isRepeated?: boolean;
   /** Replaces the message of the schema in commands. */
   readonly wordForm?: string;
+  /** The error for a word that is missing or wrong. The next two are for one of these cases. */
+  readonly badWord?: (command: CommandForm) => WordProblem;
   readonly missingWord?: (command: CommandForm) => WordProblem;
   readonly wrongWord?: (command: CommandForm, text: string) => WordProblem;
 }
@@ -99,9 +101,27 @@ export const isOptional = (field: Field): boolean =>
 export const documented = <Schema extends Field>(schema: Schema, text: string): Schema =>
   v.pipe(schema, v.description<v.InferOutput<Schema>, string>(text)) as unknown as Schema;
 
+/** A field that may be left out, with its description. */
+export const optionalField = <Schema extends Field>(schema: Schema, text: string) =>
+  documented(v.optional(schema), text);
+
 /** Names a schema in the OpenAPI document. Generated clients name a class after it. */
 export const component = <Schema extends Field>(name: string, schema: Schema): Schema =>
   withTraits(schema, { component: name });
+
+/** An object with a name in the OpenAPI document. */
+export const namedObject = <const Entries extends v.ObjectEntries>(
+  name: string,
+  entries: Entries,
+) => component(name, v.object(entries));
+
+/** The error for a word that a command lacks. `advice` selects what follows it. */
+export const needsWord =
+  (what: string, advice: "example" | "actions" = "example") =>
+  ({ name, example, actions }: CommandForm): WordProblem => [
+    `${name} needs ${what}`,
+    advice === "example" ? `for example: ${example}` : actions,
+  ];
 
 /** A field whose value `parse` makes of the input. `parse` returns null for an invalid input. */
 export function parsedBy<Input, T>(

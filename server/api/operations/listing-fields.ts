@@ -7,15 +7,12 @@ import { badRequest, type Result } from "../../store/failure.ts";
 import { textIfUtf8 } from "../../store/format/json-row.ts";
 import type { ListedPart } from "../../store/sessions.ts";
 import { cursorAfter } from "../query.ts";
-import { countField } from "./common-fields.ts";
-import { documented, refusedIf, withTraits } from "./field.ts";
+import { lengthField } from "./common-fields.ts";
+import { documented, optionalField, refusedIf, withTraits } from "./field.ts";
 
 const { listRowsMax, listRowsDefault } = defaultLimits;
 
-export const limitField = withTraits(
-  countField(1, listRowsMax, `a number from 1 to ${listRowsMax}`),
-  { label: "COUNT" },
-);
+export const limitField = withTraits(lengthField(listRowsMax), { label: "COUNT" });
 
 /** The last key, prefix or name of the page before. Empty if the cursor is invalid. */
 function lastOf(cursor: string): string {
@@ -38,15 +35,12 @@ const cursorField = withTraits(
 
 export const pageFields = {
   limit: documented(v.optional(limitField, listRowsDefault), "Maximum length of the list."),
-  cursor: documented(
-    v.optional(cursorField),
-    "The `cursor` of the page before: continues after it.",
-  ),
+  cursor: optionalField(cursorField, "The `cursor` of the page before: continues after it."),
 };
 
 /** A page of the names with a prefix. */
 export const namePageFields = {
-  prefix: documented(v.optional(v.string()), "Only names that begin with this text."),
+  prefix: optionalField(v.string(), "Only names that begin with this text."),
   ...pageFields,
 };
 

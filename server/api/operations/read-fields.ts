@@ -8,7 +8,7 @@ import type { HttpAnswer } from "../http/answer.ts";
 import { jsonAnswer } from "../json-request.ts";
 import { jsonKind, revisionHeaders } from "./answer-kinds.ts";
 import { countField, heldAtMost, natural, timeParameter } from "./common-fields.ts";
-import { documented, withTraits, type Field, type ValuesOf } from "./field.ts";
+import { documented, optionalField, withTraits, type Field, type ValuesOf } from "./field.ts";
 
 const levelField = withTraits(
   v.picklist(["linearizable", "lease", "local"], "linearizable, lease or local"),
@@ -21,17 +21,17 @@ export const revisionField = withTraits(
 );
 
 export const recencyFields = {
-  level: documented(
-    v.optional(levelField),
+  level: optionalField(
+    levelField,
     "`local` answers with the data of this node, which may be old. Default: `linearizable`.",
   ),
-  min_revision: documented(
-    v.optional(revisionField),
+  min_revision: optionalField(
+    revisionField,
     "Waits until the data includes this revision. 503 `stale` if it takes too long.",
   ),
-  max_stale: documented(v.optional(timeParameter), "The maximum age of a `local` answer."),
-  timeout: documented(
-    v.optional(heldAtMost(timeParameter, defaultLimits.recencyWaitMsMax)),
+  max_stale: optionalField(timeParameter, "The maximum age of a `local` answer."),
+  timeout: optionalField(
+    heldAtMost(timeParameter, defaultLimits.recencyWaitMsMax),
     "Maximum time to wait for `min_revision` and `max_stale`.",
   ),
 };

@@ -2,36 +2,20 @@
 
 import * as v from "valibot";
 import { jsonOfBody } from "../../api/json-request.ts";
-import { countField } from "../../api/operations/common-fields.ts";
-import {
-  isOptional,
-  withTraits,
-  type Field,
-  type FieldSet,
-  type Traits,
-} from "../../api/operations/field.ts";
+import { positiveField } from "../../api/operations/common-fields.ts";
+import { isOptional, withTraits, type FieldSet } from "../../api/operations/field.ts";
 import type { JsonBody } from "../../api/operations/operation.ts";
 import { nodeId, nodeIdMax } from "../../raft/entry.ts";
 import { badRequest, shownName, type Failure } from "../../store/failure.ts";
 
-/** In a path and in a command, these numbers have no leading zero. */
-const fromText = (text: string) => (/^[1-9]\d{0,15}$/.test(text) ? Number(text) : text);
-
 export const nodeIdField = withTraits(
-  v.pipe(countField(1, nodeIdMax, "the id of a node, a number from 1 on"), v.transform(nodeId)),
-  { label: "ID", fromText },
+  v.pipe(positiveField("the id of a node, a number from 1 on", nodeIdMax), v.transform(nodeId)),
+  { label: "ID" },
 );
 
-export const writeRevisionField = withTraits(
-  countField(1, Number.MAX_SAFE_INTEGER, "a number from 1 on"),
-  { label: "REVISION", fromText },
-);
-
-/** A word that has one error, whether it is missing or wrong. */
-export const neededWord = <Schema extends Field>(
-  field: Schema,
-  problem: NonNullable<Traits["missingWord"]>,
-): Schema => withTraits(field, { missingWord: problem, wrongWord: problem });
+export const writeRevisionField = withTraits(positiveField("a number from 1 on"), {
+  label: "REVISION",
+});
 
 export const memberProperties = {
   id: nodeIdField,

@@ -6,12 +6,13 @@
 import * as v from "valibot";
 import { invalidTags, matchOf, readCondition, revisionMismatch } from "../../api/headers.ts";
 import type { HttpAnswer } from "../../api/http/answer.ts";
-import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
+import { etagHeaders, plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { frozenList, natural } from "../../api/operations/common-fields.ts";
 import {
-  component,
   documented,
+  namedObject,
+  needsWord,
   parsedBy,
   refusedIf,
   withTraits,
@@ -21,29 +22,24 @@ import type { CheckedCall, HttpOperation } from "../../api/operations/operation.
 import { sendOperation } from "../../api/operations/sending.ts";
 import { isAddressText } from "../../socket/address.ts";
 import type { MemberChange } from "../../store/cluster.ts";
-import { badRequest, type Failure } from "../../store/failure.ts";
+import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
 import { counted } from "../../store/format/counted.ts";
 import { parseMemberId, parseMemberText } from "../../store/format/member-text.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
-import { memberProperties, neededWord, nodeIdField, shortBody } from "./fields.ts";
+import { memberProperties, nodeIdField, shortBody } from "./fields.ts";
 import { memberWords } from "./status-text.ts";
 
-const memberJson = component(
-  "Member",
-  v.object({ ...memberProperties, incarnation: v.nullish(v.string()) }),
-);
-const membersJson = component(
-  "Members",
-  v.object({ members: frozenList(memberJson), revision: natural }),
-);
+const memberJson = namedObject("Member", {
+  ...memberProperties,
+  incarnation: v.nullish(v.string()),
+});
+const membersJson = namedObject("Members", { members: frozenList(memberJson), revision: natural });
 type Members = v.InferOutput<typeof membersJson>;
-
-const etag = { ETag: documented(v.string(), 'The revision in quotes, such as "12".') };
 
 const membersKind = (status: number) => ({
   ...plainKind("The current members.", membersJson, status),
-  headers: etag,
+  headers: etagHeaders,
   make({ members, revision }: Members): HttpAnswer {
     const answer = plainJson({ members, revision }, status);
     return { ...answer, headers: { ...answer.headers, ETag: `"${revision}"` } };
@@ -61,7 +57,7 @@ function membersReply({ members, revision }: Members): ReplyForms {
   );
   const table = () => ({ header: ["id", "role", "raft", "http"], rows });
   const remark = `(${counted(members.length, "member", "members")}, revision ${revision})`;
-  return reply(() => lines.join("\n"), { members, revision }, { table, remark });
+  return reply(lines.join("\n"), { members, revision }, { table, remark });
 }
 
 const listMembers = operation({
@@ -73,7 +69,7 @@ const listMembers = operation({
   },
   isLenient: true,
   answer: membersKind(200),
-  ownAnswers: { 304: { description: "The members have not changed.", headers: etag } },
+  ownAnswers: { 304: { description: "The members have not changed.", headers: etagHeaders } },
   async run({ store }, _, { head }) {
     const found = await store.members();
     if (!found.ok) return found;
@@ -157,7 +153,7 @@ async function change({ head, port: { store } }: CheckedCall, what: MemberChange
   if (typeof match !== "object")
     return store.changeMembers(what, match === "*" ? undefined : match);
   const now = await store.members();
-  if (!now.ok) return { ...now, outcome: "not_applied" } as const;
+  if (!now.ok) return notApplied(now);
   const { revision } = now;
   return match.includes(revision)
     ? store.changeMembers(what, revision)
@@ -216,10 +212,8 @@ const promoteMember = operation({
 // ------------------------------------------------------------------ commands
 
 /** The one word of a command, which has the fields of its request. */
-function memberWord(label: string, parse: (text: string) => object | null, form: string) {
-  const word = withTraits(parsedBy(v.string(), parse, form), { label });
-  return neededWord(word, ({ name, actions }) => [`${name} needs ${form}`, actions]);
-}
+const memberWord = (label: string, parse: (text: string) => object | null, form: string) =>
+  withTraits(parsedBy(v.string(), parse, form), { label, badWord: needsWord(form, "actions") });
 
 const byId = memberWord(
   "ID",

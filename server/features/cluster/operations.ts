@@ -5,9 +5,9 @@ import { plainKind } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
 import { natural } from "../../api/operations/common-fields.ts";
-import { component } from "../../api/operations/field.ts";
+import { namedObject, needsWord, withTraits } from "../../api/operations/field.ts";
 import { reply } from "../../store/format/reply-forms.ts";
-import { neededWord, nodeIdField, shortBody, writeRevisionField } from "./fields.ts";
+import { nodeIdField, shortBody, writeRevisionField } from "./fields.ts";
 import { memberDeclarations } from "./member-operations.ts";
 import { statusDeclarations } from "./status-operations.ts";
 import { traceDeclarations } from "./trace-operations.ts";
@@ -19,31 +19,29 @@ const repeatable = {
   errors: { 400: "A field is wrong, or there is an `Idempotency-Key`, which has no effect here." },
 };
 
-const wordFor = <Schema extends v.GenericSchema>(field: Schema, detail: string): Schema =>
-  neededWord(field, ({ example }) => [detail, `for example: ${example}`]);
+const newLeader = withTraits(nodeIdField, { badWord: needsWord("the id of the new leader") });
 
 const transfer = operation({
   ...repeatable,
   id: "transfer",
   summary: "Transfers leadership, and answers when the node is the leader",
   route: "POST /v1/transfer",
-  body: shortBody("Transfer", {
-    to: wordFor(nodeIdField, "transfer needs the id of the new leader"),
-  }),
+  body: shortBody("Transfer", { to: newLeader }),
   isExclusive: true,
-  answer: plainKind(
-    "The node is the leader.",
-    component("Transferred", v.object({ leader: nodeIdField })),
-  ),
+  answer: plainKind("The node is the leader.", namedObject("Transferred", { leader: nodeIdField })),
   run: ({ store }, { to }) => store.transferLeadership(to),
   command: {
     name: "transfer",
     words: ["to"],
-    reply: ({ leader }) => reply(() => `node ${leader} leads`, { leader }),
+    reply: ({ leader }) => reply(`node ${leader} leads`, { leader }),
   },
 });
 
-const compacted = v.object({
+const lastRevision = withTraits(writeRevisionField, {
+  badWord: ({ example }) => ["the revision is not a number from 1", `for example: ${example}`],
+});
+
+const compacted = namedObject("Compacted", {
   nodeId: nodeIdField,
   revision: natural,
   oldestRevision: natural,
@@ -56,16 +54,8 @@ const compact = operation({
   id: "compact",
   summary: "Deletes the log and the change history of this node, as far as they are not needed",
   route: "POST /v1/compact",
-  body: {
-    ...shortBody("Compact", {
-      revision: v.optional(wordFor(writeRevisionField, "the revision is not a number from 1")),
-    }),
-    isOptional: true,
-  },
-  answer: plainKind(
-    "The revisions and entries that the node has kept.",
-    component("Compacted", compacted),
-  ),
+  body: { ...shortBody("Compact", { revision: v.optional(lastRevision) }), isOptional: true },
+  answer: plainKind("The revisions and entries that the node has kept.", compacted),
   async run({ store }, { revision }) {
     const done = await store.compact(revision);
     return done.ok ? { ok: true, ...done.compacted } : done;
@@ -75,7 +65,7 @@ const compact = operation({
     words: ["revision"],
     reply(kept) {
       const log = `node ${kept.nodeId}: the log begins at ${kept.firstLogIndex}`;
-      return reply(() => `${log}, watches can start after revision ${kept.oldestRevision}`, kept);
+      return reply(`${log}, watches can start after revision ${kept.oldestRevision}`, kept);
     },
   },
 });

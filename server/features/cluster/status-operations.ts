@@ -4,14 +4,14 @@ import * as v from "valibot";
 import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { natural } from "../../api/operations/common-fields.ts";
-import { component, documented } from "../../api/operations/field.ts";
+import { component, documented, namedObject, optionalField } from "../../api/operations/field.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { memberProperties, nodeIdField } from "./fields.ts";
 import { renderStatus } from "./status-text.ts";
 
 const role = v.picklist(["leader", "follower", "candidate", "learner"]);
 const nullableText = v.nullable(v.string());
-const featureNames = (text: string) => documented(v.optional(v.array(v.string())), text);
+const featureNames = (text: string) => optionalField(v.array(v.string()), text);
 
 /** The node that answers, and how far it knows the cluster to be. */
 const view = { nodeId: nodeIdField, leaderId: v.nullable(nodeIdField), commitIndex: natural };
@@ -55,8 +55,8 @@ const statusJson = v.looseObject({
   features: featureNames("Features in force for the whole cluster."),
   ...figures,
   limits: v.record(v.string(), v.number()),
-  checksCluster: documented(v.optional(v.boolean()), "Whether the node checks `X-KV-Cluster`."),
-  https: documented(v.optional(v.boolean()), "Whether the members' HTTP addresses are for HTTPS."),
+  checksCluster: optionalField(v.boolean(), "Whether the node checks `X-KV-Cluster`."),
+  https: optionalField(v.boolean(), "Whether the members' HTTP addresses are for HTTPS."),
 });
 
 const showStatus = operation({
@@ -116,10 +116,7 @@ const showNodes = operation({
   description: "Counts are totals since the start of each node.",
   route: "GET /v1/nodes",
   isLenient: true,
-  answer: plainKind(
-    "The nodes.",
-    component("Nodes", v.object({ ...view, nodes: v.array(nodeJson) })),
-  ),
+  answer: plainKind("The nodes.", namedObject("Nodes", { ...view, nodes: v.array(nodeJson) })),
   async run({ operations }) {
     const found = await operations.nodes();
     return found.ok ? plainJson(found.answer) : found;

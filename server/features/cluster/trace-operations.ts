@@ -3,8 +3,8 @@
 import * as v from "valibot";
 import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
-import { frozenList, natural, valueField } from "../../api/operations/common-fields.ts";
-import { component, documented, withTraits, type CommandForm } from "../../api/operations/field.ts";
+import { frozenList, keyWord, natural, valueField } from "../../api/operations/common-fields.ts";
+import { documented, namedObject, needsWord, withTraits } from "../../api/operations/field.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { index, term } from "../../raft/entry.ts";
 import type { CommandStore } from "../../store/command-store.ts";
@@ -12,10 +12,10 @@ import type { Result } from "../../store/failure.ts";
 import { contentTypeOf } from "../../store/format/content-type.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { traceStepKinds, type WriteTrace } from "../../store/trace.ts";
-import { neededWord, nodeIdField, writeRevisionField } from "./fields.ts";
+import { nodeIdField, writeRevisionField } from "./fields.ts";
 import { renderTrace } from "./trace-text.ts";
 
-const traceJson = v.object({
+const traceJson = namedObject("Trace", {
   revision: v.pipe(natural, v.transform(index)),
   term: v.pipe(natural, v.transform(term)),
   leader: nodeIdField,
@@ -36,13 +36,13 @@ const traceJson = v.object({
 
 const traceReply = (trace: WriteTrace) => reply(() => renderTrace(trace), trace);
 
-const tracedRevision = neededWord(
-  withTraits(documented(writeRevisionField, "The revision of the write."), { segment: "rest" }),
-  () => [
+const tracedRevision = withTraits(documented(writeRevisionField, "The revision of the write."), {
+  segment: "rest",
+  badWord: () => [
     "trace needs the revision of a write, or a new write",
     "use REVISION, put KEY VALUE, del KEY",
   ],
-);
+});
 
 const showTrace = operation({
   id: "trace",
@@ -50,7 +50,7 @@ const showTrace = operation({
   route: "GET /v1/trace/{revision}",
   path: { revision: tracedRevision },
   isLenient: true,
-  answer: plainKind("The steps of all nodes on one time line.", component("Trace", traceJson)),
+  answer: plainKind("The steps of all nodes on one time line.", traceJson),
   errors: { 410: "The nodes do not remember the write any more." },
   async run({ store }, { revision }) {
     const found = await store.trace(revision);
@@ -68,17 +68,12 @@ async function traceOf(store: CommandStore, written: Result<{ readonly revision:
   return { ...sent, detail };
 }
 
-const needs = (what: string) => ({
-  missingWord: ({ name, example }: CommandForm) =>
-    [`${name} needs ${what}`, `for example: ${example}`] as const,
-});
-
-const tracedKey = withTraits(v.string(), { label: "KEY", word: "key", ...needs("a key") });
+const tracedValue = withTraits(valueField, { missingWord: needsWord("a value after the key") });
 
 const tracePut = ownCommand({
   name: "trace put",
   help: "Store a value, and show its trace",
-  fields: { key: tracedKey, value: withTraits(valueField, needs("a value after the key")) },
+  fields: { key: keyWord, value: tracedValue },
   words: ["key", "value"],
   isWrite: true,
   run: async (store, { key, value }) =>
@@ -88,7 +83,7 @@ const tracePut = ownCommand({
 const traceDelete = ownCommand({
   name: "trace del",
   help: "Delete a key, and show its trace",
-  fields: { key: tracedKey },
+  fields: { key: keyWord },
   words: ["key"],
   isWrite: true,
   run: async (store, { key }) => traceOf(store, await store.delete(key)),

@@ -33,7 +33,7 @@ import type {
   ReadRange,
   WatchedStates,
 } from "../../store/deno.ts";
-import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
 import type { WriteOptions } from "../../store/options.ts";
 import type { WatchAnswer } from "../../store/watching.ts";
 
@@ -70,7 +70,7 @@ const versionstampBytes = 10;
 /** A revision that no row has. */
 const noRevision = Number.MAX_SAFE_INTEGER;
 
-const rejected = (detail: string): Failure => ({ ...badRequest(detail), outcome: "not_applied" });
+const rejected = (detail: string): Failure => notApplied(badRequest(detail));
 
 const tooMany = (what: string, count: number, max: number): Failure =>
   badRequest(`there are ${count} ${what}; the maximum is ${max}`);

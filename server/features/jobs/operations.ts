@@ -20,11 +20,12 @@ import {
   valueProperties,
 } from "../../api/operations/common-fields.ts";
 import {
-  component,
   documented,
+  namedObject,
+  needsWord,
+  optionalField,
   refusedIf,
   withTraits,
-  type CommandForm,
 } from "../../api/operations/field.ts";
 import type { PathPrefix } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
@@ -49,16 +50,13 @@ const queueName = withTraits(
   documented(nameSegment("a queue"), "The name of the queue, percent-encoded: %2F for each slash."),
   {
     label: "QUEUE",
-    missingWord: ({ name, actions }) => [`${name} needs the name of a queue`, actions],
+    missingWord: needsWord("the name of a queue", "actions"),
     wrongWord: (_, text) => [
       `the name of the queue ${queueNameProblem(text)}`,
       "for example: job show mail",
     ],
   },
 );
-
-const needsToken = ({ name }: CommandForm) =>
-  [`${name} needs the token of a job`, "job take prints it"] as const;
 
 const tokenOfJob = withTraits(
   v.pipe(
@@ -69,7 +67,10 @@ const tokenOfJob = withTraits(
         badRequest("the path does not name a job; use the `token` that POST has returned", field),
     ),
   ),
-  { label: "TOKEN", missingWord: needsToken, wrongWord: needsToken },
+  {
+    label: "TOKEN",
+    badWord: ({ name }) => [`${name} needs the token of a job`, "job take prints it"],
+  },
 );
 
 const ofQueue = { queue: queueName };
@@ -90,10 +91,7 @@ const pauses = withTraits(
 );
 
 /** `token` is null if the job has failed for good. */
-const movedJob = component(
-  "MovedJob",
-  v.object({ token: v.nullable(v.string()), revision: natural }),
-);
+const movedJob = namedObject("MovedJob", { token: v.nullable(v.string()), revision: natural });
 const lost = { 409: "The job has another token now, or is finished." };
 
 /** Maximum number of keys that get the value of a failed job. */
@@ -136,7 +134,7 @@ const addJob = operation({
     example: "job add mail 'to Ada'",
     words: ["queue", "value"],
     flags: { delay: delayHelp, retry: "the pauses between the tries, such as 1s,10s,1m" },
-    reply: (added) => reply(() => `added, revision ${added.revision}`, added),
+    reply: (added) => reply(`added, revision ${added.revision}`, added),
   },
 });
 
@@ -162,12 +160,9 @@ const awaitJob = operation({
   route: "GET /v1/jobs/{queue}/due",
   path: ofQueue,
   query: {
-    wait: documented(
-      v.optional(heldAtMost(timeParameter)),
-      "Maximum time to wait. Default: not at all.",
-    ),
+    wait: optionalField(heldAtMost(timeParameter), "Maximum time to wait. Default: not at all."),
   },
-  answer: jsonKind("Whether a job is due.", component("DueJob", v.object({ isDue: v.boolean() }))),
+  answer: jsonKind("Whether a job is due.", namedObject("DueJob", { isDue: v.boolean() })),
   run: (_, { queue, wait = 0 }, call) =>
     jobsOf(call).awaitDue(queue, { waitMs: wait, gone: call.requester.disconnectSignal() }),
 });
@@ -201,7 +196,7 @@ const takeJob = operation({
   ignoresKey: true,
   answer: jsonKind(
     "The job, or `null` if there is none in time.",
-    component("TakenJob", v.object({ job: v.nullable(takenJob) })),
+    namedObject("TakenJob", { job: v.nullable(takenJob) }),
   ),
   async run(_, { queue, ttl, wait = 0 }, call) {
     if (call.once.idempotencyKey !== undefined) return needlessKey;
@@ -241,7 +236,7 @@ const finishJob = operation({
   path: ofJob,
   answer: writtenKind(
     "The job is gone.",
-    component("FinishedJob", v.object({ finished: v.boolean(), revision: natural })),
+    namedObject("FinishedJob", { finished: v.boolean(), revision: natural }),
   ),
   errors: lost,
   run: async (_, { queue, token }, call) => ({
@@ -251,7 +246,7 @@ const finishJob = operation({
   command: {
     name: "job finish",
     help: "End a job that was taken, or cancel another one",
-    reply: (finished) => reply(() => `finished, revision ${finished.revision}`, finished),
+    reply: (finished) => reply(`finished, revision ${finished.revision}`, finished),
   },
 });
 
@@ -268,7 +263,7 @@ const renewJob = operation({
     name: "job renew",
     help: "Keep a job for longer; it gets a new token",
     flags: { ttl: ttlHelp },
-    reply: (moved) => reply(() => moved.token, moved),
+    reply: (moved) => reply(moved.token, moved),
   },
 });
 
@@ -301,7 +296,7 @@ const giveJobBack = operation({
     help: "Give a job back, so that it is done later",
     flags: { delay: delayHelp },
     reply: (moved) =>
-      reply(() => (moved.token === null ? "failed: it has no try left" : "given back"), moved),
+      reply(moved.token === null ? "failed: it has no try left" : "given back", moved),
   },
 });
 
@@ -312,15 +307,12 @@ export const countJobs = operation({
   path: ofQueue,
   answer: readKind(
     "The numbers.",
-    component(
-      "JobCounts",
-      v.object({
-        queue: v.string(),
-        due: documented(natural, "Jobs that can be taken now."),
-        later: documented(natural, "Jobs that are taken, or wait for their time."),
-        timeMs: documented(v.optional(natural), "The time of the cluster, by which jobs are due."),
-      }),
-    ),
+    namedObject("JobCounts", {
+      queue: v.string(),
+      due: documented(natural, "Jobs that can be taken now."),
+      later: documented(natural, "Jobs that are taken, or wait for their time."),
+      timeMs: optionalField(natural, "The time of the cluster, by which jobs are due."),
+    }),
   ),
   run: async (_, { queue }, call) => ({ ...(await jobsOf(call).count(queue)), queue }),
   command: {
@@ -329,7 +321,7 @@ export const countJobs = operation({
     reply({ queue, due, later }) {
       const rows = [[renderKey(queue), String(due), String(later)]];
       const table = () => ({ header: ["queue", "due", "later"], rows });
-      return reply(() => `${due} due, ${later} later`, { queue, due, later }, { table });
+      return reply(`${due} due, ${later} later`, { queue, due, later }, { table });
     },
   },
 });

@@ -10,6 +10,7 @@ import { problemAnswer } from "../../api/http/problem.ts";
 import { durationField, valueField } from "../../api/operations/common-fields.ts";
 import {
   documented,
+  needsWord,
   withTraits,
   type CommandForm,
   type WordProblem,
@@ -30,7 +31,6 @@ import { renderTime } from "../../store/format/time-text.ts";
 import { definedIn, integerField } from "./fields.ts";
 import { inPlace } from "./in-place.ts";
 import { deletedValueAnswer } from "./key.ts";
-import { needsWord } from "./words.ts";
 
 /** `revision` is that of the row. */
 const changedAnswer = (key: string, value: object, revision: number): HttpAnswer => ({

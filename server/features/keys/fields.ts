@@ -3,16 +3,17 @@
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import type { RequestHead } from "../../api/http/answer.ts";
-import { revisionHeaders } from "../../api/operations/answer-kinds.ts";
+import { deletedSchema, etagHeaders, revisionHeaders } from "../../api/operations/answer-kinds.ts";
 import {
-  countField,
   durationField,
   natural,
+  positiveField,
   valueProperties,
 } from "../../api/operations/common-fields.ts";
 import {
-  component,
   documented,
+  namedObject,
+  optionalField,
   parsedBy,
   refusedIf,
   valueOfText,
@@ -91,10 +92,7 @@ export const definedIn = <Given extends object>(given: Given) =>
 
 // ------------------------------------------------------------------ how long a key lives
 
-export const keyLeaseField = withTraits(
-  countField(1, Number.MAX_SAFE_INTEGER, "the `id` that POST /v1/leases has returned"),
-  { fromText: (text) => (/^[1-9]\d{0,15}$/.test(text) ? Number(text) : text) },
-);
+export const keyLeaseField = positiveField("the `id` that POST /v1/leases has returned");
 
 /** Reads a value that a request has either in a parameter, which is checked already, or in a header. */
 function parameterOrHeader(name: string, header: string, field: Field<number>) {
@@ -128,30 +126,22 @@ export const integerField = withTraits(
   },
 );
 
-export const writtenHeaders = {
-  ETag: documented(v.string(), 'The revision in quotes, such as "12".'),
-  ...revisionHeaders,
-};
+export const writtenHeaders = { ...etagHeaders, ...revisionHeaders };
 
-export const rowSchema = component(
-  "Row",
-  v.object({
-    key: v.string(),
-    ...valueProperties,
-    contentType: v.optional(v.string()),
-    revision: natural,
-    createRevision: v.optional(natural),
-    ttlMs: documented(v.optional(natural), "The remaining TTL."),
-    lease: documented(v.optional(natural), "The lease with which the key expires."),
-  }),
-);
+export const rowSchema = namedObject("Row", {
+  key: v.string(),
+  ...valueProperties,
+  contentType: v.optional(v.string()),
+  revision: natural,
+  createRevision: v.optional(natural),
+  ttlMs: optionalField(natural, "The remaining TTL."),
+  lease: optionalField(natural, "The lease with which the key expires."),
+});
 
 export const deletedAnswers = {
   200: {
     description: "The number of deleted keys.",
-    types: {
-      "application/json": component("Deleted", v.object({ deleted: natural, revision: natural })),
-    },
+    types: { "application/json": deletedSchema },
     headers: revisionHeaders,
   },
 };

@@ -10,6 +10,7 @@ import { problemAnswer } from "../../api/http/problem.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import type { Declaration, DeclaredCommand } from "../../api/operations/command.ts";
 import {
+  keyWord,
   natural,
   onceField,
   onceFlag,
@@ -36,7 +37,7 @@ import type { ReplyForms } from "../../store/format/reply-forms.ts";
 import type { AtomicOperation } from "../../store/options.ts";
 import { definedIn, integerField, requestedTtl, ttlHeader, writtenHeaders } from "./fields.ts";
 import { ofOneKey } from "./key.ts";
-import { keyCommand, keyNotFound, keyWord, type KeyCommandTexts } from "./words.ts";
+import { keyCommand, keyNotFound, type KeyCommandTexts } from "./words.ts";
 
 type Op = AtomicOperation["op"];
 

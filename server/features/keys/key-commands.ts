@@ -8,12 +8,13 @@ import {
   contentTypeField,
   durationField,
   heldAtMost,
+  keyWord,
   onceField,
   onceFlag,
   timeParameter,
   valueField,
 } from "../../api/operations/common-fields.ts";
-import { parsedBy, withTraits } from "../../api/operations/field.ts";
+import { needsWord, parsedBy, withTraits } from "../../api/operations/field.ts";
 import { recencyFields, recencyFlags, revisionField } from "../../api/operations/read-fields.ts";
 import { waitMsMax } from "../../state/commands/command.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
@@ -29,7 +30,7 @@ import { renderTime } from "../../store/format/time-text.ts";
 import { getChanged, type Wait } from "../../store/long-poll.ts";
 import type { Match, ReadOptions, WriteOptions } from "../../store/options.ts";
 import { definedIn, keyLeaseField } from "./fields.ts";
-import { askedRecency, keyCommand, keyNotFound, keyWord, needsWord } from "./words.ts";
+import { askedRecency, keyCommand, keyNotFound } from "./words.ts";
 
 const matchOf = (text: string): Match | null => (text === "*" ? text : revisionOfText(text));
 

@@ -27,7 +27,7 @@ import {
   timeParameter,
 } from "../../api/operations/common-fields.ts";
 import { problemTypes } from "../../api/operations/description.ts";
-import { component, documented } from "../../api/operations/field.ts";
+import { documented, namedObject, optionalField } from "../../api/operations/field.ts";
 import { queryReader } from "../../api/operations/input.ts";
 import type { Admitted, Answering } from "../../api/operations/operation.ts";
 import {
@@ -94,14 +94,11 @@ const rowHeaders = {
 
 const getQuery = {
   ...recencyFields,
-  wait: documented(
-    v.optional(heldAtMost(timeParameter, defaultLimits.changeWaitMsMax)),
+  wait: optionalField(
+    heldAtMost(timeParameter, defaultLimits.changeWaitMsMax),
     "Waits at most this long for a change. 304 if there was none.",
   ),
-  after: documented(
-    v.optional(revisionField),
-    "With `wait`: only a change after this revision counts.",
-  ),
+  after: optionalField(revisionField, "With `wait`: only a change after this revision counts."),
 };
 
 export const getOperation = operation({
@@ -136,19 +133,13 @@ export const getOperation = operation({
 });
 
 const putQuery = {
-  ttl: documented(
-    v.optional(durationField),
-    "The key expires after this time. `X-TTL` is equivalent.",
-  ),
-  lease: documented(
-    v.optional(keyLeaseField),
-    "The key expires with this lease. `X-Lease` is equivalent.",
-  ),
+  ttl: optionalField(durationField, "The key expires after this time. `X-TTL` is equivalent."),
+  lease: optionalField(keyLeaseField, "The key expires with this lease. `X-Lease` is equivalent."),
 };
 
 const written = {
   types: {
-    "application/json": component("Written", v.object({ key: v.string(), revision: natural })),
+    "application/json": namedObject("Written", { key: v.string(), revision: natural }),
   },
   headers: writtenHeaders,
 };

@@ -10,16 +10,12 @@
 import * as v from "valibot";
 import { accepts, readHeaders, refusedConditions } from "../../api/headers.ts";
 import type { HttpAnswer } from "../../api/http/answer.ts";
+import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
-import { booleanField, countField, natural } from "../../api/operations/common-fields.ts";
-import { component, documented, refusedIf } from "../../api/operations/field.ts";
+import { booleanField, lengthField, natural } from "../../api/operations/common-fields.ts";
+import { documented, namedObject, optionalField, refusedIf } from "../../api/operations/field.ts";
 import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";
-import {
-  readOptionsIn,
-  recencyFields,
-  recencyHeaders,
-  recentKind,
-} from "../../api/operations/read-fields.ts";
+import { readOptionsIn, recencyFields, recencyHeaders } from "../../api/operations/read-fields.ts";
 import { cursorAfter } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
@@ -45,41 +41,36 @@ const delimiterField = v.pipe(
 
 /** Parameters that change how rows are listed, and have no meaning for a count. */
 const listingFields = {
-  limit: documented(
-    v.optional(limitField),
+  limit: optionalField(
+    limitField,
     `Maximum number of rows. Default: ${listRowsDefault}. NDJSON has no default.`,
   ),
   cursor: pageFields.cursor,
-  keys: documented(v.optional(booleanField), "Lists rows without their values."),
-  reverse: documented(v.optional(booleanField), "Lists in descending order."),
+  keys: optionalField(booleanField, "Lists rows without their values."),
+  reverse: optionalField(booleanField, "Lists in descending order."),
   delimiter: v.optional(delimiterField),
 };
 
-const listing = component(
-  "Listing",
-  v.object({
-    rows: v.array(rowSchema),
-    prefixes: v.optional(v.array(v.string())),
-    cursor: v.optional(v.string()),
-    revision: natural,
-  }),
-);
+const listing = namedObject("Listing", {
+  rows: v.array(rowSchema),
+  prefixes: v.optional(v.array(v.string())),
+  cursor: v.optional(v.string()),
+  revision: natural,
+});
 
-const countSchema = component("Count", v.object({ count: natural, revision: natural }));
-
-const rangeQuery = {
-  ...selectionFields,
-  ...recencyFields,
-  ...listingFields,
-  count: documented(v.optional(booleanField), "Returns only the number of rows."),
-};
+const countSchema = namedObject("Count", { count: natural, revision: natural });
 
 export const listRange = operation({
   id: "list",
   summary: "Lists rows in the order of their keys' bytes",
   description: "With `Accept: application/x-ndjson`, streams all rows, one in a line.",
   route: "GET /v1/kv",
-  query: rangeQuery,
+  query: {
+    ...selectionFields,
+    ...recencyFields,
+    ...listingFields,
+    count: optionalField(booleanField, "Returns only the number of rows."),
+  },
   ownAnswers: {
     200: {
       description: "The rows, or their number.",
@@ -115,13 +106,7 @@ export const listRange = operation({
 });
 
 /** The operation as a command sends it, with `count`. */
-export const countRange = operation({
-  id: listRange.id,
-  summary: listRange.summary,
-  route: listRange.route,
-  query: rangeQuery,
-  answer: recentKind("The number of rows.", countSchema),
-});
+export const countRange = answeredWith(listRange, countSchema);
 
 async function list(store: Store, options: ListRowsOptions): Promise<HttpAnswer | Failure> {
   const answer = await store.list(options);
@@ -243,10 +228,7 @@ export const deleteRange = operation({
   route: "DELETE /v1/kv",
   query: {
     ...selectionFields,
-    limit: documented(
-      v.optional(countField(1, rangeRowsMax, `a number from 1 to ${rangeRowsMax}`)),
-      "Maximum number of rows.",
-    ),
+    limit: optionalField(lengthField(rangeRowsMax), "Maximum number of rows."),
   },
   ownAnswers: deletedAnswers,
   isData: true,

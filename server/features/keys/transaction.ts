@@ -13,7 +13,7 @@ import {
   natural,
   valueProperties,
 } from "../../api/operations/common-fields.ts";
-import { component, documented } from "../../api/operations/field.ts";
+import { component, documented, namedObject } from "../../api/operations/field.ts";
 import type { Admitted } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { defaultLimits } from "../../limits.ts";
@@ -60,10 +60,10 @@ const stepsByOp = {
 };
 
 const steps = Object.entries(stepsByOp).map(([op, fields]) =>
-  component(
-    `${op.charAt(0).toUpperCase()}${op.slice(1)}Operation`,
-    v.object({ op: v.literal(op), ...optionalEach(fields) }),
-  ),
+  namedObject(`${op.charAt(0).toUpperCase()}${op.slice(1)}Operation`, {
+    op: v.literal(op),
+    ...optionalEach(fields),
+  }),
 );
 
 const condition = v.object(

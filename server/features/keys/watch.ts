@@ -5,8 +5,9 @@ import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, natural, valueProperties } from "../../api/operations/common-fields.ts";
 import {
-  component,
   documented,
+  namedObject,
+  optionalField,
   refusedIf,
   valueOfText,
   withTraits,
@@ -28,18 +29,15 @@ const watchedKey = v.pipe(
   ),
 );
 
-const change = component(
-  "Change",
-  v.object({
-    type: v.picklist(["put", "delete", "expire", "progress"]),
-    key: v.optional(v.string()),
-    ...valueProperties,
-    revision: natural,
-    contentType: v.optional(v.string()),
-    prev: v.optional(rowSchema),
-    last: documented(v.optional(v.boolean()), "This is the last change of its revision."),
-  }),
-);
+const change = namedObject("Change", {
+  type: v.picklist(["put", "delete", "expire", "progress"]),
+  key: v.optional(v.string()),
+  ...valueProperties,
+  revision: natural,
+  contentType: v.optional(v.string()),
+  prev: v.optional(rowSchema),
+  last: optionalField(v.boolean(), "This is the last change of its revision."),
+});
 
 const lastEventId = "last-event-id";
 
@@ -56,14 +54,14 @@ export const watchKeys = operation({
     key: v.optional(watchedKey),
     ...selectionFields,
     // It is checked only if there is no `Last-Event-ID`.
-    since: documented(
-      v.optional(withTraits(v.string(), { jsonSchema: { type: "integer", minimum: 0 } })),
+    since: optionalField(
+      withTraits(v.string(), { jsonSchema: { type: "integer", minimum: 0 } }),
       "Only changes after this revision. Without it, changes from now on.",
     ),
-    prev: documented(v.optional(booleanField), "Adds the row before each change."),
+    prev: optionalField(booleanField, "Adds the row before each change."),
     // The gate has read it (`server/api/access/gate.ts`).
-    token: documented(
-      v.optional(v.string()),
+    token: optionalField(
+      v.string(),
       "For an `EventSource`, which cannot send headers: a token for watching.",
     ),
   },

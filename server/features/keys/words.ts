@@ -7,13 +7,7 @@ import type {
   DeclaredCommand,
   Family,
 } from "../../api/operations/command.ts";
-import {
-  parsedBy,
-  withTraits,
-  type CommandForm,
-  type FieldSet,
-  type WordProblem,
-} from "../../api/operations/field.ts";
+import { parsedBy, withTraits, type FieldSet } from "../../api/operations/field.ts";
 import { readOptionsIn, type RecencyValues } from "../../api/operations/read-fields.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import { nothing, type ReplyForms } from "../../store/format/reply-forms.ts";
@@ -30,20 +24,6 @@ export function keyCommand<Set extends FieldSet>(
   const texts = { usage, help, example, inShell, ...(extraWord && { extraWord }) };
   return [{ family, ...texts, subject: "key", checkWith: "get" }, command];
 }
-
-/** The error for a missing word. */
-export const needsWord =
-  (what: string) =>
-  ({ name, example }: CommandForm): WordProblem => [
-    `${name} needs ${what}`,
-    `for example: ${example}`,
-  ];
-
-export const keyWord = withTraits(v.string(), {
-  label: "KEY",
-  word: "key",
-  missingWord: needsWord("a key"),
-});
 
 export const prefixWord = withTraits(v.string(), { label: "PREFIX", word: "prefix" });
 

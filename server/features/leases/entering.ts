@@ -16,8 +16,8 @@ import {
   valueField,
 } from "../../api/operations/common-fields.ts";
 import {
-  component,
   documented,
+  namedObject,
   parsedBy,
   traitsOf,
   valueOfField,
@@ -73,17 +73,14 @@ const entering = {
 
 const heldKind = writtenKind(
   "You are the holder until you leave or the lease ends.",
-  component(
-    "Held",
-    v.object({
-      name: v.string(),
-      token: documented(
-        natural,
-        "Identifies this holder. Greater than the tokens of all earlier holders.",
-      ),
-      lease: natural,
-    }),
-  ),
+  namedObject("Held", {
+    name: v.string(),
+    token: documented(
+      natural,
+      "Identifies this holder. Greater than the tokens of all earlier holders.",
+    ),
+    lease: natural,
+  }),
 );
 
 const stillWaiting = {
@@ -242,7 +239,7 @@ export function enterCommand(kind: QueueKind) {
       const entered = await sendEntering(store, { ...values, kind }, signal);
       if (!entered.ok) return withFlag(entered);
       const { token, lease } = entered.answer;
-      return reply(() => `${done}, token ${token}, lease ${lease}`, entered.answer);
+      return reply(`${done}, token ${token}, lease ${lease}`, entered.answer);
     },
   });
 }

@@ -4,10 +4,16 @@
  */
 
 import * as v from "valibot";
-import { readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
+import { deletedSchema, readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
-import { durationField, natural, onceField, onceFlag } from "../../api/operations/common-fields.ts";
-import { component, documented, refusedIf, withTraits } from "../../api/operations/field.ts";
+import {
+  durationField,
+  frozenList,
+  natural,
+  onceField,
+  onceFlag,
+} from "../../api/operations/common-fields.ts";
+import { documented, namedObject, refusedIf, withTraits } from "../../api/operations/field.ts";
 import { pageFields } from "../../api/operations/listing-fields.ts";
 import { cursorIf } from "../../api/query.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
@@ -54,7 +60,7 @@ const ttl = withTraits(durationField, {
 
 const ofLease = { path: { id: leaseId }, errors: noSuchLease, metricLabel: "/v1/leases/{id}" };
 const granted = { id: natural, ttlMs: natural };
-const lease = component("Lease", v.object(granted));
+const lease = namedObject("Lease", granted);
 const leaseLeft = { ...granted, remainingMs: natural };
 
 const listLeases = operation({
@@ -64,17 +70,13 @@ const listLeases = operation({
   query: pageFields,
   answer: readKind(
     "In the order of their ids as text.",
-    component(
-      "Leases",
-      v.object({
-        leases: v.pipe(
-          v.array(v.object({ ...leaseLeft, keys: natural, accessToken: v.optional(v.string()) })),
-          v.readonly(),
-        ),
-        cursor: v.optional(v.string()),
-        revision: natural,
-      }),
-    ),
+    namedObject("Leases", {
+      leases: frozenList(
+        v.object({ ...leaseLeft, keys: natural, accessToken: v.optional(v.string()) }),
+      ),
+      cursor: v.optional(v.string()),
+      revision: natural,
+    }),
   ),
   async run({ lists }, { cursor: after = null, limit }) {
     const listed = await lists.leases({ after, limit });
@@ -98,7 +100,7 @@ export const grantLease = operation({
     words: ["ttl"],
     fields: onceField,
     flags: onceFlag,
-    reply: (answer) => reply(() => `lease ${answer.id}, for ${renderTime(answer.ttlMs)}`, answer),
+    reply: (answer) => reply(`lease ${answer.id}, for ${renderTime(answer.ttlMs)}`, answer),
   },
 });
 
@@ -115,7 +117,7 @@ export const keepLease = operation({
   command: {
     name: "lease keepalive",
     help: "Renew a lease for its whole time",
-    reply: (kept) => reply(() => `lease ${kept.id}, for ${renderTime(kept.ttlMs)} again`, kept),
+    reply: (kept) => reply(`lease ${kept.id}, for ${renderTime(kept.ttlMs)} again`, kept),
   },
 });
 
@@ -124,7 +126,7 @@ export const showLease = operation({
   summary: "Shows a lease and its remaining time",
   route: "GET /v1/leases/{id}",
   ...ofLease,
-  answer: readKind("The lease.", component("LeaseLeft", v.object(leaseLeft))),
+  answer: readKind("The lease.", namedObject("LeaseLeft", leaseLeft)),
   run: async ({ store }, { id }) => ({ ...(await store.sessions.lease(id)), id }),
   command: {
     name: "lease show",
@@ -132,7 +134,7 @@ export const showLease = operation({
     reply(shown) {
       const { id, ttlMs, remainingMs } = shown;
       const text = `lease ${id} of ${renderTime(ttlMs)}, expires in ${renderTime(remainingMs)}`;
-      return reply(() => text, shown);
+      return reply(text, shown);
     },
   },
 });
@@ -142,17 +144,14 @@ export const revokeLease = operation({
   summary: "Revokes a lease and deletes its keys",
   route: "DELETE /v1/leases/{id}",
   ...ofLease,
-  answer: writtenKind(
-    "The lease is revoked.",
-    component("Deleted", v.object({ deleted: natural, revision: natural })),
-  ),
+  answer: writtenKind("The lease is revoked.", deletedSchema),
   run: ({ store }, { id }, { once }) => store.sessions.revokeLease(id, once),
   command: {
     name: "lease revoke",
     help: "End a lease and delete its keys",
     reply(revoked) {
       const keys = counted(revoked.deleted, "key", "keys");
-      return reply(() => `revoked, ${keys} deleted, revision ${revoked.revision}`, revoked);
+      return reply(`revoked, ${keys} deleted, revision ${revoked.revision}`, revoked);
     },
   },
 });

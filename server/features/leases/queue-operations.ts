@@ -12,8 +12,9 @@ import { readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { booleanField, natural, valueProperties } from "../../api/operations/common-fields.ts";
 import {
-  component,
   documented,
+  namedObject,
+  optionalField,
   refusedIf,
   withTraits,
   type FieldSet,
@@ -71,7 +72,7 @@ function listQueues(kind: QueueKind, summary: string) {
     summary,
     route: `GET /v1/${id}`,
     query: namePageFields,
-    answer: readKind("In the order of their names.", component(name, v.object(page))),
+    answer: readKind("In the order of their names.", namedObject(name, page)),
     async run({ lists }, values) {
       const part = listedPartOf(values);
       const listed = part.ok ? await lists.queues(kind, part) : part;
@@ -84,7 +85,7 @@ function listQueues(kind: QueueKind, summary: string) {
   });
 }
 
-const released = component("Released", v.object({ released: v.literal(true), revision: natural }));
+const released = namedObject("Released", { released: v.literal(true), revision: natural });
 
 const leaveQueue = (
   kind: QueueKind,
@@ -104,7 +105,7 @@ const leaveQueue = (
     command: {
       ...texts,
       words: ["name", "token"],
-      reply: (left) => reply(() => `${done}, revision ${left.revision}`, left),
+      reply: (left) => reply(`${done}, revision ${left.revision}`, left),
     },
   });
 
@@ -117,7 +118,7 @@ export const showLock = operation({
   path: queuePath("lock"),
   answer: readKind(
     "The state of the lock.",
-    component("Lock", v.object({ name: v.string(), holder: v.nullable(v.object(place)), waiting })),
+    namedObject("Lock", { name: v.string(), holder: v.nullable(v.object(place)), waiting }),
   ),
   run: async ({ store }, { name }) => ({ ...(await store.sessions.lockHolder(name)), name }),
   command: {
@@ -126,7 +127,7 @@ export const showLock = operation({
     reply(lock) {
       if (lock.holder === null) return nothing("free", lock);
       const { token, lease } = lock.holder;
-      return reply(() => `held, token ${token}, lease ${lease}, ${lock.waiting} waiting`, lock);
+      return reply(`held, token ${token}, lease ${lease}, ${lock.waiting} waiting`, lock);
     },
   },
 });
@@ -149,14 +150,11 @@ const leaderKind = readKind(
 );
 
 /** The answer, or a line of the stream. */
-const leaderOrEvent = component(
-  "Leader",
-  v.object({
-    leader: v.optional(leader),
-    type: documented(v.optional(v.picklist(["leader", "progress"])), "Only in a stream of lines."),
-    revision: v.optional(natural),
-  }),
-);
+const leaderOrEvent = namedObject("Leader", {
+  leader: v.optional(leader),
+  type: optionalField(v.picklist(["leader", "progress"]), "Only in a stream of lines."),
+  revision: v.optional(natural),
+});
 
 export const showLeader = operation({
   id: "leader",
@@ -166,7 +164,7 @@ export const showLeader = operation({
     "`Accept: application/x-ndjson`, as JSON, one in a line.",
   route: "GET /v1/elections/{name}",
   path: ofElection,
-  query: { watch: documented(v.optional(booleanField), "Streams each new leader.") },
+  query: { watch: optionalField(booleanField, "Streams each new leader.") },
   answer: leaderKind,
   ownAnswers: {
     200: {
@@ -192,7 +190,7 @@ export const showLeader = operation({
     reply(json) {
       if (json.leader === null) return nothing(leaderText(null), json);
       const [value, { token }] = [valueOfJson(json.leader), json.leader];
-      return reply(() => leaderText({ value, token }), json, { bytes: value });
+      return reply(leaderText({ value, token }), json, { bytes: value });
     },
   },
 });
@@ -218,7 +216,7 @@ export const proclaimValue = operation({
   body: { component: "NewValue", fields: { value: leaderValue } },
   answer: writtenKind(
     "The value is changed.",
-    component("Proclaimed", v.object({ name: v.string(), token: natural, revision: natural })),
+    namedObject("Proclaimed", { name: v.string(), token: natural, revision: natural }),
   ),
   run: async ({ store }, { name, token, value }, { once }) => ({
     ...(await store.sessions.proclaim(name, { token, value }, once)),
@@ -229,7 +227,7 @@ export const proclaimValue = operation({
     name: "election proclaim",
     help: "Publish another value as the leader",
     words: ["name", "token", "value"],
-    reply: (done) => reply(() => `proclaimed, revision ${done.revision}`, done),
+    reply: (done) => reply(`proclaimed, revision ${done.revision}`, done),
   },
 });
 

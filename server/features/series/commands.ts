@@ -1,9 +1,9 @@
 /** The command `series`. A word that ends with a slash stands for all series that begin with it. */
 
 import * as v from "valibot";
-import { jsonKind } from "../../api/operations/answer-kinds.ts";
+import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { ownCommand, type Declaration } from "../../api/operations/command.ts";
-import { parsedBy, withTraits, type CommandForm } from "../../api/operations/field.ts";
+import { needsWord, parsedBy, withTraits } from "../../api/operations/field.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { SeriesLevel } from "../../state/commands/series.ts";
 import { parseDuration } from "../../store/format/duration.ts";
@@ -23,21 +23,16 @@ import { renderSeries, seriesTable } from "./series-text.ts";
 
 const isPrefix = (word: string): boolean => word.endsWith("/");
 
-const asName = {
-  label: "NAME",
-  missingWord: ({ name, actions }: CommandForm) =>
-    [`${name} needs the name of a series`, actions] as const,
-};
+const asName = { label: "NAME", missingWord: needsWord("the name of a series", "actions") };
 const nameWord = withTraits(v.string(), asName);
-
-const needsNumber = () =>
-  ["series add needs a number after the name", "for example: series add cpu/web1 0.72"] as const;
 
 const numberWord = withTraits(v.pipe(v.number(), v.finite()), {
   label: "NUMBER",
   fromText: (text) => (text.trim() === "" ? text : Number(text)),
-  missingWord: needsNumber,
-  wrongWord: needsNumber,
+  badWord: () => [
+    "series add needs a number after the name",
+    "for example: series add cpu/web1 0.72",
+  ],
 });
 
 const timeFlag = (flag: string) =>
@@ -70,17 +65,12 @@ const addCommand = ownCommand({
       body: JSON.stringify({ values }),
     };
     const sent = await sendOperation(store, addToSeries, {}, json);
-    return sent.ok ? reply(() => `added, revision ${sent.answer.revision}`, sent.answer) : sent;
+    return sent.ok ? reply(`added, revision ${sent.answer.revision}`, sent.answer) : sent;
   },
 });
 
-// `readSeries` has one of two answers, and a command knows which one it asks for.
-const readRequest: Omit<typeof readSeries, "run"> = readSeries;
-const readBuckets = { ...readRequest, answer: jsonKind("The series.", foundSeriesSchema) };
-export const readSeriesNames = {
-  ...readRequest,
-  answer: jsonKind("The names.", seriesNamesSchema),
-};
+const readBuckets = answeredWith(readSeries, foundSeriesSchema);
+export const readSeriesNames = answeredWith(readSeries, seriesNamesSchema);
 
 const getCommand = ownCommand({
   name: "series get",
@@ -158,7 +148,7 @@ const deleteCommand = ownCommand({
     if (!sent.ok) return sent;
     const { deleted, revision } = sent.answer;
     if (deleted === 0) return nothing("not found", sent.answer);
-    return reply(() => `deleted ${deleted}, revision ${revision}`, sent.answer);
+    return reply(`deleted ${deleted}, revision ${revision}`, sent.answer);
   },
 });
 
@@ -187,14 +177,12 @@ const levelsCommand = ownCommand({
   async run(store, { levels }) {
     if (levels !== undefined) {
       const sent = await sendOperation(store, lengthenSeries, { levels });
-      return sent.ok
-        ? reply(() => `lengthened, revision ${sent.answer.revision}`, sent.answer)
-        : sent;
+      return sent.ok ? reply(`lengthened, revision ${sent.answer.revision}`, sent.answer) : sent;
     }
     const shown = await sendOperation(store, showSeriesLevels, {});
     if (!shown.ok) return shown;
     const lines = Object.entries(shown.answer.levels).map(([step, kept]) => `${step}:${kept}`);
-    return reply(() => lines.join("\n"), shown.answer);
+    return reply(lines.join("\n"), shown.answer);
   },
 });
 

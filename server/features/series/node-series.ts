@@ -165,7 +165,7 @@ export class NodeSeries implements SeriesPort {
     const series: [string, readonly SeriesPoint[] | null][] = [];
     const events: string[] = [];
     for (const name of names) {
-      if (series.length > 0) await this.#yield();
+      if (series.length > 0) await delay(this.#options.clock, 0);
       const found = await this.#options.read({ type: "series", name, ...plan }, afterFirst);
       if (!found.ok) return found;
       assert(found.answer.type === "series", "the result is that of a series");
@@ -177,10 +177,6 @@ export class NodeSeries implements SeriesPort {
     const { fromMs, toMs, stepMs } = plan;
     const meta = ageMs === undefined ? { level } : { level, ageMs };
     return { ok: true, ...meta, fromMs, toMs, stepMs, series, events, revision } as const;
-  }
-
-  #yield(): Promise<void> {
-    return delay(this.#options.clock, 0);
   }
 }
 

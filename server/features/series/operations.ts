@@ -4,8 +4,14 @@ import * as v from "valibot";
 import type { RequestHead } from "../../api/http/answer.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
-import { booleanField, countField, natural } from "../../api/operations/common-fields.ts";
-import { documented, parsedBy, withTraits, type ValuesOf } from "../../api/operations/field.ts";
+import { booleanField, lengthField, natural } from "../../api/operations/common-fields.ts";
+import {
+  documented,
+  optionalField,
+  parsedBy,
+  withTraits,
+  type ValuesOf,
+} from "../../api/operations/field.ts";
 import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";
 import {
   readOptionsIn,
@@ -42,7 +48,7 @@ import {
 
 const notYet = { 409: "A member runs an older version, which has no series." };
 
-const prefixField = documented(v.optional(v.string()), "All series whose names begin with it.");
+const prefixField = optionalField(v.string(), "All series whose names begin with it.");
 
 export const timePointField = withTraits(parsedBy(v.string(), parseTimePoint, timePointForm), {
   label: "TIME",
@@ -102,17 +108,17 @@ const readingFields = {
     `A series. Can be repeated, at most ${seriesReadMax} times.`,
   ),
   prefix: prefixField,
-  from: documented(v.optional(timePointField), "Default: `-1h`, an hour ago."),
-  to: documented(v.optional(timePointField), "The end, which is not included. Default: `now`."),
-  points: documented(
-    v.optional(countField(1, seriesPointsMax, `a number from 1 to ${seriesPointsMax}`)),
+  from: optionalField(timePointField, "Default: `-1h`, an hour ago."),
+  to: optionalField(timePointField, "The end, which is not included. Default: `now`."),
+  points: optionalField(
+    lengthField(seriesPointsMax),
     `Maximum number of buckets for each series. Default: ${seriesPointsDefault}.`,
   ),
-  names: documented(
-    v.optional(booleanField),
+  names: optionalField(
+    booleanField,
     "Returns only the names of the series that begin with `prefix`.",
   ),
-  limit: documented(v.optional(limitField), "With `names`: maximum number of names."),
+  limit: optionalField(limitField, "With `names`: maximum number of names."),
   cursor: documented(pageFields.cursor, "With `names`: the `cursor` of the page before."),
   ...recencyFields,
 };
@@ -171,7 +177,7 @@ export const deleteSeries = operation({
   id: "deleteSeries",
   summary: "Deletes a series, or all series whose names begin with a prefix",
   route: "DELETE /v1/series",
-  query: { name: documented(v.optional(seriesNameField), "The series."), prefix: prefixField },
+  query: { name: optionalField(seriesNameField, "The series."), prefix: prefixField },
   ignoresKey: true,
   answer: writtenKind(
     "The series were deleted.",

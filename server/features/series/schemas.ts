@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import { natural } from "../../api/operations/common-fields.ts";
-import { component, documented, withTraits } from "../../api/operations/field.ts";
+import { documented, namedObject, optionalField, withTraits } from "../../api/operations/field.ts";
 import {
   seriesNameBytesMax,
   seriesNumberMax,
@@ -28,12 +28,12 @@ const bucket = v.object({
 
 const value = v.object({
   name: seriesNameField,
-  time: documented(
-    v.optional(v.union([natural, v.string()])),
+  time: optionalField(
+    v.union([natural, v.string()]),
     "Milliseconds since 1970, or text such as `-5m` or `2026-01-31T12:00Z`. Default: now.",
   ),
-  count: documented(
-    v.optional(v.boolean()),
+  count: optionalField(
+    v.boolean(),
     "The series counts events, so a time without values is zero. Default: false.",
   ),
   value: v.optional(number),
@@ -81,12 +81,9 @@ export const seriesNamesSchema = v.object({
   cursor: v.optional(v.string()),
 });
 
-export const seriesLevelsSchema = component(
-  "SeriesLevels",
-  v.object({
-    levels: documented(
-      v.record(v.string(), v.string()),
-      "How long the buckets of each level are kept, such as `7d`, by the time of a bucket: `10s`, `5m` and `1h`.",
-    ),
-  }),
-);
+export const seriesLevelsSchema = namedObject("SeriesLevels", {
+  levels: documented(
+    v.record(v.string(), v.string()),
+    "How long the buckets of each level are kept, such as `7d`, by the time of a bucket: `10s`, `5m` and `1h`.",
+  ),
+});

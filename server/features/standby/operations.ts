@@ -11,6 +11,7 @@ import { operation, type Declaration } from "../../api/operations/command.ts";
 import { frozenList, natural } from "../../api/operations/common-fields.ts";
 import {
   documented,
+  optionalField,
   refusedIf,
   valueOfText,
   withTraits,
@@ -32,7 +33,7 @@ const nullableText = v.nullable(v.string());
 const lag = { lagEntries: natural, lagMs: v.nullable(v.number()) };
 
 /** A parameter that counts if it is present, whatever its value is. */
-const mark = (text: string) => documented(v.optional(v.unknown()), text);
+const mark = (text: string) => optionalField(v.unknown(), text);
 
 // ------------------------------------------------------------------ the log of a source
 
@@ -57,7 +58,7 @@ const streamRate = v.pipe(
 
 /** A parameter of a stream. `run` checks it, because a request that asks for no stream ignores it. */
 const streamParameter = (jsonSchema: object, text: string) =>
-  documented(v.optional(withTraits(v.string(), { jsonSchema })), text);
+  optionalField(withTraits(v.string(), { jsonSchema }), text);
 
 const streamParameters = {
   rate: streamParameter({ type: "integer", minimum: rateBytesMin }, "Maximum bytes in a second."),
@@ -105,7 +106,7 @@ const readLog = operation({
   route: "GET /v1/log",
   query: {
     newest: mark("The revision includes all writes that were acknowledged before."),
-    after: documented(v.optional(wholeNumber), "Stream the entries after this one."),
+    after: optionalField(wholeNumber, "Stream the entries after this one."),
     term: streamParameter({ type: "integer", minimum: 0 }, "The term of that entry."),
     ...streamParameters,
   },
@@ -137,8 +138,8 @@ const copyState = operation({
   summary: "For standbys: streams the whole state",
   route: "GET /v1/log/copy",
   query: {
-    id: documented(v.optional(wholeNumber), "Continue the transfer of this copy."),
-    offset: documented(v.optional(wholeNumber), "The bytes of it that have arrived."),
+    id: optionalField(wholeNumber, "Continue the transfer of this copy."),
+    offset: optionalField(wholeNumber, "The bytes of it that have arrived."),
     ...streamParameters,
   },
   ownAnswers: { 200: { description: "The copy.", types: answerBytesTypes(streamType) } },

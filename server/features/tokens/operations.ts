@@ -15,7 +15,13 @@ import {
   natural,
   stringField,
 } from "../../api/operations/common-fields.ts";
-import { component, documented, withTraits } from "../../api/operations/field.ts";
+import {
+  documented,
+  namedObject,
+  needsWord,
+  optionalField,
+  withTraits,
+} from "../../api/operations/field.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
@@ -24,12 +30,15 @@ import { rightsText } from "../../store/format/rights-text.ts";
 import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
 import type { Rights, TokenInfo } from "../../store/tokens.ts";
 
-const prefixes = documented(v.optional(v.array(v.string())), "The beginnings of keys.");
+const prefixes = optionalField(v.array(v.string()), "The beginnings of keys.");
 const granted = v.optional(v.boolean());
-const rightsJson = component(
-  "Rights",
-  v.object({ watch: prefixes, read: prefixes, write: prefixes, monitor: granted, admin: granted }),
-) as v.GenericSchema<unknown, Rights>;
+const rightsJson = namedObject("Rights", {
+  watch: prefixes,
+  read: prefixes,
+  write: prefixes,
+  monitor: granted,
+  admin: granted,
+}) as v.GenericSchema<unknown, Rights>;
 
 const tokenProperties = {
   id: v.string(),
@@ -37,9 +46,9 @@ const tokenProperties = {
   rights: rightsJson,
   madeMs: natural,
   expiresMs: natural,
-  usedMs: documented(v.optional(natural), "When this node last accepted the token."),
+  usedMs: optionalField(natural, "When this node last accepted the token."),
 };
-const tokenJson = component("Token", v.object(tokenProperties));
+const tokenJson = namedObject("Token", tokenProperties);
 type TokenJson = v.InferOutput<typeof tokenJson>;
 
 const unconfirmed = documented(frozenList(natural), "Nodes that have not confirmed the change.");
@@ -57,10 +66,7 @@ const waitingLines = (nodes: readonly number[]): string[] =>
   nodes.length === 0 ? [] : [`not confirmed by ${nodes.map((id) => `node ${id}`).join(", ")}`];
 
 const tokenWord = (label: string, needed: string) =>
-  withTraits(v.string(), {
-    label,
-    missingWord: ({ name, actions }) => [`${name} needs ${needed}`, actions],
-  });
+  withTraits(v.string(), { label, missingWord: needsWord(needed, "actions") });
 
 const createToken = operation({
   id: "createToken",
@@ -90,10 +96,11 @@ const createToken = operation({
     "this request takes no `Idempotency-Key`; to repeat it safely, send `id` and `sha256` of your own token",
   answer: jsonKind(
     "The token.",
-    component(
-      "CreatedToken",
-      v.object({ ...tokenProperties, token: v.optional(v.string()), waitingFor: unconfirmed }),
-    ),
+    namedObject("CreatedToken", {
+      ...tokenProperties,
+      token: v.optional(v.string()),
+      waitingFor: unconfirmed,
+    }),
     201,
   ),
   errors: {
@@ -157,7 +164,7 @@ const createCommand = ownCommand({
       ...wideLines(token.rights),
     ];
     const json = { ...printed(token), token: text, waitingFor };
-    return reply(() => text, json, { remark: remarks.join("\n") });
+    return reply(text, json, { remark: remarks.join("\n") });
   },
 });
 
@@ -173,7 +180,7 @@ const listTokens = operation({
   id: "tokens",
   summary: "Lists all tokens, without their texts",
   route: "GET /v1/tokens",
-  answer: jsonKind("The tokens.", component("Tokens", v.object({ tokens: v.array(tokenJson) }))),
+  answer: jsonKind("The tokens.", namedObject("Tokens", { tokens: v.array(tokenJson) })),
   async run({ store }) {
     const found = await store.tokens.list();
     return found.ok ? { ok: true, tokens: found.tokens.map(inAnswer) } : found;
@@ -208,7 +215,7 @@ const revokeToken = operation({
   ignoresKey: true,
   answer: jsonKind(
     "The token is revoked.",
-    component("RevokedToken", v.object({ revoked: tokenJson, waitingFor: unconfirmed })),
+    namedObject("RevokedToken", { revoked: tokenJson, waitingFor: unconfirmed }),
   ),
   errors: { 404: "There is no such token." },
   async run({ store }, { id }) {
@@ -238,7 +245,7 @@ const revokeCommand = ownCommand({
     }
     const waitingFor = [...waiting];
     const text = [...lines, ...waitingLines(waitingFor)].join("\n");
-    return reply(() => text, { revoked: ids, waitingFor });
+    return reply(text, { revoked: ids, waitingFor });
   },
 });
 
@@ -260,7 +267,7 @@ const ownToken = operation({
   route: "GET /v1/tokens/self",
   answer: jsonKind(
     "The token, or null.",
-    component("OwnToken", v.object({ token: v.nullable(tokenJson) })),
+    namedObject("OwnToken", { token: v.nullable(tokenJson) }),
   ),
   async run({ store }) {
     const found = await store.tokens.self();
@@ -272,7 +279,7 @@ const ownToken = operation({
     reply: ({ token }) =>
       token === null
         ? nothing("no token is needed here", null)
-        : reply(() => tokenLine(token), printed(token)),
+        : reply(tokenLine(token), printed(token)),
   },
 });
 

@@ -24,12 +24,20 @@ export interface ReplyForms {
   readonly isNo: boolean;
 }
 
+/** `text` is a function if it depends on the width of the terminal, or takes long to make. */
 export const reply = (
-  text: ReplyForms["text"],
+  text: string | null | ReplyForms["text"],
   json: unknown,
   more: Partial<Pick<ReplyForms, "table" | "bytes" | "isNo" | "remark">> = {},
-): ReplyForms => ({ ok: true, text, remark: null, json, isNo: false, ...more });
+): ReplyForms => ({
+  ok: true,
+  text: typeof text === "function" ? text : () => text,
+  remark: null,
+  json,
+  isNo: false,
+  ...more,
+});
 
 /** An answer without data. `remark` says why. */
 export const nothing = (remark: string, json: unknown): ReplyForms =>
-  reply(() => null, json, { remark, isNo: true });
+  reply(null, json, { remark, isNo: true });
