@@ -1,6 +1,6 @@
 /**
  * The store of a running cluster, for the prompt and the commands. It implements the interface of
- * `server/store/store.ts` with the client library:
+ * `server/store/command-store.ts` with the client library:
  *
  *   prompt, command ──► `RemoteStore` ──► `Client` ──► a node that answers
  *
@@ -22,18 +22,15 @@ import { pathOfKey, queryOf, unsendableKey } from "../../server/store/format/key
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type {
   DeleteAnswer,
-  DeleteRangeAnswer,
   GetAnswer,
   ListAnswer,
   PutAnswer,
   Status,
 } from "../../server/store/store.ts";
 import type {
-  DeleteRowsOptions,
   ListRowsOptions,
   ReadOptions,
   RowMatch,
-  RowSelection,
   WriteOptions,
 } from "../../server/store/options.ts";
 import type { Result } from "../../server/store/failure.ts";
@@ -112,7 +109,11 @@ export class RemoteStore implements CommandStore {
 
   put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
     return answeredOn(key, async () => {
-      const path = pathOfKey(key) + queryText(lastingParameters(options));
+      const query = queryText({
+        ttl: milliseconds(options.ttlMs),
+        lease: options.lease?.toString(),
+      });
+      const path = pathOfKey(key) + query;
       const reply = await this.#write({ method: "PUT", path, body: value }, options);
       return { created: reply.status === 201, revision: mustRevisionIn(reply, "unknown") };
     });
@@ -150,18 +151,6 @@ export class RemoteStore implements CommandStore {
       const more = cursor !== undefined;
       const last = more ? Buffer.from(cursor, "base64url").toString() : null;
       return { ...recencyOf(reply), rows: rows.map(rowOfJson), prefixes, more, last, revision };
-    });
-  }
-
-  deleteRange(
-    { prefix, start, end }: RowSelection,
-    options: DeleteRowsOptions = {},
-  ): Promise<DeleteRangeAnswer> {
-    return answered(async () => {
-      const query = queryText({ prefix, start, end, limit: options.limit?.toString() });
-      const reply = await this.#write({ method: "DELETE", path: `/v1/kv${query}` }, options);
-      const { deleted } = numbersIn(reply, ["deleted"], "unknown");
-      return { deleted, revision: mustRevisionIn(reply, "unknown") };
     });
   }
 
@@ -244,11 +233,6 @@ function etagsOf(match: RowMatch): string {
 
 const milliseconds = (ms: number | undefined): string | undefined =>
   ms === undefined ? undefined : `${ms}ms`;
-
-const lastingParameters = ({ ttlMs, lease }: Pick<WriteOptions, "ttlMs" | "lease">) => ({
-  ttl: milliseconds(ttlMs),
-  lease: lease?.toString(),
-});
 
 const errorIn = ({ status, headers, bytes }: Reply): KvError =>
   errorOf({ status, headers, body: Buffer.from(bytes).toString() }, true);

@@ -1,9 +1,8 @@
 /**
  * What the prompt and the commands talk to: a node in the same process, or a cluster through the client library.
- * Most commands only `send` requests. The other methods are for commands that need more than one.
+ * Most commands only `send` requests. The other methods are for commands that need more than one request, or more than JSON.
  */
 
-import type { ClusterPort } from "./cluster.ts";
 import type { Result } from "./failure.ts";
 import type { TakenJob, Taking } from "./jobs.ts";
 import type { Store } from "./store.ts";
@@ -37,17 +36,9 @@ export interface NodeAnswer {
   readonly bytes: Uint8Array;
 }
 
-export interface CommandStore extends Omit<
+export interface CommandStore extends Pick<
   Store,
-  | "atomic"
-  | "count"
-  | "transact"
-  | "getMany"
-  | "series"
-  | "sessions"
-  | keyof ClusterPort
-  | "trace"
-  | "tokens"
+  "put" | "get" | "delete" | "list" | "watch" | "status"
 > {
   readonly sessions: Pick<Store["sessions"], "watchLeaders">;
   /** Draws the text of a new token. */

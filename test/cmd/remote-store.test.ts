@@ -163,8 +163,8 @@ test("conditions, atoms, transactions and ranges come through", async () => {
   assert.equal([range.rows.length, range.more, max.value], [1, undefined, large]);
   const counts = await sendOperation(client, countRange, { prefix: "p/", count: true });
   assert.is(counts.ok && counts.answer.count, 1);
-  const removed = await client.deleteRange({ start: "p", end: "q" }, { limit: 3 });
-  assert.is(removed.ok && removed.deleted, 1);
+  const removed = await asked("delrange --start p --end q --limit 3");
+  assert.is(removed.deleted, 1);
   client.close();
   await listener.close(0);
 });

@@ -3,7 +3,12 @@
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import type { RequestHead } from "../../api/http/answer.ts";
-import { deletedSchema, etagHeaders, revisionHeaders } from "../../api/operations/answer-kinds.ts";
+import {
+  deletedSchema,
+  etagHeaders,
+  revisionHeaders,
+  writtenKind,
+} from "../../api/operations/answer-kinds.ts";
 import {
   durationField,
   natural,
@@ -138,10 +143,4 @@ export const rowSchema = namedObject("Row", {
   lease: optionalField(natural, "The lease with which the key expires."),
 });
 
-export const deletedAnswers = {
-  200: {
-    description: "The number of deleted keys.",
-    types: { "application/json": deletedSchema },
-    headers: revisionHeaders,
-  },
-};
+export const deletedKind = writtenKind("The number of deleted keys.", deletedSchema);

@@ -19,7 +19,7 @@ import { deleteInSteps } from "../../store/delete-steps.ts";
 import type { Failure } from "../../store/failure.ts";
 import { folderOfPath } from "../../store/format/key-path.ts";
 import type { Store, DeleteRangeAnswer, ListAnswer } from "../../store/store.ts";
-import { deletedAnswers } from "./fields.ts";
+import { deletedKind } from "./fields.ts";
 import { deletedAnswer } from "./key.ts";
 import { listingHeaders, pagedBody, type RowPage } from "./range.ts";
 
@@ -97,7 +97,7 @@ export const deleteBelow = operation({
     "With an idempotency key, in one log entry: deletes all keys or, if there are too many, none.",
   route: "DELETE /v1/kv/{folder}/:",
   ...ofFolder,
-  ownAnswers: deletedAnswers,
+  answer: deletedKind,
   ignoresBody: true,
   async run({ store }, { folder: prefix }, { head, once }) {
     const conditional = refusedConditions(head, "it is for a single key");

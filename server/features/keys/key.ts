@@ -49,7 +49,7 @@ import {
 } from "../../store/options.ts";
 import type { GetAnswer, PutAnswer } from "../../store/store.ts";
 import {
-  deletedAnswers,
+  deletedKind,
   keyLeaseField,
   keySegment,
   requestedLease,
@@ -179,7 +179,7 @@ export const deleteOperation = operation({
   route: "DELETE /v1/kv/{key}",
   ...ofOneKey,
   headers: conditionHeaders,
-  ownAnswers: deletedAnswers,
+  answer: deletedKind,
   errors: conditionFails,
   handle: withKey(remove, true),
 });

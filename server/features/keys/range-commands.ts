@@ -13,10 +13,10 @@ import { eventJson } from "../../store/format/event-json.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderListedValue, shorten } from "../../store/format/terminal-text.ts";
 import type { DeleteRowsOptions, RowSelection } from "../../store/options.ts";
-import type { DeleteRangeAnswer } from "../../store/store.ts";
+import type { DeleteRangeAnswer, Store } from "../../store/store.ts";
 import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
 import { definedIn } from "./fields.ts";
-import { countRange } from "./range.ts";
+import { countRange, deleteRange } from "./range.ts";
 import {
   askedRecency,
   boundFlagFields,
@@ -134,10 +134,17 @@ async function deleteAll(
   selection: RowSelection,
   options: DeleteRowsOptions,
 ): Promise<DeleteRangeAnswer> {
-  const whole = await store.deleteRange(selection, options);
+  const deleting: Pick<Store, "deleteRange"> = {
+    async deleteRange(keys, { limit, idempotencyKey, signal } = {}) {
+      const values = { ...keys, ...definedIn({ limit }) };
+      const sent = await sendOperation(store, deleteRange, values, { idempotencyKey, signal });
+      return sent.ok ? ({ ok: true, ...sent.answer } as DeleteRangeAnswer) : sent;
+    },
+  };
+  const whole = await deleting.deleteRange(selection, options);
   const isOne = options.limit !== undefined || options.idempotencyKey !== undefined;
   if (whole.ok || whole.code !== "too_large" || isOne) return whole;
-  const { answer, before } = await deleteInSteps(store, selection, options);
+  const { answer, before } = await deleteInSteps(deleting, selection, options);
   if (answer.ok || before === 0) return answer;
   const { outcome: _, detail, ...failure } = answer;
   return { ...failure, detail: `${detail}; ${before} keys were deleted before` };

@@ -23,7 +23,7 @@ import { CutOff, type Failure, badRequest } from "../../store/failure.ts";
 import { keyJson, rowJson } from "../../store/format/json-row.ts";
 import type { ListRowsOptions, ReadMeta, ReadOptions } from "../../store/options.ts";
 import type { Store, ListAnswer } from "../../store/store.ts";
-import { definedIn, deletedAnswers, rowSchema, selectionFields, selectionIn } from "./fields.ts";
+import { definedIn, deletedKind, rowSchema, selectionFields, selectionIn } from "./fields.ts";
 import { deletedAnswer } from "./key.ts";
 
 const { listRowsDefault, rangeRowsMax } = defaultLimits;
@@ -230,7 +230,7 @@ export const deleteRange = operation({
     ...selectionFields,
     limit: optionalField(lengthField(rangeRowsMax), "Maximum number of rows."),
   },
-  ownAnswers: deletedAnswers,
+  answer: deletedKind,
   isData: true,
   ignoresBody: true,
   async run({ store }, { limit, ...bounds }, { head, once }) {
