@@ -7,7 +7,7 @@ import type { CommandStore } from "../../server/store/command-store.ts";
 import type { ListAnswer } from "../../server/store/store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
-import { renderCounts, renderList } from "../render/answers.ts";
+import { renderCounts, renderList, type ListForm } from "../render/answers.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { keyJson, rowJson } from "../../server/store/format/json-row.ts";
@@ -55,6 +55,17 @@ export async function* listingPages(
   }
 }
 
+/** Returns a function that renders one page after the other. A table keeps a column for times if `mayContinue`. */
+export function pageRenderer(mode: Exclude<Mode, "json">, form: ListForm) {
+  const { columns, keysOnly = false } = form;
+  const table = new TableLines(columns);
+  return (page: Page, mayContinue: boolean): string | null => {
+    if (mode === "text") return renderList(page, form);
+    const { rows, prefixes } = page;
+    return table.next(tableOf(rows, { keysOnly, prefixes, hasTimes: mayContinue })) || null;
+  };
+}
+
 export interface PrintPagesOptions extends ExecuteOptions {
   readonly mode: Exclude<Mode, "json">;
   readonly print: (text: string) => Promise<void>;
@@ -67,15 +78,10 @@ export async function printPages(
   { mode, columns, print, signal }: PrintPagesOptions,
 ): Promise<ReplyForms | Failure> {
   const { keysOnly = false } = options;
-  const table = new TableLines(columns);
-  const textOf = ({ page, isLast }: ListPage): string | null => {
-    if (mode === "text") return renderList(page, { columns, keysOnly });
-    const { rows, prefixes } = page;
-    return table.next(tableOf(rows, { keysOnly, prefixes, hasTimes: !isLast })) || null;
-  };
+  const textOf = pageRenderer(mode, { columns, keysOnly });
   for await (const next of listingPages(store, options)) {
     if (!next.ok) return next;
-    const text = textOf(next);
+    const text = textOf(next.page, !next.isLast);
     if (next.isLast) return reply(() => text, null, { remark: renderCounts(next.listed) });
     if (signal?.aborted === true) break;
     if (text !== null) await print(text);
@@ -83,20 +89,23 @@ export async function printPages(
   return { ok: false, code: "timeout", detail: "interrupted" };
 }
 
+export const listingJson = (
+  { keysOnly = false, delimiter }: ListRowsOptions,
+  { rows, prefixes, more, last, revision }: Page,
+) => ({
+  rows: rows.map(keysOnly ? keyJson : rowJson),
+  ...(delimiter === undefined ? {} : { prefixes }),
+  more,
+  // The value for `--after` of the next command.
+  ...(more && last !== null ? { after: last } : {}),
+  revision,
+});
+
 /** The reply with one page. */
-export function listReply(
-  { keysOnly = false, delimiter }: { readonly keysOnly?: boolean; readonly delimiter?: string },
-  answer: Page,
-): ReplyForms {
-  const { rows, prefixes, more, last, revision } = answer;
-  const json = {
-    rows: rows.map(keysOnly ? keyJson : rowJson),
-    ...(delimiter === undefined ? {} : { prefixes }),
-    more,
-    // The value for `--after` of the next command.
-    ...(more && last !== null ? { after: last } : {}),
-    revision,
-  };
+export function listReply(options: ListRowsOptions, answer: Page): ReplyForms {
+  const { keysOnly = false } = options;
+  const { rows, prefixes, more, last } = answer;
+  const json = listingJson(options, answer);
   const shown = { rows: rows.length, prefixes: prefixes.length, after: more ? last : null };
   return reply((columns) => renderList(answer, { columns, keysOnly }), json, {
     table: () => tableOf(rows, { keysOnly, prefixes }),

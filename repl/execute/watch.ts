@@ -6,6 +6,7 @@ import type { StreamQuestion } from "../parse/declared-words.ts";
 import { renderFailure } from "../render/answers.ts";
 import { renderProblem } from "../parse/words.ts";
 import type { ExecuteOptions } from "./options.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 
@@ -37,7 +38,5 @@ export async function printStream(
     if (lines.length > 0) await print(lines.join("\n"));
     count += lines.length;
   }
-  return changes(count);
+  return `(${counted(count, "change", "changes")})`;
 }
-
-const changes = (count: number): string => `(${count} ${count === 1 ? "change" : "changes"})`;

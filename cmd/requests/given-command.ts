@@ -1,0 +1,129 @@
+/** Makes a command of what a shell has given: words, flags, and a value or a transaction from a file or standard input. */
+
+import { usageOf } from "../../repl/parse/usage.ts";
+import { existsSync } from "node:fs";
+import type { Failure } from "../../server/store/failure.ts";
+import { defaultLimits } from "../../server/limits.ts";
+import { valueBytesMax } from "../../server/state/commands/row.ts";
+import { parseJson } from "../../server/store/format/json-fields.ts";
+import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
+import type { DeclaredQuestion, StreamQuestion } from "../../repl/parse/declared-words.ts";
+import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
+import { parseWords, withTransaction, type Parsed } from "../../repl/parse/parser.ts";
+import { TextInput } from "../../repl/parse/text-input.ts";
+import { UsageError } from "../../node/process/exit.ts";
+import { readInput, standardInputName, standardInput } from "../../node/process/input.ts";
+import type { CommandWords } from "./child-command.ts";
+import { printStderr } from "../../node/process/output.ts";
+
+/** What a shell has given besides the words. */
+interface ClientOptions {
+  /** The flags that the prompt has too. */
+  readonly flags: GivenFlags;
+  /** The number of words after `--`; null if there is no `--`. */
+  readonly wordsBehind: number | null;
+  /** The file with the value. */
+  readonly file: string | undefined;
+}
+
+export type ClientCommand = DeclaredQuestion | StreamQuestion;
+
+export async function givenCommand(
+  name: string,
+  words: readonly string[],
+  options: ClientOptions,
+): Promise<ClientCommand> {
+  if (name === "txn") return transactionCommand(words, options);
+  const known = takesValue(name, words) ? await withValue(words, options, name) : words;
+  return questionIn(parseWords(name, known, options.flags));
+}
+
+function questionIn(parsed: Parsed): ClientCommand {
+  if (!parsed.ok) throw new UsageError(`${parsed.detail}; ${parsed.advice}`);
+  // The names of the shell commands are names of questions.
+  return parsed.command as ClientCommand;
+}
+
+const takesValue = (name: string, [action]: readonly string[]): boolean =>
+  name === "put" || name === "append" || (name === "job" && action === "add");
+
+/**
+ * Adds the value after the key, or after the name of the queue, if it comes from a file or from standard input. A word after `--` is always
+ * the value itself, even if it is a single dash.
+ */
+async function withValue(
+  words: readonly string[],
+  { file, wordsBehind }: ClientOptions,
+  name: string,
+): Promise<readonly (string | Uint8Array)[]> {
+  const before = name === "job" ? 2 : 1;
+  const [value, ...more] = words.slice(before);
+  if (words.length < before) return words;
+  const isLiteral = wordsBehind !== null && words.length - wordsBehind <= 1;
+  const isNamed = value === standardInputName && !isLiteral;
+  if (file !== undefined && value !== undefined) {
+    throw new UsageError("--file cannot be combined with a value; use one of them");
+  }
+  const isPiped = value === undefined && standardInput() === "pipe";
+  const source = file ?? (isNamed || isPiped ? standardInputName : null);
+  if (source === null) return words;
+  const bytes = await readInput(source, { purpose: "a value", bytesMax: valueBytesMax });
+  // The first released version stored the dash, and its scripts have no other sign of the change.
+  if (isNamed && bytes.length === 0) printStderr(emptyInput);
+  return [...words.slice(0, before), bytes, ...more];
+}
+
+const emptyInput =
+  "kv: - stands for standard input, which is empty, so the value is empty; for a dash, write -- -";
+
+async function transactionCommand(
+  [word]: readonly string[],
+  { flags, file }: ClientOptions,
+): Promise<ClientCommand> {
+  const parsed = parseWords("txn", [], flags);
+  // A wrong flag is reported before standard input is read.
+  if (!parsed.ok) return questionIn(parsed);
+  if (file !== undefined && word !== undefined) {
+    throw new UsageError("--file cannot be combined with JSON or another file; use one of them");
+  }
+  const source = file ?? word ?? standardInputName;
+  if (source === standardInputName && process.stdin.isTTY && word === undefined) {
+    throw new UsageError("a transaction is missing; usage: kv txn FILE");
+  }
+  const isObject = word?.trimStart().startsWith("{") === true;
+  // Other JSON is no transaction, and the message then says so. But it may be the name of a file.
+  const isJson = isObject || (/^\s*[["]/.test(word ?? "") && !existsSync(word ?? ""));
+  const bytesMax = defaultLimits.transactionBytesMax;
+  const bytes = isJson
+    ? Buffer.from(source)
+    : new TextInput().push(await readInput(source, { purpose: "a transaction", bytesMax }));
+  const shown = isJson ? "the argument" : source === standardInputName ? "standard input" : source;
+  if (bytes.length === 0)
+    throw new UsageError(`${shown} is empty; it must contain a transaction as JSON`);
+  const json = parseJson(bytes);
+  const wrong = ({ detail }: Failure) => new UsageError(detail.replace("the body", shown));
+  if (!json.ok) throw wrong(json);
+  const read = transactionOfJson(json.value);
+  if (!read.ok) throw wrong(read);
+  return questionIn(withTransaction(parsed, json.value));
+}
+
+/** Splits off the command after `--`. If required words are missing before `--`, it has no special meaning. */
+export function cutCommand(
+  words: readonly string[],
+  wordsBehind: number | null,
+  name: string,
+): { readonly own: readonly string[]; readonly command: CommandWords | null } {
+  const action = usageOf(name).commands.find((each) => each.name === `${name} ${words[0]}`);
+  if (action?.withProgram === undefined || wordsBehind === null)
+    return { own: words, command: null };
+  const needed = 1 + (action.words?.length ?? 0);
+  let at = words.length - wordsBehind;
+  const isMark = at < needed;
+  if (isMark) at = words.indexOf("--", needed);
+  if (at < 0) return { own: words, command: null };
+  const [program, ...rest] = words.slice(isMark ? at + 1 : at);
+  if (program === undefined)
+    throw new UsageError("there is no command after --; add the program to run");
+  return { own: words.slice(0, at), command: [program, ...rest] };
+}
