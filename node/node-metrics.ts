@@ -60,11 +60,12 @@ export function nodeMetrics(figures: NodeFigures): string {
   const { admission, listener, requests } = figures;
   const answered: readonly Metric[] = [
     counter("kv_http_requests_total", "Answered requests.", requests.totals),
-    histogram(
-      "kv_http_request_duration_seconds",
-      "Time from the complete request to the beginning of its answer.",
-      requests.durations,
-    ),
+    {
+      name: "kv_http_request_duration_seconds",
+      type: "histogram",
+      help: "Time from the complete request to the beginning of its answer.",
+      samples: requests.durations,
+    },
     gauge(
       "kv_http_open_requests",
       "Requests that have begun and not ended.",
@@ -103,11 +104,12 @@ export function nodeMetrics(figures: NodeFigures): string {
 }
 
 const methodMetrics = (samples: readonly Sample[]): Metric[] => [
-  histogram(
-    "kv_object_call_seconds",
-    "Time that the methods of objects ran, while the node did nothing else.",
+  {
+    name: "kv_object_call_seconds",
+    type: "histogram",
+    help: "Time that the methods of objects ran, while the node did nothing else.",
     samples,
-  ),
+  },
 ];
 
 const certificateMetrics = ({

@@ -31,13 +31,8 @@ export function counter(name: string, help: string, value: number | readonly Sam
   return { ...gauge(name, help, value), type: "counter" };
 }
 
-export function histogram(
-  name: string,
-  help: string,
-  durations: Histogram | readonly Sample[],
-): Metric {
-  const samples = "counts" in durations ? histogramSamples(durations) : durations;
-  return { name, type: "histogram", help, samples };
+export function histogram(name: string, help: string, durations: Histogram): Metric {
+  return { name, type: "histogram", help, samples: histogramSamples(durations) };
 }
 
 /** Each bucket includes the durations of the buckets before it. */
