@@ -19,6 +19,7 @@
 
 import type { Clock, Timer } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
+import type { Limits } from "../../limits.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
 import { ChangeHistory } from "./change-history.ts";
@@ -28,15 +29,10 @@ import { KeyCount } from "./key-count.ts";
 import { WatchIndex, type Watched } from "./watch-index.ts";
 import { Watcher, type WatchEnd, type WatcherLimits } from "./watcher.ts";
 
-export interface WatchLimits {
-  /** Maximum watchers on this node, including long polls. */
-  readonly watchersMax: number;
-  /** Maximum changes in the history, and maximum bytes of them. */
-  readonly watchChangesMax: number;
-  readonly watchBytesMax: number;
-  /** Time between two `progress` events. */
-  readonly watchProgressMs: number;
-}
+export type WatchLimits = Pick<
+  Limits,
+  "watchersMax" | "watchChangesMax" | "watchBytesMax" | "watchProgressMs"
+>;
 
 export const defaultWatcherLimits: WatcherLimits = {
   queuedMax: 1_024,
