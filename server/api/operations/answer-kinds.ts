@@ -2,7 +2,6 @@
 
 import * as v from "valibot";
 import type { HttpAnswer } from "../http/answer.ts";
-import { jsonAnswer } from "../json-request.ts";
 import { natural } from "./common-fields.ts";
 import { documented, namedObject, type Field } from "./field.ts";
 import type { HttpOperation } from "./operation.ts";
@@ -15,6 +14,24 @@ export interface AnswerKind<Schema extends Field> {
   readonly headers: Readonly<Record<string, Field>>;
   make(result: object): HttpAnswer;
 }
+
+/** Keeps browsers from guessing the type of an answer, and pages of other sites from embedding it. */
+export const guardedHeaders = (contentType: string, cacheControl = "no-store") => ({
+  "Content-Type": contentType,
+  "X-Content-Type-Options": "nosniff",
+  "Cross-Origin-Resource-Policy": "same-origin",
+  "Cache-Control": cacheControl,
+});
+
+export const jsonAnswer = (
+  status: number,
+  value: object,
+  more?: HttpAnswer["headers"],
+): HttpAnswer => ({
+  status,
+  headers: { ...guardedHeaders("application/json"), ...more },
+  body: JSON.stringify(value),
+});
 
 /** An object with a closed schema has its fields, in their order. An open one has all fields of the result. */
 function bodyOf(schema: Field, result: object): object {

@@ -1,12 +1,11 @@
 /** Checks a request by the fields of its operation, and runs the operation. */
 
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
-import { Fields, reading } from "../../store/format/json-fields.ts";
+import { Fields, parseJson, reading } from "../../store/format/json-fields.ts";
 import { decodedPath, pathOf, queryOf } from "../../store/format/key-path.ts";
 import { idempotencyOf, unsupportedHeader } from "../headers.ts";
-import { isWrite } from "../http/answer.ts";
+import { isWrite, type RequestHead } from "../http/answer.ts";
 import { problemAnswer } from "../http/problem.ts";
-import { jsonOfBody } from "../json-request.ts";
 import { parseQuery } from "../query.ts";
 import {
   traitsOf,
@@ -21,6 +20,7 @@ import {
   methodOf,
   templateOf,
   type Admitted,
+  type Arrived,
   type OperationAnswer,
   type CheckedCall,
   type JsonBody,
@@ -148,15 +148,38 @@ function asWrite(operation: HttpOperation, call: Admitted): Checked {
   }
   const takesBody = operation.body !== undefined || operation.ownBody !== undefined;
   if (isLenient && !takesBody) return asRead(call);
-  const unsupported: Failure | null = isLenient ? null : unsupportedHeader(head);
+  if (isLenient)
+    return body instanceof Uint8Array ? { ok: true, call: { ...call, body, once: {} } } : body;
+  const write = writeIn({ head, target, body });
+  if (!write.ok) return write;
+  if (!takesBody && write.body.byteLength > 0) return takesNoBody;
+  return { ok: true, call: { ...call, body: write.body, once: write.once } };
+}
+
+/** Checks the headers that every write may have, and that its body has arrived. */
+export function writeIn(
+  call: Omit<Arrived, "requester">,
+): Result<Pick<CheckedCall, "body" | "once">> {
+  const { head, target, body } = call;
+  const unsupported = unsupportedHeader(head);
   if (unsupported !== null) return unsupported;
   if (!(body instanceof Uint8Array)) return body;
-  if (isLenient) return { ok: true, call: { ...call, body, once: {} } };
   const repeated = idempotencyOf(head, { target, body });
-  if (!repeated.ok) return repeated;
-  if (!takesBody && body.byteLength > 0) return takesNoBody;
-  return { ok: true, call: { ...call, body, once: repeated.idempotency } };
+  return repeated.ok ? { ok: true, body, once: repeated.idempotency } : repeated;
 }
+
+const notJson: Failure = {
+  ok: false,
+  code: "unsupported_media_type",
+  detail: "the body is not declared as JSON; send JSON with `Content-Type: application/json`",
+  field: "content-type",
+};
+
+export const declaresJson = ({ headers }: RequestHead): boolean =>
+  /^application\/json\s*(;|$)/i.test(headers.get("content-type") ?? "");
+
+export const jsonOfBody = (head: RequestHead, body: Uint8Array) =>
+  declaresJson(head) ? parseJson(body) : notJson;
 
 function jsonOf(declared: JsonBody<FieldSet> | undefined, { head, body }: CheckedCall) {
   const isLeftOut = declared === undefined || (declared.isOptional === true && body.length === 0);

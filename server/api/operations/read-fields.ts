@@ -5,8 +5,7 @@ import { defaultLimits } from "../../limits.ts";
 import type { ReadLevel, ReadMeta, ReadOptions } from "../../store/options.ts";
 import { readHeaders } from "../headers.ts";
 import type { HttpAnswer } from "../http/answer.ts";
-import { jsonAnswer } from "../json-request.ts";
-import { jsonKind, revisionHeaders } from "./answer-kinds.ts";
+import { jsonAnswer, jsonKind, revisionHeaders } from "./answer-kinds.ts";
 import { countField, heldAtMost, natural, timeParameter } from "./common-fields.ts";
 import { documented, optionalField, withTraits, type Field, type ValuesOf } from "./field.ts";
 

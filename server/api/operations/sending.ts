@@ -32,9 +32,18 @@ export function sentRequestOf(operation: HttpOperation, values: Values): SentReq
     ) + (query.length === 0 ? "" : `?${query.join("&")}`);
   const method = methodOf(operation);
   if (operation.body === undefined) return { method, path };
-  const body = JSON.stringify(Object.fromEntries(wireValues(operation.body.fields, values)));
-  return { method, path, headers: { "Content-Type": "application/json" }, body };
+  return {
+    method,
+    path,
+    ...jsonContent(Object.fromEntries(wireValues(operation.body.fields, values))),
+  };
 }
+
+/** The part of a request that has `json` as its body. */
+export const jsonContent = (json: object) => ({
+  headers: { "Content-Type": "application/json" },
+  body: JSON.stringify(json),
+});
 
 export const foreignAnswer: Failure = {
   ok: false,

@@ -1,9 +1,9 @@
 /** The fields that the operations of the cluster share. */
 
 import * as v from "valibot";
-import { jsonOfBody } from "../../api/json-request.ts";
 import { positiveField } from "../../api/operations/common-fields.ts";
 import { isOptional, withTraits, type FieldSet } from "../../api/operations/field.ts";
+import { declaresJson, jsonOfBody } from "../../api/operations/input.ts";
 import type { JsonBody } from "../../api/operations/operation.ts";
 import { nodeId, nodeIdMax } from "../../raft/entry.ts";
 import { badRequest, shownName, type Failure } from "../../store/failure.ts";
@@ -32,7 +32,7 @@ export const shortBody = <Set extends FieldSet>(component: string, fields: Set):
   fields,
   parse(head, body) {
     const json = jsonOfBody(head, body);
-    if (!json.ok && json.code === "unsupported_media_type") return json;
+    if (!declaresJson(head)) return json;
     if (body.byteLength <= bodyBytesMax) return (json.ok && wrongNames(json.value, fields)) || json;
     const known = Object.keys(fields).join(", ");
     return badRequest(`the body is longer than ${bodyBytesMax} bytes; send only ${known}`, "body");

@@ -11,6 +11,7 @@ import { durationField, valueField } from "../../api/operations/common-fields.ts
 import {
   documented,
   needsWord,
+  optionalField,
   withTraits,
   type CommandForm,
   type WordProblem,
@@ -53,7 +54,7 @@ const noKeyAnswer = (consequence: string, revision: number): HttpAnswer =>
     { write: true, headers: { "X-KV-Revision": String(revision) } },
   );
 
-const numberReply = (changed: JsonRow) => reply(() => String(changed.value), changed);
+const numberReply = (changed: JsonRow) => reply(String(changed.value), changed);
 
 const isNot =
   (what: string) =>
@@ -75,10 +76,10 @@ const numberFlag = v.optional(
 const incr = inPlace({
   op: "incr",
   query: {
-    by: documented(v.optional(integerField), "the number to add. Default: 1."),
-    min: documented(v.optional(integerField), "409 if the result would be less."),
-    max: documented(v.optional(integerField), "409 if the result would be greater."),
-    ttl: documented(v.optional(durationField), "a key that it creates expires after this time."),
+    by: optionalField(integerField, "the number to add. Default: 1."),
+    min: optionalField(integerField, "409 if the result would be less."),
+    max: optionalField(integerField, "409 if the result would be greater."),
+    ttl: optionalField(durationField, "a key that it creates expires after this time."),
   },
   stored({ key, by = 1n, min = null, max = null, ttl }) {
     if (min !== null && max !== null && min > max) {
@@ -137,7 +138,7 @@ const lower = bound("min", "Lower a number to at most", "min lowest -3");
 
 const append = inPlace({
   op: "append",
-  query: { value: documented(v.optional(v.string()), "the text, if there is no body.") },
+  query: { value: optionalField(v.string(), "the text, if there is no body.") },
   takesBody: true,
   stored({ key, value }, body) {
     if (value !== undefined && body.byteLength > 0) {
@@ -185,7 +186,7 @@ const getdel = inPlace({
 
 const touch = inPlace({
   op: "touch",
-  query: { ttl: documented(v.optional(durationField), "the key expires after this time.") },
+  query: { ttl: optionalField(durationField, "the key expires after this time.") },
   stored: ({ key, ttl }) =>
     ttl === undefined
       ? badRequest(`\`ttl\` is missing; use ${durationForm}`, "ttl")
@@ -214,7 +215,7 @@ const touch = inPlace({
         : null,
     asRequest: ({ time, ttl }) => ({ ttl: time ?? ttl }),
     reply: ({ key, revision }, { time = 0, ttl: ttlMs = time }) =>
-      reply(() => `expires in ${renderTime(ttlMs)}`, { key, revision, ttlMs }),
+      reply(`expires in ${renderTime(ttlMs)}`, { key, revision, ttlMs }),
   },
 });
 

@@ -2,11 +2,14 @@
 
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import { writeIn } from "../../api/json-request.ts";
+import { guardedHeaders } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation } from "../../api/operations/command.ts";
+import { writeIn } from "../../api/operations/input.ts";
 import type { Admitted } from "../../api/operations/operation.ts";
+import { parseQuery } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
+import { queryOf } from "../../store/format/key-path.ts";
 import { keysIn, operationsIn, rowsBody, writtenBody } from "./batch-body.ts";
 
 const { batchOperationsMax, batchBytesMax, batchReadBytesMax } = defaultLimits;
@@ -71,32 +74,32 @@ export const readBatch = operation({
 
 const batchAnswer = (body: string | Uint8Array): HttpAnswer => ({
   status: 200,
-  headers: {
-    "Content-Type": "application/vnd.kv.batch",
-    "X-Content-Type-Options": "nosniff",
-    "Cross-Origin-Resource-Policy": "same-origin",
-    "Cache-Control": "no-store",
-  },
+  headers: guardedHeaders("application/vnd.kv.batch"),
   body,
 });
 
+function batchIn(call: Admitted) {
+  const parsed = parseQuery(queryOf(call.target), []);
+  return parsed.ok ? writeIn(call) : parsed;
+}
+
 /** Executes all writes together, in one log entry. */
 async function answerWrites(call: Admitted): Promise<HttpAnswer> {
-  const read = writeIn(call);
+  const read = batchIn(call);
   if (!read.ok) return problemAnswer(read, { write: true });
-  const batch = operationsIn(read.bytes);
+  const batch = operationsIn(read.body);
   if (!batch.ok) return problemAnswer(batch, { write: true });
   const { operations: then } = batch;
   const transaction = { op: "transaction", conditions: [], then, otherwise: [] } as const;
-  const answer = await call.port.store.transact(transaction, read.idempotency);
+  const answer = await call.port.store.transact(transaction, read.once);
   if (!answer.ok) return problemAnswer(answer, { write: true });
   return batchAnswer(writtenBody(answer.results, answer.revision));
 }
 
 /** Reads all rows, linearizably. */
 async function answerReads(call: Admitted): Promise<HttpAnswer> {
-  const read = writeIn(call);
-  const batch = read.ok ? keysIn(read.bytes) : read;
+  const read = batchIn(call);
+  const batch = read.ok ? keysIn(read.body) : read;
   if (!batch.ok) return problemAnswer(batch);
   const answer = await call.port.store.getMany(batch.keys);
   if (!answer.ok) return problemAnswer(answer);

@@ -17,8 +17,9 @@ import {
   valueProperties,
 } from "../../api/operations/common-fields.ts";
 import {
-  component,
   documented,
+  namedObject,
+  optionalField,
   traitsOf,
   type Field,
   type FieldSet,
@@ -153,20 +154,17 @@ function allParameters(all: readonly InPlace[]): FieldSet {
     const schemas = new Set(uses.map(({ field }) => traitsOf(field).jsonSchema));
     const shared = schemas.size === 1 ? uses[0]?.field : undefined;
     const texts = uses.map(({ op, field }) => `For \`${op}\`: ${v.getDescription(field)}`);
-    return [name, documented(v.optional(shared ?? v.string()), texts.join(" "))] as const;
+    return [name, optionalField(shared ?? v.string(), texts.join(" "))] as const;
   });
   return Object.fromEntries(described);
 }
 
-const changed = component(
-  "Changed",
-  v.object({
-    key: v.string(),
-    ...valueProperties,
-    value: v.optional(v.union([integerField, v.string()])),
-    revision: natural,
-  }),
-);
+const changed = namedObject("Changed", {
+  key: v.string(),
+  ...valueProperties,
+  value: v.optional(v.union([integerField, v.string()])),
+  revision: natural,
+});
 
 export function changeInPlace(all: readonly InPlace[]): HttpOperation {
   const names = all.map(({ op }) => op);

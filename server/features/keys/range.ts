@@ -10,7 +10,7 @@
 import * as v from "valibot";
 import { accepts, readHeaders, refusedConditions } from "../../api/headers.ts";
 import type { HttpAnswer } from "../../api/http/answer.ts";
-import { answeredWith } from "../../api/operations/answer-kinds.ts";
+import { answeredWith, guardedHeaders } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, lengthField, natural } from "../../api/operations/common-fields.ts";
 import { documented, namedObject, optionalField, refusedIf } from "../../api/operations/field.ts";
@@ -140,10 +140,7 @@ export function listingHeaders(
   asked: ReadOptions,
 ): Record<string, string> {
   return {
-    "Content-Type": "application/json",
-    "X-Content-Type-Options": "nosniff",
-    "Cross-Origin-Resource-Policy": "same-origin",
-    "Cache-Control": "no-cache",
+    ...guardedHeaders("application/json", "no-cache"),
     "X-KV-Revision": String(answer.revision),
     ...readHeaders(answer, asked),
   };

@@ -41,7 +41,7 @@ export const txnCommand = keyCommand({
     const lines = () =>
       (succeeded ? then : otherwise).map(({ op }, at) => renderResult(op, results[at] ?? null));
     // A script can branch on the exit code, as for a missing key.
-    return reply(() => [side, ...lines()].join("\n"), sent.answer, { isNo: !succeeded });
+    return reply([side, ...lines()].join("\n"), sent.answer, { isNo: !succeeded });
   },
 });
 

@@ -1,9 +1,6 @@
 /** `POST /v1/txn`: conditions and operations on any keys. All are executed together, in one log entry. */
 
 import * as v from "valibot";
-import type { HttpAnswer } from "../../api/http/answer.ts";
-import { problemAnswer } from "../../api/http/problem.ts";
-import { jsonAnswer, jsonIn } from "../../api/json-request.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import {
@@ -14,8 +11,8 @@ import {
   valueProperties,
 } from "../../api/operations/common-fields.ts";
 import { component, documented, namedObject } from "../../api/operations/field.ts";
-import type { Admitted } from "../../api/operations/operation.ts";
-import { sendOperation } from "../../api/operations/sending.ts";
+import { jsonOfBody } from "../../api/operations/input.ts";
+import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import { defaultLimits } from "../../limits.ts";
 import {
   conditionsMax,
@@ -66,7 +63,8 @@ const steps = Object.entries(stepsByOp).map(([op, fields]) =>
   }),
 );
 
-const condition = v.object(
+const condition = namedObject(
+  "Condition",
   optionalEach({
     ...key,
     not: v.boolean(),
@@ -87,10 +85,13 @@ const side = v.pipe(
   v.array(component("Operation", v.variant("op", steps))),
   v.maxLength(operationsMax),
 );
-const conditions = v.pipe(v.array(component("Condition", condition)), v.maxLength(conditionsMax));
-const transaction = v.object(optionalEach({ if: conditions, then: side, else: side }));
+const conditions = v.pipe(v.array(condition), v.maxLength(conditionsMax));
+const transaction = namedObject(
+  "Transaction",
+  optionalEach({ if: conditions, then: side, else: side }),
+);
 
-const result = v.object({
+const result = namedObject("TransactionResult", {
   succeeded: v.boolean(),
   results: documented(
     v.array(v.nullable(v.looseObject({}))),
@@ -104,17 +105,24 @@ export const transactOperation = operation({
   summary: "Executes a transaction: checks all conditions, and executes one side as a whole",
   route: "POST /v1/txn",
   ownBody: {
-    types: { "application/json": component("Transaction", transaction) },
+    types: { "application/json": transaction },
     isRequired: true,
   },
-  answer: writtenKind("The results of the executed side.", component("TransactionResult", result)),
+  answer: writtenKind("The results of the executed side.", result),
   errors: {
     409: "An operation is impossible for the current value. Nothing was executed.",
     415: "The body is not `application/json`.",
   },
   isData: true,
   bodyBytesMax: defaultLimits.transactionBytesMax,
-  handle: answerTransaction,
+  async run({ store }, _, { head, body, once }) {
+    const json = jsonOfBody(head, body);
+    const read = json.ok ? transactionOfJson(json.value) : json;
+    if (!read.ok) return read;
+    const done = await store.transact(read.value, once);
+    if (!done.ok) return withPath(done, read.value);
+    return { ...done, results: done.results.map(resultJson) as (Record<string, unknown> | null)[] };
+  },
 });
 
 export function sendTransaction(
@@ -122,22 +130,7 @@ export function sendTransaction(
   json: object,
   options: SendOptions & Pick<SentRequest, "readsOnly"> = {},
 ) {
-  const content = { headers: { "Content-Type": "application/json" }, body: JSON.stringify(json) };
-  return sendOperation(store, transactOperation, {}, { ...options, ...content });
-}
-
-const asWrite = { write: true };
-
-async function answerTransaction(call: Admitted): Promise<HttpAnswer> {
-  const json = jsonIn(call);
-  if (!json.ok) return problemAnswer(json, asWrite);
-  const read = transactionOfJson(json.value);
-  if (!read.ok) return problemAnswer(read, asWrite);
-  const answer = await call.port.store.transact(read.value, json.idempotency);
-  if (!answer.ok) return problemAnswer(withPath(answer, read.value), asWrite);
-  const { succeeded, results, revision } = answer;
-  const body = { succeeded, results: results.map(resultJson), revision };
-  return jsonAnswer(200, body, { "X-KV-Revision": String(revision) });
+  return sendOperation(store, transactOperation, {}, { ...options, ...jsonContent(json) });
 }
 
 /**

@@ -1,10 +1,10 @@
 /** `/v1/objects`: calls of replicated objects (`node/service/`). `cmd/requests/call.ts` has the command. */
 
 import * as v from "valibot";
-import { jsonAnswer, jsonOfBody } from "../../api/json-request.ts";
-import { writtenKind } from "../../api/operations/answer-kinds.ts";
+import { jsonAnswer, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
 import { documented, withTraits } from "../../api/operations/field.ts";
+import { jsonOfBody } from "../../api/operations/input.ts";
 import { badRequest } from "../../store/failure.ts";
 import { decodedPath, pathOf } from "../../store/format/key-path.ts";
 

@@ -4,7 +4,7 @@ import * as v from "valibot";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { needsWord, parsedBy, withTraits } from "../../api/operations/field.ts";
-import { sendOperation } from "../../api/operations/sending.ts";
+import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import type { SeriesLevel } from "../../state/commands/series.ts";
 import { parseDuration } from "../../store/format/duration.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
@@ -60,11 +60,7 @@ const addCommand = ownCommand({
   ifInterrupted,
   async run(store, { time, ...value }) {
     const values = [{ ...value, time: time === undefined ? time : timePointText(time) }];
-    const json = {
-      headers: { "Content-Type": "application/json" },
-      body: JSON.stringify({ values }),
-    };
-    const sent = await sendOperation(store, addToSeries, {}, json);
+    const sent = await sendOperation(store, addToSeries, {}, jsonContent({ values }));
     return sent.ok ? reply(`added, revision ${sent.answer.revision}`, sent.answer) : sent;
   },
 });

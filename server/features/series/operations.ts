@@ -12,6 +12,7 @@ import {
   withTraits,
   type ValuesOf,
 } from "../../api/operations/field.ts";
+import { declaresJson } from "../../api/operations/input.ts";
 import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";
 import {
   readOptionsIn,
@@ -88,8 +89,7 @@ const hasLines = ({ headers }: RequestHead): boolean =>
 
 function valuesIn(head: RequestHead, body: Uint8Array) {
   if (hasLines(head)) return seriesValuesInText(new TextDecoder().decode(body));
-  const type = head.headers.get("content-type") ?? "";
-  if (!/^application\/json\s*(;|$)/i.test(type)) return neitherForm;
+  if (!declaresJson(head)) return neitherForm;
   const json = parseJson(body);
   return json.ok ? seriesValuesInJson(json.value) : json;
 }
