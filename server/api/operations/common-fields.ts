@@ -8,7 +8,7 @@ import { durationForm, parseDuration, parsePause, pauseForm } from "../../store/
 import { valueJson } from "../../store/format/json-row.ts";
 import { queueNameProblem } from "../../store/format/transaction-json.ts";
 import { queueNameBytesMax } from "../../state/commands/transaction.ts";
-import { needsWord, parsedBy, refusedIf, withTraits, type Field } from "./field.ts";
+import { needsWord, parsedBy, refusedIf, traitsOf, withTraits, type Field } from "./field.ts";
 
 // ------------------------------------------------------------------ numbers and texts
 
@@ -41,17 +41,19 @@ export const stringField = v.pipe(
 );
 
 /** An array of at most `lengthMax` elements. An error names the array, and has the message of `element`. */
-export const listField = <T>(element: Field<T>, lengthMax: number): Field<T[]> =>
-  v.pipe(
-    v.array(element, "a JSON array"),
-    refusedIf(
-      ({ length }) => length > lengthMax,
-      (field, { length }) => {
-        const detail = `\`${field}\` has ${length} elements; use at most ${lengthMax}`;
-        return { ok: false, code: "too_large", detail, field };
-      },
-    ),
+export function listField<T>(element: Field<T>, lengthMax: number): Field<T[]> {
+  const tooLong = refusedIf<unknown>(
+    (list) => Array.isArray(list) && list.length > lengthMax,
+    (field, list) => {
+      const detail = `\`${field}\` has ${(list as unknown[]).length} elements; use at most ${lengthMax}`;
+      return { ok: false, code: "too_large", detail, field };
+    },
   );
+  // The length is checked first, because millions of elements would hold up the node.
+  return withTraits(v.pipe(v.unknown(), tooLong, v.array(element, "a JSON array")), {
+    jsonSchema: { type: "array", items: traitsOf(element).jsonSchema ?? {} },
+  });
+}
 
 /** An array in an answer that the store gives as a read-only one. */
 export const frozenList = <Element extends Field>(element: Element) =>
