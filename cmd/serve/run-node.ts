@@ -3,7 +3,7 @@
  * a process of its own: the prompt, the signals that stop the node, and the exit code.
  */
 
-import { NodeServer } from "../../node/node-server.ts";
+import type { NodeServer } from "../../node/node-server.ts";
 import { lineBytesMax } from "../../repl/parse/words.ts";
 import { nodePrompt } from "../../repl/repl.ts";
 import { misspellingWarnings, unknownVariables } from "../../node/config/environment.ts";
@@ -43,10 +43,12 @@ export const nodeCommand = subcommand({
 async function runNode(config: NodeConfig): Promise<void> {
   // Deno soon hides whether SIGHUP was ignored, so this comes before the start.
   ignoresHangup();
+  // All commands load this file, and only a node needs the server.
+  const { NodeServer: Server } = await import("../../node/node-server.ts");
   const prompt = new ServingPrompt(config.prompt);
   // Released versions with a certificate read it again even if they were started in a terminal.
   const reloads = prompt.input !== "terminal" && (config.tls !== null || !endsWithTerminal());
-  const server = new NodeServer({
+  const server = new Server({
     config,
     hasHttp: true,
     print: prompt.print,
