@@ -246,6 +246,7 @@ export class NodeServer {
   /** Releases the ports and the directory after a failed start. */
   async abandon(): Promise<void> {
     await this.http.listener?.close(0);
+    this.http.certificates?.stop();
     this.#peers.close();
     this.#directory?.close();
   }
@@ -386,6 +387,7 @@ export class NodeServer {
     this.store.endWatches();
     this.#keeper.running?.stop();
     void this.http.listener?.close(0);
+    this.http.certificates?.stop();
     this.#peers.close();
   }
 }

@@ -34,6 +34,8 @@ scenario("a node serves the program around it without a connection", async (scop
   assert.is(listenersOfProcess(), before);
   await kv.put("greeting", "hello");
   assert.is((await other.kv.get("greeting"))?.text(), "hello");
+  const head = await kv.request({ method: "HEAD" as "GET", path: "/v1/leases" });
+  assert.equal([head.status, head.bytes.length], [200, 0]);
 
   const changes = kv.watch({ prefix: "a/", since: (await kv.put("a/1", "one")).revision - 1 });
   assert.is((await changes.next()).value?.key, "a/1");
