@@ -46,7 +46,7 @@ export class LocalRequests implements DirectPort {
 
   ask(_origin: string, { method, path, headers, body }: PlainRequest): Exchange | null {
     // The way over `fetch` removes the body of the answer.
-    if ((method as string) === "HEAD") return null;
+    if (method === "HEAD") return null;
     const head = { method, target: path, headers: new LocalHeaders(headers) };
     const requester = new LocalRequester();
     const answer = this.#handler()(head, bytesOfBody(body), requester);
