@@ -161,7 +161,7 @@ test("a disk without room for it leaves nothing, and the next one is made", () =
   withScene((scene) => {
     filled(scene, 50);
     const backup = writer(scene);
-    failing.sql = "INSERT INTO kv VALUES";
+    failing.sql = "INSERT INTO kv (";
     assert.is(backup.step(1_000), "full");
     failing.sql = null;
     assert.not.ok(existsSync(pathOf(scene)));
