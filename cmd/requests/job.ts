@@ -1,11 +1,11 @@
 /** `kv job take QUEUE -- COMMAND`: does one job with a command, which reads the value from standard input. */
 
 import type { Job } from "../../client/client.ts";
-import type { ValuesOf } from "../../server/api/operations/field.ts";
 import type { jobTakeCommand } from "../../server/features/jobs/operations.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { exitCodes } from "../../node/process/exit.ts";
 import { printStderr } from "../../node/process/output.ts";
+import type { ValuesOf } from "../../server/store/field.ts";
 import { shutdownSignals, type ShutdownSignal } from "../process/signals.ts";
 import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";

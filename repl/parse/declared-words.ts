@@ -10,7 +10,7 @@ import {
   type CommandForm,
   type Field,
   type WordProblem,
-} from "../../server/api/operations/field.ts";
+} from "../../server/store/field.ts";
 import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
 import { commandUsage, flagNameOf } from "./usage.ts";
 import type { WordArguments } from "./word-arguments.ts";

@@ -4,13 +4,8 @@
  */
 
 import type { DeclaredCommand, Family } from "../../server/api/operations/command.ts";
-import {
-  isOptional,
-  traitsOf,
-  type Field,
-  type Traits,
-} from "../../server/api/operations/field.ts";
 import { declared } from "../../server/app/operations.ts";
+import { isOptional, traitsOf, type Field, type Traits } from "../../server/store/field.ts";
 
 export interface PromptFlag {
   /** A name for the value. A flag without one takes no value. */

@@ -1,6 +1,6 @@
 /** The words after a command's name, sorted into arguments and flags. */
 
-import type { WordProblem } from "../../server/api/operations/field.ts";
+import type { WordProblem } from "../../server/store/field.ts";
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { keyBytesMax } from "../../server/state/commands/row.ts";
 import { keyWordsNeeded, usageOf, type PromptUsage } from "./usage.ts";

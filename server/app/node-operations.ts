@@ -3,7 +3,6 @@
  * because they say nothing about data. `openapi.ts` declares `/openapi.json`, because it reads all other declarations.
  */
 
-import { documented } from "../api/operations/field.ts";
 import { answerWebPage } from "../api/http/web-page.ts";
 import * as v from "valibot";
 import { problemAnswer } from "../api/http/problem.ts";
@@ -11,6 +10,7 @@ import { metricsContentType } from "../api/metrics/metrics.ts";
 import { plainJson, plainKind } from "../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../api/operations/command.ts";
 import type { Failure } from "../store/failure.ts";
+import { documented } from "../store/field.ts";
 
 const notLive: Failure = {
   ok: false,

@@ -1,9 +1,8 @@
 /** The JSON answers of operations. The schema of an answer also selects its fields from the result of `run`. */
 
 import * as v from "valibot";
+import { documented, namedObject, natural, type Field } from "../../store/field.ts";
 import type { HttpAnswer } from "../http/answer.ts";
-import { natural } from "./common-fields.ts";
-import { documented, namedObject, type Field } from "./field.ts";
 import type { HttpOperation } from "./operation.ts";
 
 export interface AnswerKind<Schema extends Field> {

@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import { withTraits } from "./field.ts";
+import { withTraits } from "../../store/field.ts";
 
 const bytes = withTraits(v.unknown(), { jsonSchema: { type: "string", format: "binary" } });
 

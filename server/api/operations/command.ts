@@ -8,10 +8,10 @@
 import type * as v from "valibot";
 import type { CommandStore } from "../../store/command-store.ts";
 import type { Failure, Result } from "../../store/failure.ts";
+import type { CommandForm, Field, FieldSet, ValuesOf, WordProblem } from "../../store/field.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
 import type { ListRowsOptions } from "../../store/options.ts";
 import type { WatchOver } from "../../store/watching.ts";
-import type { CommandForm, Field, FieldSet, ValuesOf, WordProblem } from "./field.ts";
 import { methodOf, type HttpOperation, type PathPrefix } from "./operation.ts";
 import { sendOperation } from "./sending.ts";
 

@@ -4,31 +4,24 @@ import * as v from "valibot";
 import { requestKeyBytesMax, waitMsMax } from "../../state/commands/command.ts";
 import { contentTypeBytesMax } from "../../state/commands/row.ts";
 import { badRequest } from "../../store/failure.ts";
+import {
+  countField,
+  needsWord,
+  parsedBy,
+  refusedIf,
+  traitsOf,
+  withTraits,
+  type Field,
+} from "../../store/field.ts";
 import { durationForm, parseDuration, parsePause, pauseForm } from "../../store/format/duration.ts";
 import { valueJson } from "../../store/format/json-row.ts";
 import { queueNameProblem } from "../../store/format/transaction-json.ts";
 import { queueNameBytesMax } from "../../state/commands/transaction.ts";
-import { needsWord, parsedBy, refusedIf, traitsOf, withTraits, type Field } from "./field.ts";
 
 // ------------------------------------------------------------------ numbers and texts
 
-export const countField = (
-  min = 0,
-  max = Number.MAX_SAFE_INTEGER,
-  form = `a whole number from ${min} to ${max}`,
-) => v.message(v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max)), form);
-
-/** A number from 1 on. As text, it has no leading zero. */
-export const positiveField = (form: string, max = Number.MAX_SAFE_INTEGER) =>
-  withTraits(countField(1, max, form), {
-    fromText: (text) => (/^[1-9]\d{0,15}$/.test(text) ? Number(text) : text),
-  });
-
 /** The maximum length of a list. */
 export const lengthField = (max: number) => countField(1, max, `a number from 1 to ${max}`);
-
-/** A revision, a count or a time in an answer. */
-export const natural = countField();
 
 export const booleanField = v.boolean("true or false");
 
@@ -54,10 +47,6 @@ export function listField<T>(element: Field<T>, lengthMax: number): Field<T[]> {
     jsonSchema: { type: "array", items: traitsOf(element).jsonSchema ?? {} },
   });
 }
-
-/** An array in an answer that the store gives as a read-only one. */
-export const frozenList = <Element extends Field>(element: Element) =>
-  v.pipe(v.array(element), v.readonly());
 
 // ------------------------------------------------------------------ durations
 

@@ -3,19 +3,21 @@
 import { toJsonSchema, type JsonSchema } from "@valibot/to-json-schema";
 import * as v from "valibot";
 import { failureCodes } from "../../store/failure.ts";
-import { isWrite } from "../http/answer.ts";
-import { natural, countField, requestKeyField } from "./common-fields.ts";
 import {
   component,
+  countField,
   documented,
   isOptional,
   namedObject,
+  natural,
   optionalField,
   ownTraits,
   traitsOf,
   type Field,
   type FieldSet,
-} from "./field.ts";
+} from "../../store/field.ts";
+import { isWrite } from "../http/answer.ts";
+import { requestKeyField } from "./common-fields.ts";
 import {
   methodOf,
   templateOf,

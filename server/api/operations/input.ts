@@ -1,12 +1,6 @@
 /** Checks a request by the fields of its operation, and runs the operation. */
 
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
-import { Fields, parseJson, reading } from "../../store/format/json-fields.ts";
-import { decodedPath, pathOf, queryOf } from "../../store/format/key-path.ts";
-import { idempotencyOf, unsupportedHeader } from "../headers.ts";
-import { isWrite, type RequestHead } from "../http/answer.ts";
-import { problemAnswer } from "../http/problem.ts";
-import { parseQuery } from "../query.ts";
 import {
   traitsOf,
   valueOfField,
@@ -14,7 +8,13 @@ import {
   type Field,
   type FieldSet,
   type ValuesOf,
-} from "./field.ts";
+} from "../../store/field.ts";
+import { Fields, parseJson, reading } from "../../store/format/json-fields.ts";
+import { decodedPath, pathOf, queryOf } from "../../store/format/key-path.ts";
+import { idempotencyOf, unsupportedHeader } from "../headers.ts";
+import { isWrite, type RequestHead } from "../http/answer.ts";
+import { problemAnswer } from "../http/problem.ts";
+import { parseQuery } from "../query.ts";
 import {
   fieldOfSegment,
   methodOf,

@@ -4,11 +4,11 @@ import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import { defaultLimits } from "../../limits.ts";
 import { badRequest, type Result } from "../../store/failure.ts";
+import { documented, optionalField, refusedIf, withTraits } from "../../store/field.ts";
 import { textIfUtf8 } from "../../store/format/json-row.ts";
 import type { ListedPart } from "../../store/sessions.ts";
 import { cursorAfter } from "../query.ts";
 import { lengthField } from "./common-fields.ts";
-import { documented, optionalField, refusedIf, withTraits } from "./field.ts";
 
 const { listRowsMax, listRowsDefault } = defaultLimits;
 

@@ -5,7 +5,7 @@
  *        │
  *        ├── routes.ts        finds the operation of a request; also `Allow`, the metric label, the body limit, the lane
  *        ├── dispatcher.ts    checks the token and the origin, and calls the operation
- *        ├── input.ts         checks the path, the query and the body by their fields (`field.ts`)
+ *        ├── input.ts         checks the path, the query and the body by their fields (`store/field.ts`)
  *        ├── answer-kinds.ts  makes the answer of what `run` returns
  *        ├── description.ts   describes it in `/openapi.json`
  *        └── command.ts       the command at the prompt and in a shell, which sends a request (`sending.ts`)
@@ -16,11 +16,11 @@
 
 import type * as v from "valibot";
 import type { Failure, Result } from "../../store/failure.ts";
+import type { Field, FieldSet, ValuesOf } from "../../store/field.ts";
 import type { ClientPort } from "../access/client-port.ts";
 import type { Idempotency } from "../headers.ts";
 import type { HttpAnswer, Requester, RequestHead } from "../http/answer.ts";
 import type { AnswerKind } from "./answer-kinds.ts";
-import type { Field, FieldSet, ValuesOf } from "./field.ts";
 import type { HttpOptions, NodeFacts } from "./http-options.ts";
 
 /** A `Response` is for a body that arrives over time. */

@@ -2,12 +2,20 @@
 
 import * as v from "valibot";
 import { defaultLimits } from "../../limits.ts";
+import {
+  countField,
+  documented,
+  natural,
+  optionalField,
+  withTraits,
+  type Field,
+  type ValuesOf,
+} from "../../store/field.ts";
 import type { ReadLevel, ReadMeta, ReadOptions } from "../../store/options.ts";
 import { readHeaders } from "../headers.ts";
 import type { HttpAnswer } from "../http/answer.ts";
 import { jsonAnswer, jsonKind, revisionHeaders } from "./answer-kinds.ts";
-import { countField, heldAtMost, natural, timeParameter } from "./common-fields.ts";
-import { documented, optionalField, withTraits, type Field, type ValuesOf } from "./field.ts";
+import { heldAtMost, timeParameter } from "./common-fields.ts";
 
 const levelField = withTraits(
   v.picklist(["linearizable", "lease", "local"], "linearizable, lease or local"),

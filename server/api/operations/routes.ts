@@ -7,8 +7,8 @@ import { RegExpRouter } from "hono/router/reg-exp-router";
 import { TrieRouter } from "hono/router/trie-router";
 import { defaultLimits } from "../../limits.ts";
 import type { Failure } from "../../store/failure.ts";
+import { traitsOf } from "../../store/field.ts";
 import { pathOf } from "../../store/format/key-path.ts";
-import { traitsOf } from "./field.ts";
 import {
   fieldOfSegment,
   methodOf,

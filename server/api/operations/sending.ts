@@ -3,9 +3,9 @@
 import * as v from "valibot";
 import type { CommandStore, SendOptions, SentRequest } from "../../store/command-store.ts";
 import type { Failure, Result } from "../../store/failure.ts";
+import { traitsOf, type Field, type FieldSet, type ValuesOf } from "../../store/field.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
 import { pathOfName } from "../../store/format/key-path.ts";
-import { traitsOf, type Field, type FieldSet, type ValuesOf } from "./field.ts";
 import { methodOf, templateOf, type HttpOperation } from "./operation.ts";
 
 type Values = Readonly<Record<string, unknown>>;

@@ -1,17 +1,16 @@
 /** The fields that the operations of the cluster share. */
 
 import * as v from "valibot";
-import { positiveField } from "../../api/operations/common-fields.ts";
-import { isOptional, withTraits, type FieldSet } from "../../api/operations/field.ts";
 import { declaresJson, jsonOfBody } from "../../api/operations/input.ts";
 import type { JsonBody } from "../../api/operations/operation.ts";
-import { nodeId, nodeIdMax } from "../../raft/entry.ts";
 import { badRequest, shownName, type Failure } from "../../store/failure.ts";
-
-export const nodeIdField = withTraits(
-  v.pipe(positiveField("the id of a node, a number from 1 on", nodeIdMax), v.transform(nodeId)),
-  { label: "ID" },
-);
+import {
+  isOptional,
+  nodeIdField,
+  positiveField,
+  withTraits,
+  type FieldSet,
+} from "../../store/field.ts";
 
 export const writeRevisionField = withTraits(positiveField("a number from 1 on"), {
   label: "REVISION",

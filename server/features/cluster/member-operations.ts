@@ -8,26 +8,28 @@ import { invalidTags, matchOf, readCondition, revisionMismatch } from "../../api
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { etagHeaders, plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
-import { frozenList, natural } from "../../api/operations/common-fields.ts";
-import {
-  documented,
-  namedObject,
-  needsWord,
-  parsedBy,
-  refusedIf,
-  withTraits,
-  type Field,
-} from "../../api/operations/field.ts";
 import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { isAddressText } from "../../socket/address.ts";
 import type { MemberChange } from "../../store/cluster.ts";
 import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
+import {
+  documented,
+  frozenList,
+  namedObject,
+  natural,
+  needsWord,
+  nodeIdField,
+  parsedBy,
+  refusedIf,
+  withTraits,
+  type Field,
+} from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
 import { parseMemberId, parseMemberText } from "../../store/format/member-text.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
-import { memberProperties, nodeIdField, shortBody } from "./fields.ts";
+import { memberProperties, shortBody } from "./fields.ts";
 import { memberWords } from "./status-text.ts";
 
 const memberJson = namedObject("Member", {

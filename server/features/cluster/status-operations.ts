@@ -3,10 +3,16 @@
 import * as v from "valibot";
 import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
-import { natural } from "../../api/operations/common-fields.ts";
-import { component, documented, namedObject, optionalField } from "../../api/operations/field.ts";
+import {
+  component,
+  documented,
+  namedObject,
+  natural,
+  nodeIdField,
+  optionalField,
+} from "../../store/field.ts";
 import { reply } from "../../store/format/reply-forms.ts";
-import { memberProperties, nodeIdField } from "./fields.ts";
+import { memberProperties } from "./fields.ts";
 import { renderStatus } from "./status-text.ts";
 
 const role = v.picklist(["leader", "follower", "candidate", "learner"]);

@@ -3,16 +3,24 @@
 import * as v from "valibot";
 import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
-import { frozenList, keyWord, natural, valueField } from "../../api/operations/common-fields.ts";
-import { documented, namedObject, needsWord, withTraits } from "../../api/operations/field.ts";
+import { keyWord, valueField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { index, term } from "../../raft/entry.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import type { Result } from "../../store/failure.ts";
+import {
+  documented,
+  frozenList,
+  namedObject,
+  natural,
+  needsWord,
+  nodeIdField,
+  withTraits,
+} from "../../store/field.ts";
 import { contentTypeOf } from "../../store/format/content-type.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { traceStepKinds, type WriteTrace } from "../../store/trace.ts";
-import { nodeIdField, writeRevisionField } from "./fields.ts";
+import { writeRevisionField } from "./fields.ts";
 import { renderTrace } from "./trace-text.ts";
 
 const traceJson = namedObject("Trace", {

@@ -10,10 +10,10 @@ import { idempotencyOf } from "../../api/headers.ts";
 import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types.ts";
 import type { Declaration } from "../../api/operations/command.ts";
 import { foreignFailure, mayNameAnyHost } from "../../api/operations/dispatcher.ts";
-import { documented, type Field } from "../../api/operations/field.ts";
 import type { HttpOptions } from "../../api/operations/http-options.ts";
 import type { Arrived, HttpOperation, OperationAnswer } from "../../api/operations/operation.ts";
 import { bugFailure } from "../../store/failure.ts";
+import { documented, type Field } from "../../store/field.ts";
 import {
   answerData,
   answerDenoWatch,

@@ -12,21 +12,12 @@ import {
   listField,
   longWaitField,
   nameSegment,
-  natural,
   pauseField,
   timeField,
   timeParameter,
   valueField,
   valueProperties,
 } from "../../api/operations/common-fields.ts";
-import {
-  documented,
-  namedObject,
-  needsWord,
-  optionalField,
-  refusedIf,
-  withTraits,
-} from "../../api/operations/field.ts";
 import type { PathPrefix } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import {
@@ -38,6 +29,15 @@ import {
 } from "../../state/commands/job-rows.ts";
 import { keyBytesMax, valueBytesMax } from "../../state/commands/row.ts";
 import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
+import {
+  documented,
+  namedObject,
+  natural,
+  needsWord,
+  optionalField,
+  refusedIf,
+  withTraits,
+} from "../../store/field.ts";
 import { parsePause, pauseForm } from "../../store/format/duration.ts";
 import { valueJson } from "../../store/format/json-row.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";

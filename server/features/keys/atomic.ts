@@ -8,6 +8,7 @@ import * as v from "valibot";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { durationField, valueField } from "../../api/operations/common-fields.ts";
+import { badRequest } from "../../store/failure.ts";
 import {
   documented,
   needsWord,
@@ -15,8 +16,7 @@ import {
   withTraits,
   type CommandForm,
   type WordProblem,
-} from "../../api/operations/field.ts";
-import { badRequest } from "../../store/failure.ts";
+} from "../../store/field.ts";
 import { durationForm } from "../../store/format/duration.ts";
 import {
   integerJson,

@@ -9,27 +9,24 @@ import {
   revisionHeaders,
   writtenKind,
 } from "../../api/operations/answer-kinds.ts";
-import {
-  durationField,
-  natural,
-  positiveField,
-  valueProperties,
-} from "../../api/operations/common-fields.ts";
+import { durationField, valueProperties } from "../../api/operations/common-fields.ts";
+import { parseInteger } from "../../state/commands/integer.ts";
+import { compareKeys } from "../../state/commands/key-range.ts";
+import { keyBytesMax } from "../../state/commands/row.ts";
+import { badRequest, type Result } from "../../store/failure.ts";
 import {
   documented,
   namedObject,
+  natural,
   optionalField,
   parsedBy,
+  positiveField,
   refusedIf,
   valueOfText,
   withTraits,
   type Field,
   type ValuesOf,
-} from "../../api/operations/field.ts";
-import { parseInteger } from "../../state/commands/integer.ts";
-import { compareKeys } from "../../state/commands/key-range.ts";
-import { keyBytesMax } from "../../state/commands/row.ts";
-import { badRequest, type Result } from "../../store/failure.ts";
+} from "../../store/field.ts";
 import { keyOfPath } from "../../store/format/key-path.ts";
 import type { RowSelection } from "../../store/options.ts";
 

@@ -6,7 +6,6 @@
 import * as v from "valibot";
 import { refusedConditions } from "../../api/headers.ts";
 import { operation } from "../../api/operations/command.ts";
-import { documented, withTraits } from "../../api/operations/field.ts";
 import {
   readOptionsIn,
   recencyFields,
@@ -17,6 +16,7 @@ import { defaultLimits } from "../../limits.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
 import type { Failure } from "../../store/failure.ts";
+import { documented, withTraits } from "../../store/field.ts";
 import { folderOfPath } from "../../store/format/key-path.ts";
 import type { Store, DeleteRangeAnswer, ListAnswer } from "../../store/store.ts";
 import { deletedKind } from "./fields.ts";

@@ -11,26 +11,26 @@ import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import type { Declaration, DeclaredCommand } from "../../api/operations/command.ts";
 import {
   keyWord,
-  natural,
   onceField,
   onceFlag,
   valueProperties,
 } from "../../api/operations/common-fields.ts";
-import {
-  documented,
-  namedObject,
-  optionalField,
-  traitsOf,
-  type Field,
-  type FieldSet,
-  type ValuesOf,
-} from "../../api/operations/field.ts";
 import { pathValues, runOperation } from "../../api/operations/input.ts";
 import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
 import { foreignAnswer, sentRequestOf } from "../../api/operations/sending.ts";
 import type { TransactionOperationResult } from "../../state/commands/transaction.ts";
 import type { NodeAnswer } from "../../store/command-store.ts";
 import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
+import {
+  documented,
+  namedObject,
+  natural,
+  optionalField,
+  traitsOf,
+  type Field,
+  type FieldSet,
+  type ValuesOf,
+} from "../../store/field.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
 import { valueJson, type JsonRow } from "../../store/format/json-row.ts";
 import { queryOf, unsendableKey } from "../../store/format/key-path.ts";

@@ -14,13 +14,13 @@ import {
   timeParameter,
   valueField,
 } from "../../api/operations/common-fields.ts";
-import { needsWord, parsedBy, withTraits } from "../../api/operations/field.ts";
 import { recencyFields, recencyFlags, revisionField } from "../../api/operations/read-fields.ts";
 import { waitMsMax } from "../../state/commands/command.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import { valueBytesMax, type Row } from "../../state/commands/row.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import type { Failure } from "../../store/failure.ts";
+import { needsWord, parsedBy, withTraits } from "../../store/field.ts";
 import { contentTypeOf } from "../../store/format/content-type.ts";
 import { rowJson } from "../../store/format/json-row.ts";
 import { nothing, reply, type ReplyForms } from "../../store/format/reply-forms.ts";

@@ -20,14 +20,8 @@ import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation } from "../../api/operations/command.ts";
-import {
-  durationField,
-  heldAtMost,
-  natural,
-  timeParameter,
-} from "../../api/operations/common-fields.ts";
+import { durationField, heldAtMost, timeParameter } from "../../api/operations/common-fields.ts";
 import { problemTypes } from "../../api/operations/description.ts";
-import { documented, namedObject, optionalField } from "../../api/operations/field.ts";
 import { queryReader } from "../../api/operations/input.ts";
 import type { Admitted, Answering } from "../../api/operations/operation.ts";
 import {
@@ -39,6 +33,7 @@ import {
 import { defaultLimits } from "../../limits.ts";
 import { contentTypeBytesMax, valueBytesMax, type Row } from "../../state/commands/row.ts";
 import { type Failure, badRequest, invalidValue } from "../../store/failure.ts";
+import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
 import { keyOfPath, pathOf, queryOf } from "../../store/format/key-path.ts";
 import { getChanged } from "../../store/long-poll.ts";
 import {

@@ -3,12 +3,12 @@
 import * as v from "valibot";
 import type { StreamLine } from "../../api/operations/command.ts";
 import { booleanField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
-import { withTraits } from "../../api/operations/field.ts";
 import { limitField } from "../../api/operations/listing-fields.ts";
 import { recencyFields, recencyFlags, revisionField } from "../../api/operations/read-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
+import { withTraits } from "../../store/field.ts";
 import { eventJson } from "../../store/format/event-json.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderListedValue, shorten } from "../../store/format/terminal-text.ts";

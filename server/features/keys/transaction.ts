@@ -5,12 +5,9 @@ import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import {
   contentTypeField,
-  countField,
   durationField,
-  natural,
   valueProperties,
 } from "../../api/operations/common-fields.ts";
-import { component, documented, namedObject } from "../../api/operations/field.ts";
 import { jsonOfBody } from "../../api/operations/input.ts";
 import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import { defaultLimits } from "../../limits.ts";
@@ -22,6 +19,7 @@ import {
 } from "../../state/commands/transaction.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../store/command-store.ts";
 import type { Failure } from "../../store/failure.ts";
+import { component, countField, documented, namedObject, natural } from "../../store/field.ts";
 import { resultJson, transactionOfJson } from "../../store/format/transaction-json.ts";
 import { integerField as integer, keyLeaseField } from "./fields.ts";
 

@@ -9,7 +9,6 @@
 import * as v from "valibot";
 import { isWrite } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import { documented, withTraits } from "../../api/operations/field.ts";
 import { runOperation } from "../../api/operations/input.ts";
 import {
   methodOf,
@@ -18,6 +17,7 @@ import {
   type HttpOperation,
 } from "../../api/operations/operation.ts";
 import { type Result, badRequest } from "../../store/failure.ts";
+import { documented, withTraits } from "../../store/field.ts";
 import { basePathPrefix, decodedPath, keyPathPrefix, pathOf } from "../../store/format/key-path.ts";
 import { keySegment } from "./fields.ts";
 import { deleteBelow, folderPattern, keysBelow, namesBelow } from "./folder.ts";

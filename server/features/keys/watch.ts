@@ -3,19 +3,20 @@
 import * as v from "valibot";
 import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
 import { operation } from "../../api/operations/command.ts";
-import { booleanField, natural, valueProperties } from "../../api/operations/common-fields.ts";
-import {
-  documented,
-  namedObject,
-  optionalField,
-  refusedIf,
-  valueOfText,
-  withTraits,
-} from "../../api/operations/field.ts";
+import { booleanField, valueProperties } from "../../api/operations/common-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import { type Result, badRequest, invalidValue } from "../../store/failure.ts";
+import {
+  documented,
+  namedObject,
+  natural,
+  optionalField,
+  refusedIf,
+  valueOfText,
+  withTraits,
+} from "../../store/field.ts";
 import { eventLines, serverSentEvents } from "../../store/format/event-json.ts";
 import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
 import { definedIn, isKeyText, rowSchema, selectionFields, selectionIn } from "./fields.ts";

@@ -7,9 +7,9 @@ import type {
   DeclaredCommand,
   Family,
 } from "../../api/operations/command.ts";
-import { parsedBy, withTraits, type FieldSet } from "../../api/operations/field.ts";
 import { readOptionsIn, type RecencyValues } from "../../api/operations/read-fields.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
+import { parsedBy, withTraits, type FieldSet } from "../../store/field.ts";
 import { nothing, type ReplyForms } from "../../store/format/reply-forms.ts";
 import type { ReadOptions } from "../../store/options.ts";
 import { isBackwards, isKeyText } from "./fields.ts";

@@ -5,29 +5,29 @@ import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../api/operations/command.ts";
 import {
   booleanField,
-  countField,
   durationField,
   heldAtMost,
   longWaitField,
   nameSegment,
-  natural,
   onceField,
   onceFlag,
   valueField,
 } from "../../api/operations/common-fields.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
+import { waitMsMax } from "../../state/commands/command.ts";
+import type { CommandStore } from "../../store/command-store.ts";
+import type { Failure } from "../../store/failure.ts";
 import {
+  countField,
   documented,
   namedObject,
+  natural,
   parsedBy,
   traitsOf,
   valueOfField,
   withTraits,
   type ValuesOf,
-} from "../../api/operations/field.ts";
-import { sendOperation } from "../../api/operations/sending.ts";
-import { waitMsMax } from "../../state/commands/command.ts";
-import type { CommandStore } from "../../store/command-store.ts";
-import type { Failure } from "../../store/failure.ts";
+} from "../../store/field.ts";
 import { durationForm, durationOfJson } from "../../store/format/duration.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { queueNameProblem } from "../../store/format/transaction-json.ts";

@@ -6,18 +6,19 @@
 import * as v from "valibot";
 import { deletedSchema, readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
-import {
-  durationField,
-  frozenList,
-  natural,
-  onceField,
-  onceFlag,
-} from "../../api/operations/common-fields.ts";
-import { documented, namedObject, refusedIf, withTraits } from "../../api/operations/field.ts";
+import { durationField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
 import { pageFields } from "../../api/operations/listing-fields.ts";
 import { cursorIf } from "../../api/query.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import type { Failure } from "../../store/failure.ts";
+import {
+  documented,
+  frozenList,
+  namedObject,
+  natural,
+  refusedIf,
+  withTraits,
+} from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { renderKey, shorten } from "../../store/format/terminal-text.ts";

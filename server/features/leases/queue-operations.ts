@@ -10,21 +10,22 @@
 import * as v from "valibot";
 import { readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
-import { booleanField, natural, valueProperties } from "../../api/operations/common-fields.ts";
-import {
-  documented,
-  namedObject,
-  optionalField,
-  refusedIf,
-  withTraits,
-  type FieldSet,
-} from "../../api/operations/field.ts";
+import { booleanField, valueProperties } from "../../api/operations/common-fields.ts";
 import { listedPartOf, namePageFields } from "../../api/operations/listing-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
 import { cursorIf } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import { badRequest } from "../../store/failure.ts";
+import {
+  documented,
+  namedObject,
+  natural,
+  optionalField,
+  refusedIf,
+  withTraits,
+  type FieldSet,
+} from "../../store/field.ts";
 import { leaderJson } from "../../store/format/event-json.ts";
 import { valueJson, valueOfJson } from "../../store/format/json-row.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";

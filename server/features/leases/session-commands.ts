@@ -1,7 +1,7 @@
 /** What the commands `lease`, `lock` and `election` share. */
 
 import type { Family } from "../../api/operations/command.ts";
-import type { Traits } from "../../api/operations/field.ts";
+import type { Traits } from "../../store/field.ts";
 
 /** The traits of a required word. */
 export const sessionWord = (label: string): Traits<unknown> => ({

@@ -3,9 +3,9 @@
 import * as v from "valibot";
 import { jsonAnswer, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
-import { documented, withTraits } from "../../api/operations/field.ts";
 import { jsonOfBody } from "../../api/operations/input.ts";
 import { badRequest } from "../../store/failure.ts";
+import { documented, withTraits } from "../../store/field.ts";
 import { decodedPath, pathOf } from "../../store/format/key-path.ts";
 
 const idBytesMax = 512;

@@ -3,9 +3,9 @@
 import * as v from "valibot";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { ownCommand, type Declaration } from "../../api/operations/command.ts";
-import { needsWord, parsedBy, withTraits } from "../../api/operations/field.ts";
 import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import type { SeriesLevel } from "../../state/commands/series.ts";
+import { needsWord, parsedBy, withTraits } from "../../store/field.ts";
 import { parseDuration } from "../../store/format/duration.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey } from "../../store/format/terminal-text.ts";

@@ -4,14 +4,7 @@ import * as v from "valibot";
 import type { RequestHead } from "../../api/http/answer.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
-import { booleanField, lengthField, natural } from "../../api/operations/common-fields.ts";
-import {
-  documented,
-  optionalField,
-  parsedBy,
-  withTraits,
-  type ValuesOf,
-} from "../../api/operations/field.ts";
+import { booleanField, lengthField } from "../../api/operations/common-fields.ts";
 import { declaresJson } from "../../api/operations/input.ts";
 import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";
 import {
@@ -24,6 +17,14 @@ import { cursorIf } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import { seriesValuesMax, type SeriesLevel } from "../../state/commands/series.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
+import {
+  documented,
+  natural,
+  optionalField,
+  parsedBy,
+  withTraits,
+  type ValuesOf,
+} from "../../store/field.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
 import { levelsJson, seriesJson } from "../../store/format/series-json.ts";
 import { parseTimePoint, timePointForm, timePointText } from "../../store/format/time-point.ts";

@@ -1,13 +1,12 @@
 /** The JSON of series. `series-body.ts` reads the values of a request, because its errors name the wrong element. */
 
 import * as v from "valibot";
-import { natural } from "../../api/operations/common-fields.ts";
-import { documented, namedObject, optionalField, withTraits } from "../../api/operations/field.ts";
 import {
   seriesNameBytesMax,
   seriesNumberMax,
   seriesValuesMax,
 } from "../../state/commands/series.ts";
+import { documented, namedObject, natural, optionalField, withTraits } from "../../store/field.ts";
 
 /** `checks.ts` checks a name, for all ways to the store. */
 export const seriesNameField = withTraits(v.string(), {

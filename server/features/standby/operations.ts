@@ -8,18 +8,19 @@ import { unbuffered } from "../../api/http/answer.ts";
 import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
-import { frozenList, natural } from "../../api/operations/common-fields.ts";
+import type { CheckedCall } from "../../api/operations/operation.ts";
+import { index, term } from "../../raft/entry.ts";
+import { invalidValue, type Failure, type Result } from "../../store/failure.ts";
 import {
   documented,
+  frozenList,
+  natural,
   optionalField,
   refusedIf,
   valueOfText,
   withTraits,
   type Field,
-} from "../../api/operations/field.ts";
-import type { CheckedCall } from "../../api/operations/operation.ts";
-import { index, term } from "../../raft/entry.ts";
-import { invalidValue, type Failure, type Result } from "../../store/failure.ts";
+} from "../../store/field.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
 import {
   rateBytesMax,

@@ -8,23 +8,19 @@ import { rightsIn } from "../../api/access/rights.ts";
 import { hashOf, idIn, isTokenId, newTokenText } from "../../api/access/token-text.ts";
 import { jsonKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
-import {
-  booleanField,
-  durationField,
-  frozenList,
-  natural,
-  stringField,
-} from "../../api/operations/common-fields.ts";
-import {
-  documented,
-  namedObject,
-  needsWord,
-  optionalField,
-  withTraits,
-} from "../../api/operations/field.ts";
+import { booleanField, durationField, stringField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
+import {
+  documented,
+  frozenList,
+  namedObject,
+  natural,
+  needsWord,
+  optionalField,
+  withTraits,
+} from "../../store/field.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { rightsText } from "../../store/format/rights-text.ts";
 import { renderKey, renderLine } from "../../store/format/terminal-text.ts";

@@ -9,8 +9,9 @@
  */
 
 import * as v from "valibot";
-import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
-import type { Fields } from "../../store/format/json-fields.ts";
+import { nodeId, nodeIdMax } from "../raft/entry.ts";
+import { badRequest, invalidValue, type Failure, type Result } from "./failure.ts";
+import type { Fields } from "./format/json-fields.ts";
 
 export type Field<T = unknown> = v.GenericSchema<unknown, T>;
 
@@ -187,3 +188,29 @@ export function inputOfText(field: Field, text: string): unknown {
   if (field.type !== "boolean") return text;
   return text === "" || text === "true" ? true : text === "false" ? false : text;
 }
+
+// ------------------------------------------------------------------ numbers and lists
+
+export const countField = (
+  min = 0,
+  max = Number.MAX_SAFE_INTEGER,
+  form = `a whole number from ${min} to ${max}`,
+) => v.message(v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max)), form);
+
+/** A number from 1 on. As text, it has no leading zero. */
+export const positiveField = (form: string, max = Number.MAX_SAFE_INTEGER) =>
+  withTraits(countField(1, max, form), {
+    fromText: (text) => (/^[1-9]\d{0,15}$/.test(text) ? Number(text) : text),
+  });
+
+/** A revision, a count or a time in an answer. */
+export const natural = countField();
+
+export const nodeIdField = withTraits(
+  v.pipe(positiveField("the id of a node, a number from 1 on", nodeIdMax), v.transform(nodeId)),
+  { label: "ID" },
+);
+
+/** An array in an answer that the store gives as a read-only one. */
+export const frozenList = <Element extends Field>(element: Element) =>
+  v.pipe(v.array(element), v.readonly());
