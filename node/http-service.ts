@@ -286,7 +286,7 @@ export class HttpService {
     return nodeMetrics({
       ...figures(),
       status: await this.#status(),
-      standby: standby.ok ? standby.standby : null,
+      standby: standby.ok ? standby : null,
       followers: offer,
       requests: this.#requests,
       listener: this.#listener,

@@ -157,7 +157,7 @@ export function standbyText(standby: StandbyInfo): string {
   const { state, source, copies, receivedBytes, problem, revision } = standby;
   const isFollowing = state === "following";
   // Nodes of earlier versions do not send `lagKnown`.
-  const lagKnown = (standby.lagKnown as boolean | undefined) ?? isFollowing;
+  const lagKnown = standby.lagKnown ?? isFollowing;
   const parts = [
     `${state} ${source.replace(/^http:\/\//, "")}`,
     behind(standby, { hasData: revision > 0 || isFollowing, isKnown: lagKnown }),

@@ -265,7 +265,7 @@ export class Following implements StandbyPort {
     return { clusterId, revision: index(promotedAt) };
   }
 
-  async standby(): Promise<Result<{ readonly standby: StandbyInfo }>> {
+  async standby(): Promise<Result<StandbyInfo>> {
     const [standby, settings] = [this.#standby, this.#settings];
     if (standby === null || settings === null) return notStandby;
     const { directory, running } = this.#options;
@@ -274,23 +274,20 @@ export class Following implements StandbyPort {
     const lagEntries = Math.max(0, sourceIndex - appliedIndex);
     return {
       ok: true,
-      standby: {
-        ...status,
-        clusterId: directory()?.identity.clusterId ?? "",
-        sourceRevision: sourceIndex,
-        revision: appliedIndex,
-        lagEntries,
-        // A connection may be dead without a sign. Then only the age of the data grows.
-        lagKnown:
-          status.state === "following" &&
-          (lagEntries > 0 || info?.isOlderThan(currentMs) === false),
-        lagMs: info?.ageMs ?? null,
-        rateBytes: settings.rateBytes,
-      },
+      ...status,
+      clusterId: directory()?.identity.clusterId ?? "",
+      sourceRevision: sourceIndex,
+      revision: appliedIndex,
+      lagEntries,
+      // A connection may be dead without a sign. Then only the age of the data grows.
+      lagKnown:
+        status.state === "following" && (lagEntries > 0 || info?.isOlderThan(currentMs) === false),
+      lagMs: info?.ageMs ?? null,
+      rateBytes: settings.rateBytes,
     };
   }
 
-  async changeStandby(change: StandbyChange): Promise<Result<{ readonly standby: StandbyInfo }>> {
+  async changeStandby(change: StandbyChange): Promise<Result<StandbyInfo>> {
     const [standby, settings] = [this.#standby, this.#settings];
     if (standby === null || settings === null) return notStandby;
     const save = (changed: Partial<StandbySettings>): void =>
@@ -319,7 +316,7 @@ export class Following implements StandbyPort {
     return this.standby();
   }
 
-  async promote(isForced: boolean): Promise<Result<{ readonly promoted: Promoted }>> {
+  async promote(isForced: boolean): Promise<Result<Promoted>> {
     if (this.#standby === null) return notStandby;
     const obstacle = isForced ? null : await this.#obstacle();
     if (obstacle !== null) return obstacle;
@@ -335,7 +332,7 @@ export class Following implements StandbyPort {
       "a node is in its own plan",
     );
     const clusterId = this.#options.promote(own, log.lastIndex);
-    return { ok: true, promoted: { clusterId, revision } };
+    return { ok: true, clusterId, revision };
   }
 
   /** Null if no node of the source answers. */

@@ -400,7 +400,7 @@ export class NodeStore implements Store, DenoBase {
     await new Promise<void>((resolve) => node.compactLog(through, resolve));
     const { firstLogIndex, checkpointIndex: snapshotIndex } = node.info;
     const reached = { oldestRevision: watches.oldestRevision, firstLogIndex, snapshotIndex };
-    return { ok: true, compacted: { nodeId: this.#options.self, revision: through, ...reached } };
+    return { ok: true, nodeId: this.#options.self, revision: through, ...reached };
   }
 
   /** Why this node should get no requests, and no other node should be stopped. Null if it is ready. */

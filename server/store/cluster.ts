@@ -1,8 +1,9 @@
 /** The part of the store's contract about the cluster itself: its members, its leader, and compaction. */
 
+import * as v from "valibot";
 import type { Result } from "./failure.ts";
-import type { MemberRole } from "../raft/configuration.ts";
-import type { Index, NodeId } from "../raft/entry.ts";
+import type { NodeId } from "../raft/entry.ts";
+import { documented, indexField, namedObject, nodeIdField, type ValueOf } from "./field.ts";
 
 export interface ClusterPort {
   /** The current members. The read is linearizable. */
@@ -34,17 +35,22 @@ export type MemberChange =
   | { readonly kind: "promote"; readonly id: NodeId }
   | { readonly kind: "remove"; readonly id: NodeId };
 
-/** While a learner is being promoted, it is shown as a learner. */
-export type ShownRole = Exclude<MemberRole, "promoted">;
+export const memberProperties = {
+  id: nodeIdField,
+  role: documented(v.picklist(["voter", "learner"]), "A learner until its promotion is complete."),
+  raft: v.string(),
+  http: v.string(),
+};
 
-export interface MemberInfo {
-  readonly id: NodeId;
-  readonly role: ShownRole;
-  readonly raft: string;
-  readonly http: string;
-  /** Identifies the data directory of the member. Null until the member has connected for the first time. */
-  readonly incarnation: string | null;
-}
+export const memberJson = namedObject("Member", {
+  ...memberProperties,
+  incarnation: documented(
+    v.nullish(v.string()),
+    "Identifies the data directory of the member. Null until the member has connected for the first time.",
+  ),
+});
+export type MemberInfo = ValueOf<typeof memberJson>;
+export type ShownRole = MemberInfo["role"];
 
 export type MembersAnswer = Result<{
   readonly members: readonly MemberInfo[];
@@ -52,17 +58,13 @@ export type MembersAnswer = Result<{
   readonly revision: number;
 }>;
 
-export type CompactAnswer = Result<{ readonly compacted: Compacted }>;
+export type CompactAnswer = Result<ValueOf<typeof compactedJson>>;
 
 /** The revisions and entries that a node has kept after a compaction. */
-export interface Compacted {
-  readonly nodeId: NodeId;
-  /** The revision up to which the caller wanted to delete. */
-  readonly revision: Index;
-  /** Changes after this revision can still be watched. */
-  readonly oldestRevision: Index;
-  /** The first entry in the log. Entries are deleted in whole segments, so it may be earlier than `revision`. */
-  readonly firstLogIndex: Index;
-  /** The state on disk includes all entries up to this index. */
-  readonly snapshotIndex: Index;
-}
+export const compactedJson = namedObject("Compacted", {
+  nodeId: nodeIdField,
+  revision: documented(indexField, "The revision up to which the caller wanted to delete."),
+  oldestRevision: documented(indexField, "Changes after this revision can still be watched."),
+  firstLogIndex: documented(indexField, "May be before `revision`: whole segments are deleted."),
+  snapshotIndex: documented(indexField, "The state on disk includes all entries up to this one."),
+});

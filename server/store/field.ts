@@ -9,7 +9,7 @@
  */
 
 import * as v from "valibot";
-import { nodeId, nodeIdMax } from "../raft/entry.ts";
+import { index, nodeId, nodeIdMax, term } from "../raft/entry.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "./failure.ts";
 import type { Fields } from "./format/json-fields.ts";
 
@@ -21,6 +21,8 @@ export type FieldSet = Readonly<Record<string, Field>>;
 export type ValuesOf<Set extends FieldSet> = {
   readonly [Name in keyof Set]: v.InferOutput<Set[Name]>;
 };
+
+export type ValueOf<Schema extends Field> = Readonly<v.InferOutput<Schema>>;
 
 /** The error and the correction for a word or a flag of a command. */
 export type WordProblem = readonly [detail: string, advice: string];
@@ -116,6 +118,10 @@ export const namedObject = <const Entries extends v.ObjectEntries>(
   entries: Entries,
 ) => component(name, v.object(entries));
 
+/** An object that may have more fields in an answer. Its type has only the named ones, so that a typo is an error. */
+export const openObject = <const Entries extends v.ObjectEntries>(entries: Entries) =>
+  v.looseObject(entries) as Field<v.InferOutput<v.ObjectSchema<Entries, undefined>>>;
+
 /** The error for a word that a command lacks. `advice` selects what follows it. */
 export const needsWord =
   (what: string, advice: "example" | "actions" = "example") =>
@@ -205,6 +211,10 @@ export const positiveField = (form: string, max = Number.MAX_SAFE_INTEGER) =>
 
 /** A revision, a count or a time in an answer. */
 export const natural = countField();
+
+export const indexField = v.pipe(natural, v.transform(index));
+export const termField = v.pipe(natural, v.transform(term));
+export const nullableText = v.nullable(v.string());
 
 export const nodeIdField = withTraits(
   v.pipe(positiveField("the id of a node, a number from 1 on", nodeIdMax), v.transform(nodeId)),

@@ -1,8 +1,19 @@
 /** The part of the contract about standbys: nodes that follow a cluster at a distance (`server/features/standby/`). */
 
+import * as v from "valibot";
 import type { Index, Term } from "../raft/entry.ts";
 import type { MemberInfo } from "./cluster.ts";
 import type { Failure, Result } from "./failure.ts";
+import {
+  documented,
+  frozenList,
+  indexField,
+  natural,
+  nullableText,
+  openObject,
+  optionalField,
+  type ValueOf,
+} from "./field.ts";
 
 /**
  * Minimum of the limit for the bytes in a second. Below it, the pauses between two messages would look like a broken
@@ -30,21 +41,22 @@ export interface FollowerChange {
   readonly kind: "suspend" | "resume";
 }
 
-export interface SourceInfo {
-  /** Null until the cluster has formed. */
-  readonly clusterId: string | null;
-  /** Whether requests need a token. A standby asks for one too, before the tokens arrive with the entries. */
-  readonly asksForTokens: boolean;
-  /** Whether the addresses of the members are for HTTPS. The source may be reached through its plain port. */
-  readonly https: boolean;
-  /** A copy costs the node some work, so another node should make it if this is the leader. */
-  readonly isLeader: boolean;
-  /** The newest entry that the node has applied. */
-  readonly revision: Index;
+export const sourceJson = openObject({
+  clusterId: documented(nullableText, "Null until the cluster has formed."),
+  // A standby asks for one too, before the tokens arrive with the entries.
+  asksForTokens: documented(v.boolean(), "Whether requests need a token."),
+  // The source may be reached through its plain port.
+  https: documented(v.boolean(), "Whether the addresses of the members are for HTTPS."),
+  isLeader: documented(v.boolean(), "A copy costs some work, so the leader should not make it."),
+  revision: documented(indexField, "The newest entry that the node has applied."),
+  directories: documented(frozenList(v.string()), "Its data directory, and those that it follows."),
+  origin: v.nullable(v.looseObject({})),
+  members: v.optional(v.array(v.unknown())),
+});
+
+export interface SourceInfo extends Omit<ValueOf<typeof sourceJson>, "members" | "origin"> {
   /** Missing if the token of the request may neither see the members nor read all keys. */
   readonly members?: readonly MemberInfo[];
-  /** The data directories through which the entries come: that of this node, and those that it follows. */
-  readonly directories: readonly string[];
   /** Set if this node was a standby and was promoted: the cluster that it followed, and its last entry here. */
   readonly origin: { readonly clusterId: string; readonly revision: Index } | null;
 }
@@ -67,24 +79,26 @@ export type FollowPosition =
       readonly part: { readonly id: number; readonly offset: number } | null;
     };
 
-export interface FollowerInfo {
-  readonly name: string;
-  /** The IP address from which the standby has connected. Null if it is unknown. */
-  readonly address: string | null;
-  /** `suspended`: an operator of the source has interrupted the stream. The standby stays connected. */
-  readonly state: "following" | "copying" | "suspended";
-  /** Entries that were not sent to the standby yet. */
-  readonly lagEntries: number;
-  /** Milliseconds since the standby had been sent all entries. Null: never on this connection. */
-  readonly lagMs: number | null;
-}
+const lagMs = v.nullable(v.number());
+
+export const followerJson = openObject({
+  name: v.string(),
+  address: documented(v.nullish(v.string()), "The IP address of the standby. Null: unknown."),
+  state: documented(
+    v.picklist(["following", "copying", "suspended"]),
+    "`suspended`: an operator of the source has interrupted the stream. The standby stays connected.",
+  ),
+  lagEntries: documented(natural, "Entries that were not sent to the standby yet."),
+  lagMs: documented(lagMs, "Time since it had been sent all. Null: never on this connection."),
+});
+export type FollowerInfo = ValueOf<typeof followerJson>;
 
 /** What a standby does for its operators. On other nodes, every method fails with `conflict`. */
 export interface StandbyPort {
-  standby(): Promise<Result<{ readonly standby: StandbyInfo }>>;
-  changeStandby(change: StandbyChange): Promise<Result<{ readonly standby: StandbyInfo }>>;
+  standby(): Promise<Result<StandbyInfo>>;
+  changeStandby(change: StandbyChange): Promise<Result<StandbyInfo>>;
   /** Makes this node a cluster of its own. Fails with `conflict` if the source still answers, unless forced. */
-  promote(isForced: boolean): Promise<Result<{ readonly promoted: Promoted }>>;
+  promote(isForced: boolean): Promise<Result<Promoted>>;
 }
 
 export const notStandby: Failure = {
@@ -100,37 +114,32 @@ export const notStandby: Failure = {
  * - `suspended`: an operator has interrupted the following.
  * - `off`: the following has ended for good.
  */
-export type StandbyState = "connecting" | "copying" | "following" | "suspended" | "off";
+const standbyStates = ["connecting", "copying", "following", "suspended", "off"] as const;
+export type StandbyState = (typeof standbyStates)[number];
 
-export interface StandbyInfo {
-  readonly state: StandbyState;
-  readonly clusterId: string;
-  /** The address of the source that is used, or that is tried next. */
-  readonly source: string;
-  /** Why there is no connection. Null if there is one. */
-  readonly problem: string | null;
-  /** The newest entry of the source that this node has heard of. */
-  readonly sourceRevision: Index;
-  readonly revision: Index;
-  /** Entries up to `sourceRevision` that are not applied here. */
-  readonly lagEntries: number;
-  /** False if the source may have entries that this node has not heard of, so that `lagEntries` is too low. */
-  readonly lagKnown: boolean;
-  /** Milliseconds since this node had the newest state of the source. Null: never since the start. */
-  readonly lagMs: number | null;
-  readonly receivedBytes: number;
-  /** Copies of the whole state since the start of the process. */
-  readonly copies: number;
-  /** Maximum bytes in a second. Null: no limit. */
-  readonly rateBytes: number | null;
-}
+export const standbyJson = openObject({
+  state: v.picklist(standbyStates),
+  clusterId: v.string(),
+  source: documented(v.string(), "The address of the source that is used, or that is tried next."),
+  problem: documented(nullableText, "Why there is no connection. Null if there is one."),
+  sourceRevision: documented(indexField, "The source's newest entry that this node has heard of."),
+  revision: indexField,
+  lagEntries: documented(natural, "Entries up to `sourceRevision` that are not applied here."),
+  lagMs: documented(lagMs, "Time since it had the newest state. Null: never since the start."),
+  // Nodes of earlier versions do not send it.
+  lagKnown: optionalField(v.boolean(), "False if the source may have more than `sourceRevision`."),
+  receivedBytes: natural,
+  copies: documented(natural, "Copies of the whole state since the start of the process."),
+  rateBytes: documented(v.nullable(natural), "Maximum bytes in a second. Null: no limit."),
+});
+export type StandbyInfo = ValueOf<typeof standbyJson>;
 
 export type StandbyChange =
   | { readonly kind: "suspend" | "resume" | "off" }
   | { readonly kind: "rate"; readonly rateBytes: number | null };
 
-export interface Promoted {
-  readonly clusterId: string;
-  /** The last entry of the source that the new cluster has. */
-  readonly revision: Index;
-}
+export const promotedJson = v.object({
+  clusterId: v.string(),
+  revision: documented(indexField, "The last entry of the source that the new cluster has."),
+});
+export type Promoted = ValueOf<typeof promotedJson>;

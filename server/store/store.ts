@@ -16,8 +16,19 @@
  * those about access tokens, `series.ts` those about series, and `watching.ts` the events of a watch. `long-poll.ts` waits for a change of one key, over any store.
  */
 
-import type { ClusterPort, ShownRole } from "./cluster.ts";
+import * as v from "valibot";
+import { memberProperties, type ClusterPort } from "./cluster.ts";
 import type { Result } from "./failure.ts";
+import {
+  documented,
+  frozenList,
+  indexField,
+  nodeIdField,
+  nullableText,
+  optionalField,
+  termField,
+  type ValueOf,
+} from "./field.ts";
 import type {
   AtomicOperation,
   DeleteRowsOptions,
@@ -32,7 +43,7 @@ import type { SessionPort } from "./sessions.ts";
 import type { TokenPort } from "./tokens.ts";
 import type { TraceAnswer } from "./trace.ts";
 import type { WatchAnswer, WatchOptions } from "./watching.ts";
-import type { Index, NodeId, Term } from "../raft/entry.ts";
+import type { Index } from "../raft/entry.ts";
 import type { Row } from "../state/commands/row.ts";
 import type {
   TransactionOperationResult,
@@ -109,48 +120,55 @@ export type AtomicAnswer = Result<{
 }>;
 export type DeleteRangeAnswer = Result<{ readonly deleted: number; readonly revision: Index }>;
 
+const featureNames = (text: string) => optionalField(frozenList(v.string()), text);
+
 /** A member as the asked node sees it. */
-export interface MemberStatus {
-  readonly id: NodeId;
-  readonly role: ShownRole;
-  readonly raft: string;
-  readonly http: string;
-  /** Only from the leader: the last index at which this member's log is known to equal the leader's. */
-  readonly match?: Index;
-  /** Whether the asked node is connected to this member. Left out for the node itself. */
-  readonly reachable?: boolean;
-  /** Features that this member's version knows. Left out if the asked node is not connected to it. */
-  readonly features?: readonly string[];
-  /** Features that other members know, and that wait for this member's upgrade. Left out if there are none. */
-  readonly holdsBack?: readonly string[];
-}
+const memberStatus = v.object({
+  ...memberProperties,
+  match: optionalField(indexField, "From the leader: up to here, the member's log equals its own."),
+  reachable: optionalField(v.boolean(), "Whether the asked node is connected to this other node."),
+  features: featureNames(
+    "Features that the member's version knows, if the asked node is connected to it.",
+  ),
+  holdsBack: featureNames(
+    "Features that other members know, and that wait for this member's upgrade.",
+  ),
+});
+export type MemberStatus = ValueOf<typeof memberStatus>;
 
 /** The answer to `GET /v1/status`. Programs read these names, so they never change. */
-export interface Status {
-  readonly nodeId: NodeId;
-  /** Null until the cluster has formed. */
-  readonly clusterId: string | null;
-  readonly role: "leader" | "follower" | "candidate" | "learner";
-  readonly term: Term;
-  readonly leaderId: NodeId | null;
-  readonly commitIndex: Index;
-  readonly appliedIndex: Index;
-  readonly firstLogIndex: Index;
-  readonly lastLogIndex: Index;
-  /** The state on disk includes all entries up to this index, so the log may be compacted up to it. */
-  readonly snapshotIndex: Index;
-  readonly stateHash: string;
-  /** Damaged files of this node that are being repaired. Null if there are none. */
-  readonly mending: { readonly log: string | null; readonly state: string | null } | null;
-  /** Members with data that differs from that of the majority. Left out by older versions. */
-  readonly differing?: readonly NodeId[];
-  readonly members: readonly MemberStatus[];
-  /** Features in force for the whole cluster. Left out by versions without features. */
-  readonly features?: readonly string[];
-  readonly version: string;
-  readonly uptimeSeconds: number;
-  /** The disk of this node. If it is `low`, the cluster rejects writes that need space. */
-  readonly disk: { readonly freeBytes: number; readonly state: "ok" | "low" };
-  /** Every limit and timeout in force, by name. */
-  readonly limits: Readonly<Record<string, number>>;
-}
+export const statusFields = {
+  nodeId: nodeIdField,
+  leaderId: v.nullable(nodeIdField),
+  commitIndex: indexField,
+  clusterId: documented(nullableText, "Null until the cluster has formed."),
+  role: v.picklist(["leader", "follower", "candidate", "learner"]),
+  term: termField,
+  firstLogIndex: indexField,
+  lastLogIndex: indexField,
+  snapshotIndex: documented(indexField, "The state on disk includes all entries up to this one."),
+  stateHash: documented(
+    v.string(),
+    "A hash over all data. Zeros for a token that may not read all keys.",
+  ),
+  mending: documented(
+    v.nullable(v.object({ log: nullableText, state: nullableText })),
+    "Damaged files of this node that are being repaired. Null if there are none.",
+  ),
+  differing: documented(frozenList(nodeIdField), "Members whose data is not that of the majority."),
+  access: v.picklist(["open", "tokens"]),
+  members: frozenList(memberStatus),
+  features: featureNames("Features in force for the whole cluster."),
+  appliedIndex: indexField,
+  version: v.string(),
+  uptimeSeconds: v.number(),
+  disk: documented(
+    v.object({ freeBytes: v.number(), state: v.picklist(["ok", "low"]) }),
+    "The disk of the node. If it is `low`, the cluster rejects writes that need space.",
+  ),
+  limits: documented(v.record(v.string(), v.number()), "Every limit and timeout in force."),
+};
+type StatusJson = ValueOf<v.ObjectSchema<typeof statusFields, undefined>>;
+
+/** The route adds `access`. Older versions leave `differing` out. */
+export type Status = Omit<StatusJson, "access" | "differing"> & Partial<StatusJson>;

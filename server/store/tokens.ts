@@ -4,25 +4,35 @@
  * pause.
  */
 
+import * as v from "valibot";
 import type { NodeId } from "../raft/entry.ts";
 import type { Result } from "./failure.ts";
+import {
+  documented,
+  frozenList,
+  namedObject,
+  natural,
+  optionalField,
+  type ValueOf,
+} from "./field.ts";
+
+const prefixes = optionalField(frozenList(v.string()), "The beginnings of keys.");
 
 /**
  * What a token allows. Each list has key prefixes, and the empty prefix means all keys. `write` includes `read`, and
  * `read` includes `watch`. The JSON of requests and of stored tokens has this form too.
  */
-export interface Rights {
+export const rightsJson = namedObject("Rights", {
   /** To watch keys, values included. */
-  readonly watch?: readonly string[];
+  watch: prefixes,
   /** To read keys, locks and elections. */
-  readonly read?: readonly string[];
+  read: prefixes,
   /** To change keys, locks and elections. */
-  readonly write?: readonly string[];
-  /** To see the metrics and the members. Says nothing about keys. */
-  readonly monitor?: true;
-  /** To do everything. */
-  readonly admin?: true;
-}
+  write: prefixes,
+  monitor: optionalField(v.boolean(), "To see the metrics and the members, and no keys."),
+  admin: optionalField(v.boolean(), "To do everything."),
+});
+export type Rights = ValueOf<typeof rightsJson>;
 
 /** Methods fail with `not_found` if there is no such token. */
 export interface TokenPort {
@@ -51,16 +61,18 @@ export interface NewToken {
   readonly made?: { readonly id: string; readonly sha256: string };
 }
 
-export interface TokenInfo {
-  /** The public part of the token: 12 hex digits. */
-  readonly id: string;
-  readonly name: string;
-  readonly rights: Rights;
-  readonly madeMs: number;
-  readonly expiresMs: number;
-  /** When the asked node last accepted the token. Null if it has not, since its start. */
-  readonly usedMs: number | null;
-}
+export const tokenJson = namedObject("Token", {
+  id: documented(v.string(), "The public part of the token: 12 hex digits."),
+  name: v.string(),
+  rights: rightsJson,
+  madeMs: natural,
+  expiresMs: natural,
+  usedMs: optionalField(natural, "When this node last accepted the token."),
+});
+export type TokenJson = ValueOf<typeof tokenJson>;
+
+/** `usedMs` is null if the asked node has not accepted the token since its start. */
+export type TokenInfo = Omit<TokenJson, "usedMs"> & { readonly usedMs: number | null };
 
 export interface CreatedToken {
   readonly token: TokenInfo;

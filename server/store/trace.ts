@@ -1,7 +1,18 @@
 /** The way of one write through the cluster: which node did what, and when. */
 
-import type { Index, NodeId, Term } from "../raft/entry.ts";
+import * as v from "valibot";
 import type { Result } from "./failure.ts";
+import {
+  documented,
+  frozenList,
+  indexField,
+  namedObject,
+  nodeIdField,
+  nullableText,
+  optionalField,
+  termField,
+  type ValueOf,
+} from "./field.ts";
 
 /** In the order in which they happen. */
 export const traceStepKinds = [
@@ -27,34 +38,27 @@ export const traceStepKinds = [
  */
 export type TraceStepKind = (typeof traceStepKinds)[number];
 
-export interface TraceStep {
-  /** Milliseconds since the client's request arrived, or since the first known step. */
-  readonly atMs: number;
-  readonly node: NodeId;
-  readonly step: TraceStepKind;
-  /** The other node, if the step is a message. */
-  readonly to?: NodeId;
-  /** Maximum error of `atMs`, from comparing the clocks of two machines. Left out on the leader. */
-  readonly errorMs?: number;
-}
-
-export interface WriteTrace {
-  readonly revision: Index;
-  readonly term: Term;
-  /** The leader that put the write into the log. */
-  readonly leader: NodeId;
-  /** For example `put`. Null if the log entry is no client's write, or was deleted from the log. */
-  readonly operation: string | null;
-  /** The keys that the operation names, at most `tracedKeysMax`. */
-  readonly keys: readonly string[];
-  /** Time from the client's request to its answer. Null if no node remembers it. */
-  readonly tookMs: number | null;
-  /** Ordered by time. */
-  readonly steps: readonly TraceStep[];
-  /** Members without steps: they did not answer, or do not remember the write. */
-  readonly missing: readonly NodeId[];
-}
+const stepJson = v.object({
+  atMs: documented(v.number(), "Time since the request arrived, or since the first known step."),
+  node: nodeIdField,
+  step: v.picklist(traceStepKinds),
+  to: optionalField(nodeIdField, "The other node, if the step is a message."),
+  errorMs: optionalField(v.number(), "Maximum error of `atMs` by the clocks. Not on the leader."),
+});
+export type TraceStep = ValueOf<typeof stepJson>;
 
 export const tracedKeysMax = 16;
+
+export const traceJson = namedObject("Trace", {
+  revision: indexField,
+  term: termField,
+  leader: documented(nodeIdField, "The leader that put the write into the log."),
+  operation: documented(nullableText, "Such as `put`. Null: no client's write, or not in the log."),
+  keys: documented(frozenList(v.string()), `The keys of the operation, at most ${tracedKeysMax}.`),
+  tookMs: documented(v.nullable(v.number()), "From request to answer. Null: no node remembers."),
+  steps: documented(frozenList(stepJson), "Ordered by time."),
+  missing: documented(frozenList(nodeIdField), "Members that gave no answer, or do not remember."),
+});
+export type WriteTrace = ValueOf<typeof traceJson>;
 
 export type TraceAnswer = Result<{ readonly trace: WriteTrace }>;

@@ -155,6 +155,6 @@ export class MemoryStore extends RowsClient implements CommandStore {
     if (this.failure !== null) return this.failure;
     const [through, firstLogIndex, oldestRevision] = [index(revision), index(3), index(revision)];
     const reached = { oldestRevision, firstLogIndex, snapshotIndex: through };
-    return { ok: true, compacted: { nodeId: nodeId(1), revision: through, ...reached } };
+    return { ok: true, nodeId: nodeId(1), revision: through, ...reached };
   }
 }

@@ -1,27 +1,13 @@
 /** The fields that the operations of the cluster share. */
 
-import * as v from "valibot";
 import { declaresJson, jsonOfBody } from "../../api/operations/input.ts";
 import type { JsonBody } from "../../api/operations/operation.ts";
 import { badRequest, shownName, type Failure } from "../../store/failure.ts";
-import {
-  isOptional,
-  nodeIdField,
-  positiveField,
-  withTraits,
-  type FieldSet,
-} from "../../store/field.ts";
+import { isOptional, positiveField, withTraits, type FieldSet } from "../../store/field.ts";
 
 export const writeRevisionField = withTraits(positiveField("a number from 1 on"), {
   label: "REVISION",
 });
-
-export const memberProperties = {
-  id: nodeIdField,
-  role: v.picklist(["voter", "learner"]),
-  raft: v.string(),
-  http: v.string(),
-};
 
 const bodyBytesMax = 4_096;
 

@@ -11,7 +11,7 @@ import { operation, ownCommand, type Declaration } from "../../api/operations/co
 import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { isAddressText } from "../../socket/address.ts";
-import type { MemberChange } from "../../store/cluster.ts";
+import { memberJson, type MemberChange } from "../../store/cluster.ts";
 import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
 import {
   documented,
@@ -29,13 +29,9 @@ import { counted } from "../../store/format/counted.ts";
 import { parseMemberId, parseMemberText } from "../../store/format/member-text.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
-import { memberProperties, shortBody } from "./fields.ts";
+import { shortBody } from "./fields.ts";
 import { memberWords } from "./status-text.ts";
 
-const memberJson = namedObject("Member", {
-  ...memberProperties,
-  incarnation: v.nullish(v.string()),
-});
 const membersJson = namedObject("Members", { members: frozenList(memberJson), revision: natural });
 type Members = v.InferOutput<typeof membersJson>;
 

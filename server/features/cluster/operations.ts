@@ -4,7 +4,8 @@ import * as v from "valibot";
 import { plainKind } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
-import { namedObject, natural, needsWord, nodeIdField, withTraits } from "../../store/field.ts";
+import { compactedJson } from "../../store/cluster.ts";
+import { namedObject, needsWord, nodeIdField, withTraits } from "../../store/field.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { shortBody, writeRevisionField } from "./fields.ts";
 import { memberDeclarations } from "./member-operations.ts";
@@ -40,25 +41,14 @@ const lastRevision = withTraits(writeRevisionField, {
   badWord: ({ example }) => ["the revision is not a number from 1", `for example: ${example}`],
 });
 
-const compacted = namedObject("Compacted", {
-  nodeId: nodeIdField,
-  revision: natural,
-  oldestRevision: natural,
-  firstLogIndex: natural,
-  snapshotIndex: natural,
-});
-
 const compact = operation({
   ...repeatable,
   id: "compact",
   summary: "Deletes the log and the change history of this node, as far as they are not needed",
   route: "POST /v1/compact",
   body: { ...shortBody("Compact", { revision: v.optional(lastRevision) }), isOptional: true },
-  answer: plainKind("The revisions and entries that the node has kept.", compacted),
-  async run({ store }, { revision }) {
-    const done = await store.compact(revision);
-    return done.ok ? { ok: true, ...done.compacted } : done;
-  },
+  answer: plainKind("The revisions and entries that the node has kept.", compactedJson),
+  run: ({ store }, { revision }) => store.compact(revision),
   command: {
     name: "compact",
     words: ["revision"],

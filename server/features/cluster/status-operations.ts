@@ -12,55 +12,14 @@ import {
   optionalField,
 } from "../../store/field.ts";
 import { reply } from "../../store/format/reply-forms.ts";
-import { memberProperties } from "./fields.ts";
+import { statusFields } from "../../store/store.ts";
 import { renderStatus } from "./status-text.ts";
 
-const role = v.picklist(["leader", "follower", "candidate", "learner"]);
-const nullableText = v.nullable(v.string());
-const featureNames = (text: string) => optionalField(v.array(v.string()), text);
-
-/** The node that answers, and how far it knows the cluster to be. */
-const view = { nodeId: nodeIdField, leaderId: v.nullable(nodeIdField), commitIndex: natural };
-
-/** What a node tells about itself. */
-const figures = {
-  appliedIndex: natural,
-  version: v.string(),
-  uptimeSeconds: v.number(),
-  disk: v.object({ freeBytes: v.number(), state: v.picklist(["ok", "low"]) }),
-};
-
-const memberStatus = v.object({
-  ...memberProperties,
-  match: v.optional(natural),
-  reachable: v.optional(v.boolean()),
-  features: featureNames(
-    "Features that the member's version knows, if the asked node is connected to it.",
-  ),
-  holdsBack: featureNames(
-    "Features that other members know, and that wait for this member's upgrade.",
-  ),
-});
+const { nodeId, leaderId, commitIndex, role, appliedIndex, version, uptimeSeconds, disk } =
+  statusFields;
 
 const statusJson = v.looseObject({
-  ...view,
-  clusterId: nullableText,
-  role,
-  term: natural,
-  firstLogIndex: natural,
-  lastLogIndex: natural,
-  snapshotIndex: natural,
-  stateHash: documented(
-    v.string(),
-    "A hash over all data. Zeros for a token that may not read all keys.",
-  ),
-  mending: v.nullable(v.object({ log: nullableText, state: nullableText })),
-  differing: v.array(nodeIdField),
-  access: v.picklist(["open", "tokens"]),
-  members: v.array(memberStatus),
-  features: featureNames("Features in force for the whole cluster."),
-  ...figures,
-  limits: v.record(v.string(), v.number()),
+  ...statusFields,
   checksCluster: optionalField(v.boolean(), "Whether the node checks `X-KV-Cluster`."),
   https: optionalField(v.boolean(), "Whether the members' HTTP addresses are for HTTPS."),
 });
@@ -98,7 +57,7 @@ const statusCommand = ownCommand({
 /** Each is missing if the node has not told it. */
 const reportedFigures = v.partial(
   v.object({
-    ...figures,
+    ...{ appliedIndex, version, uptimeSeconds, disk },
     behind: documented(natural, "Committed changes that the node lacks."),
     ageMs: documented(natural, "The age of the figures of this node."),
     repairing: documented(v.boolean(), "Whether the node repairs damaged data."),
@@ -115,6 +74,7 @@ const nodeJson = v.looseObject({
   ...{ id: nodeIdField, http: v.string(), reachable: v.boolean(), role },
   ...reportedFigures,
 });
+const nodesJson = namedObject("Nodes", { nodeId, leaderId, commitIndex, nodes: v.array(nodeJson) });
 
 const showNodes = operation({
   id: "nodes",
@@ -122,7 +82,7 @@ const showNodes = operation({
   description: "Counts are totals since the start of each node.",
   route: "GET /v1/nodes",
   isLenient: true,
-  answer: plainKind("The nodes.", namedObject("Nodes", { ...view, nodes: v.array(nodeJson) })),
+  answer: plainKind("The nodes.", nodesJson),
   async run({ operations }) {
     const found = await operations.nodes();
     return found.ok ? plainJson(found.answer) : found;

@@ -1,46 +1,17 @@
 /** `/v1/trace` and `trace`: the way of a write through the cluster. */
 
-import * as v from "valibot";
 import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { keyWord, valueField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
-import { index, term } from "../../raft/entry.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import type { Result } from "../../store/failure.ts";
-import {
-  documented,
-  frozenList,
-  namedObject,
-  natural,
-  needsWord,
-  nodeIdField,
-  withTraits,
-} from "../../store/field.ts";
+import { documented, needsWord, withTraits } from "../../store/field.ts";
 import { contentTypeOf } from "../../store/format/content-type.ts";
 import { reply } from "../../store/format/reply-forms.ts";
-import { traceStepKinds, type WriteTrace } from "../../store/trace.ts";
+import { traceJson, type WriteTrace } from "../../store/trace.ts";
 import { writeRevisionField } from "./fields.ts";
 import { renderTrace } from "./trace-text.ts";
-
-const traceJson = namedObject("Trace", {
-  revision: v.pipe(natural, v.transform(index)),
-  term: v.pipe(natural, v.transform(term)),
-  leader: nodeIdField,
-  operation: v.nullable(v.string()),
-  keys: frozenList(v.string()),
-  tookMs: v.nullable(v.number()),
-  steps: frozenList(
-    v.object({
-      atMs: v.number(),
-      node: nodeIdField,
-      step: v.picklist(traceStepKinds),
-      to: v.exactOptional(nodeIdField),
-      errorMs: v.exactOptional(v.number()),
-    }),
-  ),
-  missing: frozenList(nodeIdField),
-});
 
 const traceReply = (trace: WriteTrace) => reply(() => renderTrace(trace), trace);
 

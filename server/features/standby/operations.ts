@@ -10,7 +10,7 @@ import { answerBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
 import type { CheckedCall } from "../../api/operations/operation.ts";
 import { index, term } from "../../raft/entry.ts";
-import { invalidValue, type Failure, type Result } from "../../store/failure.ts";
+import { invalidValue, type Failure } from "../../store/failure.ts";
 import {
   documented,
   frozenList,
@@ -23,15 +23,14 @@ import {
 } from "../../store/field.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
 import {
+  followerJson,
+  promotedJson,
   rateBytesMax,
   rateBytesMin,
-  type FollowerInfo,
+  sourceJson,
+  standbyJson,
   type FollowPosition,
-  type StandbyInfo,
 } from "../../store/standby.ts";
-
-const nullableText = v.nullable(v.string());
-const lag = { lagEntries: natural, lagMs: v.nullable(v.number()) };
 
 /** A parameter that counts if it is present, whatever its value is. */
 const mark = (text: string) => optionalField(v.unknown(), text);
@@ -87,18 +86,6 @@ async function follow(
   if (!opened.ok) return opened;
   return new Response(opened.body, { headers: { "Content-Type": streamType, ...unbuffered } });
 }
-
-const sourceJson = v.looseObject({
-  clusterId: nullableText,
-  asksForTokens: v.boolean(),
-  https: v.boolean(),
-  isLeader: v.boolean(),
-  revision: natural,
-  directories: v.array(v.string()),
-  origin: v.nullable(v.looseObject({})),
-  // Missing for tokens that may neither see the members nor read all keys.
-  members: v.optional(v.array(v.unknown())),
-});
 
 const readLog = operation({
   ...streaming,
@@ -156,18 +143,11 @@ const actionSegment = <const Action extends string>(...actions: Action[]): Field
     segment: `(?:${actions.join("|")})`,
   });
 
-const followerJson = v.looseObject({
-  name: v.string(),
-  address: v.nullish(v.string()),
-  state: v.picklist(["following", "copying", "suspended"]),
-  ...lag,
-});
-
 const aboutFollowers = {
   isLenient: true,
   answer: plainKind(
     "The standbys of this node.",
-    v.object({ followers: frozenList(followerJson as Field<FollowerInfo>) }),
+    v.object({ followers: frozenList(followerJson) }),
   ),
 };
 
@@ -196,31 +176,11 @@ export const changeFollower = operation({
 
 // ------------------------------------------------------------------ a standby
 
-const indexField = v.pipe(natural, v.transform(index));
-
-const standbyJson = v.looseObject({
-  state: v.picklist(["connecting", "copying", "following", "suspended", "off"]),
-  clusterId: v.string(),
-  source: v.string(),
-  problem: nullableText,
-  sourceRevision: indexField,
-  revision: indexField,
-  ...lag,
-  // Nodes of earlier versions do not send it.
-  lagKnown: v.optional(v.boolean()),
-  receivedBytes: natural,
-  copies: natural,
-  rateBytes: v.nullable(natural),
-});
-
 const onStandby = {
   isLenient: true,
-  answer: plainKind("The state of the standby.", standbyJson as Field<StandbyInfo>),
+  answer: plainKind("The state of the standby.", standbyJson),
   errors: { 409: "This node is not a standby, or the change is not possible now." },
 };
-
-const stateIn = (found: Result<{ readonly standby: StandbyInfo }>): Result<StandbyInfo> =>
-  found.ok ? { ok: true, ...found.standby } : found;
 
 export const showStandby = operation({
   ...onStandby,
@@ -228,7 +188,7 @@ export const showStandby = operation({
   summary: "On a standby: how far it is",
   route: "GET /v1/standby",
   patterns: ["/v1/standby", "/v1/standby/"],
-  run: async ({ operations }) => stateIn(await operations.standby()),
+  run: ({ operations }) => operations.standby(),
 });
 
 export const changeStandby = operation({
@@ -237,8 +197,7 @@ export const changeStandby = operation({
   summary: "On a standby: suspends or resumes the following, or ends it for good",
   route: "POST /v1/standby/{action}",
   path: { action: actionSegment("suspend", "resume", "off") },
-  run: async ({ operations }, { action }) =>
-    stateIn(await operations.changeStandby({ kind: action })),
+  run: ({ operations }, { action }) => operations.changeStandby({ kind: action }),
 });
 
 const rateLimit = v.nullable(v.pipe(natural, v.minValue(rateBytesMin), v.maxValue(rateBytesMax)));
@@ -256,7 +215,7 @@ export const limitStandby = operation({
     if (!json.ok) return json;
     const bytes = (json.value as { readonly bytes?: unknown } | null)?.bytes;
     if (!v.is(rateLimit, bytes)) return invalidValue("bytes", bytes ?? "missing", rateForm);
-    return stateIn(await operations.changeStandby({ kind: "rate", rateBytes: bytes }));
+    return operations.changeStandby({ kind: "rate", rateBytes: bytes });
   },
 });
 
@@ -266,11 +225,8 @@ export const promoteStandby = operation({
   summary: "On a standby: makes it a cluster of its own",
   route: "POST /v1/standby/promote",
   query: { force: mark("Promote even if the source still answers.") },
-  answer: plainKind("The new cluster.", v.object({ clusterId: v.string(), revision: natural })),
-  async run({ operations }, { force }) {
-    const done = await operations.promote(force !== undefined);
-    return done.ok ? { ok: true, ...done.promoted } : done;
-  },
+  answer: plainKind("The new cluster.", promotedJson),
+  run: ({ operations }, { force }) => operations.promote(force !== undefined),
 });
 
 const otherPaths = (below: string, variables: string, advice: string): Declaration => ({

@@ -18,34 +18,18 @@ import {
   namedObject,
   natural,
   needsWord,
-  optionalField,
   withTraits,
 } from "../../store/field.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { rightsText } from "../../store/format/rights-text.ts";
 import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
-import type { Rights, TokenInfo } from "../../store/tokens.ts";
-
-const prefixes = optionalField(v.array(v.string()), "The beginnings of keys.");
-const granted = v.optional(v.boolean());
-const rightsJson = namedObject("Rights", {
-  watch: prefixes,
-  read: prefixes,
-  write: prefixes,
-  monitor: granted,
-  admin: granted,
-}) as v.GenericSchema<unknown, Rights>;
-
-const tokenProperties = {
-  id: v.string(),
-  name: v.string(),
-  rights: rightsJson,
-  madeMs: natural,
-  expiresMs: natural,
-  usedMs: optionalField(natural, "When this node last accepted the token."),
-};
-const tokenJson = namedObject("Token", tokenProperties);
-type TokenJson = v.InferOutput<typeof tokenJson>;
+import {
+  rightsJson,
+  tokenJson,
+  type Rights,
+  type TokenInfo,
+  type TokenJson,
+} from "../../store/tokens.ts";
 
 const unconfirmed = documented(frozenList(natural), "Nodes that have not confirmed the change.");
 
@@ -93,7 +77,7 @@ const createToken = operation({
   answer: jsonKind(
     "The token.",
     namedObject("CreatedToken", {
-      ...tokenProperties,
+      ...tokenJson.entries,
       token: v.optional(v.string()),
       waitingFor: unconfirmed,
     }),
@@ -150,7 +134,7 @@ const createCommand = ownCommand({
   async run(store, { name, ttl, ...rights }) {
     const text = newTokenText((count) => store.random.bytes(count));
     const own = { id: idIn(text) ?? "", sha256: hashOf(text).toString("hex") };
-    const asked = { name, ttl, rights: rights as Rights, ...own };
+    const asked = { name, ttl, rights, ...own };
     const sent = await sendOperation(store, createToken, asked);
     if (!sent.ok) return sent;
     const { waitingFor, ...token } = sent.answer;
