@@ -1,6 +1,7 @@
 /** Prepares the arguments for the parser `cac`, so that values stay exactly as they were typed. */
 
 import { UsageError } from "../../node/process/exit.ts";
+import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import type { FlagTable } from "../../node/config/flag.ts";
 
 /** The names of all flags, without dashes. */
@@ -143,7 +144,7 @@ export function requireUtf8(words: readonly string[], commandLine: Uint8Array | 
   const raw = splitAtNul(commandLine).slice(-words.length);
   for (const [i, word] of words.entries()) {
     const bytes = raw[i];
-    if (!bytes || !word.includes("\ufffd") || isText(bytes)) continue;
+    if (!bytes || !word.includes("\ufffd") || textIfUtf8(bytes) !== undefined) continue;
     throw new UsageError(
       `"${word}" is not valid UTF-8; keys are text, and --file reads a binary value`,
     );
@@ -158,13 +159,4 @@ function splitAtNul(bytes: Uint8Array): Uint8Array[] {
     start = end < 0 ? bytes.length : end + 1;
   }
   return parts;
-}
-
-function isText(bytes: Uint8Array): boolean {
-  try {
-    new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -1,5 +1,6 @@
 /** Splits a stream of bytes into lines of limited length. */
 
+import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { lineBytesMax } from "./words.ts";
 
 /** `tooLong`: longer than `lineBytesMax`. `notText`: not valid UTF-8. */
@@ -9,8 +10,6 @@ export type Line =
 
 const newline = 0x0a;
 const carriageReturn = 0x0d;
-
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Buffers at most `lineBytesMax` bytes. The bytes of a longer line are dropped. */
 export class LineSplitter {
@@ -57,10 +56,7 @@ export class LineSplitter {
     this.#isTooLong = false;
     if (isTooLong) return { ok: false, reason: "tooLong" };
     if (bytes.at(-1) === carriageReturn) bytes = bytes.subarray(0, -1);
-    try {
-      return { ok: true, text: decoder.decode(bytes) };
-    } catch {
-      return { ok: false, reason: "notText" };
-    }
+    const text = textIfUtf8(bytes);
+    return text === undefined ? { ok: false, reason: "notText" } : { ok: true, text };
   }
 }

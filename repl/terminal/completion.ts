@@ -2,6 +2,7 @@
 
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { commandNames, promptUsages } from "../parse/usage.ts";
+import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { modes } from "../../server/store/format/mode.ts";
 import { renderKey, renderKeyStart } from "../../server/store/format/terminal-text.ts";
 import { splitWords } from "../parse/words.ts";
@@ -94,23 +95,18 @@ interface PartialWord {
   readonly text: string;
 }
 
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
 function partialWord(before: string): PartialWord | null {
   let cut = splitWords(before);
   if (!cut.ok && cut.openQuote !== undefined) cut = splitWords(before + cut.openQuote);
   if (!cut.ok) return null;
-  try {
-    const words = cut.words.map((word) => decoder.decode(word.bytes));
-    const last = cut.words.at(-1);
-    // The closing quote that was added above is after the end of the line.
-    if (last === undefined || last.end < before.length) {
-      return { words, start: before.length, text: "" };
-    }
-    return { words: words.slice(0, -1), start: last.start, text: words.at(-1) ?? "" };
-  } catch {
-    return null;
+  const words = cut.words.map((word) => textIfUtf8(word.bytes));
+  if (!words.every((word) => word !== undefined)) return null;
+  const last = cut.words.at(-1);
+  // The closing quote that was added above is after the end of the line.
+  if (last === undefined || last.end < before.length) {
+    return { words, start: before.length, text: "" };
   }
+  return { words: words.slice(0, -1), start: last.start, text: words.at(-1) ?? "" };
 }
 
 async function keysFrom(

@@ -15,6 +15,7 @@ import { durationForm, durationOfJson } from "./duration.ts";
 import { Buffer } from "node:buffer";
 import { type Failure, type Result, badRequest, invalidValue, shownName } from "../failure.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "../../state/commands/row.ts";
+import { textIfUtf8 } from "./json-row.ts";
 import { isInteger, parseInteger } from "../../state/commands/integer.ts";
 
 /** Thrown by `Fields` and caught by `reading`. */
@@ -39,7 +40,6 @@ export function reading<T>(read: () => T): Result<{ readonly value: T }> {
 
 const contentTypeForm = /^[ -~]+$/;
 const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Drops a byte order mark, which some editors put before the JSON (RFC 8259 §8.1). */
 const bodyDecoder = new TextDecoder("utf-8", { fatal: true });
 
@@ -199,11 +199,7 @@ export class Fields {
     }
     if (bytes.byteLength === 0 && !mayBeEmpty) this.fail(name, "is empty; use at least one byte");
     if (bytes.includes(0)) this.fail(name, "contains a NUL byte, which keys cannot have");
-    try {
-      return decoder.decode(bytes);
-    } catch {
-      return this.fail(name, "is not valid UTF-8; keys are text");
-    }
+    return textIfUtf8(bytes) ?? this.fail(name, "is not valid UTF-8; keys are text");
   }
 
   /** Rejects fields that were not asked for. */

@@ -4,6 +4,8 @@
  * no control character of a value may reach the terminal.
  */
 
+import { textIfUtf8 } from "./json-row.ts";
+
 /**
  * Control characters, line and paragraph separators, surrogates and invisible format characters, which
  * include changes of the writing direction. The two joiners (200C, 200D) are printable, because Persian
@@ -12,8 +14,6 @@
 const unprintable = /[\p{Cc}\p{Zl}\p{Zp}\p{Cs}]|(?![\u200c\u200d])\p{Cf}/u;
 const unprintableAll = new RegExp(unprintable.source, "gu");
 const toEscape = new RegExp(`["\\\\]|${unprintable.source}`, "gu");
-
-const fatalDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Maximum characters of an unknown word in an error message. */
 const shortenedLengthMax = 40;
@@ -26,16 +26,16 @@ export const listedValueLengthMax = 120;
  * value or like a message, if it is empty, or if it begins or ends with a space.
  */
 export function renderValue(value: Uint8Array): string {
-  const text = decode(value);
-  if (text === null) return quoteBytes(value);
+  const text = textIfUtf8(value);
+  if (text === undefined) return quoteBytes(value);
   return readsAsItself(text) ? text : quoteText(text);
 }
 
 /** A value in one line of a listing. A long value is truncated, and its size follows. */
 export function renderListedValue(value: Uint8Array): string {
   if (value.length <= listedValueLengthMax) return renderValue(value);
-  const text = decode(value);
-  if (text === null) {
+  const text = textIfUtf8(value);
+  if (text === undefined) {
     const head = value.subarray(0, listedValueLengthMax / 4);
     return `${quoteBytes(head)}… (${value.length} bytes)`;
   }
@@ -111,7 +111,7 @@ function quoteBytes(bytes: Uint8Array): string {
   let validFrom = 0;
   let offset = 0;
   const flush = (): void => {
-    const text = fatalDecoder.decode(bytes.subarray(validFrom, offset));
+    const text = textIfUtf8(bytes.subarray(validFrom, offset)) ?? "";
     parts.push(text.replace(toEscape, escapeCharacter));
   };
   while (offset < bytes.length) {
@@ -165,12 +165,4 @@ function escapeCharacter(character: string): string {
 
 function hexEscape(byte: number): string {
   return `\\x${byte.toString(16).padStart(2, "0")}`;
-}
-
-function decode(bytes: Uint8Array): string | null {
-  try {
-    return fatalDecoder.decode(bytes);
-  } catch {
-    return null;
-  }
 }
