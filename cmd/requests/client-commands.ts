@@ -26,7 +26,7 @@ import { masterTokenIn, safeForSecrets } from "../command-line/master-token.ts";
 import { useAccessToken } from "../../node/outbound/access-token.ts";
 import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
 import type { CommandWords } from "./child-command.ts";
-import { cutCommand, givenCommand, type ClientCommand } from "./given-command.ts";
+import { cutCommand, givenCommand } from "./given-command.ts";
 import { runHolding } from "./hold.ts";
 import { runJob, type TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
@@ -103,7 +103,7 @@ async function runClientCommand(
   if (out !== undefined && existsSync(out)) throw new UsageError(`--out: ${out} exists already`);
   const { own: before, command: held } = cutCommand(words, wordsBehind, name);
   const command = await givenCommand(name, before, options);
-  if (name === "compact") process.exit(await askEach(endpoints, command as DeclaredQuestion, mode));
+  if (name === "compact") process.exit(await askEach(endpoints, command, mode));
   if (held !== null) return hold(command, held, { endpoints, mode, flags: options.flags });
   const store = new RemoteStore(endpoints);
   const answer = await answerOf(store, command, mode);
@@ -140,10 +140,10 @@ function storedIn(
 
 function answerOf(
   store: RemoteStore,
-  command: ClientCommand,
+  command: DeclaredQuestion,
   mode: Mode,
 ): Promise<ReplyForms | Failure | null> {
-  if (command.name === "stream") return runStream(store, command, mode);
+  if (command.command.follow !== undefined) return runStream(store, command, mode);
   const rows = command.command.listing?.(command.values);
   return rows === undefined ? ask(store, command) : runList(store, rows, mode);
 }
@@ -183,7 +183,7 @@ export function refuse(failure: Failure, mode: Mode): never {
 }
 
 async function hold(
-  question: ClientCommand,
+  question: DeclaredQuestion,
   command: CommandWords,
   { endpoints, mode, flags }: { endpoints: readonly string[]; mode: Mode; flags: GivenFlags },
 ): Promise<never> {
@@ -208,7 +208,7 @@ async function hold(
  * Whether a command changes data. If standard output fails, its answer is part of the error message. The answers about the
  * cluster are left out, because one of them is a secret.
  */
-const isChanging = ({ command, family }: ClientCommand): boolean =>
+const isChanging = ({ command, family }: DeclaredQuestion): boolean =>
   command.isWrite && family.subject !== "cluster";
 
 /** A pipe gets the exact bytes of a value. A terminal gets text without control characters. */

@@ -7,7 +7,7 @@ import { defaultLimits } from "../../server/limits.ts";
 import { valueBytesMax } from "../../server/state/commands/row.ts";
 import { parseJson } from "../../server/store/format/json-fields.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
-import type { DeclaredQuestion, StreamQuestion } from "../../repl/parse/declared-words.ts";
+import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
 import { parseWords, withTransaction, type Parsed } from "../../repl/parse/parser.ts";
 import { TextInput } from "../../repl/parse/text-input.ts";
@@ -26,22 +26,20 @@ interface ClientOptions {
   readonly file: string | undefined;
 }
 
-export type ClientCommand = DeclaredQuestion | StreamQuestion;
-
 export async function givenCommand(
   name: string,
   words: readonly string[],
   options: ClientOptions,
-): Promise<ClientCommand> {
+): Promise<DeclaredQuestion> {
   if (name === "txn") return transactionCommand(words, options);
   const known = takesValue(name, words) ? await withValue(words, options, name) : words;
   return questionIn(parseWords(name, known, options.flags));
 }
 
-function questionIn(parsed: Parsed): ClientCommand {
+function questionIn(parsed: Parsed): DeclaredQuestion {
   if (!parsed.ok) throw new UsageError(`${parsed.detail}; ${parsed.advice}`);
   // The names of the shell commands are names of questions.
-  return parsed.command as ClientCommand;
+  return parsed.command as DeclaredQuestion;
 }
 
 const takesValue = (name: string, [action]: readonly string[]): boolean =>
@@ -79,7 +77,7 @@ const emptyInput =
 async function transactionCommand(
   [word]: readonly string[],
   { flags, file }: ClientOptions,
-): Promise<ClientCommand> {
+): Promise<DeclaredQuestion> {
   const parsed = parseWords("txn", [], flags);
   // A wrong flag is reported before standard input is read.
   if (!parsed.ok) return questionIn(parsed);

@@ -4,7 +4,7 @@ import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
-import type { StreamQuestion } from "../../repl/parse/declared-words.ts";
+import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { shutdownSignals } from "../process/signals.ts";
 import { write } from "../../node/process/output.ts";
@@ -12,7 +12,7 @@ import { write } from "../../node/process/output.ts";
 /** Returns null after an interruption, otherwise the failure. */
 export async function runStream(
   store: CommandStore,
-  { command, values }: StreamQuestion,
+  { command, values }: DeclaredQuestion,
   mode: Mode,
 ): Promise<Failure | null> {
   const signal = untilInterrupted();

@@ -73,12 +73,12 @@ async function executeCommand(
     case ".timing":
       settings.showsTime = command.isOn ?? settings.showsTime;
       return print(`timing ${settings.showsTime ? "on" : "off"}`);
-    case "stream": {
-      const text = await printStream(store, command, { ...options, mode });
-      // Without a signal, nothing would end the stream, so it was refused.
-      return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
-    }
     case "declared": {
+      if (command.command.follow !== undefined) {
+        const text = await printStream(store, command, { ...options, mode });
+        // Without a signal, nothing would end the stream, so it was refused.
+        return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
+      }
       const startMs = monotonicMs();
       const answer = await answerTo(store, command, { ...options, mode });
       const text = answer.ok

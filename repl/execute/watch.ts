@@ -2,7 +2,7 @@
 
 import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
-import type { StreamQuestion } from "../parse/declared-words.ts";
+import type { DeclaredQuestion } from "../parse/declared-words.ts";
 import { renderFailure } from "../render/answers.ts";
 import { renderProblem } from "../parse/words.ts";
 import type { ExecuteOptions } from "./options.ts";
@@ -21,7 +21,7 @@ const needsTerminal = (inShell: string): string =>
 /** Returns the last line: the number of changes, or an error. */
 export async function printStream(
   store: CommandStore,
-  { command, values }: StreamQuestion,
+  { command, values }: DeclaredQuestion,
   { signal, print, mode }: ExecuteOptions & { readonly mode: Mode },
 ): Promise<string> {
   if (signal === undefined || print === undefined) return needsTerminal(`kv ${command.name}`);

@@ -24,14 +24,7 @@ export interface DeclaredQuestion {
   readonly values: Readonly<Record<string, unknown>>;
 }
 
-/** A declared command that has `follow`. */
-export interface StreamQuestion extends Omit<DeclaredQuestion, "name"> {
-  readonly name: "stream";
-}
-
-type ParsedWords =
-  | { readonly ok: true; readonly command: DeclaredQuestion | StreamQuestion }
-  | Problem;
+type ParsedWords = { readonly ok: true; readonly command: DeclaredQuestion } | Problem;
 type ReadValue = { readonly ok: true; readonly value: unknown } | Problem;
 
 export function parseDeclared(words: WordArguments, family: Family): ParsedWords {
@@ -51,9 +44,8 @@ export function parseDeclared(words: WordArguments, family: Family): ParsedWords
   const reader = new CommandReader(words, command, { name: command.name, usage, example, actions });
   const values = reader.read(family);
   if (!values.ok) return values;
-  const kind = command.follow === undefined ? "declared" : "stream";
   const typed = command.onlyShows?.(values.value) ? { ...command, isWrite: false } : command;
-  return { ok: true, command: { name: kind, family, command: typed, values: values.value } };
+  return { ok: true, command: { name: "declared", family, command: typed, values: values.value } };
 }
 
 class CommandReader {

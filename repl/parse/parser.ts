@@ -13,7 +13,7 @@ import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { modes, type Mode } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
-import { parseDeclared, type DeclaredQuestion, type StreamQuestion } from "./declared-words.ts";
+import { parseDeclared, type DeclaredQuestion } from "./declared-words.ts";
 import { nearestCommand } from "./misspellings.ts";
 import { slipProblem, slipWarning } from "./slips.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
@@ -31,7 +31,6 @@ import {
 /** A question goes to the store; the other commands concern the prompt. */
 export type ReplCommand =
   | DeclaredQuestion
-  | StreamQuestion
   | { readonly name: "help"; readonly command: string | null }
   /** Null shows the current mode. */
   | { readonly name: ".mode"; readonly mode: Mode | null }

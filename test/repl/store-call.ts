@@ -10,7 +10,7 @@ const { signal } = new AbortController();
 
 /** The first call of the command, by the name of the command. Other commands stay as they are parsed. */
 function storeCallOf(question: ReplCommand | null): object | null {
-  if (question?.name !== "declared" && question?.name !== "stream") return question;
+  if (question?.name !== "declared") return question;
   const { command, values } = question;
   if (command.listing !== undefined) return { name: "list", options: command.listing(values) };
   let call: object = question;
