@@ -62,11 +62,19 @@ const shellFlags: Readonly<Record<string, FlagTable>> = {
 
 const groups = { key: "keys", session: "coordination", cluster: "cluster" } as const;
 
-function requestCommand({ family: name, subject, inShell, ...atPrompt }: Family): Subcommand {
-  const { actions, flags, commands } = usageOf(name);
-  const { help = atPrompt.help } = inShell;
+/** A usage of the prompt as a shell shows it: `incr KEY [BY]` becomes `incr <key> [by]`. */
+const shellUsage = (usage: string): string =>
+  usage
+    .replace(/ACTION .*/, "ACTION [...words]")
+    .replaceAll(/ ([A-Z]+)/g, " <$1>")
+    .toLowerCase();
+
+function requestCommand({ family: name, subject, inShell }: Family): Subcommand {
+  const { actions, flags, commands, ...atPrompt } = usageOf(name);
+  const help = inShell?.help ?? atPrompt.help;
   const needsAction = commands.every((command) => command.name !== name);
   return {
+    usage: shellUsage(atPrompt.usage),
     group: groups[subject],
     example: `kv ${atPrompt.example}`,
     ...inShell,

@@ -17,7 +17,8 @@ export interface PromptFlag {
   readonly help: string;
 }
 
-export interface PromptUsage extends Pick<Family, "usage" | "help" | "example"> {
+export interface PromptUsage extends Pick<Family, "help" | "example"> {
+  readonly usage: string;
   /** Missing for a command that concerns only the prompt. */
   readonly family?: Family;
   /** The actions of the family, or its only command. */
@@ -67,6 +68,15 @@ function flagsOf(commands: readonly DeclaredCommand[]): PromptUsage["flags"] {
   return flags;
 }
 
+/** Such as `list [PREFIX]`, or `lease ACTION …` for a family with actions. */
+function familyUsage(name: string, commands: readonly DeclaredCommand[]): string {
+  const only = commands.find((command) => command.name === name);
+  if (only === undefined) return `${name} ACTION …`;
+  const wordOf = (field: Field) =>
+    isOptional(field) ? `[${traitsOf(field).label}]` : traitsOf(field).label;
+  return [name, ...wordFields(only).map(wordOf)].join(" ");
+}
+
 function usageOfFamily(family: Family): PromptUsage {
   const commands = declared.commands.filter(({ name }) => name.split(" ")[0] === family.family);
   const actions = commands
@@ -78,6 +88,7 @@ function usageOfFamily(family: Family): PromptUsage {
   const withFlags = commands.filter(({ flags }) => flags !== undefined);
   const [first] = commands.filter((command) => actionOf(command) === "").flatMap(wordFields);
   return {
+    usage: familyUsage(family.family, commands),
     ...family,
     family,
     commands,

@@ -18,13 +18,13 @@ import { sendOperation } from "./sending.ts";
 /** A first word such as `job`. Either it has actions, which are commands named `job …`, or one command has its name. */
 export interface Family {
   readonly family: string;
-  /** The line in `help` at the prompt. */
-  readonly usage: string;
+  /** The line in `help` at the prompt, if it does not follow from the words or actions. */
+  readonly usage?: string;
   readonly help: string;
   readonly example: string;
   /** The texts of `kv NAME --help`, where they differ. The help of a family with actions is followed by their names. */
-  readonly inShell: {
-    readonly usage: string;
+  readonly inShell?: {
+    readonly usage?: string;
     readonly help?: string;
     readonly example?: string;
     /** A paragraph before the flags. */

@@ -242,7 +242,6 @@ const changeCommand = (action: string, sent: HttpOperation, word: Field<object>,
 export const memberDeclarations: readonly Declaration[] = [
   {
     family: "member",
-    usage: "member ACTION …",
     help: "List or change the members of the cluster",
     example: "member remove 3",
     inShell: {

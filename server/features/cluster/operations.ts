@@ -87,20 +87,16 @@ export const clusterDeclarations: readonly Declaration[] = [
   ...memberDeclarations,
   {
     family: "transfer",
-    usage: "transfer ID",
     help: "Transfer the leadership to a node",
     example: "transfer 2",
-    inShell: { usage: "transfer <id>" },
     subject: "cluster",
     checkWith: "status",
   },
   {
     family: "compact",
-    usage: "compact [REVISION]",
     help: "Discard the history of this node up to a revision",
     example: "compact 1200",
     inShell: {
-      usage: "compact [revision]",
       help: "Discard the history up to a revision, on every node of --endpoints",
       example: "kv compact 1200 --endpoints 127.0.0.1:8001,127.0.0.1:8002",
     },

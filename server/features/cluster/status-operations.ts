@@ -92,11 +92,9 @@ const showNodes = operation({
 export const statusDeclarations: readonly Declaration[] = [
   {
     family: "status",
-    usage: "status",
     help: "Show the state of this node and of the cluster",
     example: "status",
     inShell: {
-      usage: "status",
       help: "Show the state of a node and of the cluster",
       example: "kv status --endpoints 127.0.0.1:8002",
     },

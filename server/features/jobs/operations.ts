@@ -347,7 +347,6 @@ export const jobDeclarations: readonly Declaration[] = [
     help: "Add jobs to a queue, and do them",
     example: "job add mail 'to Ada' --delay 5m",
     inShell: {
-      usage: "job <action> [...words]",
       details:
         "kv job take QUEUE -- COMMAND does one job with a command, which reads the value from standard input.\n" +
         "The job is finished if the command ends with exit code 0. Otherwise it is given back.",

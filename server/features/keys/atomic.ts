@@ -92,10 +92,7 @@ const incr = inPlace({
     usage: "incr KEY [BY]",
     help: "Add to a number (default: 1) and show the result",
     example: "incr stock -1 --min 0",
-    inShell: {
-      usage: "incr <key> [by]",
-      help: "Add to a number (default: 1) and print the result",
-    },
+    inShell: { help: "Add to a number (default: 1) and print the result" },
     fields: {
       by: v.optional(numberWord),
       min: numberFlag,
@@ -123,10 +120,9 @@ const bound = (op: "max" | "min", effect: string, example: string) =>
     stored: ({ key, value }) => ({ op, key, value }),
     answer: numberAnswer,
     command: {
-      usage: `${op} KEY NUMBER`,
       help: `${effect} NUMBER`,
       example,
-      inShell: { usage: `${op} <key> <number>`, help: `${effect} <number>` },
+      inShell: { help: `${effect} <number>` },
       fields: { value: numberWord },
       words: ["value"],
       reply: numberReply,
@@ -148,7 +144,6 @@ const append = inPlace({
   },
   answer: ({ value, revision }, key) => changedAnswer(key, valueJson(value), revision),
   command: {
-    usage: "append KEY VALUE",
     help: "Append to the value of a key",
     example: "append log ' and more'",
     inShell: {
@@ -168,10 +163,9 @@ const getdel = inPlace({
   answer: ({ row }, _, revision) =>
     row === null ? noKeyAnswer("nothing was deleted", revision) : deletedValueAnswer(row, revision),
   command: {
-    usage: "getdel KEY",
     help: "Show the value of a key and delete the key",
     example: "getdel job/7",
-    inShell: { usage: "getdel <key>", help: "Print the value of a key and delete the key" },
+    inShell: { help: "Print the value of a key and delete the key" },
     fields: {},
     reply({ revision, ...deleted }) {
       const row = rowOfJson({ ...deleted, revision });

@@ -57,7 +57,6 @@ function withCondition(failure: Failure, { ifMatch, ifNoneMatch }: WriteOptions)
 
 export const putCommand = keyCommand({
   name: "put",
-  usage: "put KEY VALUE",
   help: "Store a value",
   example: 'put greeting "hello world"',
   inShell: {
@@ -128,10 +127,9 @@ export const putCommand = keyCommand({
 
 export const getCommand = keyCommand({
   name: "get",
-  usage: "get KEY",
   help: "Show the value of a key",
   example: "get greeting",
-  inShell: { usage: "get <key>", help: "Print the value of a key" },
+  inShell: { help: "Print the value of a key" },
   fields: {
     key: keyWord,
     wait: v.optional(
@@ -199,10 +197,8 @@ function getReply(key: string, { row }: { readonly row: Row | null }): ReplyForm
 
 export const delCommand = keyCommand({
   name: "del",
-  usage: "del KEY",
   help: "Delete a key",
   example: "del greeting --if-match 12",
-  inShell: { usage: "del <key>" },
   fields: { key: keyWord, ...conditionFields, ...onceField },
   words: ["key"],
   flags: { ...conditionFlags, ...onceFlag },

@@ -32,10 +32,9 @@ const limitFlag = { limit: "Maximum number of keys" };
 
 export const listCommand = keyCommand({
   name: "list",
-  usage: "list [PREFIX]",
   help: "List keys and values",
   example: "list user/ --limit 10 --reverse",
-  inShell: { usage: "list [prefix]", example: "kv list user/ --limit 10 --reverse -o json" },
+  inShell: { example: "kv list user/ --limit 10 --reverse -o json" },
   fields: {
     ...rangeFields,
     limit: v.optional(limitField),
@@ -82,10 +81,8 @@ export const listCommand = keyCommand({
 
 export const countCommand = keyCommand({
   name: "count",
-  usage: "count [PREFIX]",
   help: "Count keys",
   example: "count user/",
-  inShell: { usage: "count [prefix]" },
   fields: { ...rangeFields, ...recencyFields },
   words: ["prefix"],
   flags: { ...boundFlags, ...recencyFlags },
@@ -152,14 +149,9 @@ async function deleteAll(
 
 export const watchCommand = keyCommand({
   name: "watch",
-  usage: "watch [PREFIX]",
   help: "Show changes until Ctrl-C",
   example: "watch user/ --since 12",
-  inShell: {
-    usage: "watch [prefix]",
-    help: "Print changes until Ctrl-C",
-    example: "kv watch user/ --since 12 -o json",
-  },
+  inShell: { help: "Print changes until Ctrl-C", example: "kv watch user/ --since 12 -o json" },
   fields: {
     ...rangeFields,
     key: keyFlag,

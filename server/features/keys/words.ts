@@ -12,7 +12,7 @@ import { keyBytesMax } from "../../state/commands/row.ts";
 import { parsedBy, withTraits, type FieldSet } from "../../store/field.ts";
 import { nothing, type ReplyForms } from "../../store/format/reply-forms.ts";
 import type { ReadOptions } from "../../store/options.ts";
-import { isBackwards, isKeyText } from "./fields.ts";
+import { definedIn, isBackwards, isKeyText } from "./fields.ts";
 
 export type KeyCommandTexts = Pick<Family, "usage" | "help" | "example" | "inShell" | "extraWord">;
 
@@ -21,8 +21,8 @@ export function keyCommand<Set extends FieldSet>(
   command: DeclaredCommand<Set> & KeyCommandTexts,
 ): Declaration[] {
   const { name: family, usage, help, example, inShell, extraWord } = command;
-  const texts = { usage, help, example, inShell, ...(extraWord && { extraWord }) };
-  return [{ family, ...texts, subject: "key", checkWith: "get" }, command];
+  const exceptions = definedIn({ usage, inShell, extraWord });
+  return [{ family, help, example, ...exceptions, subject: "key", checkWith: "get" }, command];
 }
 
 export const prefixWord = withTraits(v.string(), { label: "PREFIX", word: "prefix" });

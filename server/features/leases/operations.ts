@@ -158,11 +158,12 @@ export const revokeLease = operation({
 });
 
 export const leaseDeclarations: readonly Declaration[] = [
-  sessionFamily(
-    "lease",
-    { help: "Manage leases: keys that expire together", example: "lease grant 30s" },
-    { help: "Manage leases" },
-  ),
+  sessionFamily({
+    family: "lease",
+    help: "Manage leases: keys that expire together",
+    example: "lease grant 30s",
+    inShell: { help: "Manage leases" },
+  }),
   ...[listLeases, grantLease, keepLease, showLease, revokeLease],
   { below: "/v1/leases/", metricLabel: ofLease.metricLabel, failure: noSuchPath },
   ...queueDeclarations,

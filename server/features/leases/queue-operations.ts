@@ -244,26 +244,28 @@ const acquiring = "lock acquire deploy --wait";
 const campaigning = "election campaign primary 10.0.0.7:9000";
 
 export const queueDeclarations: readonly Declaration[] = [
-  sessionFamily(
-    "lock",
-    { help: "Acquire, show or release a lock", example: `${acquiring} 10s` },
-    {
+  sessionFamily({
+    family: "lock",
+    help: "Acquire, show or release a lock",
+    example: `${acquiring} 10s`,
+    inShell: {
       help: "Manage locks",
       details: "kv lock acquire NAME -- COMMAND runs a command while it holds the lock.",
       example: `kv ${acquiring} 1m -- ./deploy.sh`,
     },
-  ),
+  }),
   listQueues("lock", "Lists the locks that are held"),
   ...[enterCommand("lock"), showLock, enterOperations.lock, releaseLock],
-  sessionFamily(
-    "election",
-    { help: "Elect a leader among your programs", example: campaigning },
-    {
+  sessionFamily({
+    family: "election",
+    help: "Elect a leader among your programs",
+    example: campaigning,
+    inShell: {
       help: "Elect a leader",
       details: "kv election campaign NAME VALUE -- COMMAND runs a command while it is the leader.",
       example: `kv ${campaigning} --wait 5m`,
     },
-  ),
+  }),
   listQueues("election", "Lists the elections that have a leader"),
   ...[enterCommand("election"), showLeader, watchElection, enterOperations.election],
   ...[proclaimValue, resignElection],

@@ -9,17 +9,10 @@ export const sessionWord = (label: string): Traits<unknown> => ({
   missingWord: ({ name, usage }) => [`${name.split(" ")[1]} needs a ${label}`, `usage: ${usage}`],
 });
 
-export const sessionFamily = (
-  family: string,
-  texts: Pick<Family, "help" | "example">,
-  inShell: Omit<Family["inShell"], "usage">,
-): Family => ({
-  family,
-  usage: `${family} ACTION …`,
+export const sessionFamily = (texts: Omit<Family, "subject" | "checkWith">): Family => ({
   ...texts,
-  inShell: { usage: `${family} <action> [...words]`, ...inShell },
   subject: "session",
-  checkWith: `${family} show`,
+  checkWith: `${texts.family} show`,
   extraWord: ({ usage }) => [
     `unexpected word after ${usage}`,
     "put quotes around a word that contains spaces",

@@ -185,14 +185,9 @@ const levelsCommand = ownCommand({
 export const seriesDeclarations: readonly Declaration[] = [
   {
     family: "series",
-    usage: "series ACTION …",
     help: "Add numbers over time, and show them",
     example: "series get cpu/web1 --from -1h",
-    inShell: {
-      usage: "series <action> [...words]",
-      group: "coordination",
-      help: "Numbers over time",
-    },
+    inShell: { group: "coordination", help: "Numbers over time" },
     subject: "key",
     checkWith: "series get",
   },

@@ -266,7 +266,6 @@ const ownToken = operation({
 export const tokenDeclarations: readonly Declaration[] = [
   {
     family: "token",
-    usage: "token ACTION …",
     help: "Manage the tokens that let programs in",
     example: "token create shop --write app/ --ttl 90d",
     inShell: {
