@@ -15,10 +15,15 @@ import { Buffer } from "node:buffer";
 import type { Client, KvError, RawRequest, Reply } from "../../client/client.ts";
 import { errorOf } from "../../client/values/error.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
-import { headerText, queryText, timingOf } from "../../client/requests/request-parts.ts";
+import { headerText, timingOf } from "../../client/requests/request-parts.ts";
+import type { RecencyValues } from "../../server/api/operations/read-fields.ts";
+import { sentRequestOf } from "../../server/api/operations/sending.ts";
+import { definedIn } from "../../server/features/keys/fields.ts";
+import { deleteOperation, getOperation, putOperation } from "../../server/features/keys/key.ts";
+import { listRange } from "../../server/features/keys/range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
-import { pathOfKey, queryOf, unsendableKey } from "../../server/store/format/key-path.ts";
+import { queryOf, unsendableKey } from "../../server/store/format/key-path.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type {
   DeleteAnswer,
@@ -35,13 +40,7 @@ import type {
 } from "../../server/store/options.ts";
 import type { Result } from "../../server/store/failure.ts";
 import type { WatchAnswer, WatchOptions } from "../../server/store/watching.ts";
-import {
-  answered,
-  recencyOf,
-  mustRevisionIn,
-  numbersIn,
-  revisionIn,
-} from "../../node/outbound/answers.ts";
+import { answered, recencyOf, mustRevisionIn, revisionIn } from "../../node/outbound/answers.ts";
 import { directClient } from "./direct-client.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { systemRandom } from "../../node/process/system.ts";
@@ -71,11 +70,7 @@ export class RemoteStore implements CommandStore {
     endpoints: readonly string[],
     { timeoutMs, idempotencyKeys, eachNodeOnce = true }: RemoteOptions = {},
   ) {
-    const options = {
-      eachNodeOnce,
-      ...(timeoutMs === undefined ? {} : { timeout: timeoutMs }),
-      ...(idempotencyKeys === undefined ? {} : { idempotencyKeys }),
-    };
+    const options = { eachNodeOnce, ...definedIn({ timeout: timeoutMs, idempotencyKeys }) };
     this.#kv = directClient(endpoints, options, this.#transport);
   }
 
@@ -88,14 +83,9 @@ export class RemoteStore implements CommandStore {
     return AbortSignal.timeout(ms);
   }
 
-  send(request: SentRequest, { signal, idempotencyKey }: SendOptions) {
-    const options = {
-      ...untilOf(signal),
-      ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
-    };
+  send(request: SentRequest, options: SendOptions) {
     return answered(async () => {
-      const timed = { ...request, timing: timingFor(request.path) };
-      const reply = await this.#kv.request(timed, options);
+      const reply = await this.#request(request, options);
       // Without a revision, it is not a key that does not exist, but a path.
       if (reply.status === 404 && revisionIn(reply) === undefined) throw errorIn(reply);
       const { status, headers, bytes } = reply;
@@ -109,44 +99,49 @@ export class RemoteStore implements CommandStore {
 
   put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
     return answeredOn(key, async () => {
-      const query = queryText({
-        ttl: milliseconds(options.ttlMs),
-        lease: options.lease?.toString(),
-      });
-      const path = pathOfKey(key) + query;
-      const reply = await this.#write({ method: "PUT", path, body: value }, options);
+      const { ttlMs: ttl, lease, contentType } = options;
+      const headers = conditionHeadersOf(options);
+      if (typeof contentType === "string") {
+        headers["Content-Type"] = headerText(contentType, "contentType");
+      }
+      const request = sentRequestOf(putOperation, { key, ttl, lease });
+      const reply = await this.#request({ ...request, headers, body: value }, options);
       return { created: reply.status === 201, revision: mustRevisionIn(reply, "unknown") };
     });
   }
 
   delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {
     return answeredOn(key, async () => {
-      const reply = await this.#write({ method: "DELETE", path: pathOfKey(key) }, options);
-      const { deleted } = numbersIn(reply, ["deleted"], "unknown");
+      const request = sentRequestOf(deleteOperation, { key });
+      const reply = await this.#request(
+        { ...request, headers: conditionHeadersOf(options) },
+        options,
+      );
+      const { deleted } = jsonOf(reply);
+      if (typeof deleted !== "number") throw notOfNode("unknown");
       return { deleted: deleted === 1 ? 1 : 0, revision: mustRevisionIn(reply, "unknown") };
     });
   }
 
   get(key: string, options: ReadOptions = {}): Promise<GetAnswer> {
     return answeredOn(key, async () => {
-      const reply = await this.#read(pathOfKey(key), {}, { ...options, also: [404] });
+      const request = sentRequestOf(getOperation, { key, ...recencyValuesOf(options) });
+      const reply = await this.#request({ ...request, also: [404] }, options);
       return { ...recencyOf(reply), row: reply.status === 404 ? null : rowOf(key, reply) };
     });
   }
 
   list(options: ListRowsOptions): Promise<ListAnswer> {
-    const { prefix, start, end, after, limit, keysOnly, reverse, delimiter } = options;
+    const values = {
+      ...options,
+      ...recencyValuesOf(options),
+      keys: options.keysOnly || undefined,
+      reverse: options.reverse || undefined,
+      cursor: options.after ?? undefined,
+    };
     return answered(async () => {
-      const parameters = {
-        ...{ prefix, start, end, delimiter },
-        reverse: reverse === true ? "true" : undefined,
-        limit: limit?.toString(),
-        keys: keysOnly === true ? "true" : undefined,
-        cursor: typeof after === "string" ? Buffer.from(after).toString("base64url") : undefined,
-      };
-      const reply = await this.#read("/v1/kv", parameters, options);
-      const listing = jsonOf(reply) as unknown as Partial<Listing>;
-      const { rows, prefixes = [], cursor, revision } = listing;
+      const reply = await this.#request(sentRequestOf(listRange, values), options);
+      const { rows, prefixes = [], cursor, revision } = jsonOf(reply) as Partial<Listing>;
       if (!Array.isArray(rows) || revision === undefined) throw notOfNode();
       const more = cursor !== undefined;
       const last = more ? Buffer.from(cursor, "base64url").toString() : null;
@@ -164,40 +159,9 @@ export class RemoteStore implements CommandStore {
     }));
   }
 
-  #read(
-    path: string,
-    parameters: Readonly<Record<string, string | readonly string[] | undefined>>,
-    {
-      level,
-      minRevision,
-      maxStaleMs,
-      timeoutMs,
-      signal,
-      also = [],
-    }: ReadOptions & { also?: number[] },
-  ): Promise<Reply> {
-    const query = queryText({
-      ...parameters,
-      level,
-      min_revision: minRevision?.toString(),
-      max_stale: milliseconds(maxStaleMs),
-      timeout: milliseconds(timeoutMs),
-    });
-    const timing = timingFor(path + query);
-    return this.#kv.request({ method: "GET", path: path + query, also, timing }, untilOf(signal));
-  }
-
-  #write(request: RawRequest, options: WriteOptions): Promise<Reply> {
-    const { contentType, ifMatch, ifNoneMatch, idempotencyKey, signal } = options;
-    const isPut = request.method === "PUT" && typeof contentType === "string";
-    const headers = {
-      ...request.headers,
-      ...(isPut ? { "Content-Type": headerText(contentType, "contentType") } : {}),
-      ...(ifMatch === undefined ? {} : { "If-Match": etagsOf(ifMatch) }),
-      ...(ifNoneMatch === undefined ? {} : { "If-None-Match": etagsOf(ifNoneMatch) }),
-    };
-    const once = idempotencyKey === undefined ? {} : { idempotencyKey };
-    return this.#kv.request({ ...request, headers }, { ...untilOf(signal), ...once });
+  #request(request: SentRequest, { signal, idempotencyKey }: SendOptions): Promise<Reply> {
+    const timed = { ...request, timing: timingFor(request.path) };
+    return this.#kv.request(timed, definedIn({ signal, idempotencyKey }));
   }
 }
 
@@ -214,8 +178,12 @@ function timingFor(path: string): RawRequest["timing"] {
   return isBounded && !query.has("timeout") ? timingOf(path, { minRevision }) : undefined;
 }
 
-const untilOf = (signal: AbortSignal | undefined): { signal?: AbortSignal } =>
-  signal === undefined ? {} : { signal };
+const recencyValuesOf = (options: ReadOptions): RecencyValues => ({
+  level: options.level,
+  min_revision: options.minRevision,
+  max_stale: options.maxStaleMs,
+  timeout: options.timeoutMs,
+});
 
 interface Listing {
   readonly rows: readonly JsonRow[];
@@ -224,15 +192,17 @@ interface Listing {
   readonly revision: Row["revision"];
 }
 
+const conditionHeadersOf = ({ ifMatch, ifNoneMatch }: WriteOptions): Record<string, string> => ({
+  ...(ifMatch !== undefined && { "If-Match": etagsOf(ifMatch) }),
+  ...(ifNoneMatch !== undefined && { "If-None-Match": etagsOf(ifNoneMatch) }),
+});
+
 function etagsOf(match: RowMatch): string {
   if (match === "*") return "*";
   const revisions = typeof match === "number" ? [match] : match;
   // A weak tag matches no row in the condition of a write.
   return revisions.length === 0 ? 'W/"0"' : revisions.map((each) => `"${each}"`).join(", ");
 }
-
-const milliseconds = (ms: number | undefined): string | undefined =>
-  ms === undefined ? undefined : `${ms}ms`;
 
 const errorIn = ({ status, headers, bytes }: Reply): KvError =>
   errorOf({ status, headers, body: Buffer.from(bytes).toString() }, true);

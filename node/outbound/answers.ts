@@ -1,7 +1,7 @@
 /** Translates the results and errors of the client into those of the interface `Store`. */
 
 import { KvError, type Reply } from "../../client/client.ts";
-import { jsonOf, notOfNode, revisionOf } from "../../client/requests/reply.ts";
+import { revisionOf } from "../../client/requests/reply.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import {
   isFailureCode,
@@ -59,14 +59,3 @@ export function revisionIn(
 /** The revision in the headers of an answer that always has one. `outcome` is that of a write. */
 export const mustRevisionIn = (reply: Reply, outcome?: "unknown"): Row["revision"] =>
   index(revisionOf(reply, outcome));
-
-/** The numbers with these names in the JSON of an answer. */
-export function numbersIn<Name extends string>(
-  reply: Reply,
-  names: readonly Name[],
-  outcome?: "unknown",
-): Readonly<Record<Name, number>> {
-  const json = jsonOf(reply);
-  if (names.some((name) => typeof json[name] !== "number")) throw notOfNode(outcome);
-  return json as Readonly<Record<Name, number>>;
-}
