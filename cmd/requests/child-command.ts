@@ -1,10 +1,10 @@
 /** The command after `--`, as in `kv lock acquire NAME -- COMMAND`. It runs as long as this process holds something. */
 
-import { spawn, type ChildProcess, type SpawnOptions } from "node:child_process";
+import { spawn, type SpawnOptions } from "node:child_process";
 import { constants } from "node:os";
 import { givenEnvironment } from "../../node/config/environment.ts";
 import { printStderr } from "../../node/process/output.ts";
-import { ignoresHangup, type ShutdownSignal } from "../process/signals.ts";
+import { ignoresHangup, shutdownSignals } from "../process/signals.ts";
 
 /** The program and its arguments. */
 export type CommandWords = readonly [string, ...string[]];
@@ -17,34 +17,44 @@ const notRunnableCode = 126;
 /** Shell convention: the exit code after a signal is this number plus that of the signal. */
 const signalCode = 128;
 
-export const codeAfter = (signal: NodeJS.Signals): number => signalCode + constants.signals[signal];
+const codeAfter = (signal: NodeJS.Signals): number => signalCode + constants.signals[signal];
 
-/**
- * Starts the command with more environment variables. Runtimes reset the signals of a child process, but under `nohup`,
- * the command must ignore SIGHUP too.
- */
-export function startCommand(
+/** Aborts with the first signal that asks this process to end. Its reason is the exit code for that signal. */
+export function untilSignalled(): AbortSignal {
+  const heard = new AbortController();
+  for (const signal of shutdownSignals()) process.on(signal, () => heard.abort(codeAfter(signal)));
+  return heard.signal;
+}
+
+interface Running {
+  /** More environment variables. */
+  readonly variables: NodeJS.ProcessEnv;
+  /** Default: the standard input of this process. */
+  readonly input?: Uint8Array;
+  /** If it aborts, the command is stopped, and `why` is printed. */
+  readonly lost: AbortSignal;
+  readonly why: () => string;
+}
+
+/** Resolves to the exit code of the command. Signals are passed on to it. Call `untilSignalled` first. */
+export function runCommand(
   [program, ...words]: CommandWords,
-  variables: NodeJS.ProcessEnv,
-  input: "inherit" | "pipe" = "inherit",
-): ChildProcess {
-  const env = { ...givenEnvironment, ...variables };
-  const options: SpawnOptions = { stdio: [input, "inherit", "inherit"], env };
-  if (!ignoresHangup()) return spawn(program, words, options);
-  return spawn("sh", ["-c", `trap "" HUP; exec "$0" "$@"`, program, ...words], options);
-}
-
-/** Passes a signal on. After Ctrl-C, the terminal signals the command itself. */
-export function passOn(signal: ShutdownSignal, child: ChildProcess): void {
-  if (!(signal === "SIGINT" && process.stdin.isTTY)) child.kill(signal);
-}
-
-/** Resolves to the exit code of the command. If `lost` aborts, the command is stopped, and `why` is printed. */
-export function endOfCommand(
-  child: ChildProcess,
-  program: string,
-  { lost, why }: { readonly lost: AbortSignal; readonly why: () => string },
+  { variables, input, lost, why }: Running,
 ): Promise<number> {
+  const env = { ...givenEnvironment, ...variables };
+  const options: SpawnOptions = { stdio: [input ? "pipe" : "inherit", "inherit", "inherit"], env };
+  // Runtimes reset the signals of a child process, but under `nohup`, the command must ignore SIGHUP too.
+  const child = ignoresHangup()
+    ? spawn("sh", ["-c", `trap "" HUP; exec "$0" "$@"`, program, ...words], options)
+    : spawn(program, words, options);
+  for (const signal of shutdownSignals()) {
+    // After Ctrl-C, the terminal signals the command itself.
+    if (signal === "SIGINT" && process.stdin.isTTY) continue;
+    process.on(signal, () => child.kill(signal));
+  }
+  // A command may end without reading its input.
+  child.stdin?.on("error", () => {});
+  child.stdin?.end(input);
   return new Promise((resolve) => {
     let kill: ReturnType<typeof setTimeout> | undefined;
     const stop = (): void => {

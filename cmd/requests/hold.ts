@@ -1,6 +1,5 @@
 /** `kv lock acquire NAME -- COMMAND`: holds a lock or a leadership while a command runs. */
 
-import type { ChildProcess } from "node:child_process";
 import { connect, KvError, type Lock } from "../../client/client.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import {
@@ -13,15 +12,8 @@ import { accessToken } from "../../node/outbound/access-token.ts";
 import { failureOf } from "../../node/outbound/answers.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { exitCodes } from "../../node/process/exit.ts";
-import { shutdownSignals, type ShutdownSignal } from "../process/signals.ts";
 import { printStderr } from "../../node/process/output.ts";
-import {
-  codeAfter,
-  endOfCommand,
-  passOn,
-  startCommand,
-  type CommandWords,
-} from "./child-command.ts";
+import { runCommand, untilSignalled, type CommandWords } from "./child-command.ts";
 
 type HoldQuestion = EnterValues & { readonly kind: QueueKind };
 
@@ -34,17 +26,7 @@ export async function runHolding(
   command: CommandWords,
   endpoints: readonly string[],
 ): Promise<number | Failure> {
-  const heard = new AbortController();
-  let running: ChildProcess | null = null;
-  let ended: ShutdownSignal | null = null;
-  for (const signal of shutdownSignals()) {
-    process.on(signal, () => {
-      ended = signal;
-      heard.abort();
-      if (running !== null) passOn(signal, running);
-    });
-  }
-  const interrupted = (): number | null => (ended === null ? null : codeAfter(ended));
+  const heard = untilSignalled();
   const token = accessToken();
   const kv = connect(endpoints, {
     ...(token === null ? {} : { token }),
@@ -53,17 +35,15 @@ export async function runHolding(
   });
   let lock: Lock;
   try {
-    lock = await enter(kv, question, heard.signal);
+    lock = await enter(kv, question, heard);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
-    return interrupted() ?? withFlag(failureOf(error));
+    return heard.aborted ? (heard.reason as number) : withFlag(failureOf(error));
   }
   try {
-    const early = interrupted();
-    if (early !== null) return early;
-    running = startCommand(command, variablesOf(question, lock));
-    const lost = lock.signal;
-    const code = await endOfCommand(running, command[0], { lost, why: () => lossOf(lock) });
+    if (heard.aborted) return heard.reason as number;
+    const [variables, lost] = [variablesOf(question, lock), lock.signal];
+    const code = await runCommand(command, { variables, lost, why: () => lossOf(lock) });
     return lost.aborted ? exitCodes.unreachable : code;
   } finally {
     // If no node can be reached, the lock expires with its lease.
