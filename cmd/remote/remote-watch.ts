@@ -4,6 +4,7 @@ import { KvError, type Client, type LineReader } from "../../client/client.ts";
 import { after } from "../../client/values/time.ts";
 import { watchPath } from "../../client/watch/watch.ts";
 import { WatchPlace } from "../../client/watch/watch-place.ts";
+import { definedIn } from "../../server/features/keys/fields.ts";
 import { valueOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
 import { pathOfName } from "../../server/store/format/key-path.ts";
 import { eventOfJson } from "../../server/store/format/event-json.ts";
@@ -12,7 +13,6 @@ import type { ElectionLeader, LeaderEvent, LeaderEvents } from "../../server/sto
 import type { Failure, Result } from "../../server/store/failure.ts";
 import type {
   WatchAnswer,
-  WatchBatches,
   WatchEvent,
   WatchOptions,
   WatchOver,
@@ -23,15 +23,11 @@ type Json = Readonly<Record<string, unknown>>;
 
 export async function watchRemote(
   kv: Pick<Client, "follow">,
-  { key, prefix, start, end, since, before, forMs, signal }: WatchOptions,
+  options: WatchOptions,
 ): Promise<WatchAnswer> {
-  const place = new WatchPlace(since);
-  const ranges = Object.entries({ key, prefix, start, end }).filter(
-    ([, text]) => text !== undefined,
-  );
-  const selection = { ...Object.fromEntries(ranges), prev: before === true };
-  const opened = await open(kv, watchReader(selection, place), { forMs, signal });
-  return opened.ok ? { ok: true, batches: opened.batches satisfies WatchBatches } : opened;
+  const { key, prefix, start, end, since, before } = options;
+  const selection = { ...definedIn({ key, prefix, start, end }), prev: before === true };
+  return open(kv, watchReader(selection, new WatchPlace(since)), options);
 }
 
 /** Reads every change once. `place` knows what the connections before have brought. */
@@ -64,7 +60,7 @@ export async function watchRemoteLeaders(
     told = now;
     return isKnown ? { type: "progress", revision: event.revision } : event;
   };
-  const opened = await open(kv, { path: () => path, read }, { forMs: undefined, signal });
+  const opened = await open(kv, { path: () => path, read }, definedIn({ signal }));
   return opened.ok ? { ok: true, events: eachOf(opened.batches) } : opened;
 }
 
@@ -78,10 +74,7 @@ type Batches<T> = AsyncGenerator<readonly (T | WatchOver)[]>;
 async function open<T>(
   kv: Pick<Client, "follow">,
   reader: LineReader<T>,
-  {
-    forMs,
-    signal,
-  }: { readonly forMs: number | undefined; readonly signal: AbortSignal | undefined },
+  { forMs, signal }: Pick<WatchOptions, "forMs" | "signal">,
 ): Promise<Failure | { readonly ok: true; readonly batches: Batches<T> }> {
   const given = new AbortController();
   const cancel = forMs === undefined ? () => {} : after(forMs, () => given.abort());

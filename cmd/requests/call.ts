@@ -1,7 +1,7 @@
 /** `kv call KIND/ID METHOD [ARGUMENT …]`: calls a method of a replicated object. */
 
 import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
-import { sentRequestOf } from "../../server/api/operations/sending.ts";
+import { jsonContent, sentRequestOf } from "../../server/api/operations/sending.ts";
 import { callObject } from "../../server/features/objects/operations.ts";
 import type { Result } from "../../server/store/failure.ts";
 import { answered } from "../../node/outbound/answers.ts";
@@ -39,12 +39,9 @@ export async function runCall(
   if (kind === "" || id === "" || more.length > 0) {
     throw new UsageError(`"${object}" is not KIND/ID, such as counter/visits`);
   }
-  const request = sentRequestOf(callObject, { kind, id, method });
-  const body = JSON.stringify(words.map(argumentOf));
-  const headers = { "Content-Type": "application/json" };
-  const answer = await answered(() =>
-    directClient(endpoints).request({ ...request, headers, body }),
-  );
+  const content = jsonContent(words.map(argumentOf));
+  const request = { ...sentRequestOf(callObject, { kind, id, method }), ...content };
+  const answer = await answered(() => directClient(endpoints).request(request));
   return answer.ok ? { ok: true, json: new TextDecoder().decode(answer.bytes) } : answer;
 }
 

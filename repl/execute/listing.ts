@@ -4,7 +4,7 @@
  */
 
 import type { CommandStore } from "../../server/store/command-store.ts";
-import type { ListAnswer } from "../../server/store/store.ts";
+import type { RowPage } from "../../server/features/keys/range.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
 import { renderCounts, renderList, type ListForm } from "../render/answers.ts";
@@ -18,11 +18,9 @@ import type { ExecuteOptions } from "./options.ts";
 /** A node reads this many rows within a few milliseconds. */
 const pageRowsMax = 1_000;
 
-type Page = Extract<ListAnswer, { readonly ok: true }>;
-
 export interface ListPage {
   readonly ok: true;
-  readonly page: Page;
+  readonly page: RowPage;
   readonly isLast: boolean;
   /** The rows of all pages so far. */
   readonly listed: {
@@ -59,7 +57,7 @@ export async function* listingPages(
 export function pageRenderer(mode: Exclude<Mode, "json">, form: ListForm) {
   const { columns, keysOnly = false } = form;
   const table = new TableLines(columns);
-  return (page: Page, mayContinue: boolean): string | null => {
+  return (page: RowPage, mayContinue: boolean): string | null => {
     if (mode === "text") return renderList(page, form);
     const { rows, prefixes } = page;
     return table.next(tableOf(rows, { keysOnly, prefixes, hasTimes: mayContinue })) || null;
@@ -91,7 +89,7 @@ export async function printPages(
 
 export const listingJson = (
   { keysOnly = false, delimiter }: ListRowsOptions,
-  { rows, prefixes, more, last, revision }: Page,
+  { rows, prefixes, more, last, revision }: RowPage,
 ) => ({
   rows: rows.map(keysOnly ? keyJson : rowJson),
   ...(delimiter === undefined ? {} : { prefixes }),
@@ -102,7 +100,7 @@ export const listingJson = (
 });
 
 /** The reply with one page. */
-export function listReply(options: ListRowsOptions, answer: Page): ReplyForms {
+export function listReply(options: ListRowsOptions, answer: RowPage): ReplyForms {
   const { keysOnly = false } = options;
   const { rows, prefixes, more, last } = answer;
   const json = listingJson(options, answer);
