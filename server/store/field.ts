@@ -11,7 +11,6 @@
 import * as v from "valibot";
 import { index, nodeId, nodeIdMax, term } from "../raft/entry.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "./failure.ts";
-import type { Fields } from "./format/json-fields.ts";
 
 export type Field<T = unknown> = v.GenericSchema<unknown, T>;
 
@@ -47,12 +46,6 @@ export interface Traits<T = never> {
   readonly toWire?: (value: T) => unknown;
   /** Turns the text of a parameter or a word into what the schema reads. Default: by the type of the schema. */
   readonly fromText?: (text: string) => unknown;
-  /** For a field of a body that is more than one property of the JSON. */
-  readonly inBody?: {
-    readonly properties: FieldSet;
-    read(fields: Fields, name: string): unknown;
-    write(value: T): object;
-  };
   /** In a path: the regular expression of the segment, or `rest` for all that follows. Default: any segment. */
   readonly segment?: string;
   /** In a path: the segment is percent-encoded. */

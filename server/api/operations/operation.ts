@@ -17,11 +17,24 @@
 import type * as v from "valibot";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { Field, FieldSet, ValuesOf } from "../../store/field.ts";
+import type { Fields } from "../../store/format/json-fields.ts";
 import type { ClientPort } from "../access/client-port.ts";
 import type { Idempotency } from "../headers.ts";
 import type { HttpAnswer, Requester, RequestHead } from "../http/answer.ts";
 import type { AnswerKind } from "./answer-kinds.ts";
 import type { HttpOptions, NodeFacts } from "./http-options.ts";
+
+// This trait is declared here, because `server/store` cannot import its folder `format`.
+declare module "../../store/field.ts" {
+  interface Traits<T> {
+    /** For a field of a body that is more than one property of the JSON. */
+    readonly inBody?: {
+      readonly properties: FieldSet;
+      read(fields: Fields, name: string): unknown;
+      write(value: T): object;
+    };
+  }
+}
 
 /** A `Response` is for a body that arrives over time. */
 export type OperationAnswer = HttpAnswer | Response;
