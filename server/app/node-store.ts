@@ -44,18 +44,18 @@ import type { Random } from "../ports.ts";
 import { assert } from "../raft/assert.ts";
 import { index, type NodeId } from "../raft/entry.ts";
 import {
+  isConditional,
   rangeOf,
   type AtomicOperation,
   type DeleteRowsOptions,
   type ListRowsOptions,
+  type PlainWrite,
   type QueryAnswer,
   type ReadMeta,
   type ReadOptions,
   type RowSelection,
   type WriteOptions,
-  isConditional,
 } from "../store/options.ts";
-import type { SeriesWrite } from "../store/series.ts";
 import type { SessionPort } from "../store/sessions.ts";
 import type {
   AtomicAnswer,
@@ -491,7 +491,7 @@ export class NodeStore implements Store, DenoBase {
 
   async #writeSeries(
     command: SeriesCommand,
-    options: SeriesWrite,
+    options: PlainWrite,
   ): Promise<Result<{ readonly result: SeriesResult }>> {
     const encode = (): Uint8Array => encodeSeriesCommand(seriesCommandForLog(command, options));
     const written = await this.#writeBytes(encode, options, machineNumbers.series);

@@ -12,6 +12,7 @@ import type { TransactionCommand } from "../state/commands/transaction.ts";
 import type { MemberChange, MembersAnswer } from "../store/cluster.ts";
 import { staleFailure, type Failure } from "../store/failure.ts";
 import type {
+  Abortable,
   AtomicOperation,
   DeleteRowsOptions,
   ListRowsOptions,
@@ -25,7 +26,7 @@ import type { SeriesPort } from "../store/series.ts";
 import type { TokenInfo, TokenPort } from "../store/tokens.ts";
 import type { WatchAnswer, WatchOptions, WatchOver } from "../store/watching.ts";
 import type { NodeId } from "../raft/entry.ts";
-import { OwnedSessions } from "./owned-sessions.ts";
+import { ownedSessions, type OwnedSessions } from "./owned-sessions.ts";
 import type { StoreSessions } from "../features/leases/sessions.ts";
 import { noStateHash } from "../replica/requests/status.ts";
 
@@ -68,7 +69,7 @@ export class TokenOwner {
   }
 
   /** The options of a watch that ends with the token. */
-  untilEnd<T extends { readonly signal?: AbortSignal }>(options: T): T {
+  untilEnd<T extends Abortable>(options: T): T {
     const signal = options.signal ? AbortSignal.any([options.signal, this.ended]) : this.ended;
     return { ...options, signal, mayOnlyWatch: this.#mayOnlyWatch };
   }
@@ -121,7 +122,7 @@ export class OwnedStore implements Store {
     const writes = owner.writesOf(store);
     this.#store = store;
     this.#owner = owner;
-    this.sessions = new OwnedSessions(sessions, owner);
+    this.sessions = ownedSessions(sessions, owner);
     this.tokens = {
       ...writes.tokens,
       list: () => tokens.list(),

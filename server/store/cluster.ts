@@ -3,7 +3,15 @@
 import * as v from "valibot";
 import type { Result } from "./failure.ts";
 import type { NodeId } from "../raft/entry.ts";
-import { documented, indexField, namedObject, nodeIdField, type ValueOf } from "./field.ts";
+import {
+  documented,
+  frozenList,
+  indexField,
+  namedObject,
+  natural,
+  nodeIdField,
+  type ValueOf,
+} from "./field.ts";
 
 export interface ClusterPort {
   /** The current members. The read is linearizable. */
@@ -42,7 +50,7 @@ export const memberProperties = {
   http: v.string(),
 };
 
-export const memberJson = namedObject("Member", {
+const memberJson = namedObject("Member", {
   ...memberProperties,
   incarnation: documented(
     v.nullish(v.string()),
@@ -52,11 +60,12 @@ export const memberJson = namedObject("Member", {
 export type MemberInfo = ValueOf<typeof memberJson>;
 export type ShownRole = MemberInfo["role"];
 
-export type MembersAnswer = Result<{
-  readonly members: readonly MemberInfo[];
-  /** The revision of this list. A change can name it. */
-  readonly revision: number;
-}>;
+export const membersJson = namedObject("Members", {
+  members: frozenList(memberJson),
+  revision: documented(natural, "The revision of this list. A change can name it."),
+});
+export type MemberList = ValueOf<typeof membersJson>;
+export type MembersAnswer = Result<MemberList>;
 
 export type CompactAnswer = Result<ValueOf<typeof compactedJson>>;
 

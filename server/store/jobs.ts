@@ -1,8 +1,10 @@
 /** The part of the store's contract about jobs, which one program adds and another one does. */
 
+import * as v from "valibot";
 import type { Row } from "../state/commands/row.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Result } from "./failure.ts";
+import { documented, natural, optionalField, type ValueOf } from "./field.ts";
 import type { WriteOptions } from "./options.ts";
 
 export interface NewJob {
@@ -35,12 +37,11 @@ export type JobWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint">;
 /** `token` is null if the job has failed for good. */
 export type MovedAnswer = Result<{ readonly token: string | null; readonly revision: Index }>;
 
-export type JobCountAnswer = Result<{
-  /** The jobs that may be taken now. */
-  readonly due: number;
-  /** The jobs that are taken or wait for their time. */
-  readonly later: number;
-  /** The time of the log, by which jobs are due. Left out by older versions. */
-  readonly timeMs?: number;
-  readonly revision: Index;
-}>;
+export const jobCounts = v.object({
+  due: documented(natural, "Jobs that can be taken now."),
+  later: documented(natural, "Jobs that are taken, or wait for their time."),
+  // Left out by older versions.
+  timeMs: optionalField(natural, "The time of the cluster, by which jobs are due."),
+});
+
+export type JobCountAnswer = Result<ValueOf<typeof jobCounts> & { readonly revision: Index }>;

@@ -6,6 +6,10 @@ import type { TransactionOperation } from "../state/commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Result } from "./failure.ts";
 
+export interface Abortable {
+  readonly signal?: AbortSignal;
+}
+
 // ------------------------------------------------------------------ which keys
 
 /** The keys that start with `prefix`, are not before `start`, and are before `end`. Without all three, all keys. */
@@ -24,6 +28,13 @@ export function rangeOf({ prefix = "", start, end }: RowSelection): KeyRange {
   };
 }
 
+/** Which part of a list: names that begin with `prefix` and come after `after`. */
+export interface ListedPart {
+  readonly prefix: string;
+  readonly after: string | null;
+  readonly limit: number;
+}
+
 // ------------------------------------------------------------------ reads
 
 /**
@@ -32,7 +43,7 @@ export function rangeOf({ prefix = "", start, end }: RowSelection): KeyRange {
  */
 export type ReadLevel = "linearizable" | "local";
 
-export interface ReadOptions {
+export interface ReadOptions extends Abortable {
   readonly level?: ReadLevel;
   /** The read waits until the data includes this revision. */
   readonly minRevision?: number;
@@ -40,7 +51,6 @@ export interface ReadOptions {
   readonly maxStaleMs?: number;
   /** Maximum time to wait for `minRevision` and `maxStaleMs`. Default: the deadline of all requests. */
   readonly timeoutMs?: number;
-  readonly signal?: AbortSignal;
 }
 
 /** The freshness of the answer to a read. */
@@ -73,7 +83,7 @@ export type Match = number | "*";
 /** `Match`, or one of several revisions. An empty list matches no row. */
 export type RowMatch = Match | readonly number[];
 
-export interface WriteOptions {
+export interface WriteOptions extends Abortable {
   readonly contentType?: string | null;
   /**
    * The write is executed at most once with this key. If it is repeated, it gets the first answer again. 1 to
@@ -93,8 +103,10 @@ export interface WriteOptions {
   readonly ifMatch?: RowMatch;
   /** Writes only if the row does not match, or does not exist. */
   readonly ifNoneMatch?: RowMatch;
-  readonly signal?: AbortSignal;
 }
+
+/** The options of a write that has no row of a user as its subject. */
+export type PlainWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "signal">;
 
 export const isConditional = ({ ifMatch, ifNoneMatch }: WriteOptions): boolean =>
   ifMatch !== undefined || ifNoneMatch !== undefined;

@@ -13,7 +13,7 @@ import type {
 } from "../state/commands/series.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Result } from "./failure.ts";
-import type { ReadMeta, ReadOptions, WriteOptions } from "./options.ts";
+import type { Abortable, ListedPart, PlainWrite, ReadMeta, ReadOptions } from "./options.ts";
 
 /** One series, or all whose names begin with `prefix`. */
 export type SeriesSelection = { readonly name: string } | { readonly prefix: string };
@@ -30,15 +30,6 @@ export interface SeriesReading extends ReadOptions {
   readonly points?: number | undefined;
 }
 
-export interface SeriesPart extends ReadOptions {
-  readonly prefix: string;
-  /** The last name of the part before. */
-  readonly after: string | null;
-  readonly limit: number;
-}
-
-export type SeriesWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "signal">;
-
 export type SeriesAnswer = Result<
   ReadMeta &
     SeriesRange & {
@@ -54,22 +45,22 @@ export interface SeriesPort {
   /** Adds all values or, if one of them is invalid, none. A value without a time is of now. */
   add(
     values: readonly SeriesValue[],
-    options?: SeriesWrite,
+    options?: PlainWrite,
   ): Promise<Result<{ readonly added: number; readonly revision: Index }>>;
   read(asked: SeriesReading): Promise<SeriesAnswer>;
   /** The names of series, in order. */
-  names(part: SeriesPart): Promise<SeriesNamesAnswer>;
+  names(part: ListedPart & ReadOptions): Promise<SeriesNamesAnswer>;
   /** Values that arrive meanwhile may remain. */
   remove(
     selection: SeriesSelection,
-    options?: Pick<SeriesWrite, "signal">,
+    options?: Abortable,
   ): Promise<Result<{ readonly deleted: number; readonly revision: Index }>>;
   /** The levels from the finest to the coarsest, and how long the buckets of each are kept. */
   levels(options?: ReadOptions): Promise<SeriesLevelsAnswer>;
   /** Keeps the buckets of these levels for longer. Levels are never shortened. */
   lengthen(
     levels: readonly SeriesLevel[],
-    options?: Pick<SeriesWrite, "signal">,
+    options?: Abortable,
   ): Promise<Result<{ readonly revision: Index }>>;
 }
 

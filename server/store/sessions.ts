@@ -6,13 +6,12 @@
  * holds the lock, or is the leader, until it leaves or its lease ends.
  */
 
+import * as v from "valibot";
 import type { Failure, Result } from "./failure.ts";
-import type { WriteOptions } from "./options.ts";
+import { documented, natural, optionalField, type ValueOf } from "./field.ts";
+import type { Abortable, ListedPart, PlainWrite } from "./options.ts";
 import type { Index } from "../raft/entry.ts";
 import type { WatchOver } from "./watching.ts";
-
-export type SessionWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "signal">;
-export type SessionRead = Pick<WriteOptions, "signal">;
 
 /**
  * Methods fail with `not_found` if there is no such lease, and with `conflict` if a token is wrong or the client
@@ -20,64 +19,46 @@ export type SessionRead = Pick<WriteOptions, "signal">;
  */
 export interface SessionPort {
   /** The `revision` of the answer is the id of the lease. */
-  grantLease(ttlMs: number, options?: SessionWrite): Promise<LeaseAnswer>;
+  grantLease(ttlMs: number, options?: PlainWrite): Promise<LeaseAnswer>;
   /** Renews the lease for its whole TTL. */
-  keepLeaseAlive(lease: number, options?: SessionWrite): Promise<LeaseAnswer>;
+  keepLeaseAlive(lease: number, options?: PlainWrite): Promise<LeaseAnswer>;
   lease(
     lease: number,
-    options?: SessionRead,
   ): Promise<Result<Seen & { readonly ttlMs: number; readonly remainingMs: number }>>;
   /** Ends the lease and deletes its keys. */
   revokeLease(
     lease: number,
-    options?: SessionWrite,
+    options?: PlainWrite,
   ): Promise<Result<{ readonly deleted: number; readonly revision: Index }>>;
   /** Joins a queue, and waits until the client is the first. */
-  enter(queue: QueueName, asked: Entering, options?: SessionWrite): Promise<EnterAnswer>;
-  leave(queue: QueueName, token: number, options?: SessionWrite): Promise<RevisionAnswer>;
+  enter(queue: QueueName, asked: Entering, options?: PlainWrite): Promise<EnterAnswer>;
+  leave(queue: QueueName, token: number, options?: PlainWrite): Promise<RevisionAnswer>;
   lockHolder(
     name: string,
-    options?: SessionRead,
   ): Promise<Result<Seen & { readonly holder: Holder | null; readonly waiting: number }>>;
-  leader(
-    name: string,
-    options?: SessionRead,
-  ): Promise<Result<Seen & { readonly leader: ElectionLeader | null }>>;
+  leader(name: string): Promise<Result<Seen & { readonly leader: ElectionLeader | null }>>;
   /** The current leader and each new one. If leaders change quickly, some may be skipped. */
   watchLeaders(
     name: string,
-    options: SessionRead,
+    options: Abortable,
   ): Promise<Failure | { readonly ok: true; readonly events: LeaderEvents }>;
   /** Changes the value that the leader with this token tells all clients. */
   proclaim(
     name: string,
     about: { readonly token: number; readonly value: Uint8Array },
-    options?: SessionWrite,
+    options?: PlainWrite,
   ): Promise<RevisionAnswer>;
 }
 
 // ------------------------------------------------------------------ lists
 
-/** Which part of a list: names that begin with `prefix` and come after `after`. */
-export interface ListedPart {
-  readonly prefix: string;
-  readonly after: string | null;
-  readonly limit: number;
-}
+/** `more` is the last name if the list continues. */
+type ListedAnswer<List> = Promise<Result<List & Seen & { readonly more: string | null }>>;
 
-/** Locks, elections and leases in the order of their names' bytes. `more` is the last name if the list continues. */
+/** Locks, elections and leases in the order of their names' bytes. */
 export interface SessionLists {
-  queues(
-    kind: QueueKind,
-    part: ListedPart,
-  ): Promise<
-    Result<Seen & { readonly queues: readonly QueueState[]; readonly more: string | null }>
-  >;
-  leases(
-    part: Omit<ListedPart, "prefix">,
-  ): Promise<
-    Result<Seen & { readonly leases: readonly LeaseState[]; readonly more: string | null }>
-  >;
+  queues(kind: QueueKind, part: ListedPart): ListedAnswer<{ queues: readonly QueueState[] }>;
+  leases(part: Omit<ListedPart, "prefix">): ListedAnswer<{ leases: readonly LeaseState[] }>;
 }
 
 /** A lock that is held, or an election with a leader. */
@@ -91,15 +72,14 @@ export interface QueueState {
   readonly waiting: number;
 }
 
-export interface LeaseState {
-  readonly id: number;
-  readonly ttlMs: number;
-  readonly remainingMs: number;
-  /** The number of keys that are attached to the lease. */
-  readonly keys: number;
-  /** The id of the access token that ends with the lease. */
-  readonly accessToken?: string;
-}
+export const leaseLeft = { id: natural, ttlMs: natural, remainingMs: natural };
+
+export const leaseStateJson = v.object({
+  ...leaseLeft,
+  keys: documented(natural, "The number of keys that are attached to the lease."),
+  accessToken: optionalField(v.string(), "The id of the access token that ends with the lease."),
+});
+export type LeaseState = ValueOf<typeof leaseStateJson>;
 
 // ------------------------------------------------------------------ queues
 

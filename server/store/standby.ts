@@ -29,11 +29,9 @@ export interface SourcePort {
   source(isNewest: boolean): Promise<Result<{ readonly source: SourceInfo }>>;
   /** Streams committed entries, or a copy of the whole state. The body must be read or canceled. */
   follow(asked: FollowRequest): Promise<Result<{ readonly body: ReadableStream<Uint8Array> }>>;
-  followers(): Promise<Result<{ readonly followers: readonly FollowerInfo[] }>>;
+  followers(): Promise<FollowersAnswer>;
   /** Suspends or resumes a standby at this node, until the node restarts. Returns all standbys of this node. */
-  changeFollower(
-    change: FollowerChange,
-  ): Promise<Result<{ readonly followers: readonly FollowerInfo[] }>>;
+  changeFollower(change: FollowerChange): Promise<FollowersAnswer>;
 }
 
 export interface FollowerChange {
@@ -92,6 +90,7 @@ export const followerJson = openObject({
   lagMs: documented(lagMs, "Time since it had been sent all. Null: never on this connection."),
 });
 export type FollowerInfo = ValueOf<typeof followerJson>;
+export type FollowersAnswer = Result<{ readonly followers: readonly FollowerInfo[] }>;
 
 /** What a standby does for its operators. On other nodes, every method fails with `conflict`. */
 export interface StandbyPort {

@@ -15,6 +15,7 @@ import {
   optionalField,
   type ValueOf,
 } from "./field.ts";
+import type { Abortable } from "./options.ts";
 
 const prefixes = optionalField(frozenList(v.string()), "The beginnings of keys.");
 
@@ -37,10 +38,7 @@ export type Rights = ValueOf<typeof rightsJson>;
 /** Methods fail with `not_found` if there is no such token. */
 export interface TokenPort {
   /** Resolves when every member that can be reached accepts the token. */
-  create(
-    asked: NewToken,
-    options?: { readonly signal?: AbortSignal },
-  ): Promise<Result<CreatedToken>>;
+  create(asked: NewToken, options?: Abortable): Promise<Result<CreatedToken>>;
   list(): Promise<Result<{ readonly tokens: readonly TokenInfo[] }>>;
   /** The token of the caller. Null if the caller needs none. */
   self(): Promise<Result<{ readonly token: TokenInfo | null }>>;
@@ -48,7 +46,7 @@ export interface TokenPort {
    * Resolves when every member that can be reached rejects the token, and has answered the writes made with it. If `signal`
    * aborts before the revocation is in the log, the token stays valid.
    */
-  revoke(id: string, options?: { readonly signal?: AbortSignal }): Promise<Result<RevokedToken>>;
+  revoke(id: string, options?: Abortable): Promise<Result<RevokedToken>>;
 }
 
 export interface NewToken {

@@ -14,7 +14,18 @@ import {
   type ValueOf,
 } from "./field.ts";
 
-/** In the order in which they happen. */
+/**
+ * In the order in which they happen:
+ *
+ * - `forwarded`: the node that the client asked passed the write on to the leader.
+ * - `sent`: the leader sent the log entry to a follower.
+ * - `written`: the entry is in the node's log, but a power loss may remove it.
+ * - `synced`: the entry is on the node's disk.
+ * - `acknowledged`: the follower told the leader so.
+ * - `committed`: the leader knows that a majority has the entry on disk.
+ * - `applied`: the node's data includes the write.
+ * - `answered`: the client has its answer.
+ */
 export const traceStepKinds = [
   "forwarded",
   "sent",
@@ -25,18 +36,6 @@ export const traceStepKinds = [
   "applied",
   "answered",
 ] as const;
-
-/**
- * - `forwarded`: the node that the client asked passed the write on to the leader.
- * - `sent`: the leader sent the log entry to a follower.
- * - `written`: the entry is in the node's log, but a power loss may remove it.
- * - `synced`: the entry is on the node's disk.
- * - `acknowledged`: the follower told the leader so.
- * - `committed`: the leader knows that a majority has the entry on disk.
- * - `applied`: the node's data includes the write.
- * - `answered`: the client has its answer.
- */
-export type TraceStepKind = (typeof traceStepKinds)[number];
 
 const stepJson = v.object({
   atMs: documented(v.number(), "Time since the request arrived, or since the first known step."),

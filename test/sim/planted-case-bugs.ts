@@ -210,9 +210,9 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "elections: who came last is said to lead",
     file: sessions,
-    find: '"election", name }));\n    const listed = await this.#store.list({ ...options, prefix, limit: 1 });',
+    find: '"election", name }));\n    const listed = await this.#store.list({ prefix, limit: 1 });',
     replace:
-      '"election", name }));\n    const listed = await this.#store.list({ ...options, prefix, limit: 1, reverse: true });',
+      '"election", name }));\n    const listed = await this.#store.list({ prefix, limit: 1, reverse: true });',
   },
   {
     name: "elections: another value of who leads is not told",

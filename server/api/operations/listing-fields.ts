@@ -6,7 +6,7 @@ import { defaultLimits } from "../../limits.ts";
 import { badRequest, type Result } from "../../store/failure.ts";
 import { documented, optionalField, refusedIf, withTraits } from "../../store/field.ts";
 import { textIfUtf8 } from "../../store/format/json-row.ts";
-import type { ListedPart } from "../../store/sessions.ts";
+import type { ListedPart } from "../../store/options.ts";
 import { cursorAfter } from "../query.ts";
 import { lengthField } from "./common-fields.ts";
 

@@ -11,13 +11,10 @@ import { operation, ownCommand, type Declaration } from "../../api/operations/co
 import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { isAddressText } from "../../socket/address.ts";
-import { memberJson, type MemberChange } from "../../store/cluster.ts";
+import { membersJson, type MemberChange, type MemberList } from "../../store/cluster.ts";
 import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
 import {
   documented,
-  frozenList,
-  namedObject,
-  natural,
   needsWord,
   nodeIdField,
   parsedBy,
@@ -32,19 +29,16 @@ import { renderLine } from "../../store/format/terminal-text.ts";
 import { shortBody } from "./fields.ts";
 import { memberWords } from "./status-text.ts";
 
-const membersJson = namedObject("Members", { members: frozenList(memberJson), revision: natural });
-type Members = v.InferOutput<typeof membersJson>;
-
 const membersKind = (status: number) => ({
   ...plainKind("The current members.", membersJson, status),
   headers: etagHeaders,
-  make({ members, revision }: Members): HttpAnswer {
+  make({ members, revision }: MemberList): HttpAnswer {
     const answer = plainJson({ members, revision }, status);
     return { ...answer, headers: { ...answer.headers, ETag: `"${revision}"` } };
   },
 });
 
-function membersReply({ members, revision }: Members): ReplyForms {
+function membersReply({ members, revision }: MemberList): ReplyForms {
   const lines = members.map((member) =>
     [...memberWords(member), ...(member.incarnation === null ? ["not started yet"] : [])].join(
       ", ",
@@ -235,7 +229,7 @@ const changeCommand = (action: string, sent: HttpOperation, word: Field<object>,
     async run(store, { member }) {
       const options = { headers: { "If-Match": "*" }, idempotencyKey: false } as const;
       const done = await sendOperation(store, sent, { ...member }, options);
-      return done.ok ? membersReply(done.answer as Members) : done;
+      return done.ok ? membersReply(done.answer as MemberList) : done;
     },
   });
 

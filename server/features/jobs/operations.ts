@@ -43,7 +43,7 @@ import { valueJson } from "../../store/format/json-row.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
 import { queueNameProblem } from "../../store/format/transaction-json.ts";
-import type { TakenJob } from "../../store/jobs.ts";
+import { jobCounts, type TakenJob } from "../../store/jobs.ts";
 import { jobsOf } from "./job-queues.ts";
 
 const queueName = withTraits(
@@ -307,12 +307,7 @@ export const countJobs = operation({
   path: ofQueue,
   answer: readKind(
     "The numbers.",
-    namedObject("JobCounts", {
-      queue: v.string(),
-      due: documented(natural, "Jobs that can be taken now."),
-      later: documented(natural, "Jobs that are taken, or wait for their time."),
-      timeMs: optionalField(natural, "The time of the cluster, by which jobs are due."),
-    }),
+    namedObject("JobCounts", { queue: v.string(), ...jobCounts.entries }),
   ),
   run: async (_, { queue }, call) => ({ ...(await jobsOf(call).count(queue)), queue }),
   command: {

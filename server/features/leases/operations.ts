@@ -23,6 +23,7 @@ import { counted } from "../../store/format/counted.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { renderKey, shorten } from "../../store/format/terminal-text.ts";
 import { renderTime } from "../../store/format/time-text.ts";
+import { leaseLeft, leaseStateJson } from "../../store/sessions.ts";
 import { noSuchLease } from "./entering.ts";
 import { queueDeclarations } from "./queue-operations.ts";
 import { sessionFamily, sessionWord } from "./session-commands.ts";
@@ -60,9 +61,7 @@ const ttl = withTraits(durationField, {
 });
 
 const ofLease = { path: { id: leaseId }, errors: noSuchLease, metricLabel: "/v1/leases/{id}" };
-const granted = { id: natural, ttlMs: natural };
-const lease = namedObject("Lease", granted);
-const leaseLeft = { ...granted, remainingMs: natural };
+const lease = namedObject("Lease", { id: natural, ttlMs: natural });
 
 const listLeases = operation({
   id: "leases",
@@ -72,9 +71,7 @@ const listLeases = operation({
   answer: readKind(
     "In the order of their ids as text.",
     namedObject("Leases", {
-      leases: frozenList(
-        v.object({ ...leaseLeft, keys: natural, accessToken: v.optional(v.string()) }),
-      ),
+      leases: frozenList(leaseStateJson),
       cursor: v.optional(v.string()),
       revision: natural,
     }),

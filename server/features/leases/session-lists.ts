@@ -5,13 +5,8 @@
  */
 
 import type { Result } from "../../store/failure.ts";
-import type {
-  LeaseState,
-  ListedPart,
-  QueueKind,
-  QueueState,
-  SessionLists,
-} from "../../store/sessions.ts";
+import type { ListedPart } from "../../store/options.ts";
+import type { LeaseState, QueueKind, QueueState, SessionLists } from "../../store/sessions.ts";
 import type { Store } from "../../store/store.ts";
 import { integerOfBytes } from "../../state/commands/integer.ts";
 import type { Index } from "../../raft/entry.ts";

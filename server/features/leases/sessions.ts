@@ -8,21 +8,20 @@
  */
 
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
+import type { Abortable, PlainWrite } from "../../store/options.ts";
 import { turnOf, type QueuePlace, type SessionStore } from "./queue-turn.ts";
 import type { QueueWaits } from "./queue-waits.ts";
 import { stoppingFailure } from "../../replica/requests/failures.ts";
 import type {
+  ElectionLeader,
   EnterAnswer,
   Entering,
-  ElectionLeader,
   LeaderEvent,
   LeaderEvents,
   LeaseAnswer,
   QueueName,
   RevisionAnswer,
   SessionPort,
-  SessionRead,
-  SessionWrite,
 } from "../../store/sessions.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { Row } from "../../state/commands/row.ts";
@@ -86,21 +85,21 @@ export class StoreSessions implements SessionPort {
 
   // ------------------------------------------------------------------ leases
 
-  async grantLease(ttlMs: number, options: SessionWrite = {}): Promise<LeaseAnswer> {
+  async grantLease(ttlMs: number, options: PlainWrite = {}): Promise<LeaseAnswer> {
     const grant = this.#owner === null ? undefined : ownedLease(this.#owner, ttlMs);
     const done = await this.#run(grant ?? { op: "leaseGrant", ttlMs }, options);
     return "ok" in done ? done : { ok: true, ttlMs, revision: done.revision };
   }
 
-  async keepLeaseAlive(lease: number, options: SessionWrite = {}): Promise<LeaseAnswer> {
+  async keepLeaseAlive(lease: number, options: PlainWrite = {}): Promise<LeaseAnswer> {
     const done = await this.#run({ op: "leaseRenew", lease }, options);
     if ("ok" in done) return done;
     const { result, revision } = done;
     return { ok: true, ttlMs: result.op === "leaseRenew" ? result.ttlMs : 0, revision };
   }
 
-  async lease(lease: number, options: SessionRead = {}) {
-    const answer = await this.#store.get(leaseKey(lease), options);
+  async lease(lease: number) {
+    const answer = await this.#store.get(leaseKey(lease));
     if (!answer.ok) return answer;
     if (answer.row === null) return leaseGone(lease);
     const { value, ttlMs: remainingMs = 0, revision } = answer.row;
@@ -116,7 +115,7 @@ export class StoreSessions implements SessionPort {
     return answer.ok ? { ok: true, isOwn: answer.row !== null } : answer;
   }
 
-  async revokeLease(lease: number, options: SessionWrite = {}) {
+  async revokeLease(lease: number, options: PlainWrite = {}) {
     const done = await this.#run({ op: "leaseRevoke", lease }, options);
     if ("ok" in done) return done;
     const { result, revision } = done;
@@ -126,7 +125,7 @@ export class StoreSessions implements SessionPort {
 
   async #run(
     operation: TransactionOperation,
-    options: SessionWrite,
+    options: PlainWrite,
   ): Promise<{ readonly result: TransactionOperationResult; readonly revision: Index } | Failure> {
     const answer = await this.#store.transact(transactionOf([], operation), options);
     if (!answer.ok) return ofOne(answer);
@@ -136,7 +135,7 @@ export class StoreSessions implements SessionPort {
 
   // ------------------------------------------------------------------ entering and leaving
 
-  async enter(name: QueueName, asked: Entering, options: SessionWrite = {}): Promise<EnterAnswer> {
+  async enter(name: QueueName, asked: Entering, options: PlainWrite = {}): Promise<EnterAnswer> {
     if (this.#waits.isStopping && asked.waitMs > 0) return notApplied(stoppingFailure);
     return this.#waits.run(options.signal, (ended) =>
       this.#enter(name, asked, { ...options, ended }),
@@ -146,7 +145,7 @@ export class StoreSessions implements SessionPort {
   async #enter(
     name: QueueName,
     { value, lease, ttlMs, waitMs, keepsPlace = false }: Entering,
-    { signal: gone = never, ended, ...once }: SessionWrite & { readonly ended: AbortSignal },
+    { signal: gone = never, ended, ...once }: PlainWrite & { readonly ended: AbortSignal },
   ): Promise<EnterAnswer> {
     const store = this.#store;
     const queue = queueOf(name);
@@ -205,14 +204,14 @@ export class StoreSessions implements SessionPort {
     return { ok: true, endsLease: row === null ? token > revision : row.lease === token };
   }
 
-  leave(name: QueueName, token: number, options: SessionWrite = {}): Promise<RevisionAnswer> {
+  leave(name: QueueName, token: number, options: PlainWrite = {}): Promise<RevisionAnswer> {
     return this.#asHolder({ op: "leave", key: queueOf(name), token }, options);
   }
 
   proclaim(
     name: string,
     { token, value }: { readonly token: number; readonly value: Uint8Array },
-    options: SessionWrite = {},
+    options: PlainWrite = {},
   ): Promise<RevisionAnswer> {
     const key = queueOf({ kind: "election", name });
     return this.#asHolder({ op: "setValue", key, token, value }, options);
@@ -221,7 +220,7 @@ export class StoreSessions implements SessionPort {
   /** Executes `operation` if `token` belongs to the first place in the queue. */
   async #asHolder(
     operation: Extract<TransactionOperation, { readonly op: "leave" | "setValue" }>,
-    options: SessionWrite,
+    options: PlainWrite,
   ): Promise<RevisionAnswer> {
     const { key, token } = operation;
     const holds = { kind: "holder", key, not: false, token } as const;
@@ -236,30 +235,29 @@ export class StoreSessions implements SessionPort {
 
   // ------------------------------------------------------------------ holders and leaders
 
-  async lockHolder(name: string, options: SessionRead = {}) {
+  async lockHolder(name: string) {
     const prefix = queuePrefix(queueOf({ kind: "lock", name }));
-    const listed = await this.#store.list({ ...options, prefix, limit: 1 });
+    const listed = await this.#store.list({ prefix, limit: 1 });
     if (!listed.ok) return listed;
     const [first] = listed.rows;
     const { revision } = listed;
-    const newest = { ...options, level: "local", minRevision: revision } as const;
-    const counted = await this.#store.count({ ...newest, prefix });
+    const counted = await this.#store.count({ prefix, level: "local", minRevision: revision });
     if (!counted.ok) return counted;
     const waiting = Math.max(0, counted.count - 1);
     const holder = first === undefined ? null : { token: first.createRevision, lease: first.lease };
     return { ok: true, holder, waiting, revision } as const;
   }
 
-  async leader(name: string, options: SessionRead = {}) {
+  async leader(name: string) {
     const prefix = queuePrefix(queueOf({ kind: "election", name }));
-    const listed = await this.#store.list({ ...options, prefix, limit: 1 });
+    const listed = await this.#store.list({ prefix, limit: 1 });
     if (!listed.ok) return listed;
     return { ok: true, leader: leaderIn(listed.rows), revision: listed.revision } as const;
   }
 
   async watchLeaders(
     name: string,
-    options: SessionRead,
+    options: Abortable,
   ): Promise<Result<{ readonly events: LeaderEvents }>> {
     const prefix = queuePrefix(queueOf({ kind: "election", name }));
     const watch = await this.#store.watch({ ...options, prefix });
@@ -285,7 +283,7 @@ const ownedLease = (owner: string, ttlMs: number) =>
 /** Yields each new leader until `signal` aborts. A leader that has come and gone between two batches is left out. */
 async function* leadersIn(
   batches: WatchBatches,
-  { prefix, signal }: SessionRead & { readonly prefix: string },
+  { prefix, signal }: Abortable & { readonly prefix: string },
   store: SessionStore,
 ): AsyncGenerator<LeaderEvent | WatchOver> {
   let told: string | null = null;

@@ -25,17 +25,22 @@ import type { Clock } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
-import type { QueryAnswer, ReadMeta, ReadOptions } from "../../store/options.ts";
+import type {
+  Abortable,
+  ListedPart,
+  PlainWrite,
+  QueryAnswer,
+  ReadMeta,
+  ReadOptions,
+} from "../../store/options.ts";
 import {
   seriesPointsDefault,
   seriesReadMax,
   type SeriesAnswer,
   type SeriesNamesAnswer,
-  type SeriesPart,
   type SeriesPort,
   type SeriesReading,
   type SeriesSelection,
-  type SeriesWrite,
 } from "../../store/series.ts";
 import {
   wrongLevels,
@@ -53,7 +58,7 @@ export interface NodeSeriesOptions {
   readonly clock: Pick<Clock, "wallMs" | "after">;
   readonly write: (
     command: SeriesCommand,
-    options: SeriesWrite,
+    options: PlainWrite,
   ) => Promise<Result<{ readonly result: SeriesResult }>>;
   readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
   /** Why the cluster cannot have series yet. Null if it can. */
@@ -75,7 +80,7 @@ export class NodeSeries implements SeriesPort {
     this.#options = options;
   }
 
-  async add(given: readonly SeriesValue[], options: SeriesWrite = {}) {
+  async add(given: readonly SeriesValue[], options: PlainWrite = {}) {
     const nowMs = this.#options.clock.wallMs();
     const values = given.some(isRelative) ? given.map((value) => withTime(value, nowMs)) : given;
     const isOld = values.some(({ timeMs }) => timeMs !== null && timeMs <= nowMs - keptMsMin);
@@ -90,7 +95,7 @@ export class NodeSeries implements SeriesPort {
     return { ok: true, added: values.length, revision: answer.result.revision } as const;
   }
 
-  async remove(selection: SeriesSelection, options: Pick<SeriesWrite, "signal"> = {}) {
+  async remove(selection: SeriesSelection, options: Abortable = {}) {
     const isPrefix = "prefix" in selection;
     const name = isPrefix ? selection.prefix : selection.name;
     const wrong = isPrefix ? wrongPrefix(name) : wrongName(name, "name");
@@ -113,7 +118,7 @@ export class NodeSeries implements SeriesPort {
     return { ok: true, ...meta, levels: keptLevelsIn(answer.row), revision };
   }
 
-  async lengthen(asked: readonly SeriesLevel[], options: Pick<SeriesWrite, "signal"> = {}) {
+  async lengthen(asked: readonly SeriesLevel[], options: Abortable = {}) {
     const kept = await this.levels();
     const failure = kept.ok ? (wrongLevels(asked, kept.levels) ?? this.#options.obstacle()) : kept;
     if (failure !== null) return notApplied(failure);
@@ -121,7 +126,12 @@ export class NodeSeries implements SeriesPort {
     return answer.ok ? ({ ok: true, revision: answer.result.revision } as const) : answer;
   }
 
-  async names({ prefix, after, limit, ...options }: SeriesPart): Promise<SeriesNamesAnswer> {
+  async names({
+    prefix,
+    after,
+    limit,
+    ...options
+  }: ListedPart & ReadOptions): Promise<SeriesNamesAnswer> {
     const wrong = wrongPrefix(prefix);
     if (wrong !== null) return wrong;
     const query = {

@@ -6,7 +6,7 @@
 import type { Clock, SnapshotStore } from "../../ports.ts";
 import { entryBytes, index, type Index, type Term } from "../../raft/entry.ts";
 import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
-import type { FollowerChange, FollowerInfo } from "../../store/standby.ts";
+import type { FollowerChange, FollowerInfo, FollowersAnswer } from "../../store/standby.ts";
 import { Copies, CopyFeed, type CopyPart } from "./copy-feed.ts";
 import { Feed, type Fed, type FeedSource } from "./feed.ts";
 import { suspendedMessage } from "./marks.ts";
@@ -109,7 +109,7 @@ export class Followers {
   }
 
   /** The name need not be connected to this node, because the standby may connect to it later. */
-  change({ name, kind }: FollowerChange): Result<{ readonly followers: readonly FollowerInfo[] }> {
+  change({ name, kind }: FollowerChange): FollowersAnswer {
     if (kind === "resume") this.#suspended.delete(name);
     else if (this.#suspended.size >= suspendedMax && !this.#suspended.has(name))
       return tooManySuspended;

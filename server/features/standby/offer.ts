@@ -8,8 +8,8 @@ import type { LogReader } from "../../raft/log-view.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type {
   FollowerChange,
+  FollowersAnswer,
   FollowRequest,
-  FollowerInfo,
   SourceInfo,
   SourcePort,
 } from "../../store/standby.ts";
@@ -90,13 +90,11 @@ export class Offer extends Followers implements SourcePort {
     return started.ok ? { ok: true, body: streamBodyOf(started.stream) } : started;
   }
 
-  async followers(): Promise<Result<{ readonly followers: readonly FollowerInfo[] }>> {
+  async followers(): Promise<FollowersAnswer> {
     return { ok: true, followers: this.list };
   }
 
-  async changeFollower(
-    change: FollowerChange,
-  ): Promise<Result<{ readonly followers: readonly FollowerInfo[] }>> {
+  async changeFollower(change: FollowerChange): Promise<FollowersAnswer> {
     return this.change(change);
   }
 

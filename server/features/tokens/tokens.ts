@@ -21,6 +21,7 @@ import {
   type Failure,
   type Result,
 } from "../../store/failure.ts";
+import type { Abortable } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import type {
   CreatedToken,
@@ -76,10 +77,7 @@ export class StoreTokens implements TokenPort {
   }
 
   /** If `signal` aborts before the token is in the log, there is none. */
-  async create(
-    asked: NewToken,
-    options: { readonly signal?: AbortSignal } = {},
-  ): Promise<Result<CreatedToken>> {
+  async create(asked: NewToken, options: Abortable = {}): Promise<Result<CreatedToken>> {
     const { name, rights, ttlMs = ttlMsMax, made } = asked;
     const { table, clock, random, refresh, barrier, obstacle } = this.#options;
     const problem = problemOf(asked);
@@ -134,10 +132,7 @@ export class StoreTokens implements TokenPort {
     return { ok: true, token: null };
   }
 
-  async revoke(
-    id: string,
-    options: { readonly signal?: AbortSignal } = {},
-  ): Promise<Result<RevokedToken>> {
+  async revoke(id: string, options: Abortable = {}): Promise<Result<RevokedToken>> {
     const { table, refresh, barrier } = this.#options;
     const failure = table.find(id) === null ? await refresh() : null;
     if (failure !== null) return notApplied(failure);

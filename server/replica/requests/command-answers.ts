@@ -15,7 +15,7 @@ import type {
   TransactionAnswer,
 } from "../../store/store.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import type { Match, RowMatch, WriteOptions } from "../../store/options.ts";
+import type { Match, PlainWrite, RowMatch, WriteOptions } from "../../store/options.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
@@ -38,7 +38,6 @@ import {
 import { rejectionCode } from "../../state/commands/rejection.ts";
 import { encodeSeriesCommand } from "../../state/commands/series-codec.ts";
 import type { SeriesCommand } from "../../state/commands/series.ts";
-import type { SeriesWrite } from "../../store/series.ts";
 import { rejectionText } from "./rejection-text.ts";
 
 /** Result of an executed command. With an idempotency key it may have been executed earlier. */
@@ -57,7 +56,7 @@ export function commandForLog(
 /** The command for series as it goes into the log. */
 export function seriesCommandForLog(
   command: SeriesCommand,
-  { idempotencyKey: requestKey, fingerprint }: SeriesWrite,
+  { idempotencyKey: requestKey, fingerprint }: PlainWrite,
 ): SeriesCommand | OnceCommand<SeriesCommand> {
   if (requestKey === undefined) return command;
   // A repeated request has another time.

@@ -22,7 +22,7 @@ export const ownSteps = [
   "answered",
 ] as const;
 
-/** `asked`: the client's request arrived. The others are explained at `TraceStepKind`. */
+/** `asked`: the client's request arrived. The others are explained at `traceStepKinds`. */
 export type OwnStep = (typeof ownSteps)[number];
 
 /** The cells of an entry: its index, its term, its leader, and the time of each step; 0 is "never". */
