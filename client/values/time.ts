@@ -112,7 +112,7 @@ export const quietPause = (ms: number, signal: AbortSignal): Promise<void> =>
 export async function* untilSilent<T>(
   stream: ReadableStream<T>,
   silenceMs: number,
-  request: AbortController,
+  request: { abort(): void },
 ): AsyncGenerator<T, void> {
   const reader = stream.getReader();
   for (;;) {
