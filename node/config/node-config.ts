@@ -49,6 +49,9 @@ export interface NodeConfig extends SettingsBy<"field"> {
 
 export function nodeConfig(flags: NodeFlagValues, environment: Environment): NodeConfig {
   const settings = new NodeSettings(flags, environment);
+  // A wrong variable of a switch is reported first, also if `--nodeid` is missing.
+  const prompt = !settings.value("no-repl");
+  for (const name of ["bootstrap", "open"] as const) settings.value(name);
   const plan = settings.value("cluster");
   const own = memberOf(settings.value("nodeid"), plan);
   const { id } = own;
@@ -68,7 +71,7 @@ export function nodeConfig(flags: NodeFlagValues, environment: Environment): Nod
     httpListen,
     tls: tlsFiles(settings),
     ...settings.valuesBy("field"),
-    prompt: !settings.value("no-repl"),
+    prompt,
     secret: readSecrets(settings.value("secret-file"), environment),
     allowedHosts: settings.value("allowed-hosts") ?? [],
     allowedOrigins: settings.value("allowed-origins") ?? [],
