@@ -49,7 +49,7 @@ import {
   type AtomicOperation,
   type DeleteRowsOptions,
   type ListRowsOptions,
-  type PlainWrite,
+  type OnceOptions,
   type QueryAnswer,
   type ReadMeta,
   type ReadOptions,
@@ -491,7 +491,7 @@ export class NodeStore implements Store, DenoBase {
 
   async #writeSeries(
     command: SeriesCommand,
-    options: PlainWrite,
+    options: OnceOptions,
   ): Promise<Result<{ readonly result: SeriesResult }>> {
     const encode = (): Uint8Array => encodeSeriesCommand(seriesCommandForLog(command, options));
     const written = await this.#writeBytes(encode, options, machineNumbers.series);

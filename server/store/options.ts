@@ -105,8 +105,8 @@ export interface WriteOptions extends Abortable {
   readonly ifNoneMatch?: RowMatch;
 }
 
-/** The options of a write that has no row of a user as its subject. */
-export type PlainWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "signal">;
+/** The options of a write to a lease, a queue or a series. */
+export type OnceOptions = Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "signal">;
 
 export const isConditional = ({ ifMatch, ifNoneMatch }: WriteOptions): boolean =>
   ifMatch !== undefined || ifNoneMatch !== undefined;

@@ -13,7 +13,7 @@ import type {
 } from "../state/commands/series.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Result } from "./failure.ts";
-import type { Abortable, ListedPart, PlainWrite, ReadMeta, ReadOptions } from "./options.ts";
+import type { Abortable, ListedPart, OnceOptions, ReadMeta, ReadOptions } from "./options.ts";
 
 /** One series, or all whose names begin with `prefix`. */
 export type SeriesSelection = { readonly name: string } | { readonly prefix: string };
@@ -45,7 +45,7 @@ export interface SeriesPort {
   /** Adds all values or, if one of them is invalid, none. A value without a time is of now. */
   add(
     values: readonly SeriesValue[],
-    options?: PlainWrite,
+    options?: OnceOptions,
   ): Promise<Result<{ readonly added: number; readonly revision: Index }>>;
   read(asked: SeriesReading): Promise<SeriesAnswer>;
   /** The names of series, in order. */

@@ -9,7 +9,7 @@
 import * as v from "valibot";
 import type { Failure, Result } from "./failure.ts";
 import { documented, natural, optionalField, type ValueOf } from "./field.ts";
-import type { Abortable, ListedPart, PlainWrite } from "./options.ts";
+import type { Abortable, ListedPart, OnceOptions } from "./options.ts";
 import type { Index } from "../raft/entry.ts";
 import type { WatchOver } from "./watching.ts";
 
@@ -19,20 +19,20 @@ import type { WatchOver } from "./watching.ts";
  */
 export interface SessionPort {
   /** The `revision` of the answer is the id of the lease. */
-  grantLease(ttlMs: number, options?: PlainWrite): Promise<LeaseAnswer>;
+  grantLease(ttlMs: number, options?: OnceOptions): Promise<LeaseAnswer>;
   /** Renews the lease for its whole TTL. */
-  keepLeaseAlive(lease: number, options?: PlainWrite): Promise<LeaseAnswer>;
+  keepLeaseAlive(lease: number, options?: OnceOptions): Promise<LeaseAnswer>;
   lease(
     lease: number,
   ): Promise<Result<Seen & { readonly ttlMs: number; readonly remainingMs: number }>>;
   /** Ends the lease and deletes its keys. */
   revokeLease(
     lease: number,
-    options?: PlainWrite,
+    options?: OnceOptions,
   ): Promise<Result<{ readonly deleted: number; readonly revision: Index }>>;
   /** Joins a queue, and waits until the client is the first. */
-  enter(queue: QueueName, asked: Entering, options?: PlainWrite): Promise<EnterAnswer>;
-  leave(queue: QueueName, token: number, options?: PlainWrite): Promise<RevisionAnswer>;
+  enter(queue: QueueName, asked: Entering, options?: OnceOptions): Promise<EnterAnswer>;
+  leave(queue: QueueName, token: number, options?: OnceOptions): Promise<RevisionAnswer>;
   lockHolder(
     name: string,
   ): Promise<Result<Seen & { readonly holder: Holder | null; readonly waiting: number }>>;
@@ -46,7 +46,7 @@ export interface SessionPort {
   proclaim(
     name: string,
     about: { readonly token: number; readonly value: Uint8Array },
-    options?: PlainWrite,
+    options?: OnceOptions,
   ): Promise<RevisionAnswer>;
 }
 

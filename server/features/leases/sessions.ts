@@ -8,7 +8,7 @@
  */
 
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
-import type { Abortable, PlainWrite } from "../../store/options.ts";
+import type { Abortable, OnceOptions } from "../../store/options.ts";
 import { turnOf, type QueuePlace, type SessionStore } from "./queue-turn.ts";
 import type { QueueWaits } from "./queue-waits.ts";
 import { stoppingFailure } from "../../replica/requests/failures.ts";
@@ -85,13 +85,13 @@ export class StoreSessions implements SessionPort {
 
   // ------------------------------------------------------------------ leases
 
-  async grantLease(ttlMs: number, options: PlainWrite = {}): Promise<LeaseAnswer> {
+  async grantLease(ttlMs: number, options: OnceOptions = {}): Promise<LeaseAnswer> {
     const grant = this.#owner === null ? undefined : ownedLease(this.#owner, ttlMs);
     const done = await this.#run(grant ?? { op: "leaseGrant", ttlMs }, options);
     return "ok" in done ? done : { ok: true, ttlMs, revision: done.revision };
   }
 
-  async keepLeaseAlive(lease: number, options: PlainWrite = {}): Promise<LeaseAnswer> {
+  async keepLeaseAlive(lease: number, options: OnceOptions = {}): Promise<LeaseAnswer> {
     const done = await this.#run({ op: "leaseRenew", lease }, options);
     if ("ok" in done) return done;
     const { result, revision } = done;
@@ -115,7 +115,7 @@ export class StoreSessions implements SessionPort {
     return answer.ok ? { ok: true, isOwn: answer.row !== null } : answer;
   }
 
-  async revokeLease(lease: number, options: PlainWrite = {}) {
+  async revokeLease(lease: number, options: OnceOptions = {}) {
     const done = await this.#run({ op: "leaseRevoke", lease }, options);
     if ("ok" in done) return done;
     const { result, revision } = done;
@@ -125,7 +125,7 @@ export class StoreSessions implements SessionPort {
 
   async #run(
     operation: TransactionOperation,
-    options: PlainWrite,
+    options: OnceOptions,
   ): Promise<{ readonly result: TransactionOperationResult; readonly revision: Index } | Failure> {
     const answer = await this.#store.transact(transactionOf([], operation), options);
     if (!answer.ok) return ofOne(answer);
@@ -135,7 +135,7 @@ export class StoreSessions implements SessionPort {
 
   // ------------------------------------------------------------------ entering and leaving
 
-  async enter(name: QueueName, asked: Entering, options: PlainWrite = {}): Promise<EnterAnswer> {
+  async enter(name: QueueName, asked: Entering, options: OnceOptions = {}): Promise<EnterAnswer> {
     if (this.#waits.isStopping && asked.waitMs > 0) return notApplied(stoppingFailure);
     return this.#waits.run(options.signal, (ended) =>
       this.#enter(name, asked, { ...options, ended }),
@@ -145,7 +145,7 @@ export class StoreSessions implements SessionPort {
   async #enter(
     name: QueueName,
     { value, lease, ttlMs, waitMs, keepsPlace = false }: Entering,
-    { signal: gone = never, ended, ...once }: PlainWrite & { readonly ended: AbortSignal },
+    { signal: gone = never, ended, ...once }: OnceOptions & { readonly ended: AbortSignal },
   ): Promise<EnterAnswer> {
     const store = this.#store;
     const queue = queueOf(name);
@@ -204,14 +204,14 @@ export class StoreSessions implements SessionPort {
     return { ok: true, endsLease: row === null ? token > revision : row.lease === token };
   }
 
-  leave(name: QueueName, token: number, options: PlainWrite = {}): Promise<RevisionAnswer> {
+  leave(name: QueueName, token: number, options: OnceOptions = {}): Promise<RevisionAnswer> {
     return this.#asHolder({ op: "leave", key: queueOf(name), token }, options);
   }
 
   proclaim(
     name: string,
     { token, value }: { readonly token: number; readonly value: Uint8Array },
-    options: PlainWrite = {},
+    options: OnceOptions = {},
   ): Promise<RevisionAnswer> {
     const key = queueOf({ kind: "election", name });
     return this.#asHolder({ op: "setValue", key, token, value }, options);
@@ -220,7 +220,7 @@ export class StoreSessions implements SessionPort {
   /** Executes `operation` if `token` belongs to the first place in the queue. */
   async #asHolder(
     operation: Extract<TransactionOperation, { readonly op: "leave" | "setValue" }>,
-    options: PlainWrite,
+    options: OnceOptions,
   ): Promise<RevisionAnswer> {
     const { key, token } = operation;
     const holds = { kind: "holder", key, not: false, token } as const;

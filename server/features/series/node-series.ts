@@ -28,7 +28,7 @@ import { badRequest, notApplied, type Failure, type Result } from "../../store/f
 import type {
   Abortable,
   ListedPart,
-  PlainWrite,
+  OnceOptions,
   QueryAnswer,
   ReadMeta,
   ReadOptions,
@@ -58,7 +58,7 @@ export interface NodeSeriesOptions {
   readonly clock: Pick<Clock, "wallMs" | "after">;
   readonly write: (
     command: SeriesCommand,
-    options: PlainWrite,
+    options: OnceOptions,
   ) => Promise<Result<{ readonly result: SeriesResult }>>;
   readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
   /** Why the cluster cannot have series yet. Null if it can. */
@@ -80,7 +80,7 @@ export class NodeSeries implements SeriesPort {
     this.#options = options;
   }
 
-  async add(given: readonly SeriesValue[], options: PlainWrite = {}) {
+  async add(given: readonly SeriesValue[], options: OnceOptions = {}) {
     const nowMs = this.#options.clock.wallMs();
     const values = given.some(isRelative) ? given.map((value) => withTime(value, nowMs)) : given;
     const isOld = values.some(({ timeMs }) => timeMs !== null && timeMs <= nowMs - keptMsMin);

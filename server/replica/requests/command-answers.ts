@@ -15,7 +15,7 @@ import type {
   TransactionAnswer,
 } from "../../store/store.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import type { Match, PlainWrite, RowMatch, WriteOptions } from "../../store/options.ts";
+import type { Match, OnceOptions, RowMatch, WriteOptions } from "../../store/options.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
@@ -56,7 +56,7 @@ export function commandForLog(
 /** The command for series as it goes into the log. */
 export function seriesCommandForLog(
   command: SeriesCommand,
-  { idempotencyKey: requestKey, fingerprint }: PlainWrite,
+  { idempotencyKey: requestKey, fingerprint }: OnceOptions,
 ): SeriesCommand | OnceCommand<SeriesCommand> {
   if (requestKey === undefined) return command;
   // A repeated request has another time.
