@@ -63,7 +63,7 @@ export class BenchCluster {
     for (const { id, http } of members) {
       cluster.nodes.push({ id, httpPort: http, process: cluster.#spawn(id) });
     }
-    process.once("exit", () => cluster.#kill());
+    process.once("exit", cluster.#kill);
     return cluster;
   }
 
@@ -122,6 +122,7 @@ export class BenchCluster {
   }
 
   end(): void {
+    process.off("exit", this.#kill);
     this.#kill();
     rmSync(this.directory, { recursive: true, force: true });
   }
@@ -134,7 +135,7 @@ export class BenchCluster {
     });
   }
 
-  #kill(): void {
+  readonly #kill = (): void => {
     for (const { process: child } of this.nodes) child.kill("SIGKILL");
-  }
+  };
 }

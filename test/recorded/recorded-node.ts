@@ -63,6 +63,7 @@ const varying: readonly (readonly [RegExp, string])[] = [
   [/("(?:counts)": ?)\[[^\]]*\]/g, "$1[…]"],
   [/(x-kv-age: )\d+/g, "$1…"],
   [/\d+( seconds ahead| MiB free)/g, "…$1"],
+  [/is ready \(\d+ ms\)/g, "is ready (… ms)"],
   [/\b\d+\.\d+ (ms|s|MB)\b/g, "… $1"],
   [/\b(?:2 h 0 min|1 h 5\d min)/g, "<2h>"],
   [/\b(?:1 h 0 min|5\d min \d+ s)/g, "<1h>"],
