@@ -30,7 +30,7 @@ export interface Family {
     /** A paragraph before the flags. */
     readonly details?: string;
     /** The heading in `kv --help`, if it does not follow from `subject`. */
-    readonly group?: "coordination";
+    readonly group?: "coordination" | "cluster";
   };
   /** What its writes change. Messages about a failed write depend on it. */
   readonly subject: "key" | "session" | "cluster";

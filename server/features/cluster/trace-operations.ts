@@ -77,6 +77,7 @@ export const traceDeclarations: readonly Declaration[] = [
     inShell: {
       usage: "trace <revision> [...words]",
       help: "Show what each node did for a write, and when; put and del write first",
+      group: "cluster",
     },
     subject: "key",
     checkWith: "get",
