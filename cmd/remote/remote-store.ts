@@ -5,8 +5,8 @@
  *   prompt, command ──► `RemoteStore` ──► `Client` ──► a node that answers
  *
  * 1. `direct-client.ts` creates the client. It asks only the given endpoints, by default each of them once.
- * 2. `http-transport.ts` sends its requests over `node:http`.
- * 3. `answers.ts` translates its results and errors. A `KvError` becomes a `Failure`.
+ * 2. `node/outbound/http-transport.ts` sends its requests over `node:http`.
+ * 3. `node/outbound/answers.ts` translates its results and errors. A `KvError` becomes a `Failure`.
  *
  * `remote-watch.ts` has the watches.
  */

@@ -1,4 +1,4 @@
-/** The access token of all requests of this process, which `kv.ts` sets. */
+/** The access token of all requests of this process, which `cmd/program.ts` sets. */
 
 let current: string | null = null;
 

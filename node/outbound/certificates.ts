@@ -1,5 +1,5 @@
 /**
- * The certificates for HTTPS requests. All connections of the process use the same ones, which `kv.ts` sets from the
+ * The certificates for HTTPS requests. All connections of the process use the same ones, which `cmd/program.ts` sets from the
  * command line before the first request.
  */
 

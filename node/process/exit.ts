@@ -1,5 +1,5 @@
 /**
- * How a process ends. Code in any room of `cmd/` throws an error, which `kv.ts` or `node/serve.ts` reports:
+ * How a process ends. Code in `cmd/` and `node/` throws an error, which `cmd/program.ts` or `cmd/serve/run-node.ts` reports:
  *
  *   UsageError          the command line is wrong                        exit code 2
  *   StartError          the environment prevents the command or node     exit code 1, or its own

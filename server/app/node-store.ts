@@ -1,6 +1,6 @@
 /**
- * The store contract (`store/store.ts`), implemented by the node in this process. The prompt of the node and its HTTP
- * routes use it.
+ * The store contract (`store/store.ts`), implemented by the node in this process. The operations use it, for
+ * requests over HTTP and for those of the node's prompt.
  *
  *     write   command-answers.ts   options -> command     node.write   result -> answer
  *     read    linearizable         node.read, then the state machine answers the query

@@ -1,11 +1,12 @@
 /**
- * The contract of a store: everything that the prompt, the commands and the HTTP routes can ask for.
+ * The contract of a store: everything that an operation can ask for.
  *
- *     prompt ----------+
- *     commands --------+--> Store --+--> the node in this process   (`server/replica/requests/`)
- *     HTTP routes -----+            +--> another node, over HTTP
+ *     HTTP request ------------------------+
+ *                                          +--> operation --> Store --> this node (`server/app/node-store.ts`)
+ *     prompt, commands --> CommandStore ---+
  *
- * Callers do not know which of the two they use. Rules for both:
+ * The prompt and the commands send requests to the operations. `CommandStore` (`command-store.ts`) also has a few methods
+ * of the store, which `cmd/remote/remote-store.ts` implements over HTTP. Rules for every implementation:
  *
  *   - Methods do not throw and do not reject. A failure is a value (`failure.ts`).
  *   - Every failed write says whether it may have been executed (`Outcome`).

@@ -1,6 +1,6 @@
 /**
  * What goes on after its answer has begun, such as a watch, ends with the access that began it. For the programs with a
- * token, `node-store/owned-store.ts` does that for the store.
+ * token, `server/app/owned-store.ts` does that for the store.
  */
 
 import type { MemberChange, MembersAnswer } from "../../store/cluster.ts";

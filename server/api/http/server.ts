@@ -18,9 +18,9 @@
  * An exception is a bug, and is passed to `onBug`. It ends its request (`request.ts`), or else its connection: every
  * call from a socket or a timer into a connection passes `#guarded`.
  *
- * There are two ways into the routes. `direct` answers requests on a single key with plain objects
- * (`answer.ts`), because they are the most frequent. `fetch` answers all others with the standard classes
- * `Request` and `Response`.
+ * There are two ways into the routes, which share one dispatcher. `direct` answers with plain objects (`answer.ts`),
+ * because they cost less. `fetch` uses the standard classes `Request` and `Response`. It gets the operations that may
+ * answer with a stream, and most requests that have no operation.
  *
  * The server limits what a client can occupy: connections, memory for bodies, and time (`http-limits.ts`).
  *

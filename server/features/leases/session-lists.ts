@@ -1,5 +1,5 @@
 /**
- * Lists of locks, elections and leases. They are hidden rows (`state-machine/hidden-rows.ts`). A list of queues takes one read
+ * Lists of locks, elections and leases. They are hidden rows (`state/keys/hidden-rows.ts`). A list of queues takes one read
  * for the names, and two for each queue: its first place, and the number of places. So a queue with many waiting clients costs
  * no more than a short one. The queues are read one after the other, at or after the revision of the names.
  */

@@ -14,7 +14,7 @@
  *
  * To add a feature:
  *
- *   - Add its name to `knownFeatures` (`state-machine/known-features.ts`), with a comment that says what it changes.
+ *   - Add its name to `knownFeatures` (`state/keys/known-features.ts`), with a comment that says what it changes.
  *   - A leader asks `isActive(raft.configurations.newest.committed, name)` before it proposes an entry that
  *     needs the feature.
  *   - A state machine asks `isActive(applied.configuration, name)` with its configuration as of the entry
