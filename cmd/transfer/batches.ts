@@ -1,6 +1,6 @@
 /** Collects keys and stores them in transactions. */
 
-import { Buffer } from "node:buffer";
+import { operationJson } from "../../server/features/keys/transaction-request.ts";
 import { sendTransaction } from "../../server/features/keys/transaction.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";
 import type { Failure } from "../../server/store/failure.ts";
@@ -31,16 +31,6 @@ export interface Batches {
   flush(): Promise<void>;
 }
 
-/** The value is in base64, because escapes could make text six times as long. */
-const putJson = ({ key, value, contentType, ttlMs, lease }: Exported): object => ({
-  op: "put",
-  key,
-  valueBase64: Buffer.from(value).toString("base64"),
-  contentType: contentType ?? undefined,
-  ttl: ttlMs === undefined ? undefined : `${ttlMs}ms`,
-  lease,
-});
-
 export class BatchWriter implements Batches {
   count = 0;
   line: number | null = null;
@@ -56,7 +46,7 @@ export class BatchWriter implements Batches {
     const isFull = this.#puts.length === operationsMax;
     if (isFull || this.#bytes + put.value.length > batchBytesMax) await this.flush();
     if (this.#puts.length === 0) this.line = line;
-    this.#puts.push(putJson(put));
+    this.#puts.push(operationJson({ ...put, op: "put" }));
     this.#bytes += put.value.length;
   }
 

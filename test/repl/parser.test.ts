@@ -167,6 +167,20 @@ test("a line over the maximum is refused as a whole", () => {
   assert.is(problemOf(`put k ${"v".repeat(lineBytesMax)}`).column, null);
 });
 
+test("a write has one spelling in its request, because a node binds an idempotency key to it", () => {
+  const requestOf = (line: string) =>
+    (commandOf(line) as { request: Record<string, unknown> }).request;
+  assert.is(requestOf("incr n")["path"], "/v1/kv/n?op=incr&by=1");
+  assert.is(requestOf("incr n --max 9 --min 0")["path"], "/v1/kv/n?op=incr&by=1&min=0&max=9");
+  for (const put of ['"op": "put", "key": "k", "value": "v"', '"value":"v","key":"k","op":"put"']) {
+    assert.is(
+      String(requestOf(`txn {"then": [{${put}}, {"op": "incr", "key": "n"}]}`)["body"]),
+      '{"if":[],"then":[{"op":"put","key":"k","valueBase64":"dg==","contentType":"text/plain; charset=utf-8"},' +
+        '{"op":"incr","key":"n","by":"1"}],"else":[]}',
+    );
+  }
+});
+
 test("a word that would lose the quotes of JSON or the backslashes of a path is refused", () => {
   for (const word of [
     '{"a":"b"}',

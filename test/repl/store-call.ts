@@ -28,7 +28,7 @@ function storeCallOf(question: ReplCommand | null): object | null {
       return never({ name: "watch", options });
     },
   };
-  if (["put", "get", "del", "append"].includes(command.name)) {
+  if (["put", "get", "del", "append", "incr", "txn"].includes(command.name)) {
     void command.run?.(store as CommandStore, values);
   }
   if (command.name === "watch") void command.follow?.(store as CommandStore, values, signal);

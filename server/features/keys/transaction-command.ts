@@ -9,10 +9,9 @@ import { reply } from "../../store/format/reply-forms.ts";
 import { renderRow } from "../../store/format/row-text.ts";
 import { renderValue } from "../../store/format/terminal-text.ts";
 import { transactionOfJson } from "../../store/format/transaction-json.ts";
+import { transactionJson } from "./transaction-request.ts";
 import { sendTransaction } from "./transaction.ts";
 import { keyCommand } from "./words.ts";
-
-type Sides = Readonly<Partial<Record<"then" | "else", readonly object[] | null>>>;
 
 export const txnCommand = keyCommand({
   name: "txn",
@@ -24,7 +23,7 @@ export const txnCommand = keyCommand({
     help: "Run a transaction: JSON, a file, or standard input (-)",
     example: "kv txn transaction.json",
   },
-  fields: { transaction: v.custom<Sides>(() => true), ...onceField },
+  fields: { transaction: v.custom<object>(() => true), ...onceField },
   flags: onceFlag,
   extraWord: () => ["only flags can follow the JSON of a transaction", "usage: txn JSON"],
   isWrite: true,
@@ -32,9 +31,9 @@ export const txnCommand = keyCommand({
     const read = transactionOfJson(transaction);
     if (!read.ok) return read;
     const { then, otherwise } = read.value;
-    const sides = { then: typed(transaction.then, then), else: typed(transaction.else, otherwise) };
+    const json = transactionJson({ ...read.value, then: typed(then), otherwise: typed(otherwise) });
     const options = { idempotencyKey, signal, readsOnly: readsOnly(read.value) };
-    const sent = await sendTransaction(store, { ...transaction, ...sides }, options);
+    const sent = await sendTransaction(store, json, options);
     if (!sent.ok) return sent;
     const { succeeded, results, revision } = sent.answer;
     const side = `${succeeded ? "then" : "else"}, revision ${revision}`;
@@ -45,12 +44,13 @@ export const txnCommand = keyCommand({
   },
 });
 
-/** Adds the default content type to the JSON of each `put` that has none. */
-const typed = (given: Sides["then"], operations: readonly TransactionOperation[]): object[] =>
-  operations.map((operation, at) => ({
-    contentType: (operation.op === "put" ? contentTypeOf(operation.value) : null) ?? undefined,
-    ...given?.[at],
-  }));
+/** Adds the default content type to each `put` that has none. */
+const typed = (operations: readonly TransactionOperation[]): TransactionOperation[] =>
+  operations.map((operation) =>
+    operation.op === "put"
+      ? { ...operation, contentType: operation.contentType ?? contentTypeOf(operation.value) }
+      : operation,
+  );
 
 function renderResult(op: string, result: Readonly<Record<string, unknown>> | null): string {
   if (result === null) return "not found";
