@@ -100,7 +100,7 @@ const incr = inPlace({
       ttl: v.optional(durationField),
     },
     words: ["by"],
-    // The same bytes as every version sends, so that an idempotency key matches.
+    // Every version sends these bytes, so that an idempotency key matches.
     asRequest: ({ by = 1n, min, max, ttl }) => ({ by, min, max, ttl }),
     flags: {
       min: "Reject the change if the result is below this number",
