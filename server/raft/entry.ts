@@ -2,14 +2,19 @@
 
 declare const brand: unique symbol;
 
+/** An exported interface, because the declaration files of the package cannot name the symbol. */
+export interface Brand<Name> {
+  readonly [brand]: Name;
+}
+
 /** Id of a member of the cluster: 1 to 2^32 − 1. */
-export type NodeId = number & { readonly [brand]: "NodeId" };
+export type NodeId = number & Brand<"NodeId">;
 
 /** Number of an election period (Raft §5.1). A term has at most one leader. 0 before the first election. */
-export type Term = number & { readonly [brand]: "Term" };
+export type Term = number & Brand<"Term">;
 
 /** Position of an entry in the log, from 1. Index 0 is before the first entry and has term 0. */
-export type Index = number & { readonly [brand]: "Index" };
+export type Index = number & Brand<"Index">;
 
 export const nodeIdMax = 2 ** 32 - 1;
 
