@@ -103,7 +103,7 @@ async function transactionCommand(
   if (!json.ok) throw wrong(json);
   const read = transactionOfJson(json.value);
   if (!read.ok) throw wrong(read);
-  return questionIn(withTransaction(parsed, json.value));
+  return questionIn(withTransaction(parsed, read.value));
 }
 
 /** Splits off the command after `--`. If required words are missing before `--`, it has no special meaning. */

@@ -12,6 +12,7 @@
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { modes, type Mode } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
+import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
 import { parseDeclared, type DeclaredQuestion } from "./declared-words.ts";
 import { nearestCommand } from "./misspellings.ts";
@@ -83,8 +84,8 @@ function parseCommand(words: WordArguments): Parsed {
 const withAtMost = (words: WordArguments, count: number, command: ReplCommand): Parsed =>
   words.tooMany(count) ?? { ok: true, command };
 
-/** Adds the JSON of its transaction to the command `txn`. */
-export function withTransaction(parsed: Parsed, transaction: unknown): Parsed {
+/** Adds the transaction to the command `txn`. */
+export function withTransaction(parsed: Parsed, transaction: TransactionCommand): Parsed {
   if (!parsed.ok || parsed.command?.name !== "declared") return parsed;
   const values = { ...parsed.command.values, transaction };
   return { ok: true, command: { ...parsed.command, values } };
@@ -106,7 +107,7 @@ function parseTransaction(line: string, text: string): Parsed {
   const read = transactionOfJson(json);
   if (!read.ok) return problemAt(line, at, [renderLine(read.detail), "nothing was changed"]);
   const words = wordsBehind(line, at + length);
-  return words instanceof WordArguments ? withTransaction(parseCommand(words), json) : words;
+  return words instanceof WordArguments ? withTransaction(parseCommand(words), read.value) : words;
 }
 
 /** The words after the JSON of a transaction. */

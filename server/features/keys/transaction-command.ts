@@ -2,13 +2,16 @@
 
 import * as v from "valibot";
 import { onceField, onceFlag } from "../../api/operations/common-fields.ts";
-import { readsOnly, type TransactionOperation } from "../../state/commands/transaction.ts";
+import {
+  readsOnly,
+  type TransactionCommand,
+  type TransactionOperation,
+} from "../../state/commands/transaction.ts";
 import { contentTypeOf } from "../../store/format/content-type.ts";
 import { rowOfJson, valueOfJson, type JsonRow } from "../../store/format/json-row.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { renderRow } from "../../store/format/row-text.ts";
 import { renderValue } from "../../store/format/terminal-text.ts";
-import { transactionOfJson } from "../../store/format/transaction-json.ts";
 import { transactionJson } from "./transaction-request.ts";
 import { sendTransaction } from "./transaction.ts";
 import { keyCommand } from "./words.ts";
@@ -23,24 +26,27 @@ export const txnCommand = keyCommand({
     help: "Run a transaction: JSON, a file, or standard input (-)",
     example: "kv txn transaction.json",
   },
-  fields: { transaction: v.custom<object>(() => true), ...onceField },
+  fields: { transaction: v.custom<TransactionCommand>(() => true), ...onceField },
   flags: onceFlag,
   extraWord: () => ["only flags can follow the JSON of a transaction", "usage: txn JSON"],
   isWrite: true,
   async run(store, { transaction, idempotencyKey }, signal) {
-    const read = transactionOfJson(transaction);
-    if (!read.ok) return read;
-    const { then, otherwise } = read.value;
-    const json = transactionJson({ ...read.value, then: typed(then), otherwise: typed(otherwise) });
-    const options = { idempotencyKey, signal, readsOnly: readsOnly(read.value) };
+    const { then, otherwise } = transaction;
+    const json = transactionJson({
+      ...transaction,
+      then: typed(then),
+      otherwise: typed(otherwise),
+    });
+    const options = { idempotencyKey, signal, readsOnly: readsOnly(transaction) };
     const sent = await sendTransaction(store, json, options);
     if (!sent.ok) return sent;
     const { succeeded, results, revision } = sent.answer;
     const side = `${succeeded ? "then" : "else"}, revision ${revision}`;
-    const lines = () =>
-      (succeeded ? then : otherwise).map(({ op }, at) => renderResult(op, results[at] ?? null));
+    const lines = (succeeded ? then : otherwise).map(({ op }, at) =>
+      renderResult(op, results[at] ?? null),
+    );
     // A script can branch on the exit code, as for a missing key.
-    return reply([side, ...lines()].join("\n"), sent.answer, { isNo: !succeeded });
+    return reply([side, ...lines].join("\n"), sent.answer, { isNo: !succeeded });
   },
 });
 
