@@ -12,7 +12,7 @@
 import { CutOff, type Failure, type FailureCode } from "../store/failure.ts";
 import type { WatchOver } from "../store/watching.ts";
 import { accepts } from "./headers.ts";
-import type { RequestHead } from "./http/answer.ts";
+import { guardedHeaders, unbuffered, type RequestHead } from "./http/answer.ts";
 import { problemResponse } from "./http/problem.ts";
 
 export const isByLine = (head: RequestHead): boolean => accepts(head, "application/x-ndjson");
@@ -47,12 +47,8 @@ const retry = "retry: 1000\n";
 const passing: ReadonlySet<FailureCode> = new Set(["no_leader", "stale", "timeout"]);
 
 const headersOf = (contentType: string): Record<string, string> => ({
-  "Content-Type": contentType,
-  "X-Content-Type-Options": "nosniff",
-  "Cross-Origin-Resource-Policy": "same-origin",
-  "Cache-Control": "no-store",
-  // Tells proxies not to buffer the answer.
-  "X-Accel-Buffering": "no",
+  ...guardedHeaders(contentType),
+  ...unbuffered,
 });
 
 /** Puts `opening` before the first text. Reads `source` only as fast as the client reads the answer. */

@@ -42,6 +42,14 @@ export interface HttpAnswer {
   readonly body: string | Uint8Array | null;
 }
 
+/** Keeps browsers from guessing the type of an answer, and pages of other sites from embedding it. */
+export const guardedHeaders = (contentType: string, cacheControl = "no-store") => ({
+  "Content-Type": contentType,
+  "X-Content-Type-Options": "nosniff",
+  "Cross-Origin-Resource-Policy": "same-origin",
+  "Cache-Control": cacheControl,
+});
+
 /** Headers of an answer that arrives over time. Proxies such as nginx would otherwise collect it in a buffer. */
 export const unbuffered = { "Cache-Control": "no-store", "X-Accel-Buffering": "no" } as const;
 

@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import { documented, namedObject, natural, type Field } from "../../store/field.ts";
-import type { HttpAnswer } from "../http/answer.ts";
+import { guardedHeaders, type HttpAnswer } from "../http/answer.ts";
 import type { HttpOperation } from "./operation.ts";
 
 export interface AnswerKind<Schema extends Field> {
@@ -13,14 +13,6 @@ export interface AnswerKind<Schema extends Field> {
   readonly headers: Readonly<Record<string, Field>>;
   make(result: object): HttpAnswer;
 }
-
-/** Keeps browsers from guessing the type of an answer, and pages of other sites from embedding it. */
-export const guardedHeaders = (contentType: string, cacheControl = "no-store") => ({
-  "Content-Type": contentType,
-  "X-Content-Type-Options": "nosniff",
-  "Cross-Origin-Resource-Policy": "same-origin",
-  "Cache-Control": cacheControl,
-});
 
 export const jsonAnswer = (
   status: number,

@@ -1,8 +1,9 @@
 /** The fields that several features have. */
 
+import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import { requestKeyBytesMax, waitMsMax } from "../../state/commands/command.ts";
-import { contentTypeBytesMax } from "../../state/commands/row.ts";
+import { contentTypeBytesMax, keyBytesMax } from "../../state/commands/row.ts";
 import { badRequest } from "../../store/failure.ts";
 import {
   countField,
@@ -11,10 +12,13 @@ import {
   refusedIf,
   traitsOf,
   withTraits,
+  type CommandForm,
   type Field,
+  type WordProblem,
 } from "../../store/field.ts";
 import { durationForm, parseDuration, parsePause, pauseForm } from "../../store/format/duration.ts";
 import { valueJson } from "../../store/format/json-row.ts";
+import { renderKey, shorten } from "../../store/format/terminal-text.ts";
 import { queueNameProblem } from "../../store/format/transaction-json.ts";
 import { queueNameBytesMax } from "../../state/commands/transaction.ts";
 
@@ -155,3 +159,25 @@ export const keyWord = withTraits(v.string(), {
   word: "key",
   missingWord: needsWord("a key"),
 });
+
+export const isKeyText = (text: string): boolean =>
+  text !== "" && Buffer.byteLength(text) <= keyBytesMax && !text.includes("\0");
+
+// ------------------------------------------------------------------ errors of commands
+
+/** The error for a word that is not `what`, such as "a time". */
+export const isNot =
+  (what: string) =>
+  ({ example }: CommandForm, text: string): WordProblem => [
+    `${renderKey(shorten(text))} is not ${what}`,
+    `for example: ${example}`,
+  ];
+
+/** The check of a command that has both `--ttl` and `--lease`. */
+export const ttlWithLease = (ttl: number | undefined, lease: number | undefined) =>
+  ttl === undefined || lease === undefined
+    ? null
+    : ({
+        at: "ttl",
+        problem: ["--ttl cannot be combined with --lease", "the lease has its own time to live"],
+      } as const);

@@ -1,6 +1,5 @@
 /** `/v1/jobs` and `job`: jobs that one program adds and another one does (`job-queues.ts`). */
 
-import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import { jsonKind, readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
@@ -9,6 +8,7 @@ import {
   contentTypeField,
   durationField,
   heldAtMost,
+  isKeyText,
   listField,
   longWaitField,
   nameSegment,
@@ -27,7 +27,7 @@ import {
   retriesMax,
   retryMsDefault,
 } from "../../state/commands/job-rows.ts";
-import { keyBytesMax, valueBytesMax } from "../../state/commands/row.ts";
+import { valueBytesMax } from "../../state/commands/row.ts";
 import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
 import {
   documented,
@@ -141,11 +141,7 @@ const addJob = operation({
 function failedKeysIn(keys: unknown[], queue: string, value: Uint8Array): string[] | Failure {
   const field = "keysIfFailed";
   const isOwn = (key: unknown): key is string =>
-    typeof key === "string" &&
-    key.isWellFormed() &&
-    !key.includes("\0") &&
-    Buffer.byteLength(key) <= keyBytesMax &&
-    isOfQueue(queue, key);
+    typeof key === "string" && key.isWellFormed() && isKeyText(key) && isOfQueue(queue, key);
   if (!keys.every(isOwn)) {
     return invalidValue(field, keys, `a JSON array of keys that begin with ${queue}/`);
   }

@@ -7,16 +7,9 @@ import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import { durationField, valueField } from "../../api/operations/common-fields.ts";
+import { durationField, isNot, valueField } from "../../api/operations/common-fields.ts";
 import { badRequest } from "../../store/failure.ts";
-import {
-  documented,
-  needsWord,
-  optionalField,
-  withTraits,
-  type CommandForm,
-  type WordProblem,
-} from "../../store/field.ts";
+import { documented, needsWord, optionalField, withTraits } from "../../store/field.ts";
 import { durationForm } from "../../store/format/duration.ts";
 import {
   integerJson,
@@ -27,7 +20,7 @@ import {
 } from "../../store/format/json-row.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { tableOf } from "../../store/format/row-text.ts";
-import { renderKey, renderValue, shorten } from "../../store/format/terminal-text.ts";
+import { renderValue } from "../../store/format/terminal-text.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 import { definedIn, integerField } from "./fields.ts";
 import { inPlace } from "./in-place.ts";
@@ -55,13 +48,6 @@ const noKeyAnswer = (consequence: string, revision: number): HttpAnswer =>
   );
 
 const numberReply = (changed: JsonRow) => reply(String(changed.value), changed);
-
-const isNot =
-  (what: string) =>
-  ({ example }: CommandForm, text: string): WordProblem => [
-    `${renderKey(shorten(text))} is not ${what}`,
-    `for example: ${example}`,
-  ];
 
 const numberWord = withTraits(integerField, {
   label: "NUMBER",

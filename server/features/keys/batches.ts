@@ -1,8 +1,7 @@
 /** Answers batches of writes and reads. `batch-body.ts` describes their form. */
 
-import type { HttpAnswer } from "../../api/http/answer.ts";
+import { guardedHeaders, type HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import { guardedHeaders } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation } from "../../api/operations/command.ts";
 import { writeIn } from "../../api/operations/input.ts";

@@ -32,9 +32,6 @@ import type { RowSelection } from "../../store/options.ts";
 
 // ------------------------------------------------------------------ which keys
 
-export const isKeyText = (text: string): boolean =>
-  text !== "" && Buffer.byteLength(text) <= keyBytesMax && !text.includes("\0");
-
 export const keySegment = withTraits(
   documented(
     v.string(),

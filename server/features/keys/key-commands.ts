@@ -12,6 +12,7 @@ import {
   onceField,
   onceFlag,
   timeParameter,
+  ttlWithLease,
   valueField,
 } from "../../api/operations/common-fields.ts";
 import { recencyFields, recencyFlags, revisionField } from "../../api/operations/read-fields.ts";
@@ -102,11 +103,7 @@ export const putCommand = keyCommand({
       const detail = `the value has ${value.length} bytes, the maximum is ${valueBytesMax}`;
       return { at: "value", problem: [detail, "nothing was stored; split it over several keys"] };
     }
-    if (ttl === undefined || lease === undefined) return null;
-    return {
-      at: "ttl",
-      problem: ["--ttl cannot be combined with --lease", "the lease has its own time to live"],
-    };
+    return ttlWithLease(ttl, lease);
   },
   isWrite: true,
   async run(store, { key, value, ttl: ttlMs, ...flags }, signal) {

@@ -9,8 +9,8 @@
 
 import * as v from "valibot";
 import { accepts, readHeaders, refusedConditions } from "../../api/headers.ts";
-import type { HttpAnswer } from "../../api/http/answer.ts";
-import { answeredWith, guardedHeaders } from "../../api/operations/answer-kinds.ts";
+import { guardedHeaders, type HttpAnswer } from "../../api/http/answer.ts";
+import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, lengthField } from "../../api/operations/common-fields.ts";
 import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";

@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
 import { operation } from "../../api/operations/command.ts";
-import { booleanField, valueProperties } from "../../api/operations/common-fields.ts";
+import { booleanField, isKeyText, valueProperties } from "../../api/operations/common-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
@@ -19,7 +19,7 @@ import {
 } from "../../store/field.ts";
 import { eventLines, serverSentEvents } from "../../store/format/event-json.ts";
 import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
-import { definedIn, isKeyText, rowSchema, selectionFields, selectionIn } from "./fields.ts";
+import { definedIn, rowSchema, selectionFields, selectionIn } from "./fields.ts";
 
 const watchedKey = v.pipe(
   documented(v.string(), "Only changes of this key."),

@@ -7,12 +7,13 @@ import type {
   DeclaredCommand,
   Family,
 } from "../../api/operations/command.ts";
+import { isKeyText } from "../../api/operations/common-fields.ts";
 import { readOptionsIn, type RecencyValues } from "../../api/operations/read-fields.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import { parsedBy, withTraits, type FieldSet } from "../../store/field.ts";
 import { nothing, type ReplyForms } from "../../store/format/reply-forms.ts";
 import type { ReadOptions } from "../../store/options.ts";
-import { definedIn, isBackwards, isKeyText } from "./fields.ts";
+import { definedIn, isBackwards } from "./fields.ts";
 
 export type KeyCommandTexts = Pick<Family, "usage" | "help" | "example" | "inShell" | "extraWord">;
 

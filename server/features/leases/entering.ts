@@ -11,6 +11,7 @@ import {
   nameSegment,
   onceField,
   onceFlag,
+  ttlWithLease,
   valueField,
 } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
@@ -219,16 +220,7 @@ export function enterCommand(kind: QueueKind) {
       lease: "Use this lease instead of a new one",
       ...onceFlag,
     },
-    check: ({ ttl, lease }) =>
-      ttl === undefined || lease === undefined
-        ? null
-        : {
-            at: "ttl",
-            problem: [
-              "--ttl cannot be combined with --lease",
-              "the lease has its own time to live",
-            ],
-          },
+    check: ({ ttl, lease }) => ttlWithLease(ttl, lease),
     isWrite: true,
     ifInterrupted: "the request may stay in the queue until its lease expires",
     withProgram: [

@@ -6,7 +6,7 @@
 import * as v from "valibot";
 import { deletedSchema, readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
-import { durationField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
+import { durationField, isNot, onceField, onceFlag } from "../../api/operations/common-fields.ts";
 import { pageFields } from "../../api/operations/listing-fields.ts";
 import { cursorIf } from "../../api/query.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
@@ -21,7 +21,6 @@ import {
 } from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
 import { reply } from "../../store/format/reply-forms.ts";
-import { renderKey, shorten } from "../../store/format/terminal-text.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 import { leaseLeft, leaseStateJson } from "../../store/sessions.ts";
 import { noSuchLease } from "./entering.ts";
@@ -54,10 +53,7 @@ const leaseId = withTraits(
 
 const ttl = withTraits(durationField, {
   ...sessionWord("TTL"),
-  wrongWord: ({ example }, text) => [
-    `${renderKey(shorten(text))} is not a time`,
-    `for example: ${example}`,
-  ],
+  wrongWord: isNot("a time"),
 });
 
 const ofLease = { path: { id: leaseId }, errors: noSuchLease, metricLabel: "/v1/leases/{id}" };
