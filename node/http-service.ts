@@ -221,7 +221,7 @@ export class HttpService {
     return this.#own;
   }
 
-  /** What the prompt of the node can reach: everything. */
+  /** The port and the node for the commands of the prompt. This port has all rights. */
   get reach(): Reach {
     return { port: this.#port, node: this.#routeOptions() };
   }

@@ -1,4 +1,4 @@
-/** What the builds use. This is JavaScript, because `ready.js` and `prepare.js` import it on any version of Node.js. */
+/** The programs, packages and sources that the builds use. This is JavaScript, because `ready.js` and `prepare.js` import it on any version of Node.js. */
 
 /** The file has this name on every system. On Windows, `node_modules/.bin` has only scripts that need a shell. */
 export const installedBun = "node_modules/bun/bin/bun.exe";

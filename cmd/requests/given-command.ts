@@ -16,7 +16,7 @@ import { readInput, standardInputName, standardInput } from "../../node/process/
 import type { CommandWords } from "./child-command.ts";
 import { printStderr } from "../../node/process/output.ts";
 
-/** What a shell has given besides the words. */
+/** The flags and other options of a command line. */
 interface ClientOptions {
   /** The flags that the prompt has too. */
   readonly flags: GivenFlags;

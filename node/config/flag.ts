@@ -6,7 +6,7 @@ export interface FlagDeclaration {
   readonly help: string;
   /** Counts if the flag is not given. The help shows it. */
   readonly default?: string | number;
-  /** What the help shows in place of a default that is too long. */
+  /** A short description of a long default. The help shows it in place of the value. */
   readonly defaultName?: string;
   /** The letter of the short form. */
   readonly short?: string;

@@ -31,7 +31,10 @@ export interface NodeFlagDeclaration extends FlagDeclaration {
   readonly field?: string;
   /** The limit that gets the value. */
   readonly limit?: keyof Limits;
-  /** The option of `startNode`, if it is not the name of the flag in camel case. Null if there is none. */
+  /**
+   * The name of the option in `startNode`. Default: the name of the flag in camel case. Null means that `startNode` has no
+   * such option.
+   */
   readonly option?: string | null;
   /** The flag is for one node, so `kv cluster` does not have it. It passes all other flags to its nodes. */
   readonly isPerNode?: true;

@@ -12,7 +12,7 @@ export function renderReply(mode: Mode, answer: ReplyForms, columns: number | nu
   return [text, answer.remark].filter((part) => part !== null).join("\n");
 }
 
-/** The data without the remark; null if there is none. */
+/** Renders the data of a reply, without its remark. Returns null if the reply has no data. */
 export function renderReplyData(
   mode: Exclude<Mode, "json">,
   answer: ReplyForms,

@@ -39,7 +39,7 @@ type Effect = "read" | "write" | "readOrWrite" | "stream";
 
 export interface MethodNeeds<Given extends readonly unknown[] = unknown[]> {
   readonly effect: Effect;
-  /** What a call with these arguments needs. */
+  /** Returns the rights that a call with these arguments requires. */
   readonly needs: (...given: Given) => Need | readonly Need[];
 }
 

@@ -32,7 +32,7 @@ export interface Family {
     /** The heading in `kv --help`, if it does not follow from `subject`. */
     readonly group?: "coordination" | "cluster";
   };
-  /** What its writes change. Messages about a failed write depend on it. */
+  /** The kind of data that the commands change. It selects the message for a failed write. */
   readonly subject: "key" | "session" | "cluster";
   /** The command that shows whether a write has happened. */
   readonly checkWith: string;

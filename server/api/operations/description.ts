@@ -71,7 +71,7 @@ function bodySchema({ component: name, fields }: JsonBody<FieldSet>): Field {
 
 const refOf = (name: string | undefined): string => `#/components/schemas/${name}`;
 
-/** What the converter leaves out, and a generator of clients does not infer. */
+/** Returns the keywords that `toJsonSchema` omits. Client generators need them. */
 function impliedBy(source: { readonly type: string }, schema: JsonSchema): JsonSchema {
   if (typeof schema.const === "string") return { type: "string" };
   if (source.type === "object") return { additionalProperties: false };

@@ -1,4 +1,4 @@
-/** What the HTTP interface needs of a node, besides the ports that the gate gives to each request. */
+/** The options that a node passes to its HTTP interface. Each request gets its port from the gate. */
 
 import type { Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -8,7 +8,7 @@ import type { Gate } from "../access/gate.ts";
 import type { WebGuardOptions } from "../access/web-guard.ts";
 import type { WebPage } from "../http/web-page.ts";
 
-/** What every operation may know of the node. It gives no access to data. */
+/** Information about the node that every operation may read. It gives no access to stored data. */
 export interface NodeFacts extends ClusterGuardOptions {
   readonly gate: Pick<Gate, "isOpen">;
   /** The id of this node. */
@@ -34,7 +34,7 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   live(): boolean;
   /** Why the node cannot answer requests without a delay. Null if it can. */
   notReady(): Failure | null;
-  /** Loads the web page at `/`. Null if it was not built. Default: there is none. */
+  /** Loads the console page for `/`. Resolves to null if the page was not built. Without this option, `/` answers 404. */
   page?(): Promise<WebPage | null>;
   /** Called with each error that an operation throws. Each is a bug. */
   onBug?(error: unknown): void;

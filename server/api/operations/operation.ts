@@ -50,7 +50,7 @@ export interface Arrived {
   readonly requester: Requester;
 }
 
-/** What an operation can reach. */
+/** The port and the node that an operation may use. */
 export interface Reach {
   readonly port: ClientPort;
   readonly node: NodeFacts;
@@ -147,7 +147,7 @@ export interface HttpOperation<
   readonly patterns?: readonly string[];
 }
 
-/** What the paths below a prefix share. */
+/** The settings for all paths with one prefix. */
 export interface PathPrefix {
   /** Such as `/v1/jobs/`. */
   readonly below: string;

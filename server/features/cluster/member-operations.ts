@@ -116,7 +116,7 @@ const address = v.message(
 );
 const place = shortBody("Place", { raft: address, http: address });
 
-/** What all changes declare. */
+/** The properties that all operations that change the members have in common. */
 const changing = {
   headers: {
     "If-Match": withTraits(

@@ -191,7 +191,7 @@ const takeJob = operation({
   body: { component: "Take", fields: { ttl: lease, wait: v.optional(heldAtMost(pauseField)) } },
   ignoresKey: true,
   answer: jsonKind(
-    "The job, or `null` if there is none in time.",
+    "The job. It is `null` if no job becomes due within `wait`.",
     namedObject("TakenJob", { job: v.nullable(takenJob) }),
   ),
   async run(_, { queue, ttl, wait = 0 }, call) {

@@ -51,7 +51,7 @@ export interface InPlace<
   /** The parameters besides `op`. Only an operation with `ttl` takes `X-TTL`, which is equivalent. */
   readonly query: Query;
   readonly takesBody?: boolean;
-  /** What the store executes. */
+  /** Returns the operation that the store executes. */
   stored(
     values: ValuesOf<Query> & { readonly key: string },
     body: Uint8Array,

@@ -53,7 +53,7 @@ import {
   writtenHeaders,
 } from "./fields.ts";
 
-/** What the operations on one key share. */
+/** The properties that all operations on one key have in common. */
 export const ofOneKey = { path: { key: keySegment }, isData: true };
 
 /** Reads the key of the path for `answer`. */

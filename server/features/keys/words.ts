@@ -1,4 +1,4 @@
-/** What the commands on keys share: their words, their flags and their family. */
+/** The words, the flags and the family of the commands on keys. */
 
 import * as v from "valibot";
 import type {

@@ -1,4 +1,4 @@
-/** What the commands `lease`, `lock` and `election` share. */
+/** The words and the family of the commands `lease`, `lock` and `election`. */
 
 import type { Family } from "../../api/operations/command.ts";
 import type { Traits } from "../../store/field.ts";

@@ -1,4 +1,4 @@
-/** What a node tells about itself and its load in `/v1/nodes`, as JSON. */
+/** The JSON report of a node's state and load, for `/v1/nodes`. */
 
 import * as v from "valibot";
 import type { DataRequests } from "../../histogram.ts";
