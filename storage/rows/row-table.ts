@@ -39,6 +39,8 @@ import { rowDamage, readRow } from "../tables/row-check.ts";
 import { StateDamaged } from "../tables/schema.ts";
 import { rowChecksum, type RowVersion, type StateHash } from "../tables/state-hash.ts";
 import type { Statements } from "../tables/statements.ts";
+import { ExpiryIndex } from "./expiry-index.ts";
+import { LeaseIndex } from "./lease-index.ts";
 import { RowBuffer, writeOrder, type WaitingRow } from "./row-buffer.ts";
 import { RowCache } from "./row-cache.ts";
 import { RowVersions, usableRowid, type StoredVersion } from "./row-versions.ts";
@@ -65,6 +67,8 @@ export class RowTable implements Rows {
   #hash: StateHash;
   readonly #deadlines = new Deadlines();
   readonly #leased = new LeasedKeys();
+  readonly #expiryIndex: ExpiryIndex;
+  readonly #leaseIndex: LeaseIndex;
   /** Log time of the last applied entry in milliseconds. It determines the remaining time to live of rows. */
   timeMs = 0;
   /** Bytes of all values that were ever written, and of the memory for rows that were deleted. */
@@ -79,6 +83,8 @@ export class RowTable implements Rows {
       return Buffer.byteLength(key) + value.byteLength;
     };
     this.#backgroundCheck = new BackgroundCheck({ database, check });
+    this.#expiryIndex = new ExpiryIndex(database);
+    this.#leaseIndex = new LeaseIndex(database);
     this.#readTimesAndLeases();
   }
 
@@ -144,30 +150,8 @@ export class RowTable implements Rows {
 
   /** Reads the expiry times and leases from the table. */
   #readTimesAndLeases(): void {
-    this.#readDeadlines();
-    this.#leased.clear();
-    let [lease, last] = [-1, ""];
-    for (;;) {
-      const page = this.#statements.leased.all(lease, last);
-      for (const found of page) {
-        [lease, last] = [found["lease"] as number, found["key"] as string];
-        this.#leased.set(last, lease);
-      }
-      if (page.length === 0) return;
-    }
-  }
-
-  #readDeadlines(): void {
-    this.#deadlines.clear();
-    let [time, last] = [-1, ""];
-    for (;;) {
-      const page = this.#statements.deadlines.all(time, last);
-      for (const { key, expires_ms: expires } of page) {
-        [time, last] = [expires as number, key as string];
-        this.#deadlines.set(last, time);
-      }
-      if (page.length === 0) return;
-    }
+    this.#expiryIndex.readInto(this.#deadlines);
+    this.#leaseIndex.readInto(this.#leased);
   }
 
   // ------------------------------------------------------------------ reading

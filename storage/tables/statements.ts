@@ -66,14 +66,6 @@ export function prepareStatements(database: SqliteDatabase) {
     // Faster, because SQLite does not search the index.
     updateByRowid: hasRowids ? database.prepare(`${update} WHERE rowid = ? AND key = ?`) : null,
     delete: database.prepare("DELETE FROM kv WHERE key = ?"),
-    deadlines: database.prepare(
-      `SELECT key, expires_ms FROM kv WHERE expires_ms IS NOT NULL
-         AND (expires_ms, key) > (?, ?) ORDER BY expires_ms, key LIMIT 1000`,
-    ),
-    leased: database.prepare(
-      `SELECT key, lease FROM kv WHERE lease IS NOT NULL
-         AND (lease, key) > (?, ?) ORDER BY lease, key LIMIT 1000`,
-    ),
     scanRows: scan("value"),
     scanKeys: scan("x'' AS value"),
     copyWal: database.prepare("PRAGMA main.wal_checkpoint(PASSIVE)"),
