@@ -7,15 +7,9 @@
 import { parseArgs } from "node:util";
 import { isLongForm } from "./faults/form.ts";
 import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
-import {
-  add,
-  closingLine,
-  findTests,
-  runFiles,
-  type RunOptions,
-  type TestTally,
-} from "./harness/run-files.ts";
-import { isEndToEnd } from "./harness/selection.ts";
+import { add, closingLine, findTests, runAndPrint, type TestTally } from "./harness/run-files.ts";
+import { runTasks, type RunTask, type TaskQueues } from "./harness/schedule.ts";
+import { isEndToEnd, type TestGroup } from "./harness/selection.ts";
 
 /** Against hangs alone: on a busy machine the longest file takes four times as long as on a free one. */
 const unitTimeoutMs = 300_000;
@@ -24,38 +18,37 @@ const endToEndTimeoutMs = isLongForm ? 1_500_000 : 420_000;
 
 /** Those that look at memory and at times under pressure: one after the other. */
 const alone = /^test\/(?:faults\/overload|e2e\/hostile)/;
+/** Unit tests with real sockets, processes and timers. Like end-to-end tests, they mostly wait. */
+const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 /** Take longest, so they begin first: begun last they would be left over, alone. */
 const longest = [
   ...["e2e/package", "e2e/web-console", "e2e/damage.long", "e2e/members.long", "released/upgrade"],
-  ...[
-    "e2e/operator",
-    "e2e/standby",
-    "e2e/no-quorum",
-    "e2e/wrong-use",
-    "released/stored-data",
-    "recorded/",
-  ],
+  ...["e2e/operator", "e2e/standby", "e2e/no-quorum", "e2e/wrong-use", "released/stored-data"],
+  ...["recorded/", "sim/", "lab/", "server/replica/snapshots/", "server/api/access/reach"],
 ];
-const isLongest = (path: string): boolean =>
-  longest.some((start) => path.startsWith(`test/${start}`));
 
-/** Runs what is selected on one runtime. */
-export async function runSelected(
-  selected: readonly string[],
-  options: Omit<RunOptions, "timeoutMs">,
-): Promise<TestTally> {
-  const { jobs } = options;
-  const unit = selected.filter((path) => !isEndToEnd(path));
-  const waiting = selected
-    .filter((path) => isEndToEnd(path) && !alone.test(path))
-    .sort((a, b) => Number(isLongest(b)) - Number(isLongest(a)));
-  const slow = selected.filter((path) => alone.test(path));
-  const tally = await runFiles(unit, { ...options, timeoutMs: unitTimeoutMs });
-  // Two more than there are cores, because they also wait.
-  const patient = { ...options, timeoutMs: endToEndTimeoutMs };
-  add(tally, await runFiles(waiting, { ...patient, jobs: jobs + 2 }));
-  add(tally, await runFiles(slow, { ...patient, jobs: 1 }));
-  return tally;
+/** Files with a lower rank begin first. Most unit tests are short, so they fill the end of a run. */
+function rankOf(path: string): number {
+  if (longest.some((start) => path.startsWith(`test/${start}`))) return 0;
+  return isEndToEnd(path) ? 1 : 2;
+}
+
+function queueOf(path: string): keyof TaskQueues {
+  if (alone.test(path)) return "alone";
+  return isEndToEnd(path) || inRealTime.test(path) ? "waiting" : "computing";
+}
+
+/** A task for each file of the groups. It adds its result to `tally`. */
+export function testTasks(groups: readonly TestGroup[], tally: TestTally): TaskQueues {
+  const queues: Record<keyof TaskQueues, RunTask[]> = { waiting: [], computing: [], alone: [] };
+  const files = groups.flatMap(({ paths, ...group }) => paths.map((path) => ({ path, ...group })));
+  files.sort((a, b) => rankOf(a.path) - rankOf(b.path));
+  for (const { path, runtime, environmentOf } of files) {
+    const timeoutMs = isEndToEnd(path) ? endToEndTimeoutMs : unitTimeoutMs;
+    const options = { runtime, timeoutMs, environment: environmentOf?.(path) ?? {} };
+    queues[queueOf(path)].push(async () => add(tally, await runAndPrint(path, options)));
+  }
+  return queues;
 }
 
 /** Children run in groups of their own, so a signal from the terminal does not reach them. */
@@ -96,7 +89,9 @@ async function main(): Promise<void> {
   endChildrenOnSignals();
   const tally: TestTally = { passed: 0, failed: 0, skipped: 0 };
   for (const runtime of chosenRuntimes(values.runtime)) {
-    add(tally, await runSelected(chosen, { runtime, jobs }));
+    const tasks = testTasks([{ runtime, paths: chosen }], tally);
+    // Two more for end-to-end tests, because they mostly wait.
+    await runTasks(tasks, chosen.some(isEndToEnd) ? jobs + 2 : jobs);
   }
   console.log(closingLine(tally));
   process.exitCode = tally.failed === 0 && tally.passed > 0 ? 0 : 1;

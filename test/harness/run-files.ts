@@ -1,4 +1,4 @@
-/** Finds test files, runs them a few at a time, and prints a line for each and every failure in full. */
+/** Finds test files, runs them, and prints a line for each and every failure in full. */
 
 import { readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
@@ -8,13 +8,6 @@ export interface TestTally {
   passed: number;
   failed: number;
   skipped: number;
-}
-
-export interface RunOptions extends Omit<FileOptions, "environment"> {
-  /** How many files run at once. */
-  jobs: number;
-  /** The variables of a file, besides those of this process. */
-  environmentOf?: (path: string) => Readonly<Record<string, string>>;
 }
 
 /** Each file that has run in this process. */
@@ -67,19 +60,10 @@ function describe(path: string, runtime: Runtime, run: FileRun): string {
   return lines.join("\n");
 }
 
-/** Runs the files and prints as they finish. */
-export async function runFiles(paths: readonly string[], options: RunOptions): Promise<TestTally> {
-  const tally: TestTally = { passed: 0, failed: 0, skipped: 0 };
-  const waiting = [...paths];
-  const work = async () => {
-    for (let path = waiting.shift(); path !== undefined; path = waiting.shift()) {
-      const environment = options.environmentOf?.(path) ?? {};
-      const run = await runFile(resolve(path), { ...options, environment });
-      console.log(describe(path, options.runtime, run));
-      runs.push({ name: `${options.runtime} ${path}`, durationMs: run.durationMs });
-      add(tally, run);
-    }
-  };
-  await Promise.all(Array.from({ length: options.jobs }, work));
-  return tally;
+/** Runs the file and prints its result. */
+export async function runAndPrint(path: string, options: FileOptions): Promise<TestTally> {
+  const run = await runFile(resolve(path), options);
+  console.log(describe(path, options.runtime, run));
+  runs.push({ name: `${options.runtime} ${path}`, durationMs: run.durationMs });
+  return run;
 }

@@ -14,9 +14,8 @@
 import type { Runtime } from "./run-file.ts";
 import { shareOf } from "./share.ts";
 
-/** Test files that run together. */
+/** Test files that run on one runtime. */
 export interface TestGroup {
-  readonly name: string;
   readonly runtime: Runtime;
   readonly paths: readonly string[];
   /** The variables of a file, besides those of the harness. */
@@ -35,7 +34,6 @@ const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
 function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
   const share = shareOf(unitRuntimes.indexOf(runtime), unitRuntimes.length);
   return {
-    name: `unit tests on ${runtime}`,
     runtime,
     paths: paths.filter((path) => !isEndToEnd(path)),
     environmentOf: (path) => (sharesSeeds(path) ? share : {}),
@@ -43,7 +41,7 @@ function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
 }
 
 function endToEndGroup(paths: readonly string[]): TestGroup {
-  return { name: "end-to-end tests", runtime: "node", paths: paths.filter(isEndToEnd) };
+  return { runtime: "node", paths: paths.filter(isEndToEnd) };
 }
 
 /** The groups that each npm script runs, given all test files. */

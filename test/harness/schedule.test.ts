@@ -1,0 +1,37 @@
+/** Which tasks of a run are under way at the same time. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { runTasks } from "./schedule.ts";
+
+/** Runs tasks that end in the order of their start. Returns, for each start, the kinds of the tasks under way. */
+async function starts(counts: { w: number; c: number; a: number }): Promise<string[]> {
+  const running: string[] = [];
+  const seen: string[] = [];
+  const tasks = (kind: keyof typeof counts) =>
+    Array.from({ length: counts[kind] }, () => async () => {
+      running.push(kind);
+      seen.push(running.toSorted().join(""));
+      await new Promise((resolve) => setImmediate(resolve));
+      running.splice(running.indexOf(kind), 1);
+    });
+  const queues = { waiting: tasks("w"), computing: tasks("c"), alone: tasks("a") };
+  await runTasks(queues, 3);
+  assert.equal(running, []);
+  return seen;
+}
+
+test("one task computes beside the waiting ones, and all jobs compute when those have begun", async () => {
+  const expected = ["c", "cw", "cww", "cww", "cww", "ccw", "ccw", "ccc"];
+  assert.equal(await starts({ w: 3, c: 5, a: 0 }), expected);
+});
+
+test("all jobs take waiting tasks when the computing ones have ended", async () => {
+  assert.equal(await starts({ w: 4, c: 1, a: 0 }), ["c", "cw", "cww", "www", "www"]);
+});
+
+test("a task that has to be alone runs after all others", async () => {
+  assert.equal(await starts({ w: 1, c: 1, a: 2 }), ["c", "cw", "a", "a"]);
+});
+
+test.run();

@@ -1,0 +1,33 @@
+/**
+ * When each task of a run begins. Tests with real processes and timers mostly wait, and leave a core idle even if four
+ * run at once. Simulations and checks only compute, so one of them always runs beside the others:
+ *
+ *   job 1        the computing tasks, then the waiting ones that are left
+ *   other jobs   the waiting tasks, then the computing ones that are left
+ */
+
+export type RunTask = () => Promise<void>;
+
+/** The tasks of each kind, in the order in which they begin. */
+export interface TaskQueues {
+  readonly waiting: readonly RunTask[];
+  readonly computing: readonly RunTask[];
+  /** These run at the end, while no other task does. */
+  readonly alone: readonly RunTask[];
+}
+
+async function drain(...queues: RunTask[][]): Promise<void> {
+  for (const queue of queues) {
+    for (let task = queue.shift(); task !== undefined; task = queue.shift()) await task();
+  }
+}
+
+/** At most `jobs` tasks run at once. */
+export async function runTasks(queues: TaskQueues, jobs: number): Promise<void> {
+  const waiting = [...queues.waiting];
+  const computing = [...queues.computing];
+  const first = drain(computing, waiting);
+  const others = Array.from({ length: jobs - 1 }, () => drain(waiting, computing));
+  await Promise.all([first, ...others]);
+  await drain([...queues.alone]);
+}
