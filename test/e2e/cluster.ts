@@ -296,13 +296,14 @@ export class Cluster {
   whole(within = formationMs): Promise<ClusterNode> {
     return until("all nodes follow one leader", within, async () => {
       const states = await Promise.all(this.nodes.map((node) => node.status()));
-      const ready = await Promise.all(this.nodes.map((node) => node.isReady()));
       const [first] = states;
       const agree = states.every(
         ({ leaderId, term }) => leaderId === first?.leaderId && term === first.term,
       );
       const leaderId = first?.leaderId ?? null;
-      return agree && ready.every(Boolean) && leaderId !== null ? this.node(leaderId) : null;
+      if (!agree || leaderId === null) return null;
+      const ready = await Promise.all(this.nodes.map((node) => node.isReady()));
+      return ready.every(Boolean) ? this.node(leaderId) : null;
     });
   }
 
