@@ -54,6 +54,7 @@ import type { Leader, LockOptions, LockPort } from "./locks/lock.ts";
 import { newLease } from "./locks/new-lease.ts";
 import { Mirror, type MirrorOptions, type MirrorPort } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
+import { newIdempotencyKey } from "./requests/idempotency-key.ts";
 import { optionsAtCall, withoutIdempotencyKey } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import { observed } from "./requests/observer.ts";
@@ -80,7 +81,6 @@ import { Turns } from "./requests/turns.ts";
 import {
   checkRequest,
   headerText,
-  newIdempotencyKey,
   requestAtCall,
   timingOf,
   type Fetch,
@@ -190,6 +190,7 @@ export class Client {
   readonly #signal: AbortSignal;
   readonly #idempotencyKeys: boolean;
   readonly #eachNodeOnce: boolean;
+  readonly #timeoutMs: number;
   readonly #warn: (message: string) => void;
   readonly #keys: KeyCalls;
   readonly #objects: ObjectsInUse;
@@ -221,6 +222,7 @@ export class Client {
       signal: this.#signal,
     };
     const timeoutMs = millisecondsOf(options.timeout ?? timeoutMsDefault, "timeout");
+    this.#timeoutMs = timeoutMs;
     this.#requests = new RequestLoop({
       ...{ ...connection, isInProcess: local !== null },
       eachNodeOnce: this.#eachNodeOnce,
@@ -455,10 +457,11 @@ export class Client {
     const always = { write: true, repeatable: true } as const;
     return {
       enter: (call) => {
-        const headers = { ...call.headers, "Idempotency-Key": newIdempotencyKey() };
+        const headers = { ...call.headers, "Idempotency-Key": this.#newKey(call) };
         return this.#requests.ask({ ...call, ...always, headers });
       },
       repeat: (call) => this.#requests.ask({ ...call, ...always }),
+      newKey: (call) => this.#newKey(call),
       closing: this.#signal,
     };
   }
@@ -466,7 +469,7 @@ export class Client {
   /** A queue of jobs. Its jobs are keys that begin with `name` and a slash. */
   jobs(name: string): Jobs {
     const port: JobPort = {
-      add: (call) => this.request(call, { idempotencyKey: newIdempotencyKey() }),
+      add: (call) => this.request(call, { idempotencyKey: this.#newKey({}) }),
       write: (call) => this.#locks.enter(call),
       writeUncut: (call) => this.#locks.enter({ ...call, isUncut: true }),
       // With `eachNodeOnce` there is no second round, so the claim goes to a node that has just answered.
@@ -504,6 +507,10 @@ export class Client {
     return this.#request(requestAtCall(request), options);
   }
 
+  #newKey({ waitMs = 0 }: Pick<RawRequest, "waitMs">): string {
+    return newIdempotencyKey(this.#timeoutMs + waitMs);
+  }
+
   async #request(request: RawRequest, options: RequestOptions): Promise<Reply> {
     const { signal, idempotencyKey: given } = options;
     const isRead = request.method === "GET";
@@ -512,7 +519,7 @@ export class Client {
       return this.#turns.ask({ ...request, write: false, repeatable: true, signal });
     }
     const needsKey = given === undefined && request.readsOnly !== true;
-    const own = needsKey && this.#idempotencyKeys ? newIdempotencyKey() : undefined;
+    const own = needsKey && this.#idempotencyKeys ? this.#newKey(request) : undefined;
     const key = typeof given === "string" ? headerText(given, "idempotencyKey") : own;
     const once = key === undefined ? {} : { "Idempotency-Key": key };
     const headers = { ...request.headers, ...once };

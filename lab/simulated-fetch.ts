@@ -155,7 +155,6 @@ export class SimulatedFetch {
       lookup: (query) => machine.lookup(query),
       appliedTimeMs: machine.applied.appliedTimeMs,
       wallMs: epochMs + Math.floor(time.nowMs),
-      deadlineCount: machine.deadlineCount,
     }));
     const clock = { monotonicMs: () => time.nowMs };
     const warn = (): void => {};

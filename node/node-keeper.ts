@@ -89,7 +89,6 @@ export class NodeKeeper {
       },
       appliedTimeMs: node.machine.applied.appliedTimeMs,
       wallMs: this.#options.clock.wallMs(),
-      deadlineCount: node.machine.deadlineCount,
     };
   }
 

@@ -19,12 +19,13 @@ import type { PeerCounters } from "../server/replica/peers/transport.ts";
 import type { CertificateFiles } from "./certificate-files.ts";
 import type { Listener } from "../server/api/http/server.ts";
 import { followerMetrics, standbyMetrics } from "./standby/standby-metrics.ts";
+import { idempotencyMetrics } from "./idempotency-metrics.ts";
 import { processMetrics } from "./process/process-metrics.ts";
 
 export interface NodeFigures {
   readonly status: Status;
   /** Null before the cluster has formed. */
-  readonly node: Pick<Node, "measures" | "machine" | "info"> | null;
+  readonly node: Pick<Node, "measures" | "machine" | "info" | "logTime"> | null;
   /** Times of the methods of replicated objects. Null if this node has none. */
   readonly methods: readonly Sample[] | null;
   readonly requests: RequestCounts;
@@ -87,6 +88,7 @@ export function nodeMetrics(figures: NodeFigures): string {
     ...processMetrics(),
     ...raftMetrics(figures),
     ...(figures.node === null ? [] : measuredMetrics(figures.node)),
+    ...(figures.node === null ? [] : idempotencyMetrics(figures.node)),
     ...(figures.keys === null ? [] : [gauge("kv_keys", "Keys in the store.", figures.keys)]),
     // A standby has no connections to members.
     ...(figures.standby === null ? peerMetrics(figures) : standbyMetrics(figures.standby)),

@@ -49,6 +49,4 @@ export interface LocalReader {
   /** Log time of the newest entry that this node has applied. */
   readonly appliedTimeMs: number;
   readonly wallMs: number;
-  /** The number of rows that expire. */
-  readonly deadlineCount: number;
 }

@@ -17,10 +17,11 @@ import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./state/command
 import { deadlinesMax, expiredPerEntry } from "./state/keys/deadlines.ts";
 import {
   onceResultBytesMax,
-  requestKeptMs,
   requestsBytesMax,
   requestsMax,
+  smallResultBytesMax,
 } from "./state/keys/once.ts";
+import { requestKeptMs, shortRequestKeptMs } from "./state/keys/stored-requests.ts";
 
 import type { RaftOptions } from "./raft/raft.ts";
 
@@ -96,12 +97,16 @@ const defaults = {
   expiredPerEntry,
   /** Maximum characters of an idempotency key. */
   requestKeyBytesMax,
-  /** Maximum stored results of idempotent requests. */
+  /** Maximum stored idempotency keys until the feature `lasting-requests` is in force. Then there is no maximum. */
   requestsMax,
-  /** Maximum bytes of all stored results of idempotent requests. */
+  /** Maximum bytes of the large results of idempotent requests, for each of the two lives of a key. */
   requestsBytesMax,
   /** Time for which the result of an idempotent request is available. */
   requestKeptMs,
+  /** Time for which an idempotency key with a short life is kept at least. */
+  shortRequestKeptMs,
+  /** Maximum bytes of a result that is kept for as long as its idempotency key. */
+  smallResultBytesMax,
   /** Maximum bytes of the results of one idempotent transaction. */
   onceResultBytesMax,
 

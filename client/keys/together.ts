@@ -12,7 +12,7 @@ import { type again, CallQueue } from "./call-queue.ts";
 import { isDotKey } from "./dot-keys.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { CallOptions } from "../requests/options.ts";
-import { newIdempotencyKey } from "../requests/request-parts.ts";
+import { newIdempotencyKey } from "../requests/idempotency-key.ts";
 import { Entry } from "../values/entry.ts";
 import { KvError, type KvErrorCode } from "../values/error.ts";
 
@@ -59,7 +59,7 @@ export class Together {
       timeoutMs,
       fitting: fittingWrites,
       together: async (writes) => {
-        const once = hasIdempotencyKeys ? { "Idempotency-Key": newIdempotencyKey() } : {};
+        const once = hasIdempotencyKeys ? { "Idempotency-Key": newIdempotencyKey(timeoutMs) } : {};
         const kind = { write: true, repeatable: hasIdempotencyKeys, headers: once };
         const call = {
           method: "POST",

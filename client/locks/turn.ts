@@ -14,7 +14,7 @@ import { lockPath, jsonOfValue, type Lock, type LockOptions, type LockPort } fro
 import type { LockKind } from "./lock.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { outageMsMax, waitPartOf } from "../requests/long-wait.ts";
-import { jsonHeaders, newIdempotencyKey, jsonPost } from "../requests/request-parts.ts";
+import { jsonHeaders, jsonPost } from "../requests/request-parts.ts";
 import { elapsedMs, millisecondsOf, pause, thisMoment } from "../values/time.ts";
 import type { Duration, Moment } from "../values/time.ts";
 import { jsonOf } from "../requests/reply.ts";
@@ -120,7 +120,7 @@ class Places {
     };
     const path = lockPath(kind, name, "not_applied");
     // With the key, a retry after a lost answer finds the same place.
-    const headers = { ...jsonHeaders, "Idempotency-Key": newIdempotencyKey() };
+    const headers = { ...jsonHeaders, "Idempotency-Key": this.#port.newKey(part) };
     const call = { ...jsonPost(path, json), headers, pin: this.pin };
     try {
       const reply = await this.#port.repeat({ ...call, ...part, signal });

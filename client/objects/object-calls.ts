@@ -12,8 +12,8 @@
  *      idempotency key. The nodes execute it once.
  *   5. If nothing has changed, a linearizable read confirms that the methods have seen the newest state.
  *
- * A call with an idempotency key also writes its result, into a row that expires after a day. If that row exists, the
- * call does not run again.
+ * A call with an idempotency key also writes its result, into a row that expires with the key: after a day, unless
+ * the key states a short life. If that row exists, the call does not run again.
  */
 
 import type { Transaction } from "../keys/transaction.ts";
@@ -39,7 +39,6 @@ const triesMs = 10_000;
 const callerStepsMax = 20;
 /** After this many tries, the node waits for its turn. */
 const freeTriesMax = 2;
-const resultTtlMsDefault = 86_400_000;
 /** Maximum characters of a refusal that are remembered. */
 const refusalMax = 10_000;
 const accessLost = "the call has lost its access while it waited; send it again with a valid token";
@@ -71,6 +70,8 @@ export interface OnceCall {
   readonly key: string;
   /** Tells this call from others with its key. */
   readonly fingerprint: string;
+  /** Time for which the key and the result are kept. */
+  readonly lifeMs: number;
 }
 
 export interface CallAnswer {
@@ -92,8 +93,14 @@ interface Batch {
   readonly run: ObjectRun;
   readonly data: ObjectData;
   readonly settlings: readonly Settling[];
-  /** The rows with the results of calls that are executed once, as JSON by key. */
-  readonly results: ReadonlyMap<string, string>;
+  /** The rows with the results of calls that are executed once, by key. */
+  readonly results: ReadonlyMap<string, ResultRow>;
+}
+
+interface ResultRow {
+  /** A `StoredResult` as JSON. */
+  readonly value: string;
+  readonly ttl: number;
 }
 
 /** A stored result. `refused` has the message of a refusal. */
@@ -247,7 +254,7 @@ export class ObjectCalls {
   #runOn(data: ObjectData, count: number): Batch {
     const run = new ObjectRun(this.kind, this.#id, { data, warn: this.#host.warn });
     const settlings: Settling[] = [];
-    const results = new Map<string, string>();
+    const results = new Map<string, ResultRow>();
     let rowCharacters = 0;
     const { clock } = this.#host;
     const endMs = clock.monotonicMs() + batchMsMax;
@@ -275,7 +282,7 @@ export class ObjectCalls {
         settlings.push((revision) => settled.resolve({ result: called.result, revision }));
       } else settlings.push(() => settled.reject(ended.error));
       if (call.once !== undefined && remembered !== undefined) {
-        results.set(this.#resultKey(call.once), remembered);
+        results.set(this.#resultKey(call.once), { value: remembered, ttl: call.once.lifeMs });
       }
     }
     return { run, data, settlings, results };
@@ -310,12 +317,12 @@ export class ObjectCalls {
 
   #storedResult(
     { once }: MethodCall,
-    results: ReadonlyMap<string, string>,
+    results: ReadonlyMap<string, ResultRow>,
     data: ObjectData,
   ): StoredResult | null {
     if (once === undefined) return null;
     const key = this.#resultKey(once);
-    const json = results.get(key) ?? data.get(key)?.json;
+    const json = results.get(key)?.value ?? data.get(key)?.json;
     return json === undefined ? null : (JSON.parse(json) as StoredResult);
   }
 
@@ -325,7 +332,7 @@ export class ObjectCalls {
    * Returns the revision of the object. Null if another node has changed it before. This node then has the newest state,
    * which needs no confirmation for the calls of this batch.
    */
-  async #commit({ run, results, data }: Batch, isNewest: boolean): Promise<number | null> {
+  async #commit({ run, results }: Batch, isNewest: boolean): Promise<number | null> {
     const { kv } = this.#host;
     const { key, revision, writes } = run;
     if (writes.size + results.size === 0) {
@@ -339,9 +346,8 @@ export class ObjectCalls {
         ? ({ op: "delete", key: changed } as const)
         : ({ op: "put", key: changed, value, contentType } as const),
     );
-    const { resultTtlMs: ttl = resultTtlMsDefault } = data;
     const remembered = [...results].map(
-      ([result, value]) => ({ op: "put", key: result, value, contentType, ttl }) as const,
+      ([result, { value, ttl }]) => ({ op: "put", key: result, value, contentType, ttl }) as const,
     );
     const committed = await kv
       .txn()

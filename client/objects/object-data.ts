@@ -3,8 +3,6 @@
 export interface ObjectData {
   /** Milliseconds since 1970. */
   readonly nowMs: number;
-  /** How long the results of calls with an idempotency key are remembered. Default: a day. */
-  readonly resultTtlMs?: number;
   get(key: string): StoredRow | null;
   /** The first rows, in the order of their keys. */
   list(range: RowRange): readonly StoredRow[];

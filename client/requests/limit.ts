@@ -9,6 +9,8 @@ export class Limit {
   /** Null until it is needed. Most calls end without it, and it takes longer to make than the rest of a call. */
   #signal: AbortSignal | null = null;
   #cancel = (): void => {};
+  /** The time is also over after this time of the wall clock. Only that clock counts while the machine is suspended. */
+  lastWallMs = Infinity;
 
   constructor(ms: number, ...others: readonly (AbortSignal | undefined)[]) {
     this.#others = others.filter((each) => each !== undefined);
@@ -25,6 +27,7 @@ export class Limit {
   }
 
   get isOver(): boolean {
+    if (this.lastWallMs !== Infinity && Date.now() > this.lastWallMs) return true;
     if (this.#signal !== null) return this.#signal.aborted;
     return this.leftMs <= 0 || this.#others.some(({ aborted }) => aborted);
   }

@@ -21,6 +21,7 @@
  *   endpoints.ts       which addresses can be asked, and in which order
  *   discovery.ts       learns the members and the leader from the nodes, beside the calls
  *   request-parts.ts   paths, queries and headers
+ *   idempotency-key.ts makes keys, and says for how long they may be sent
  *   direct.ts          which requests go over sockets
  *   exchange.ts        one request to one node
  *   verdicts.ts        what the end of that request means
@@ -32,6 +33,7 @@
 import type { Call, Reply, Timing } from "./call.ts";
 import { KvError, type ErrorAnswer } from "../values/error.ts";
 import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
+import { sendingMsOf } from "./idempotency-key.ts";
 import { Limit } from "./limit.ts";
 import { Misses, type Miss } from "./misses.ts";
 import { NodeProbes } from "./node-probes.ts";
@@ -96,11 +98,17 @@ export class RequestLoop {
 
   /** Rejects only with a `KvError`, or with an error of the function that returns the token. */
   ask(call: Call, effort: Effort = this.#options): Promise<Reply> {
-    return this.#withToken(() => this.#ask(call, effort));
+    // Set at the first try, because the function that returns the token may take any time.
+    let lastWallMs: number | undefined;
+    const ask = (): Promise<Reply> => {
+      lastWallMs ??= Date.now() + sendingMsOf(call.headers?.["Idempotency-Key"]);
+      return this.#ask(call, effort, lastWallMs);
+    };
+    return this.#withToken(ask, () => Date.now() < (lastWallMs ?? Infinity));
   }
 
   /** Repeats a request that was refused if there is another token by now. */
-  async #withToken<T>(ask: () => Promise<T>): Promise<T> {
+  async #withToken<T>(ask: () => Promise<T>, mayRepeat = (): boolean => true): Promise<T> {
     const { token } = this.#options;
     if (token.isMissing) await token.renew(null);
     const { current } = token;
@@ -108,14 +116,17 @@ export class RequestLoop {
       return await ask();
     } catch (error) {
       if (!KvError.is(error, "unauthorized") || !(await token.renew(current))) throw error;
+      if (!mayRepeat()) throw error;
       return ask();
     }
   }
 
-  async #ask(call: Call, effort: Effort): Promise<Reply> {
+  /** No try begins after `lastWallMs`, because the nodes may have forgotten the idempotency key. */
+  async #ask(call: Call, effort: Effort, lastWallMs: number): Promise<Reply> {
     const { timeoutMs, eachNodeOnce } = effort;
     const closing = call.isUncut === true ? undefined : this.#options.signal;
     const limit = new Limit(timeoutMs + (call.waitMs ?? 0), call.signal, closing);
+    limit.lastWallMs = lastWallMs;
     const misses = new Misses(call);
     const progress = { limit, misses, timeoutMs, eachNodeOnce };
     try {

@@ -180,22 +180,3 @@ export function checkRequest({ path, headers = {} }: RawRequest, outcome?: Outco
     throw badArgument(detail, name, { outcome });
   }
 }
-
-const keyBytes = 16;
-/** Random bytes for the next keys, because one call for many bytes is much faster than many calls. */
-const randomBytes = new Uint8Array(64 * keyBytes);
-let randomAt = randomBytes.length;
-const hexTexts = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
-
-/** 128 random bits. `crypto.randomUUID` is missing on pages that were loaded over plain HTTP. */
-export function newIdempotencyKey(): string {
-  if (randomAt === randomBytes.length) {
-    crypto.getRandomValues(randomBytes);
-    randomAt = 0;
-  }
-  let key = "";
-  for (const end = randomAt + keyBytes; randomAt < end; randomAt++) {
-    key += hexTexts[randomBytes[randomAt] ?? 0];
-  }
-  return key;
-}

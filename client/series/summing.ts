@@ -12,8 +12,9 @@
 
 import { bytesOf } from "../values/bytes.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
-import { afterQuietly } from "../values/time.ts";
-import { jsonHeaders, newIdempotencyKey } from "../requests/request-parts.ts";
+import { afterQuietly, elapsedMs, thisMoment, type Moment } from "../values/time.ts";
+import { daySendingMsMax, newIdempotencyKey } from "../requests/idempotency-key.ts";
+import { jsonHeaders } from "../requests/request-parts.ts";
 import { forgetAtProgramEnd, tellAtProgramEnd, type AtProgramEnd } from "./program-end.ts";
 import type { RequestPort } from "../requests/port.ts";
 
@@ -41,6 +42,7 @@ interface Sum {
 interface Batch {
   readonly body: string;
   readonly idempotencyKey: string;
+  readonly made: Moment;
 }
 
 export class Summing {
@@ -171,11 +173,15 @@ export class Summing {
     this.#sums = new Map();
     this.#batches.push({
       body: JSON.stringify({ values }),
-      idempotencyKey: newIdempotencyKey(),
+      idempotencyKey: newIdempotencyKey(daySendingMsMax),
+      made: thisMoment(),
     });
     if (this.#batches.length <= batchesMax) return;
+    this.#dropOldest("no node takes them, and the client keeps only the newest");
+  }
+
+  #dropOldest(detail: string): void {
     this.#batches.shift();
-    const detail = "no node takes them, and the client keeps only the newest";
     this.#lose("were dropped", new KvError("overloaded", detail, { outcome: "unknown" }));
   }
 
@@ -198,7 +204,11 @@ export class Summing {
 
   async #sendAll(): Promise<void> {
     for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
-      const { body, idempotencyKey } = batch;
+      const { body, idempotencyKey, made } = batch;
+      if (elapsedMs(made) > daySendingMsMax) {
+        this.#dropOldest("no node has taken them for a day, and they might count twice now");
+        continue;
+      }
       const call = { method: "POST", path: "/v1/series", headers: jsonHeaders, body } as const;
       try {
         const { signal } = this.#tries;

@@ -144,6 +144,8 @@ export class SocketExchange implements Task {
   /** The status has arrived, and the body is on its way. */
   isAnswering = false;
   readonly #request: SocketRequest;
+  /** `endMs` by the wall clock. Only that clock counts while the machine is suspended. */
+  readonly #wallEndMs: number;
   readonly #begin: (task: Task, isNew: boolean) => Connection;
   #connection: Connection;
   #end: (ended: SocketAnswer | Silence) => void = () => {};
@@ -160,6 +162,7 @@ export class SocketExchange implements Task {
     this.bytes = request.bytes;
     const nowMs = performance.now();
     this.endMs = nowMs + request.timeoutMs;
+    this.#wallEndMs = Date.now() + request.timeoutMs;
     this.connectEndMs = nowMs + (request.connectMs ?? Infinity);
     this.#request = request;
     this.#begin = begin;
@@ -191,7 +194,8 @@ export class SocketExchange implements Task {
 
   fails(error: unknown, { sent, isStale }: ConnectionFailure): void {
     this.#wasSent ||= sent;
-    if (isStale && this.#request.repeatable) {
+    // After a suspension, the nodes may have forgotten the idempotency key of the request.
+    if (isStale && this.#request.repeatable && Date.now() <= this.#wallEndMs) {
       this.#connection = this.#begin(this, true);
       return;
     }

@@ -17,6 +17,7 @@ export const serverCodes = [
   "unsupported_media_type",
   "wrong_host",
   "idempotency_mismatch",
+  "already_applied",
   "overloaded",
   "not_implemented",
   "no_leader",
@@ -57,8 +58,10 @@ export interface KvErrorFields {
   readonly field?: string | undefined;
   /** With `undecodable`: the key of the value. */
   readonly key?: string | undefined;
-  /** With `condition_failed`: the revision of the key, or 0 if the key does not exist. */
+  /** With `condition_failed`: the revision of the key, or 0 if the key does not exist. With `already_applied`: that of the write. */
   readonly revision?: number | undefined;
+  /** With `already_applied`: whether the conditions of the transaction held. */
+  readonly succeeded?: boolean | undefined;
   /** With `compacted`: the oldest revision after which a watch can begin. */
   readonly oldestRevision?: number | undefined;
   /** The id of the leader, if the node that answered knows it and it helps. */
@@ -83,6 +86,7 @@ export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   declare readonly field: string | undefined;
   declare readonly key: string | undefined;
   declare readonly revision: number | undefined;
+  declare readonly succeeded: boolean | undefined;
   declare readonly oldestRevision: number | undefined;
   declare readonly leader: number | undefined;
   declare readonly retryAfterSeconds: number | undefined;
@@ -130,6 +134,7 @@ export function errorWith<Code extends KvErrorCode>(
     field: error.field,
     key: error.key,
     revision: error.revision,
+    succeeded: error.succeeded,
     oldestRevision: error.oldestRevision,
     leader: error.leader,
     retryAfterSeconds: error.retryAfterSeconds,
@@ -186,7 +191,7 @@ export interface ErrorAnswer {
 /** The error that the answer describes. If a proxy has answered, the error has the code `protocol`. */
 export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean): KvError {
   const fields = objectIn(body);
-  const { code, detail, outcome, field, revision, oldestRevision, leader } = fields;
+  const { code, detail, outcome, field, revision, succeeded, oldestRevision, leader } = fields;
   const retryAfterSeconds = Number(headers.get("retry-after"));
   // A proxy that answers with 5xx may have passed the request on. With 4xx it has rejected the request.
   const refused = status >= 400 && status < 500;
@@ -205,6 +210,7 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
       outcome: write ? (said ?? (refused ? "not_applied" : "unknown")) : undefined,
       field: typeof field === "string" ? field : isOtherCluster ? clusterHeader : undefined,
       revision: typeof revision === "number" ? revision : undefined,
+      succeeded: typeof succeeded === "boolean" ? succeeded : undefined,
       oldestRevision: typeof oldestRevision === "number" ? oldestRevision : undefined,
       leader: typeof leader === "number" ? leader : undefined,
       retryAfterSeconds: retryAfterSeconds > 0 ? retryAfterSeconds : undefined,

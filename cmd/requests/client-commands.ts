@@ -180,7 +180,9 @@ async function askEach(
 
 function refusedIn(mode: Mode, failure: Failure): string {
   if (mode === "json") return jsonLine(failure);
-  const outcome = failure.outcome === undefined ? "" : `; ${outcomes[failure.outcome]}`;
+  // The detail of `already_applied` describes the outcome itself.
+  const isSaid = failure.outcome === undefined || failure.code === "already_applied";
+  const outcome = isSaid ? "" : `; ${outcomes[failure.outcome]}`;
   return `kv: ${renderLine(failure.detail)}${outcome}`;
 }
 

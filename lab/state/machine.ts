@@ -22,7 +22,7 @@ import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts
 import type { QueryResult, CommandResult, Query } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { execute } from "../../server/state/keys/execute.ts";
-import type { RequestRecord } from "../../server/state/keys/once.ts";
+import type { RequestEnds, RequestRecord } from "../../server/state/keys/stored-requests.ts";
 import { rowOf } from "../../server/state/keys/rows.ts";
 import type {
   AppliedState,
@@ -285,6 +285,10 @@ export class SimMachine implements StateMachine {
 
   lookup(query: Query): QueryResult {
     return answerQuery(this.#reader(), query, this.applied.appliedIndex);
+  }
+
+  get requests(): RequestEnds {
+    return this.#requests;
   }
 
   digest(): StateDigest {

@@ -2,7 +2,15 @@
 
 import { crc32 } from "node:zlib";
 import { StateHash } from "../../storage/tables/state-hash.ts";
-import type { RequestRecord, RequestStore } from "../../server/state/keys/once.ts";
+import { requestsBytesMax } from "../../server/state/keys/once.ts";
+import { must } from "../../server/raft/assert.ts";
+import {
+  queueIdOf,
+  requestQueues,
+  type RequestQueue,
+  type RequestRecord,
+  type RequestStore,
+} from "../../server/state/keys/stored-requests.ts";
 import type { RowBatch, SnapshotValue } from "../../server/state/keys/port.ts";
 
 /** Cached checksums, because each start of a simulated node hashes all stored requests again. */
@@ -19,53 +27,61 @@ function checksumOf(record: RequestRecord): number {
 }
 
 export class MapRequests implements RequestStore {
-  readonly #records: RequestRecord[];
+  /** The records of each queue, by its id. */
+  readonly #queues: readonly RequestRecord[][] = requestQueues.map(() => []);
   /** The newest record of each key. */
   readonly #byKey = new Map<string, RequestRecord>();
   readonly #hash = new StateHash(0, 0);
   /** A copy of the records. Null if they have changed since it was made. */
   #list: readonly RequestRecord[] | null = null;
 
-  constructor(list: readonly RequestRecord[] = []) {
-    this.#records = [...list];
-    for (const record of list) this.#note(record);
+  readonly largeBytesMax: number;
+
+  constructor(list: readonly RequestRecord[] = [], largeBytesMax: number = requestsBytesMax) {
+    this.largeBytesMax = largeBytesMax;
+    for (const record of list) this.add(record);
   }
 
-  /** All records, oldest first. A returned list does not change when records are added or dropped. */
+  /** All records, in the order of their numbers. A returned list does not change when records are added or dropped. */
   get list(): readonly RequestRecord[] {
-    this.#list ??= [...this.#records];
+    this.#list ??= this.#queues.flat();
     return this.#list;
   }
 
-  get oldest(): RequestRecord | null {
-    return this.#records[0] ?? null;
+  oldest({ id }: RequestQueue): RequestRecord | null {
+    return this.#queue(id)[0] ?? null;
   }
 
-  get newest(): RequestRecord | null {
-    return this.#records.at(-1) ?? null;
+  newest({ id }: RequestQueue): RequestRecord | null {
+    return this.#queue(id).at(-1) ?? null;
   }
 
   find(key: string): RequestRecord | null {
     return this.#byKey.get(key) ?? null;
   }
 
-  add(record: RequestRecord): void {
-    this.#records.push(record);
-    this.#note(record);
+  at(number: number): RequestRecord | null {
+    const queue = this.#queue(queueIdOf(number));
+    return queue[number - (queue[0]?.number ?? Infinity)] ?? null;
   }
 
-  dropOldest(): void {
-    const oldest = this.#records.shift();
+  add(record: RequestRecord): void {
+    this.#queue(queueIdOf(record.number)).push(record);
+    this.#list = null;
+    this.#byKey.set(record.key, record);
+    this.#hash.add(checksumOf(record), record.number, record.number);
+  }
+
+  dropOldest({ id }: RequestQueue): void {
+    const oldest = this.#queue(id).shift();
     if (oldest === undefined) return;
     this.#list = null;
     this.#hash.remove(checksumOf(oldest), oldest.number, oldest.number);
     if (this.#byKey.get(oldest.key) === oldest) this.#byKey.delete(oldest.key);
   }
 
-  #note(record: RequestRecord): void {
-    this.#list = null;
-    this.#byKey.set(record.key, record);
-    this.#hash.add(checksumOf(record), record.number, record.number);
+  #queue(id: number): RequestRecord[] {
+    return must(this.#queues[id], "a record is in a known queue");
   }
 
   /** Hash of all records: 16 hex digits. */

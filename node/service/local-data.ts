@@ -4,13 +4,11 @@ import { Buffer } from "node:buffer";
 import type { Client } from "../../client/client.ts";
 import { callError } from "../../client/objects/call-error.ts";
 import type { ObjectData, RowRange, StoredRow } from "../../client/objects/object-data.ts";
-import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { LocalReader } from "../server-options.ts";
 
 const listBytesMax = 32 << 20;
-const minuteMs = 60_000;
 
 /** `reader` returns null while this node has no data that it can vouch for. */
 export const localData =
@@ -31,25 +29,12 @@ async function laterData(
   return new LocalData(read);
 }
 
-/**
- * How long the result of a call is remembered. The cluster has room for a limited number of keys that expire, and
- * programs need them too. So with very many calls, the results expire earlier.
- */
-function resultTtlMsOf(deadlineCount: number): number {
-  const used = deadlineCount / deadlinesMax;
-  if (used < 0.3) return 24 * 60 * minuteMs;
-  if (used < 0.6) return 60 * minuteMs;
-  return used < 0.8 ? 5 * minuteMs : minuteMs;
-}
-
 class LocalData implements ObjectData {
   readonly nowMs: number;
-  readonly resultTtlMs: number;
   readonly #reader: LocalReader;
 
   constructor(reader: LocalReader) {
     this.nowMs = Math.max(reader.wallMs, reader.appliedTimeMs);
-    this.resultTtlMs = resultTtlMsOf(reader.deadlineCount);
     this.#reader = reader;
   }
 

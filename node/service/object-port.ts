@@ -5,6 +5,9 @@ import { KvError } from "../../client/client.ts";
 import { failureOf } from "../outbound/answers.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { noSuchKind, type AskedCall, type ObjectPort } from "../../server/store/objects.ts";
+import { requestKeptMs, shortRequestKeptMs } from "../../server/state/keys/stored-requests.ts";
+import { hasShortLife } from "../../server/store/options.ts";
+import type { OnceCall } from "../../client/objects/object-calls.ts";
 import { Refusal } from "../../client/objects/refusal.ts";
 import type { ObjectRegistry } from "./object-registry.ts";
 
@@ -25,8 +28,12 @@ export const objectPort = (
   },
 });
 
-const onceOf = ({ idempotencyKey: key, fingerprint = new Uint8Array() }: AskedCall) =>
-  key === undefined ? undefined : { key, fingerprint: Buffer.from(fingerprint).toString("hex") };
+function onceOf(asked: AskedCall): OnceCall | undefined {
+  const { idempotencyKey: key, fingerprint = new Uint8Array() } = asked;
+  if (key === undefined) return undefined;
+  const lifeMs = hasShortLife(asked) ? shortRequestKeptMs : requestKeptMs;
+  return { key, fingerprint: Buffer.from(fingerprint).toString("hex"), lifeMs };
+}
 
 function failureFor(error: unknown, label: string, report: (text: string) => void): Failure {
   const outcome = "not_applied";

@@ -77,7 +77,7 @@ function renderOutcome(failure: Failure, of: FailureOf): string {
       if (failure.code === "idempotency_mismatch") return "";
       return of === "key" ? "; nothing was written" : "; nothing was changed";
     case "unknown":
-      return unknownOutcomes[of];
+      return failure.code === "already_applied" ? "" : unknownOutcomes[of];
     case undefined:
       return "";
     default:

@@ -44,6 +44,7 @@ import type { Random } from "../ports.ts";
 import { assert } from "../raft/assert.ts";
 import { index, type NodeId } from "../raft/entry.ts";
 import {
+  hasShortLife,
   isConditional,
   rangeOf,
   type AtomicOperation,
@@ -120,9 +121,14 @@ const unformedRequestsMax = 64;
 
 const newest: ReadMeta = { level: "linearizable" };
 
+/** Another node may have executed the request during the pause, and the life of its key may have ended since. */
+const afterPause: Failure = notApplied(
+  staleFailure("this node was paused, and cannot tell how old the request is; send it again"),
+);
+
 interface EncodedWrite {
   readonly encode: () => Uint8Array;
-  readonly signal: AbortSignal | undefined;
+  readonly options: OnceOptions;
   readonly machine: MachineNumber | undefined;
 }
 
@@ -486,14 +492,23 @@ export class NodeStore implements Store, DenoBase {
   }
 
   #write(command: PlainCommand, options: WriteOptions): Promise<ExecutedWrite> {
-    return this.#writeBytes(() => encodeCommand(commandForLog(command, options)), options);
+    const encode = (): Uint8Array =>
+      encodeCommand(commandForLog(command, options, this.#knowsLives(options)));
+    return this.#writeBytes(encode, options);
+  }
+
+  /** Whether the write has an idempotency key, and all members know that a key may have a short life. */
+  #knowsLives({ idempotencyKey }: OnceOptions): boolean {
+    if (idempotencyKey === undefined) return false;
+    return isActive(this.#formed?.node.configurations.committed ?? null, "lasting-requests");
   }
 
   async #writeSeries(
     command: SeriesCommand,
     options: OnceOptions,
   ): Promise<Result<{ readonly result: SeriesResult }>> {
-    const encode = (): Uint8Array => encodeSeriesCommand(seriesCommandForLog(command, options));
+    const encode = (): Uint8Array =>
+      encodeSeriesCommand(seriesCommandForLog(command, options, this.#knowsLives(options)));
     const written = await this.#writeBytes(encode, options, machineNumbers.series);
     if (!written.ok) return written;
     assert(written.result.op === "series", "the result is that of a command for series");
@@ -503,19 +518,20 @@ export class NodeStore implements Store, DenoBase {
   /** Every write passes here, so it creates one promise only. */
   #writeBytes(
     encode: () => Uint8Array,
-    { signal }: Pick<WriteOptions, "signal">,
+    options: OnceOptions,
     machine?: MachineNumber,
   ): Promise<ExecutedWrite> {
     const waiting = this.#node();
     const write = (node: Node | null): Promise<ExecutedWrite> =>
-      this.#writeAt(node, { encode, signal, machine });
+      this.#writeAt(node, { encode, options, machine });
     return waiting instanceof Promise ? waiting.then(write) : write(waiting);
   }
 
-  #writeAt(node: Node | null, { encode, signal, machine }: EncodedWrite): Promise<ExecutedWrite> {
+  #writeAt(node: Node | null, { encode, options, machine }: EncodedWrite): Promise<ExecutedWrite> {
     // If the client has disconnected before its write was sent, the write is dropped.
-    if (!node || signal?.aborted) return Promise.resolve(notApplied(this.#noLeader()));
+    if (!node || options.signal?.aborted) return Promise.resolve(notApplied(this.#noLeader()));
     if (this.#standbyFailure !== null) return Promise.resolve(notApplied(this.#standbyFailure));
+    if (hasShortLife(options) && node.isAfterPause) return Promise.resolve(afterPause);
     const bytes = encode();
     const { commandBytesMax } = this.#options.limits;
     if (bytes.byteLength <= commandBytesMax) return whenWritten(node, bytes, machine);

@@ -60,7 +60,7 @@ export class TokenOwner {
 
   /**
    * Replaces the idempotency key by one that only this name can have. A token that may not write gets none. It can only
-   * read, which may be repeated, and the number of remembered requests is limited for all programs together.
+   * read, which may be repeated, and each remembered request takes space on the disk.
    */
   scoped<T extends Pick<WriteOptions, "idempotencyKey">>(options: T = {} as T): T {
     if (this.#mayWrite) return scopedTo(this.#name, options);

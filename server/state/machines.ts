@@ -28,8 +28,9 @@ import type { LogEntry } from "../raft/entry.ts";
 import { execute } from "./keys/execute.ts";
 import { isActive } from "./keys/known-features.ts";
 import { commandOf, NewerEntry } from "./keys/newer-entry.ts";
-import { executeOnce, type RequestStore } from "./keys/once.ts";
+import { executeOnce } from "./keys/once.ts";
 import type { Rows } from "./keys/rows.ts";
+import type { RequestStore } from "./keys/stored-requests.ts";
 import { runSeriesCommand } from "./series/series.ts";
 
 export interface MachineState {
@@ -58,7 +59,8 @@ const keys: Machine = {
     const command = commandOf(entry);
     if (command.op === "refused") return command;
     const remembersCodes = isActive(configuration, "result-codes");
-    return execute(watched, requests, { command, entry, remembersCodes });
+    const keepsKeys = isActive(configuration, "lasting-requests");
+    return execute(watched, requests, { command, entry, remembersCodes, keepsKeys });
   },
   isNewer: isNewerCommand,
   takesRoom,
@@ -66,7 +68,7 @@ const keys: Machine = {
 };
 
 const series: Machine = {
-  execute({ rows, requests }, entry) {
+  execute({ rows, requests, configuration }, entry) {
     const command = decodeSeriesCommand(entry.data, commandHeaderBytes);
     const { timeMs } = entry;
     rows.timeMs = timeMs;
@@ -77,7 +79,9 @@ const series: Machine = {
         throw new NewerEntry(entry.index);
       case "once":
         return executeOnce(requests, command, {
+          index: entry.index,
           timeMs,
+          keepsKeys: isActive(configuration, "lasting-requests"),
           run: (inner) => runSeriesCommand(rows, inner, entry),
         });
       default:

@@ -15,6 +15,7 @@ const statuses = {
   conflict: 409,
   refused: 409,
   compacted: 410,
+  already_applied: 410,
   condition_failed: 412,
   condition_required: 428,
   idempotency_mismatch: 422,
@@ -55,8 +56,10 @@ export interface Failure {
   /** The parameter, header or field that is wrong. */
   readonly field?: string;
   readonly retryAfterSeconds?: number;
-  /** With `condition_failed`: the current revision of the row. */
+  /** With `condition_failed`: the current revision of the row. With `already_applied`: the revision of the write. */
   readonly revision?: number;
+  /** With `already_applied`: whether the conditions of the transaction held. */
+  readonly succeeded?: boolean;
   /** With `compacted`: the history after this revision is available. */
   readonly oldestRevision?: number;
   /** The leader, if this node knows it and the client should ask it. */

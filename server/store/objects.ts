@@ -14,6 +14,8 @@ export interface AskedCall {
   readonly args: readonly unknown[];
   /** The call is executed at most once with this key, for a day. */
   readonly idempotencyKey?: string;
+  /** The key is kept only for minutes. Default: whether the key says so (`hasShortLife`). */
+  readonly isShortLived?: boolean;
   /** 32 bytes that tell this call from others with its key. */
   readonly fingerprint?: Uint8Array;
   /** Aborts when the caller loses its access. If the call still waits then, it is not executed. */

@@ -90,6 +90,8 @@ export interface WriteOptions extends Abortable {
    * 255 printable ASCII characters. Fails with `idempotency_mismatch` if another request has used the key.
    */
   readonly idempotencyKey?: string;
+  /** The idempotency key is kept only for minutes. Default: whether the key says so (`hasShortLife`). */
+  readonly isShortLived?: boolean;
   /** 32 bytes that tell this request from others with its key. Default: a hash of what it asks for. */
   readonly fingerprint?: Uint8Array;
   /** For a put: the row expires after this time. */
@@ -106,7 +108,19 @@ export interface WriteOptions extends Abortable {
 }
 
 /** The options of a write to a lease, a queue or a series. */
-export type OnceOptions = Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "signal">;
+export type OnceOptions = Pick<
+  WriteOptions,
+  "idempotencyKey" | "isShortLived" | "fingerprint" | "signal"
+>;
+
+/**
+ * A key that begins with this text states a short life. The key itself says it and no header, because older nodes and
+ * their rules for web pages accept every key.
+ */
+export const shortLifePrefix = "kv-10m-";
+
+export const hasShortLife = ({ idempotencyKey, isShortLived }: OnceOptions): boolean =>
+  isShortLived ?? idempotencyKey?.startsWith(shortLifePrefix) ?? false;
 
 export const isConditional = ({ ifMatch, ifNoneMatch }: WriteOptions): boolean =>
   ifMatch !== undefined || ifNoneMatch !== undefined;

@@ -169,7 +169,8 @@ export class CurrentState {
   /** Continues the flush. The caller has begun a transaction. */
   writeSome(rowsMax: number, bytesMax: number): "more" | "done" {
     if (this.rows.writeSome(rowsMax, bytesMax) === "more") return "more";
-    return this.requests.writeSome(rowsMax);
+    // A write with an idempotency key changes two rows here: it adds a request, and deletes an old one.
+    return this.requests.writeSome(2 * rowsMax);
   }
 
   /** The transaction of the flush is committed. */

@@ -35,6 +35,7 @@ import type {
   StateRecovery,
   StateView,
 } from "../../server/state/keys/port.ts";
+import type { RequestEnds } from "../../server/state/keys/stored-requests.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import type { FileDamage } from "../disk/disk.ts";
 import { replaceLarge } from "../disk/large-file.ts";
@@ -141,6 +142,10 @@ export class KeyValueStore implements StateMachine {
 
   get deadlineCount(): number {
     return this.#state.current.rows.deadlines.count;
+  }
+
+  get requests(): RequestEnds {
+    return this.#state.current.requests;
   }
 
   digest(): StateDigest {

@@ -5,7 +5,7 @@ import type { Index } from "../../server/raft/entry.ts";
 import type { RowBatch, StateDigest } from "../../server/state/keys/port.ts";
 import { rowOf } from "../../server/state/keys/rows.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
-import { addRequest, requestDamage } from "./request-table.ts";
+import { addRequest, requestDamage } from "./request-row.ts";
 import { StateDamaged, stateTables, userTable, type StateTable } from "./schema.ts";
 import { rowChecksum, StateHash } from "./state-hash.ts";
 

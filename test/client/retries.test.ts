@@ -35,7 +35,7 @@ test("a write is sent again under the idempotency key that it had", async () => 
   const keys = lost.asked.map(({ headers }) => headers.get("idempotency-key"));
   assert.is(keys.length, 2);
   assert.is(keys[0], keys[1]);
-  assert.match(keys[0] ?? "", /^[0-9a-f]{32}$/);
+  assert.match(keys[0] ?? "", /^kv-10m-[0-9a-f]{32}$/);
   await lost.kv.put("k", "v");
   assert.is.not(lost.asked[2]?.headers.get("idempotency-key"), keys[0]);
   const own = fakeClient((_, turn) => (turn === 1 ? broken() : written(7)), {
@@ -46,6 +46,34 @@ test("a write is sent again under the idempotency key that it had", async () => 
     own.asked.map(({ headers }) => headers.get("idempotency-key")),
     ["mine", "mine"],
   );
+});
+
+test("a call that may be repeated for long gets a key that the nodes keep for a day", async () => {
+  const { kv, asked } = fakeClient(() => written(7), { timeout: "6m" });
+  await kv.put("k", "v");
+  assert.match(asked[0]?.headers.get("idempotency-key") ?? "", /^[0-9a-f]{32}$/);
+});
+
+test("a write is not sent again after a suspension that its key may not have outlived", async () => {
+  const { now } = Date;
+  const suspended = (): Promise<never> => {
+    Date.now = () => now() + 7 * 60_000;
+    return broken();
+  };
+  const { kv, asked } = fakeClient((_, turn) => (turn === 1 ? suspended() : written(7)));
+  try {
+    assert.is((await kvErrorOf(kv.put("k", "v"))).outcome, "unknown");
+    assert.is(asked.length, 1);
+  } finally {
+    Date.now = now;
+  }
+});
+
+test("a write that was applied before and has lost its result says so, with its revision", async () => {
+  const fields = { outcome: "unknown", revision: 9, succeeded: true };
+  const { kv, asked } = fakeClient(() => problem(410, "already_applied", fields));
+  const { code, revision, succeeded } = await kvErrorOf(kv.put("k", "v"));
+  assert.equal([code, revision, succeeded, asked.length], ["already_applied", 9, true, 1]);
 });
 
 test("once a try was perhaps done, no later refusal makes the outcome certain", async () => {

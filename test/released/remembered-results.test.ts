@@ -102,7 +102,7 @@ function remembered(modules: typeof present, remembersCodes: boolean): Uint8Arra
       );
     }
     run(3, operation);
-    const answer = requests.newest?.answer;
+    const answer = requests.find("r3")?.answer;
     assert.ok(answer, operation.op);
     return answer;
   });

@@ -1,5 +1,6 @@
 /** A state machine with its rows in a map. It survives a crash, as one on disk does. */
 
+import { MapRequests } from "../../lab/state/map-requests.ts";
 import { assert } from "../../server/raft/assert.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
@@ -40,6 +41,7 @@ const nothing: AppliedState = {
 };
 
 export class MemoryMachine implements StateMachine {
+  readonly requests = new MapRequests();
   rows = new Map<string, MemoryRow>();
   readonly history: string[] = [];
   readonly unflushedBytes = 0;

@@ -267,14 +267,19 @@ export class RowsClient implements DenoBase {
     this.writes += 1;
     if (this.failure !== null) return this.failure;
     if (options.signal?.aborted) return { ...nothingToWatch, outcome: "not_applied" };
-    const result = executedIn(this.#execute(commandForLog(command, options)));
+    const result = executedIn(this.#execute(commandForLog(command, options, true)));
     return result.ok ? answerOf(result.result) : result;
   }
 
   #execute(command: Command): CommandResult {
     this.#revision += 1;
     const entry = { index: this.#revision as Index, timeMs: this.timeMs };
-    const result = execute(this.#written, this.#requests, { command, entry, remembersCodes: true });
+    const result = execute(this.#written, this.#requests, {
+      command,
+      entry,
+      remembersCodes: true,
+      keepsKeys: true,
+    });
     this.#watches?.applied(entry.index);
     return result;
   }

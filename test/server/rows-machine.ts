@@ -8,13 +8,11 @@ import type { CommandResult, Query, QueryResult } from "../../server/state/comma
 import type { Row } from "../../server/state/commands/row.ts";
 import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
-import { MapRequests } from "../../lab/state/map-requests.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 import { MemoryMachine } from "./memory-machine.ts";
 
 export class RowsMachine extends MemoryMachine {
   readonly #rows = new MapRows(new Map<string, Row>());
-  readonly #requests = new MapRequests();
   #watcher: ChangeSink | null = null;
 
   override watch(sink: ChangeSink): void {
@@ -40,7 +38,7 @@ export class RowsMachine extends MemoryMachine {
     this.applied = { appliedIndex, appliedTerm, appliedTimeMs, configuration };
     const rows = this.#rows;
     const watched = this.#watcher === null ? rows : new WatchedRows(rows, this.#watcher);
-    const requests = this.#requests;
+    const { requests } = this;
     const state = { rows, watched, requests, configuration: { features: knownFeatures } };
     const result = kind === "command" ? applyCommand(state, entry) : null;
     this.#watcher?.applied(appliedIndex);

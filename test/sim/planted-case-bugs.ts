@@ -265,8 +265,8 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "once: what could not be done is tried anew",
     file: once,
-    find: "  remember(requests, { key",
-    replace: '  if (result.op !== "failed") remember(requests, { key',
+    find: "  const request = { key",
+    replace: '  if (result.op === "failed") return result;\n  const request = { key',
   },
   {
     name: "once: an answer that is given again has forgotten who created a row",

@@ -8,7 +8,7 @@ import { count, list } from "../../server/state/keys/listing.ts";
 import { fingerprintBytes, type PlainCommand } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { execute } from "../../server/state/keys/execute.ts";
-import { requestKnownMs } from "../../server/state/keys/once.ts";
+import { requestKnownMs } from "../../server/state/keys/stored-requests.ts";
 import type { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { index } from "../../server/raft/entry.ts";
 import {

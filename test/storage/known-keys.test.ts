@@ -7,6 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fingerprintBytes } from "../../server/state/commands/command.ts";
 import { requestsMax } from "../../server/state/keys/once.ts";
+import { dayLife } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteDatabase } from "../../storage/sqlite/port.ts";
 import { KnownKeys } from "../../storage/tables/known-keys.ts";
 import { RequestTable } from "../../storage/tables/request-table.ts";
@@ -51,7 +52,7 @@ function scene(database: SqliteDatabase) {
   };
   const table = new RequestTable(counting, new StateHash(0, 0));
   const add = (key: string): void => {
-    const number = (table.newest?.number ?? 0) + 1;
+    const number = (table.newest(dayLife.keys)?.number ?? 0) + 1;
     const fingerprint = new Uint8Array(fingerprintBytes);
     table.add({ number, key, fingerprint, answer: none, timeMs: 0, bytesEver: number });
   };
@@ -126,7 +127,10 @@ test("a key that is no text is damage", () => {
     add("c");
     flush();
     database.exec("UPDATE request SET key = x'62' WHERE number = 2");
-    assert.throws(() => scene(database), /a stored request has a column with a wrong type/);
+    assert.throws(
+      () => scene(database).table.find("d"),
+      /a stored request has a column with a wrong type/,
+    );
   });
 });
 

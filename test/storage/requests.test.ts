@@ -11,14 +11,13 @@ import {
   type PlainCommand,
 } from "../../server/state/commands/command.ts";
 import { valueBytesMax } from "../../server/state/commands/row.ts";
+import { executeOnce, requestsBytesMax, requestsMax } from "../../server/state/keys/once.ts";
 import {
-  executeOnce,
+  dayLife,
   requestKeptMs,
   requestKnownMs,
-  requestsBytesMax,
-  requestsMax,
   type RequestRecord,
-} from "../../server/state/keys/once.ts";
+} from "../../server/state/keys/stored-requests.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { failing, members, roomy, withScene, type Scene } from "./store-scene.ts";
@@ -116,7 +115,7 @@ test("what is remembered is in the history and in its own hash, and not in that 
   });
 });
 
-test("the bytes of what is remembered are bounded, the oldest go first", () => {
+test("before the feature, the bytes of what is remembered are bounded, the oldest go first", () => {
   withScene((scene) => {
     const value = new Uint8Array(valueBytesMax);
     const count = requestsBytesMax / valueBytesMax + 6;
@@ -134,16 +133,16 @@ test("the bytes of what is remembered are bounded, the oldest go first", () => {
   });
 });
 
-test("the number of what is remembered is bounded, the oldest go first", () => {
+test("before the feature, the number of what is remembered is bounded, the oldest go first", () => {
   const answer = new Uint8Array();
   const record = (number: number): RequestRecord => {
     return { number, key: `r${number}`, fingerprint, answer, timeMs: 0, bytesEver: number };
   };
   const requests = new MapRequests(Array.from({ length: requestsMax }, (_, at) => record(at + 1)));
   const run = (): CommandResult => ({ op: "delete", deleted: 0, revision: 1 as never });
-  executeOnce(requests, once("new"), { timeMs: 1, run });
+  executeOnce(requests, once("new"), { index: 1 as never, timeMs: 1, keepsKeys: false, run });
   assert.is(requests.list.length, requestsMax);
-  assert.is(must(requests.oldest, "there are many").number, 2);
+  assert.is(must(requests.oldest(dayLife.keys), "there are many").number, 2);
 });
 
 test("those whose keys are known no longer go a few at a time", () => {

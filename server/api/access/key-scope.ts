@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import type { DenoPort } from "../../store/deno.ts";
 import type { ObjectPort } from "../../store/objects.ts";
-import type { WriteOptions } from "../../store/options.ts";
+import { hasShortLife, type WriteOptions } from "../../store/options.ts";
 import type { KnownToken } from "./token-table.ts";
 
 type Keyed = Pick<WriteOptions, "idempotencyKey">;
@@ -13,7 +13,9 @@ export function scopedTo<T extends Keyed>(name: string, options: T): T {
   const { idempotencyKey: key } = options;
   if (key === undefined) return options;
   const hash = createHash("sha256").update(`${name}\n${key}`);
-  return { ...options, idempotencyKey: hash.digest("base64url") };
+  // All versions must make the same key of it, so the hash cannot keep the prefix of a short life.
+  const isShortLived = hasShortLife(options);
+  return { ...options, idempotencyKey: hash.digest("base64url"), isShortLived };
 }
 
 /** The databases of Deno KV as the programs with a token of this name see them. */

@@ -51,6 +51,7 @@ export function problemAnswer(failure: Failure, options: ProblemOptions = {}): H
     outcome: outcomeOf(failure, options.write ?? false),
     field: failure.field,
     revision: failure.revision,
+    succeeded: failure.succeeded,
     oldestRevision: failure.oldestRevision,
     leader: failure.leader,
     ...options.fields,

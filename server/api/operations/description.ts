@@ -40,6 +40,10 @@ const problem = component(
     ),
     field: optionalField(v.string(), "The field, parameter or header that is wrong."),
     revision: v.optional(natural),
+    succeeded: optionalField(
+      v.boolean(),
+      "With `already_applied`: whether the conditions of the transaction held.",
+    ),
     oldestRevision: v.optional(natural),
     leader: v.optional(countField(1)),
   }),
@@ -55,7 +59,8 @@ const anyProblem =
 const idempotencyHeader = {
   "Idempotency-Key": documented(
     requestKeyField,
-    "If a request is sent again with the same key, it is not executed again, and gets the same answer.",
+    "If a request is sent again with the same key, it is not executed again, and gets the same answer. " +
+      "A key is kept for a day, or for 10 minutes if it begins with `kv-10m-`.",
   ),
 };
 
@@ -150,6 +155,7 @@ class Description {
     const errors = {
       ...(body && { 415: "The body is not `application/json`." }),
       ...(takesKey && {
+        410: "The request was applied before with this idempotency key, at `revision`. Its large result is no longer stored.",
         422: "The idempotency key belongs to another request, or to one that is too old.",
       }),
       ...operation.errors,

@@ -27,7 +27,7 @@ import type { Random } from "../../ports.ts";
 import { unreachable } from "../../raft/assert.ts";
 import type { AtomicWrite, DenoPort, WatchedStates } from "../../store/deno.ts";
 import { withoutTokens, httpStatusOf, type Failure } from "../../store/failure.ts";
-import type { WriteOptions } from "../../store/options.ts";
+import { shortLifePrefix, type WriteOptions } from "../../store/options.ts";
 import { encodingNumber } from "./databases.ts";
 import { readMessage, writeMessage, type KvEntry } from "./messages.ts";
 
@@ -193,7 +193,7 @@ async function answerWrite(
  * The key is random, so no other write has it, and all fingerprints can be equal.
  */
 const ownKey = (random: DataOptions["random"]): WriteOptions => ({
-  idempotencyKey: `deno-${Buffer.from(random.bytes(16)).toString("hex")}`,
+  idempotencyKey: `${shortLifePrefix}deno-${Buffer.from(random.bytes(16)).toString("hex")}`,
   fingerprint: new Uint8Array(fingerprintBytes),
 });
 

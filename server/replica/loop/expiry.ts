@@ -6,6 +6,8 @@
  * While many keys are due, several such entries are under way together and share disk syncs and messages. Other
  * requests wait for such a round, so the number of its entries adapts to keep it short. The next round starts
  * with a tick, which gives slow followers time to catch up.
+ *
+ * The command also deletes stored requests whose life has ended (`server/state/keys/once.ts`).
  */
 
 import type { LogTime } from "./log-time.ts";
@@ -13,10 +15,15 @@ import type { PendingWrites } from "./pending-writes.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { expiredPerEntry } from "../../state/keys/deadlines.ts";
+import { isActive } from "../../state/keys/known-features.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
+import { nextRequestEndMs } from "../../state/keys/stored-requests.ts";
 
 /** While any key has a TTL, the log gets a time stamp this often. The next leader continues from it. */
 const stampEveryMs = 1_000;
+
+/** Stored requests are deleted this late, so that one entry deletes many, or new requests delete them without an entry. */
+const sweepDelayMs = 60_000;
 
 const command = encodeCommand({ op: "expire" });
 
@@ -63,9 +70,14 @@ export class Expiry {
     const { machine, raft, logTime } = this.#options;
     const { nextDeadlineMs } = machine;
     const { role } = raft;
-    if (nextDeadlineMs === null) return false;
+    const sweepMs = isActive(machine.applied.configuration, "lasting-requests")
+      ? nextRequestEndMs(machine.requests) + sweepDelayMs
+      : Infinity;
+    if (nextDeadlineMs === null && sweepMs === Infinity) return false;
     if (role.kind !== "leader" || role.transfer !== null) return false;
     const timeMs = logTime.nowMs(role.logTimeMs);
+    if (sweepMs < timeMs) return true;
+    if (nextDeadlineMs === null) return false;
     // Times are whole milliseconds. A key expires after its last millisecond, not during it.
     return nextDeadlineMs < timeMs || timeMs - machine.applied.appliedTimeMs >= stampEveryMs;
   }

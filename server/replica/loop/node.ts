@@ -286,6 +286,11 @@ export class Node {
     return this.#options.machine.applied.appliedIndex;
   }
 
+  /** See `Ticker`. */
+  get isAfterPause(): boolean {
+    return this.#ticker.isAfterPause;
+  }
+
   /** The time by which keys expire. A follower knows it only approximately unless `isRecent`. */
   get logTime(): { readonly ms: number; readonly isRecent: boolean } {
     const { role } = this.#raft;

@@ -21,6 +21,11 @@ export interface TickerOptions {
   readonly lag: Histogram;
 }
 
+/** A longer time without a tick is a pause of the process. */
+const pauseMsMin = 60_000;
+/** After a pause, the node has read the requests that waited in its sockets within this time. */
+const backlogMs = 2_000;
+
 export class Ticker {
   readonly #options: TickerOptions;
   #timer: Timer | null = null;
@@ -31,8 +36,20 @@ export class Ticker {
   /** Time at which the timer has to fire. Null if the clock may choose the time. */
   #dueMs: number | null = null;
 
+  /** Time of the last tick. */
+  #tickedMs: number;
+  /** Time of the first tick after the last pause. */
+  #resumedMs = -Infinity;
+
   constructor(options: TickerOptions) {
     this.#options = options;
+    this.#tickedMs = options.clock.monotonicMs();
+  }
+
+  /** Whether the process has just continued after a long pause. A request that arrives now may be as old as the pause. */
+  get isAfterPause(): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    return nowMs - this.#tickedMs > pauseMsMin || nowMs - this.#resumedMs < backlogMs;
   }
 
   start(): void {
@@ -96,6 +113,9 @@ export class Ticker {
     const timer = this.#timer;
     const hasRested = this.#sinceMs !== null;
     this.#sinceMs = null;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - this.#tickedMs > pauseMsMin) this.#resumedMs = nowMs;
+    this.#tickedMs = nowMs;
     this.#options.tick(count);
     // `tick` may have called `cancel`.
     if (this.#timer !== timer) return;

@@ -15,7 +15,13 @@ import type {
   TransactionAnswer,
 } from "../../store/store.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import type { Match, OnceOptions, RowMatch, WriteOptions } from "../../store/options.ts";
+import {
+  hasShortLife,
+  type Match,
+  type OnceOptions,
+  type RowMatch,
+  type WriteOptions,
+} from "../../store/options.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
@@ -23,6 +29,7 @@ import type {
   Command,
   CommandResult,
   DeleteCommand,
+  LargeResult,
   MismatchResult,
   OnceCommand,
   PlainCommand,
@@ -41,28 +48,45 @@ import type { SeriesCommand } from "../../state/commands/series.ts";
 import { rejectionText } from "./rejection-text.ts";
 
 /** Result of an executed command. With an idempotency key it may have been executed earlier. */
-export type Executed = Exclude<CommandResult, { readonly op: "refused" | "mismatch" | "expired" }>;
+export type Executed = Exclude<
+  CommandResult,
+  { readonly op: "refused" | "mismatch" | "expired" | "large" }
+>;
 
-/** The command as it goes into the log. */
+/** The command as it goes into the log. `knowsLives`: the feature `lasting-requests` is in force. */
 export function commandForLog(
   command: PlainCommand,
-  { idempotencyKey: requestKey, fingerprint }: WriteOptions,
+  options: WriteOptions,
+  knowsLives = false,
 ): Command {
+  const { idempotencyKey: requestKey, fingerprint } = options;
   if (requestKey === undefined) return command;
   const own = fingerprint ?? fingerprintOf(encodeCommand(command));
-  return { op: "once", requestKey, fingerprint: own, command };
+  return withLife({ op: "once", requestKey, fingerprint: own, command }, options, knowsLives);
 }
 
 /** The command for series as it goes into the log. */
 export function seriesCommandForLog(
   command: SeriesCommand,
-  { idempotencyKey: requestKey, fingerprint }: OnceOptions,
+  options: OnceOptions,
+  knowsLives = false,
 ): SeriesCommand | OnceCommand<SeriesCommand> {
+  const { idempotencyKey: requestKey, fingerprint } = options;
   if (requestKey === undefined) return command;
   // A repeated request has another time.
   const timeless = command.op === "add" ? { ...command, nowMs: 0 } : command;
   const own = fingerprint ?? fingerprintOf(encodeSeriesCommand(timeless));
-  return { op: "once", requestKey, fingerprint: own, command };
+  return withLife({ op: "once", requestKey, fingerprint: own, command }, options, knowsLives);
+}
+
+function withLife<Inner>(
+  once: OnceCommand<Inner>,
+  options: OnceOptions,
+  knowsLives: boolean,
+): OnceCommand<Inner> {
+  if (!knowsLives || !hasShortLife(options)) return once;
+  const { op, requestKey, fingerprint, command } = once;
+  return { op, requestKey, fingerprint, command, isShortLived: true };
 }
 
 /** Fingerprint of a request that did not come over HTTP. One idempotency key with two fingerprints is an error. */
@@ -72,6 +96,7 @@ export const fingerprintOf = (command: Uint8Array): Uint8Array =>
 /** Returns the result of an executed command. Rejections that any command can get become failures. */
 export function executedIn(result: CommandResult): Result<{ readonly result: Executed }> {
   if (result.op === "mismatch") return mismatches[result.why];
+  if (result.op === "large") return withoutResult(result);
   assert(result.op !== "expired", "only the leader proposes `expire`");
   if (result.op !== "refused") return { ok: true, result };
   return { ok: false, code: "bad_request", detail: result.detail, outcome: "not_applied" };
@@ -94,6 +119,27 @@ const mismatches: Readonly<Record<MismatchResult["why"], Failure>> = {
       "nothing was done now",
   ),
 };
+
+/** The answer to a repeated request whose result is no longer stored. */
+function withoutResult({ revision, succeeded, hasWrites }: LargeResult): Failure {
+  const conditions = succeeded ? "" : ", where its conditions did not hold";
+  const gone = "its result was large and is no longer stored";
+  if (!hasWrites) {
+    return mismatch(
+      `the request with this idempotency key was executed at revision ${revision}${conditions}, ` +
+        `and changed nothing; ${gone}, use a new key`,
+    );
+  }
+  return {
+    ok: false,
+    code: "already_applied",
+    detail: `the request with this idempotency key was applied at revision ${revision}${conditions}; ${gone}`,
+    // Programs that do not know the code take every other outcome for `not_applied`, and would write again.
+    outcome: "unknown",
+    revision,
+    succeeded,
+  };
+}
 
 /** A transaction that executes `command` if the conditions hold, and otherwise returns the current revision. */
 export function conditionally(

@@ -10,6 +10,7 @@
  * | `[5, key, value, contentType or nil, ttlMs]` | put with a time to live |
  * | `[6, nil]` | expire |
  * | `[7, …]` | write to a database of Deno KV (`deno-codec.ts`) |
+ * | `[8, request key, fingerprint, command]` | like 4, and the key has a short life |
  *
  * A later version that adds a command must use the next code, in an array of at most 15 fields. Then this
  * version can tell two cases apart. At an unknown code the node stops, because a later version may know the
@@ -37,7 +38,8 @@ const deleteCode = 2;
 const onceCode = 4;
 const putWithTtlCode = 5;
 const expireCode = 6;
-const lastCode = denoCode;
+const shortOnceCode = 8;
+const lastCode = shortOnceCode;
 /** Maximum code: the greatest number that MessagePack writes in one byte. */
 const codeMax = 0x7f;
 
@@ -70,13 +72,14 @@ export function encodeCommand(command: Command): Uint8Array {
 
 /** `command` is the encoded inner command. */
 export function encodeOnce(
-  { requestKey, fingerprint }: Pick<OnceCommand, "requestKey" | "fingerprint">,
+  { requestKey, fingerprint, isShortLived }: Omit<OnceCommand, "command">,
   command: Uint8Array,
 ): Uint8Array {
   const key = encoder.encode(requestKey);
   const bytes = fieldBytes(key.byteLength) + fieldBytes(fingerprint.byteLength);
   const writer = new Writer(2 + bytes + command.byteLength);
-  writer.byte(0x94).byte(onceCode).field(0xd9, key).bytes(fingerprint);
+  const code = isShortLived ? shortOnceCode : onceCode;
+  writer.byte(0x94).byte(code).field(0xd9, key).bytes(fingerprint);
   return writer.encoded(command).done();
 }
 
@@ -138,14 +141,16 @@ export function decodeOnce<Inner extends { readonly op: string }>(
   if (fingerprint.byteLength !== fingerprintBytes) return refused("command");
   const command = decode(data, commandStart);
   if (isUnusable(command)) return command;
-  return { op: "once", requestKey, fingerprint, command };
+  return data[start + 1] === shortOnceCode
+    ? { op: "once", requestKey, fingerprint, command, isShortLived: true }
+    : { op: "once", requestKey, fingerprint, command };
 }
 
 const isUnusable = (command: { readonly op: string }): command is RefusedResult | NewerCommand =>
   command.op === "refused" || command.op === "newer";
 
 export const isOnce = (data: Uint8Array, start: number): boolean =>
-  data[start] === 0x94 && data[start + 1] === onceCode;
+  data[start] === 0x94 && (data[start + 1] === onceCode || data[start + 1] === shortOnceCode);
 
 export function readOnce(data: Uint8Array, start: number) {
   const reader = new Reader(data, start + 2);

@@ -18,7 +18,7 @@
  * - `transaction` does everything else: conditions, counters, ranges, leases, locks (`transaction.ts`).
  * - `deno` writes to a database of Deno KV (`deno-write.ts`).
  * - `once` wraps one of these. It is executed at most once, even if the client sends it again.
- * - `expire` deletes rows that have expired. The leader proposes it.
+ * - `expire` deletes rows and stored requests that have expired. The leader proposes it.
  *
  * The bytes are stored in logs and in backups. A form that was released never changes its meaning. New
  * forms get new codes.
@@ -67,6 +67,8 @@ export interface OnceCommand<Inner = PlainCommand> {
   /** Hash of the request, `fingerprintBytes` long. It detects another request with an equal key. */
   readonly fingerprint: Uint8Array;
   readonly command: Inner;
+  /** The client repeats the request only for minutes. It needs the feature `lasting-requests`. */
+  readonly isShortLived?: true;
 }
 
 export const requestKeyBytesMax = 255;
@@ -106,6 +108,24 @@ export interface ExpiredResult {
   readonly op: "expired";
   /** The keys of the deleted rows. */
   readonly keys: readonly string[];
+  /** Number of stored requests that were deleted. Missing if it is 0. */
+  readonly requests?: number;
+}
+
+/**
+ * Stored with an idempotency key in place of the large result of its transaction. A repeated request gets it if that
+ * result was deleted. The transaction is not executed again.
+ */
+export interface LargeResult {
+  readonly op: "large";
+  /** The entry that has executed the transaction. */
+  readonly revision: Index;
+  /** Whether the conditions held. */
+  readonly succeeded: boolean;
+  /** False if the executed operations only read. */
+  readonly hasWrites: boolean;
+  /** Number of the record with the result. */
+  readonly number: number;
 }
 
 /** The idempotency key cannot be used for this request. The command was not executed. */
@@ -125,6 +145,7 @@ export type CommandResult =
   | DenoWriteResult
   | FailedResult
   | ExpiredResult
+  | LargeResult
   | MismatchResult
   | RefusedResult
   | SeriesResult;

@@ -1,10 +1,7 @@
 /** Commands that a node may send to a new leader although the old one may have taken them. */
 
 import { decodeCommand } from "./command-codec.ts";
-import type { TransactionOperation, TransactionCommand } from "./transaction.ts";
-
-const isRead = ({ op }: TransactionOperation): boolean =>
-  op === "get" || op === "revision" || op === "range";
+import { isReadOperation, type TransactionCommand } from "./transaction.ts";
 
 /**
  * Whether executing `command` twice has the effect of executing it once, even if other commands run in
@@ -22,9 +19,9 @@ export function isRepeatable(command: Uint8Array): boolean {
  * is not repeatable, because the second result could say that a condition does not hold any more.
  */
 function isRepeatableTransaction({ conditions, then, otherwise }: TransactionCommand): boolean {
-  if ([...then, ...otherwise].every(isRead)) return true;
+  if ([...then, ...otherwise].every(isReadOperation)) return true;
   return (
     conditions.length === 0 &&
-    then.every((operation) => operation.op === "leaseRenew" || isRead(operation))
+    then.every((operation) => operation.op === "leaseRenew" || isReadOperation(operation))
   );
 }

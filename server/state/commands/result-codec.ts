@@ -34,6 +34,7 @@ const resultCodes = [
   "rejected",
   "series",
   "deno",
+  "large",
 ] as const;
 /** The position of a name is its code. Position 0 is not used. */
 const operationCodes = [
@@ -94,6 +95,10 @@ export function encodeResult(result: CommandResult): Uint8Array {
       break;
     case "deno":
       writeDenoResult(writer.byte(codeOf(result.op)), result);
+      break;
+    case "large":
+      writer.byte(codeOf(result.op)).count(result.revision).boolean(result.succeeded);
+      writer.boolean(result.hasWrites).count(result.number);
       break;
     case "mismatch":
     case "refused":
@@ -244,6 +249,11 @@ function readCommandResult(reader: Reader): CommandResult | null {
       return readRejection(reader);
     case "deno":
       return readDenoResult(reader);
+    case "large": {
+      const revision = readIndex(reader);
+      const [succeeded, hasWrites] = [reader.boolean(), reader.boolean()];
+      return { op, revision, succeeded, hasWrites, number: reader.count() };
+    }
     case "transaction": {
       const succeeded = reader.boolean();
       const revision = readIndex(reader);

@@ -7,6 +7,7 @@
  * | `[2, name, isPrefix]` | delete |
  * | `[3, [stepMs, keptMs, …]]` | lengthen |
  * | `[4, request key, fingerprint, command]` | one of the commands above, executed at most once |
+ * | `[8, request key, fingerprint, command]` | like 4, and the key has a short life |
  *
  * `flags` says which fields follow a name: the time, and one value or the five numbers of a bucket.
  */

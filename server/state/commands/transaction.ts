@@ -138,10 +138,12 @@ export const transactionOf = (
  */
 export function readsOnly({ conditions, then, otherwise }: TransactionCommand): boolean {
   const operations = [...then, ...otherwise];
-  const isRead = ({ op }: TransactionOperation): boolean =>
-    op === "get" || op === "range" || op === "revision";
-  return conditions.length + operations.length > 0 && operations.every(isRead);
+  return conditions.length + operations.length > 0 && operations.every(isReadOperation);
 }
+
+/** Whether an operation, or the operation of a result, only reads. */
+export const isReadOperation = ({ op }: Pick<TransactionOperation, "op">): boolean =>
+  op === "get" || op === "range" || op === "revision";
 
 export type TransactionOperationResult =
   | { readonly op: "put"; readonly created: boolean; readonly revision: Index }

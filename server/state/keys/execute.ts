@@ -2,14 +2,21 @@
 
 import { assert, unreachable } from "../../raft/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
-import type { Command, CommandResult, PlainCommand, PutCommand } from "../commands/command.ts";
+import type {
+  Command,
+  CommandResult,
+  ExpiredResult,
+  PlainCommand,
+  PutCommand,
+} from "../commands/command.ts";
 import { writeDeno } from "./deno-execution.ts";
 import { expiredPerEntry } from "./deadlines.ts";
 import { leaseOfKey } from "./hidden-rows.ts";
 import { rejectionCode } from "../commands/rejection.ts";
 import { releasedSentence } from "./released-sentences.ts";
-import { executeOnce, onceResultBytesMax, type RequestStore } from "./once.ts";
+import { executeOnce, onceResultBytesMax, sweepRequests } from "./once.ts";
 import type { Rows } from "./rows.ts";
+import type { RequestStore } from "./stored-requests.ts";
 import { transact } from "./transact.ts";
 import { resultBytesMax, transactionOf } from "../commands/transaction.ts";
 
@@ -19,22 +26,27 @@ export interface Execution {
   readonly entry: Pick<LogEntry, "index" | "timeMs">;
   /** The feature `result-codes` is in force: results are stored with codes instead of sentences. */
   readonly remembersCodes: boolean;
+  /** The feature `lasting-requests` is in force: only time deletes an idempotency key. Default: false. */
+  readonly keepsKeys?: boolean;
 }
 
 export function execute(
   rows: Rows,
   requests: RequestStore,
-  { command, entry, remembersCodes }: Execution,
+  { command, entry, remembersCodes, keepsKeys = false }: Execution,
 ): CommandResult {
   const { index: revision, timeMs } = entry;
   rows.timeMs = timeMs;
-  if (command.op === "expire") return expire(rows);
+  if (command.op === "expire") {
+    const swept = keepsKeys ? sweepRequests(requests, timeMs) : 0;
+    return swept === 0 ? expire(rows) : { ...expire(rows), requests: swept };
+  }
   if (command.op !== "once") return executePlain(rows, command, { revision, isOnce: false });
   const run = (plain: PlainCommand): CommandResult => {
     const result = executePlain(rows, plain, { revision, isOnce: true });
     return remembersCodes ? result : withSentence(result);
   };
-  return executeOnce(requests, command, { timeMs, run });
+  return executeOnce(requests, command, { index: revision, timeMs, keepsKeys, run });
 }
 
 /** Converts a rejection to the form that is stored, so that a repeated request gets an equal answer. */
@@ -48,7 +60,7 @@ function withSentence(result: CommandResult): CommandResult {
  * Deletes expired rows, the earliest deadline first, until `expiredPerEntry` is reached. An expired lease
  * is deleted together with all its keys.
  */
-function expire(rows: Rows): CommandResult {
+function expire(rows: Rows): ExpiredResult {
   const keys: string[] = [];
   while (keys.length < expiredPerEntry) {
     const { next } = rows.deadlines;

@@ -16,6 +16,8 @@ export const knownFeatures = [
   "series",
   /** The log may have writes to databases of Deno KV. */
   "deno-kv",
+  /** Only time deletes an idempotency key. Large results are stored apart, and a key may have a short life. */
+  "lasting-requests",
 ] as const satisfies readonly string[];
 
 export type Feature = (typeof knownFeatures)[number];

@@ -8,106 +8,173 @@
  * - up to `requestKnownMs`: it is rejected, because its result is no longer available.
  * - older: it is executed as a new request.
  *
- * The results are part of the replicated state, so they are equal on all nodes and survive what the rows
- * survive. Their number is limited. If there are too many, the oldest is deleted early.
+ * A key with a short life is deleted after `shortRequestKeptMs`. Until then the request gets its result.
+ *
+ * Keys and results are part of the replicated state (`stored-requests.ts`), so they are equal on all nodes and
+ * survive what the rows survive. Only time deletes a key. A small result is stored with its key. Large results are
+ * stored apart, and the oldest are deleted early if they have too many bytes. The key then still tells the
+ * revision at which the request was executed.
+ *
+ * Until the feature `lasting-requests` is in force, a node must do what older versions do: it stores each result
+ * with its key, and deletes the oldest keys early if there are too many.
  */
 
-import { assert, must } from "../../raft/assert.ts";
-import type { CommandResult, OnceCommand } from "../commands/command.ts";
+import { must } from "../../raft/assert.ts";
+import type { Index } from "../../raft/entry.ts";
+import type { CommandResult, LargeResult, OnceCommand } from "../commands/command.ts";
 import { decodeResult, encodeResult } from "../commands/result-codec.ts";
+import { isReadOperation, type TransactionCommandResult } from "../commands/transaction.ts";
+import {
+  dayLife,
+  requestBytes,
+  requestCount,
+  requestKeptMs,
+  requestKnownMs,
+  requestQueues,
+  shortLife,
+  type RequestMark,
+  type RequestQueue,
+  type RequestRecord,
+  type RequestStore,
+} from "./stored-requests.ts";
 
-/** Maximum number of stored requests. */
+/** Maximum number of stored requests before the feature `lasting-requests`. */
 export const requestsMax = 250_000;
-/** Maximum bytes of all stored requests. */
+/** Maximum bytes of the large results of one life. Before the feature, maximum bytes of all stored requests. */
 export const requestsBytesMax: number = 64 << 20;
-export const requestKeptMs: number = 24 * 60 * 60 * 1000;
-export const requestKnownMs: number = 2 * requestKeptMs;
+/** Maximum bytes of a result that is stored with its key. Only the result of a transaction can have more. */
+export const smallResultBytesMax: number = 4 << 10;
 /** Maximum bytes of keys and values in the results of an idempotent transaction, because they are stored. */
 export const onceResultBytesMax: number = 2 << 20;
 
-/** Bytes that a stored request counts besides its key and its result. */
-const requestOverheadBytes = 128;
-/** Maximum number of outdated requests that one entry deletes, so that no entry takes long. */
-const outdatedPerEntry = 64;
+// No entry may take long, so each one deletes a limited number of outdated records.
 
-export interface RequestMark {
-  /** Consecutive number, 1 for the first request that was ever stored. */
-  readonly number: number;
-  /** Log time of the request's entry. */
+/** Maximum for a request. It is more than one, so that records are deleted faster than they are added. */
+const outdatedPerRequest = 2;
+/** Maximum for a request before the feature. */
+const outdatedPerRequestBefore = 64;
+/** Maximum for an `expire` command. */
+const outdatedPerSweep = 200;
+
+export interface OnceExecution<Inner> {
+  /** Index and log time of the entry. */
+  readonly index: Index;
   readonly timeMs: number;
-  /** Sum of the bytes of this request and all earlier ones, including deleted ones. */
-  readonly bytesEver: number;
+  /** The feature `lasting-requests` is in force. */
+  readonly keepsKeys: boolean;
+  /** Executes the inner command. */
+  readonly run: (command: Inner) => CommandResult;
 }
 
-export interface RequestRecord extends RequestMark {
-  readonly key: string;
-  /** Hash of the request. It detects another request with an equal key. */
-  readonly fingerprint: Uint8Array;
-  /** The result, as `encodeResult` writes it. */
-  readonly answer: Uint8Array;
-}
+type NewRecord = Pick<RequestRecord, "key" | "fingerprint" | "timeMs" | "answer">;
 
-export interface RequestStore {
-  /** Null if no request is stored. */
-  readonly oldest: RequestMark | null;
-  readonly newest: RequestMark | null;
-  /** The newest request with this key. */
-  find(key: string): RequestRecord | null;
-  /** `record` must have the next number. */
-  add(record: RequestRecord): void;
-  dropOldest(): void;
-}
-
-/** Bytes that a stored request counts towards `requestsBytesMax`. */
-export const requestBytes = ({ key, answer }: Pick<RequestRecord, "key" | "answer">): number =>
-  // A key is ASCII.
-  key.length + answer.byteLength + requestOverheadBytes;
-
-/** `timeMs` is the log time of the entry. `run` executes the inner command. */
 export function executeOnce<Inner>(
   requests: RequestStore,
-  { requestKey: key, fingerprint, command }: OnceCommand<Inner>,
-  { timeMs, run }: { timeMs: number; run: (command: Inner) => CommandResult },
+  { requestKey: key, fingerprint, command, isShortLived }: OnceCommand<Inner>,
+  { index, timeMs, keepsKeys, run }: OnceExecution<Inner>,
 ): CommandResult {
   const known = requests.find(key);
   const ageMs = timeMs - (known?.timeMs ?? -Infinity);
   if (known !== null && ageMs < requestKnownMs) {
     if (!areEqual(known.fingerprint, fingerprint)) return { op: "mismatch", why: "other request" };
     if (ageMs >= requestKeptMs) return { op: "mismatch", why: "expired" };
-    return must(decodeResult(known.answer), "a stored result can be decoded");
+    return storedResult(requests, known);
   }
   const result = run(command);
-  remember(requests, { key, fingerprint, timeMs, answer: encodeResult(result) });
+  const request = { key, fingerprint, timeMs, answer: encodeResult(result) };
+  if (keepsKeys) remember(requests, request, { index, result, isShortLived });
+  else rememberAsBefore(requests, request);
   return result;
 }
 
-function remember(
-  requests: RequestStore,
-  request: Pick<RequestRecord, "key" | "fingerprint" | "timeMs" | "answer">,
-): void {
-  const bytes = requestBytes(request);
-  makeRoom(requests, bytes, request.timeMs);
-  const { number = 0, bytesEver = 0 } = requests.newest ?? {};
-  const { key, fingerprint, timeMs, answer } = request;
-  const mark = { number: number + 1, timeMs, bytesEver: bytesEver + bytes };
-  requests.add({ ...mark, key, fingerprint, answer });
+/** Returns a `LargeResult` if the result itself was deleted. */
+function storedResult(requests: RequestStore, { answer }: RequestRecord): CommandResult {
+  const result = must(decodeResult(answer), "a stored result can be decoded");
+  const large = result.op === "large" ? requests.at(result.number) : null;
+  return large === null ? result : storedResult(requests, large);
 }
 
-function makeRoom(requests: RequestStore, bytes: number, timeMs: number): void {
-  let outdated = 0;
-  for (;;) {
-    const { oldest, newest } = requests;
-    if (oldest === null || newest === null) return;
-    assert(oldest.number <= newest.number, "the oldest request comes before the newest");
-    const isOutdated = timeMs - oldest.timeMs >= requestKnownMs && outdated < outdatedPerEntry;
-    const count = newest.number - oldest.number + 1;
-    // The bytes of the oldest request are missing in the difference. The limit does not need to be exact.
-    const isFull =
-      count >= requestsMax || newest.bytesEver - oldest.bytesEver + bytes > requestsBytesMax;
-    if (!isOutdated && !isFull) return;
-    if (isOutdated) outdated++;
-    requests.dropOldest();
+/** Deletes some of the records whose life has ended, and returns their number. */
+export function sweepRequests(requests: RequestStore, timeMs: number): number {
+  let count = 0;
+  for (const queue of requestQueues) {
+    count += dropOutdated(requests, queue, { timeMs, countMax: outdatedPerSweep - count });
   }
+  return count;
+}
+
+function dropOutdated(
+  requests: RequestStore,
+  queue: RequestQueue,
+  { timeMs, countMax }: { readonly timeMs: number; readonly countMax: number },
+): number {
+  let count = 0;
+  for (; count < countMax; count++) {
+    const oldest = requests.oldest(queue);
+    if (oldest === null || timeMs - oldest.timeMs < queue.lifeMs) break;
+    requests.dropOldest(queue);
+  }
+  return count;
+}
+
+interface Executed {
+  readonly index: Index;
+  readonly result: CommandResult;
+  readonly isShortLived: boolean | undefined;
+}
+
+function remember(requests: RequestStore, request: NewRecord, executed: Executed): void {
+  const { index, result, isShortLived } = executed;
+  const { keys, results } = isShortLived ? shortLife : dayLife;
+  const append = (queue: RequestQueue, record: NewRecord): number =>
+    // An entry adds at most one record to a queue. So this number is above all that an empty queue has had.
+    addAfter(requests, requests.newest(queue) ?? emptyAt(queue.base + index), record);
+  dropOutdated(requests, keys, { timeMs: request.timeMs, countMax: outdatedPerRequest });
+  if (request.answer.byteLength <= smallResultBytesMax || result.op !== "transaction") {
+    append(keys, request);
+    return;
+  }
+  const large = { ...request, key: "" };
+  const roomBytes = requests.largeBytesMax - requestBytes(large);
+  while (exceeds(requests, results, roomBytes)) requests.dropOldest(results);
+  append(keys, { ...request, answer: encodeResult(summaryOf(result, append(results, large))) });
+}
+
+function summaryOf(result: TransactionCommandResult, number: number): LargeResult {
+  const { revision, succeeded, results } = result;
+  return { op: "large", revision, succeeded, hasWrites: !results.every(isReadOperation), number };
+}
+
+function rememberAsBefore(requests: RequestStore, request: NewRecord): void {
+  const { keys } = dayLife;
+  const newest = requests.newest(keys) ?? emptyAt(0);
+  const roomBytes = requestsBytesMax - requestBytes(request);
+  for (let countMax = outdatedPerRequestBefore; ; requests.dropOldest(keys)) {
+    countMax -= dropOutdated(requests, keys, { timeMs: request.timeMs, countMax });
+    if (requestCount(requests, keys) < requestsMax && !exceeds(requests, keys, roomBytes)) break;
+  }
+  addAfter(requests, newest, request);
+}
+
+type Predecessor = Pick<RequestMark, "number" | "bytesEver">;
+
+const emptyAt = (number: number): Predecessor => ({ number, bytesEver: 0 });
+
+/** Returns the number of the new record. */
+function addAfter(requests: RequestStore, before: Predecessor, record: NewRecord): number {
+  const { key, fingerprint, timeMs, answer } = record;
+  const number = before.number + 1;
+  const bytesEver = before.bytesEver + requestBytes(record);
+  requests.add({ number, timeMs, bytesEver, key, fingerprint, answer });
+  return number;
+}
+
+/** Whether the queue has more than `bytes`. False if it is empty. */
+function exceeds(requests: RequestStore, queue: RequestQueue, bytes: number): boolean {
+  const [oldest, newest] = [requests.oldest(queue), requests.newest(queue)];
+  if (oldest === null || newest === null) return false;
+  // The bytes of the oldest record are missing in the difference. The limit does not need to be exact.
+  return newest.bytesEver - oldest.bytesEver > bytes;
 }
 
 function areEqual(a: Uint8Array, b: Uint8Array): boolean {

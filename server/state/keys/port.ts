@@ -30,6 +30,7 @@ import type { CommandResult, Query, QueryResult } from "../commands/command.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { LogEntry, Index, Term } from "../../raft/entry.ts";
 import type { ChangeSink } from "./changes.ts";
+import type { RequestEnds } from "./stored-requests.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
 export interface AppliedState {
@@ -136,6 +137,8 @@ export interface StateMachine {
   readonly nextDeadlineMs: number | null;
   /** The number of rows that expire. There is a maximum, `deadlinesMax`. */
   readonly deadlineCount: number;
+  /** The oldest and the newest stored requests. Valid until the next entry is applied. */
+  readonly requests: RequestEnds;
   /** Answers a query from the applied state. */
   lookup(query: Query): QueryResult;
   /** The keys that are attached to a lease, places in queues included. Valid until the next entry is applied. */

@@ -3,12 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
-import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
-import type { QueryResult } from "../../../server/state/commands/command.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
 import { changesOf } from "../../../node/service/changes.ts";
-import { localData } from "../../../node/service/local-data.ts";
 import { object } from "../../../node/service/object.ts";
 
 const shelf = object(
@@ -76,26 +72,21 @@ test("a result that is too large to be remembered concerns no other call", () =>
     assert.equal(new Set(lengths), new Set([100_000]));
   }));
 
-test("results are remembered for a shorter time if very many keys expire", () =>
-  simulate({ objects: [], seeds: 1 }, async (lab) => {
-    const keptMs = async (deadlineCount: number): Promise<number> => {
-      const lookup = (): QueryResult => ({ type: "get", row: null });
-      const read = { lookup, appliedTimeMs: 0, wallMs: 0, deadlineCount };
-      const data = localData(lab.kv, () => read);
-      const objects = new ObjectsInUse({
-        warn: assert.unreachable,
-        kv: lab.kv,
-        clock: { monotonicMs: () => lab.now },
-        data,
-      });
-      const id = `with-${deadlineCount}`;
-      const once = { key: "k", fingerprint: "" };
-      await objects.call(shelf as unknown as AnyKind, id, { method: "add", args: [], once });
-      return (await lab.kv.get(`shelf//${id}/k`))?.ttlMs ?? 0;
+test("the result of a call is remembered for the life of its idempotency key", () =>
+  simulate({ objects: [shelf], seeds: 1 }, async (lab) => {
+    const keptMinutes = async (idempotencyKey: string): Promise<number> => {
+      const headers = { "content-type": "application/json" };
+      const call = {
+        method: "POST",
+        path: "/v1/objects/shelf/one/add",
+        headers,
+        body: "[]",
+      } as const;
+      await lab.kv.request(call, { idempotencyKey });
+      return Math.ceil(((await lab.kv.get(`shelf//one/${idempotencyKey}`))?.ttlMs ?? 0) / 60_000);
     };
-    const [minuteMs, dayMs] = [60_000, 86_400_000];
-    assert.is(Math.ceil((await keptMs(100_000)) / minuteMs), dayMs / minuteMs);
-    assert.is(Math.ceil((await keptMs(450_000)) / minuteMs), 1);
+    assert.is(await keptMinutes("k"), 24 * 60);
+    assert.is(await keptMinutes("kv-10m-k"), 10);
   }));
 
 test("a field that is undefined at first may get any type", () =>

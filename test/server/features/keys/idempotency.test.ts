@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { requestKeptMs, requestKnownMs } from "../../../../server/state/keys/once.ts";
+import { requestKeptMs, requestKnownMs } from "../../../../server/state/keys/stored-requests.ts";
 import { client } from "../../asker.ts";
 
 const under = (key: string, body?: string): RequestInit => ({
@@ -104,6 +104,42 @@ test("a request whose time is over is refused, and its key is free again later",
   assert.match(late.text, /too long ago/);
   store.timeMs = requestKnownMs;
   assert.equal((await ask("POST", "/v1/kv/n?op=incr", under("r"))).json["value"], 2);
+});
+
+test("a repeated request whose large result was dropped says what it has done, and does nothing", async () => {
+  const { ask } = client();
+  await ask("PUT", "/v1/kv/large", { body: "x".repeat(1 << 20) });
+  const get = { op: "get", key: "large" };
+  const incr = { op: "incr", key: "n" };
+  const unmet = [{ key: "large", exists: false }];
+  const send = (key: string, txn: object) =>
+    ask("POST", "/v1/txn", under(key, JSON.stringify(txn)));
+  const small = await ask("POST", "/v1/kv/small?op=incr", under("small"));
+  const applied = await send("then", { then: [incr, get] });
+  const otherwise = await send("else", { if: unmet, else: [incr, get] });
+  await send("nothing", { if: unmet, then: [incr], else: [get] });
+  assert.is((await send("then", { then: [incr, get] })).text, applied.text);
+  // Each of these results has a megabyte too, and a short answer.
+  for (let at = 0; at < 70; at++)
+    await ask("POST", "/v1/kv/large?op=touch&ttl=1h", under(`r${at}`));
+
+  const told = ({ status, json }: Awaited<ReturnType<Ask>>) => [
+    status,
+    json["code"],
+    json["revision"],
+    json["succeeded"],
+  ];
+  const again = await send("then", { then: [incr, get] });
+  assert.equal(told(again), [410, "already_applied", applied.json["revision"], true]);
+  assert.is(again.json["outcome"], "unknown");
+  const againOtherwise = await send("else", { if: unmet, else: [incr, get] });
+  assert.equal(told(againOtherwise), [410, "already_applied", otherwise.json["revision"], false]);
+  const nothing = await send("nothing", { if: unmet, then: [incr], else: [get] });
+  assert.equal([nothing.status, nothing.json["outcome"]], [422, "not_applied"]);
+  assert.match(nothing.text, /its conditions did not hold, and changed nothing/);
+  assert.is((await send("then", { then: [get] })).status, 422);
+  assert.is((await ask("POST", "/v1/kv/small?op=incr", under("small"))).text, small.text);
+  assert.is((await ask("GET", "/v1/kv/n")).text, "2");
 });
 
 test("a key that is none is refused, and nothing is done", async () => {

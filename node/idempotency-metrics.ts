@@ -1,0 +1,39 @@
+/** The metrics of idempotency keys: how many are stored, and how far back they and their large results reach. */
+
+import { gauge, type Metric, type Sample } from "../server/api/metrics/metrics.ts";
+import type { Node } from "../server/replica/loop/node.ts";
+import {
+  dayLife,
+  requestCount,
+  shortLife,
+  type RequestLife,
+  type RequestQueue,
+} from "../server/state/keys/stored-requests.ts";
+
+export function idempotencyMetrics(node: Pick<Node, "machine" | "logTime">): Metric[] {
+  const { requests } = node.machine;
+  const nowMs = node.logTime.ms;
+  const each = (value: (life: RequestLife) => number): Sample[] => [
+    { labels: { life: "day" }, value: value(dayLife) },
+    { labels: { life: "short" }, value: value(shortLife) },
+  ];
+  const ageSeconds = (queue: RequestQueue): number =>
+    Math.max(0, Math.floor((nowMs - (requests.oldest(queue)?.timeMs ?? nowMs)) / 1_000));
+  return [
+    gauge(
+      "kv_idempotency_keys",
+      "Stored idempotency keys.",
+      each(({ keys }) => requestCount(requests, keys)),
+    ),
+    gauge(
+      "kv_idempotency_oldest_key_seconds",
+      "Age of the oldest stored idempotency key; 0 if there is none.",
+      each(({ keys }) => ageSeconds(keys)),
+    ),
+    gauge(
+      "kv_idempotency_oldest_result_seconds",
+      "Age of the oldest large result that a repeated request can get; 0 if there is none.",
+      each(({ results }) => ageSeconds(results)),
+    ),
+  ];
+}

@@ -1,0 +1,113 @@
+/**
+ * The stored requests of `once.ts`, and the interface of their store.
+ *
+ * The records are in queues. All records of a queue have the same life, so they are added at its end and
+ * deleted at its front. The queues share one table: each has its own range of numbers.
+ */
+
+const minuteMs = 60_000;
+
+/** Time for which a repeated request gets its result. */
+export const requestKeptMs: number = 24 * 60 * minuteMs;
+/** Time after which a key can be used again. */
+export const requestKnownMs: number = 2 * requestKeptMs;
+/** Time for which a key with a short life is kept at least. */
+export const shortRequestKeptMs: number = 10 * minuteMs;
+
+const queueNumbers = 2 ** 50;
+
+export interface RequestQueue {
+  /** The position in `requestQueues`. */
+  readonly id: number;
+  /** The numbers of its records are above this one, and below that of the next queue. */
+  readonly base: number;
+  /** A record is deleted after this time. */
+  readonly lifeMs: number;
+}
+
+const queueOf = (id: number, lifeMs: number): RequestQueue => ({
+  id,
+  base: id * queueNumbers,
+  lifeMs,
+});
+
+/** The queues for the requests of one life. A large result is stored apart from its key. */
+export interface RequestLife {
+  readonly keys: RequestQueue;
+  readonly results: RequestQueue;
+}
+
+/** Before the feature `lasting-requests`, all records are in `dayLife.keys`. */
+export const dayLife: RequestLife = {
+  keys: queueOf(0, requestKnownMs),
+  results: queueOf(1, requestKeptMs),
+};
+export const shortLife: RequestLife = {
+  keys: queueOf(2, shortRequestKeptMs),
+  results: queueOf(3, shortRequestKeptMs),
+};
+
+export const requestQueues: readonly RequestQueue[] = [dayLife, shortLife].flatMap(
+  ({ keys, results }) => [keys, results],
+);
+
+/** The id of the queue that has the record with this number. */
+export const queueIdOf = (number: number): number => Math.floor(number / queueNumbers);
+
+export interface RequestMark {
+  /** The records of a queue have consecutive numbers. A number is never used twice. */
+  readonly number: number;
+  /** Log time of the request's entry. */
+  readonly timeMs: number;
+  /** Sum of the bytes of this record and of earlier ones in its queue, including deleted ones. */
+  readonly bytesEver: number;
+}
+
+export interface RequestRecord extends RequestMark {
+  /** Empty in the record of a large result. No request has an empty key. */
+  readonly key: string;
+  /** Hash of the request. It detects another request with an equal key. */
+  readonly fingerprint: Uint8Array;
+  /** The result, as `encodeResult` writes it. */
+  readonly answer: Uint8Array;
+}
+
+/** Both methods return null if the queue is empty. */
+export interface RequestEnds {
+  oldest(queue: RequestQueue): RequestMark | null;
+  newest(queue: RequestQueue): RequestMark | null;
+}
+
+export interface RequestStore extends RequestEnds {
+  /** Maximum bytes in each queue of large results. It must be equal on all nodes. */
+  readonly largeBytesMax: number;
+  /** The newest request with this key. */
+  find(key: string): RequestRecord | null;
+  /** The record with this number. Null if it was deleted. */
+  at(number: number): RequestRecord | null;
+  /** `record` must have the next number of its queue or, if the queue is empty, any higher one. */
+  add(record: RequestRecord): void;
+  dropOldest(queue: RequestQueue): void;
+}
+
+/** Bytes that a record counts besides its key and its result. */
+const requestOverheadBytes = 128;
+
+export const requestBytes = ({ key, answer }: Pick<RequestRecord, "key" | "answer">): number =>
+  // A key is ASCII.
+  key.length + answer.byteLength + requestOverheadBytes;
+
+/** The number of records in a queue. */
+export function requestCount(requests: RequestEnds, queue: RequestQueue): number {
+  const [oldest, newest] = [requests.oldest(queue), requests.newest(queue)];
+  return oldest === null || newest === null ? 0 : newest.number - oldest.number + 1;
+}
+
+/** Log time at which the life of the next record ends. `Infinity` if there is no record. */
+export function nextRequestEndMs(requests: RequestEnds): number {
+  let endMs = Infinity;
+  for (const each of requestQueues) {
+    endMs = Math.min(endMs, (requests.oldest(each)?.timeMs ?? Infinity) + each.lifeMs);
+  }
+  return endMs;
+}

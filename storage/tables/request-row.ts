@@ -1,0 +1,73 @@
+/** A row of the table `request`: its columns, its checksum, and the statements for it. */
+
+import { crc32 } from "node:zlib";
+import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
+import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
+import { insertSql, requestTable, StateDamaged } from "./schema.ts";
+import type { StateHash } from "./state-hash.ts";
+
+export interface RequestRow extends RequestRecord {
+  readonly checksum: number;
+}
+
+export function requestRowOf(record: RequestRecord): RequestRow {
+  const { number, key, fingerprint, answer, timeMs, bytesEver } = record;
+  const checksum = requestChecksum([number, key, fingerprint, answer, timeMs, bytesEver]);
+  return { number, key, fingerprint, answer, timeMs, bytesEver, checksum };
+}
+
+/** Throws `StateDamaged` if the row is invalid or does not match its checksum. */
+export function checkedRequest(path: string, found: SqliteRow): RequestRow {
+  const columns = requestTable.columns.map((column) => found[column] ?? null);
+  const detail = requestDamage(columns);
+  if (detail !== null) throw new StateDamaged(path, detail);
+  const [number, key, fingerprint, answer, timeMs, bytesEver, checksum] = columns;
+  return { number, key, fingerprint, answer, timeMs, bytesEver, checksum } as RequestRow;
+}
+
+/**
+ * Returns an error text if the row is invalid or does not match its checksum, otherwise null. `columns` are in
+ * the order of the table.
+ */
+export function requestDamage(columns: readonly SqliteValue[]): string | null {
+  const [number, key, fingerprint, answer, timeMs, bytesEver, checksum] = columns;
+  const isRecord =
+    [number, timeMs, bytesEver].every(Number.isSafeInteger) &&
+    typeof key === "string" &&
+    fingerprint instanceof Uint8Array &&
+    answer instanceof Uint8Array;
+  if (!isRecord) return "a stored request has a column with a wrong type";
+  if (requestChecksum(columns) === checksum) return null;
+  return `the stored request ${String(number)} does not match its checksum`;
+}
+
+/** Adds a valid row of the table to the hash of all requests. */
+export function addRequest(hash: StateHash, columns: readonly SqliteValue[]): void {
+  const number = columns[0] as number;
+  hash.add(columns[requestTable.columns.length - 1] as number, number, number);
+}
+
+/** Checksum of all columns except the checksum itself. */
+function requestChecksum(columns: readonly SqliteValue[]): number {
+  const [number, key, fingerprint, answer, timeMs, bytesEver] = columns;
+  const bytes = answer as Uint8Array;
+  const head = `${String(number)} ${String(timeMs)} ${String(bytesEver)} ${bytes.byteLength} `;
+  return crc32(bytes, crc32(fingerprint as Uint8Array, crc32(head + String(key))));
+}
+
+export function prepareRequestStatements(database: SqliteDatabase) {
+  const { name, columns } = requestTable;
+  const select = (where: string) =>
+    database.prepare(`SELECT ${columns.join(", ")} FROM ${name} ${where} LIMIT 1`);
+  return {
+    find: select("WHERE key = ? ORDER BY number DESC"),
+    at: select("WHERE number = ?"),
+    /** The first row after a number, and the last row before a number. */
+    after: select("WHERE number > ? ORDER BY number"),
+    before: select("WHERE number < ? ORDER BY number DESC"),
+    add: database.prepare(insertSql(requestTable)),
+    drop: database.prepare(`DELETE FROM ${name} WHERE number >= ? AND number < ?`),
+  };
+}
+
+export type RequestStatements = ReturnType<typeof prepareRequestStatements>;

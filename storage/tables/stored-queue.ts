@@ -1,0 +1,166 @@
+/**
+ * One queue of stored requests: a range of numbers in the table `request`. Only its two ends and its changes
+ * since the last flush are in memory.
+ *
+ *   in the table:   ░░░░░░██████████████████
+ *   in memory:                              ██████
+ *                   │     │ oldest               │ newest
+ *                   └ deleted, until a flush removes them
+ */
+
+import { must } from "../../server/raft/assert.ts";
+import {
+  queueIdOf,
+  requestQueues,
+  type RequestMark,
+  type RequestQueue,
+} from "../../server/state/keys/stored-requests.ts";
+import type { SqliteRow } from "../sqlite/port.ts";
+import { checkedRequest, type RequestRow, type RequestStatements } from "./request-row.ts";
+import { StateDamaged } from "./schema.ts";
+
+/** A row without its result, which may be long. */
+export interface QueueEnd extends RequestMark {
+  readonly checksum: number;
+}
+
+/** The numbers from `first` up to `end`, without `end`. */
+interface Numbers {
+  readonly first: number;
+  readonly end: number;
+}
+
+/** What a flush changes in the table. */
+interface QueueFlush {
+  readonly dropped: Numbers;
+  readonly added: readonly RequestRow[];
+  /** The rows that the table has afterwards. */
+  readonly stored: Numbers;
+}
+
+export class StoredQueue {
+  readonly #path: string;
+  readonly #statements: RequestStatements;
+  /** Rows that are not in the table yet, by their number, in its order. */
+  readonly #added = new Map<number, RequestRow>();
+  /** The rows in the table after the last flush. */
+  #stored: Numbers;
+  /** Null if no flush is under way. */
+  #flush: QueueFlush | null = null;
+  /** Number of rows that the current flush has deleted or inserted. */
+  #flushedCount = 0;
+  #oldest: QueueEnd | null;
+  #newest: QueueEnd | null;
+
+  constructor(path: string, statements: RequestStatements, { id, base }: RequestQueue) {
+    this.#path = path;
+    this.#statements = statements;
+    const end = (found: SqliteRow | null): QueueEnd | null => {
+      const row = found && checkedRequest(path, found);
+      return row !== null && queueIdOf(row.number) === id ? endOf(row) : null;
+    };
+    const nextBase = requestQueues[id + 1]?.base ?? Number.MAX_SAFE_INTEGER;
+    this.#oldest = end(statements.after.get(base));
+    this.#newest = end(statements.before.get(nextBase));
+    if ((this.#oldest === null) !== (this.#newest === null)) {
+      throw new StateDamaged(path, "its stored requests are not in order");
+    }
+    this.#stored = this.#numbers;
+  }
+
+  get oldest(): QueueEnd | null {
+    return this.#oldest;
+  }
+
+  get newest(): QueueEnd | null {
+    return this.#newest;
+  }
+
+  /** The numbers of the rows that are not deleted. */
+  get #numbers(): Numbers {
+    return { first: this.#oldest?.number ?? 0, end: (this.#newest?.number ?? -1) + 1 };
+  }
+
+  /** Whether the row with this number is deleted, even if the table still has it. */
+  isDropped(number: number): boolean {
+    return this.#oldest === null || number < this.#oldest.number;
+  }
+
+  /** Returns a row that is not deleted. */
+  at(number: number): RequestRow {
+    const added = this.#added.get(number);
+    if (added !== undefined) return added;
+    const found = this.#statements.at.get(number);
+    if (found !== null) return checkedRequest(this.#path, found);
+    throw new StateDamaged(this.#path, `the stored request ${number} is missing`);
+  }
+
+  add(row: RequestRow): void {
+    this.#added.set(row.number, row);
+    this.#newest = row;
+    this.#oldest ??= row;
+  }
+
+  dropOldest(): void {
+    const { number } = must(this.#oldest, "the queue has a row");
+    if (this.#newest?.number === number) this.#newest = null;
+    this.#oldest = this.#newest && endOf(this.at(number + 1));
+  }
+
+  // ------------------------------------------------------------------ flushing
+
+  /** Begins a flush. It writes the current rows. Later changes wait for the next flush. */
+  freeze(): void {
+    const { first, end } = this.#stored;
+    const dropped = { first, end: Math.min(end, this.#oldest?.number ?? end) };
+    for (const number of this.#added.keys()) {
+      if (!this.isDropped(number)) break;
+      this.#added.delete(number);
+    }
+    this.#flush = { dropped, added: [...this.#added.values()], stored: this.#numbers };
+    this.#flushedCount = 0;
+  }
+
+  /** Continues the flush, and returns the number of changed rows. If it is less than `rowsMax`, the flush is complete. */
+  writeSome(rowsMax: number): number {
+    const { dropped, added } = must(this.#flush, "requests are frozen before they are written");
+    const droppedCount = dropped.end - dropped.first;
+    const from = this.#flushedCount;
+    const to = Math.min(from + rowsMax, droppedCount + added.length);
+    if (from < droppedCount) {
+      this.#statements.drop.run(dropped.first + from, dropped.first + Math.min(to, droppedCount));
+    }
+    for (let at = Math.max(from, droppedCount); at < to; at++) {
+      const row = must(added[at - droppedCount], "a row is left");
+      const { number, key, fingerprint, answer, timeMs, bytesEver, checksum } = row;
+      this.#statements.add.run(number, key, fingerprint, answer, timeMs, bytesEver, checksum);
+    }
+    this.#flushedCount = to;
+    return to - from;
+  }
+
+  /** The transaction of the flush is committed. */
+  flushed(): void {
+    const { added, stored } = must(this.#flush, "a flush is under way");
+    for (const { number } of added) this.#added.delete(number);
+    this.#stored = stored;
+    this.#flush = null;
+  }
+
+  /** The transaction of the flush was rolled back. `writeSome` starts again with the first row. */
+  flushFailed(): void {
+    this.#flushedCount = 0;
+  }
+
+  /** Whether the row with this number waits in memory for a flush. */
+  isWaiting(number: number): boolean {
+    return this.#added.has(number);
+  }
+}
+
+const endOf = ({ number, timeMs, bytesEver, checksum }: RequestRow): QueueEnd => ({
+  number,
+  timeMs,
+  bytesEver,
+  checksum,
+});
