@@ -99,7 +99,8 @@ export class NodeKeeper {
     const directory = must(this.#options.directory(), "the directory is open");
     const { incarnation } = directory.identity;
     const { clusterId } = formed;
-    const group = directory.openGroup(formedConfiguration(formed), limits, suspect);
+    const warn = (message: string): void => log.warn(message);
+    const group = directory.openGroup(formedConfiguration(formed), { limits, suspect, warn });
     opened();
     const network = following.link ?? peers.transport;
     const running = new RunningNode({

@@ -58,6 +58,13 @@ export interface DiskPlace {
   readonly path: string;
 }
 
+interface Opening {
+  readonly limits: Limits;
+  /** The damage that a running node has found. */
+  readonly suspect?: Suspect | undefined;
+  readonly warn?: (message: string) => void;
+}
+
 interface Parts extends DiskPlace {
   readonly lock: DirectoryLock;
   readonly identity: Identity;
@@ -139,18 +146,18 @@ export class NodeDirectory {
 
   /**
    * Opens the files of the group, checks that they belong together, and repairs them if possible.
-   * `suspect` is the damage that a running node has found. Call `leaveGroup` first in that case.
+   * If `opening` has a suspect, call `leaveGroup` first.
    */
-  openGroup(formed: Configuration, limits: Limits, suspect?: Suspect): OpenedGroup {
+  openGroup(formed: Configuration, opening: Opening): OpenedGroup {
     try {
-      this.#group = this.#openGroup(formed, limits, suspect);
+      this.#group = this.#openGroup(formed, opening);
       return this.#group;
     } catch (error) {
       throw explainDiskError(this.#parts.path, error);
     }
   }
 
-  #openGroup(formed: Configuration, limits: Limits, suspect?: Suspect): OpenedGroup {
+  #openGroup(formed: Configuration, { limits, suspect, warn = () => {} }: Opening): OpenedGroup {
     const { disk, driver, path } = this.#parts;
     const identity = this.#identity;
     // The source of a standby can send everything again.
@@ -160,7 +167,7 @@ export class NodeDirectory {
     const opened = openGroup({
       ...groupIn(this.#parts, identity),
       logSizes: logSizes(limits),
-      openMachine: (file, ownership) => KeyValueStore.open({ driver, path: file, ownership }),
+      openMachine: (file, ownership) => KeyValueStore.open({ driver, path: file, ownership, warn }),
       setMachineAside: setStateAside,
       hasPeers,
       ...(suspect && { suspect }),

@@ -17,7 +17,6 @@
  * machine must find them without a search.
  */
 
-import { Buffer } from "node:buffer";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { assert, must } from "../../server/raft/assert.ts";
@@ -33,9 +32,13 @@ import {
   type Rows,
   type ScanOptions,
 } from "../../server/state/keys/rows.ts";
-import { SqliteError, type SqliteDatabase, type SqliteRow } from "../sqlite/port.ts";
+import {
+  SqliteError,
+  type SqliteChanges,
+  type SqliteDatabase,
+  type SqliteRow,
+} from "../sqlite/port.ts";
 import { BackgroundCheck } from "../tables/background-check.ts";
-import { rowDamage, readRow } from "../tables/row-check.ts";
 import { StateDamaged } from "../tables/schema.ts";
 import { rowChecksum, type RowVersion, type StateHash } from "../tables/state-hash.ts";
 import type { Statements } from "../tables/statements.ts";
@@ -43,11 +46,8 @@ import { ExpiryIndex } from "./expiry-index.ts";
 import { LeaseIndex } from "./lease-index.ts";
 import { RowBuffer, writeOrder, type WaitingRow } from "./row-buffer.ts";
 import { RowCache } from "./row-cache.ts";
-import { RowVersions, usableRowid, type StoredVersion } from "./row-versions.ts";
-
-/** Rows that a scan reads at a time. A value may have a megabyte, a key two kilobytes. */
-const valuesPerScan = 16;
-const keysPerScan = 256;
+import { RowVersions, type StoredVersion } from "./row-versions.ts";
+import { noBytes, StoredRows } from "./stored-rows.ts";
 
 /** Approximate memory for a deleted row until its flush, without the key. */
 const deletedRowBytes = 200;
@@ -56,6 +56,7 @@ const deletedRowBytes = 200;
 export class RowTable implements Rows {
   readonly #path: string;
   readonly #statements: Statements;
+  readonly #stored: StoredRows;
   #buffer = new RowBuffer();
   /** Null if no flush is under way. */
   #frozen: RowBuffer | null = null;
@@ -78,11 +79,9 @@ export class RowTable implements Rows {
     this.#path = database.path;
     this.#statements = statements;
     this.#hash = hash;
-    const check = (found: SqliteRow): number => {
-      const { key, value } = this.#checkedRow(found);
-      return Buffer.byteLength(key) + value.byteLength;
-    };
-    this.#backgroundCheck = new BackgroundCheck({ database, check });
+    this.#stored = new StoredRows(database.path, statements);
+    const check = (found: SqliteRow): number => this.#stored.verifiedBytes(found);
+    this.#backgroundCheck = new BackgroundCheck({ statements, check });
     this.#expiryIndex = new ExpiryIndex(database);
     this.#leaseIndex = new LeaseIndex(database);
     this.#readTimesAndLeases();
@@ -170,22 +169,7 @@ export class RowTable implements Rows {
     const frozen = this.#frozen?.get(key);
     if (frozen !== undefined) return waitingVersion(frozen);
     const version = this.#versions.get(key);
-    return version === undefined ? this.#storedVersion(key) : version;
-  }
-
-  #storedVersion(key: string): StoredVersion | null {
-    const stored = this.#statements.getVersion.get(key);
-    if (stored === null) return null;
-    const { checksum, revision, create_revision: createRevision } = stored;
-    if (![checksum, revision, createRevision].every(Number.isSafeInteger)) {
-      throw this.#damaged(key, "has a column with a wrong type");
-    }
-    const rowid = usableRowid(stored["rowid"] as number);
-    return { checksum, revision, createRevision, rowid } as StoredVersion;
-  }
-
-  #damaged(key: string, how: string): StateDamaged {
-    return new StateDamaged(this.#path, `the row of key ${JSON.stringify(key)} ${how}`);
+    return version === undefined ? this.#stored.version(key) : version;
   }
 
   get(key: string): Row | null {
@@ -196,14 +180,11 @@ export class RowTable implements Rows {
   }
 
   #storedRow(key: string): Row | null {
-    const found = this.#statements.get.get(key);
-    if (found === null) return null;
-    const row = this.#checkedRow(found);
-    this.#cache.add(row);
+    const row = this.#stored.get(key);
+    if (row !== null) this.#cache.add(row);
     return row;
   }
 
-  /** A scan of the keys alone cannot verify the rows, because the checksum covers the value. */
   scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
     return this.#deadlines.count === 0
       ? this.#scanAll(range, options)
@@ -215,50 +196,12 @@ export class RowTable implements Rows {
   }
 
   #scanAll(range: KeyRange, options: ScanOptions): Iterable<Row> {
-    let rows: Iterable<Row> = this.#scanStored(range, options);
+    let rows: Iterable<Row> = this.#stored.scan(range, options);
     for (const buffer of [this.#frozen, this.#buffer]) {
       if (buffer === null || buffer.size === 0) continue;
       rows = mergeRows(rows, changesOf(buffer, range, options), options);
     }
     return rows;
-  }
-
-  *#scanStored({ start, end }: KeyRange, { reverse, keysOnly }: ScanOptions): Generator<Row> {
-    const scans = keysOnly ? this.#statements.scanKeys : this.#statements.scanRows;
-    const scanMax = keysOnly ? keysPerScan : valuesPerScan;
-    let [from, to] = [start, end];
-    let last: string | null = null;
-    for (;;) {
-      const page: SqliteRow[] = reverse
-        ? scans.backward.all(from, to, scanMax)
-        : scans.forward.all(from, last ?? "", to, scanMax);
-      for (const found of page) {
-        const row = keysOnly ? readRow(found) : this.#checkedRow(found);
-        last = row.key;
-        yield row;
-      }
-      if (page.length < scanMax || last === null) return;
-      if (reverse) to = last;
-      else from = last;
-    }
-  }
-
-  #checkedRow(found: SqliteRow): Row {
-    const row = readRow(found);
-    const { key, value, contentType, createRevision, revision } = row;
-    const columns = [
-      key,
-      value,
-      contentType,
-      createRevision,
-      revision,
-      found["checksum"] ?? null,
-      found["expires_ms"] ?? null,
-      found["lease"] ?? null,
-    ];
-    const detail = rowDamage(columns);
-    if (detail !== null) throw new StateDamaged(this.#path, detail);
-    return row;
   }
 
   // ------------------------------------------------------------------ the database
@@ -302,7 +245,7 @@ export class RowTable implements Rows {
     const { stored, row } = waiting;
     let rowid = 0;
     if (row !== null) rowid = this.#writeRow(row, waiting);
-    else if (stored !== null) this.#statements.delete.run(key);
+    else if (stored !== null) this.#expectChange(key, this.#statements.delete.run(key));
     const version = waitingVersion(waiting);
     this.#versions.set(key, version, rowid);
     this.#cache.written(key, row);
@@ -321,15 +264,19 @@ export class RowTable implements Rows {
         return updateByRowid === null ? 0 : lastInsertRowid;
       } catch (error) {
         if (!(error instanceof SqliteError && error.isConstraint)) throw error;
-        throw this.#damaged(key, "exists, but was not found before");
+        throw this.#stored.damaged(key, "exists, but was not found before");
       }
     }
-    const { changes } =
+    const result =
       updateByRowid === null || rowid === 0
         ? update.run(value, ...columns, key)
         : updateByRowid.run(value, ...columns, rowid, key);
-    if (changes === 0) throw this.#damaged(key, "is missing, but was found before");
+    this.#expectChange(key, result);
     return rowid;
+  }
+
+  #expectChange(key: string, { changes }: SqliteChanges): void {
+    if (changes === 0) throw this.#stored.damaged(key, "is missing, but was found before");
   }
 
   /** The transaction of the flush is committed. */
@@ -369,8 +316,6 @@ export class RowTable implements Rows {
     return { bytes, isEnd: end !== null };
   }
 }
-
-const noBytes = new Uint8Array();
 
 /** A change of one row. `before` and `after` are null if the row does not exist. */
 interface Change {

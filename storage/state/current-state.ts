@@ -20,9 +20,11 @@ import { RequestTable } from "../tables/request-table.ts";
 import { asDamage, type StateMeta } from "../tables/schema.ts";
 import { hex32, stateMarkOf } from "../tables/state-hash.ts";
 import type { Statements } from "../tables/statements.ts";
+import type { TwinIndexes } from "../tables/twin-indexes.ts";
 
 export class CurrentState {
   readonly #path: string;
+  readonly #twins: TwinIndexes;
   readonly rows: RowTable;
   readonly requests: RequestTable;
   /** The rows for commands to change. They report each change to the sink, if there is one. */
@@ -40,6 +42,7 @@ export class CurrentState {
 
   constructor(database: SqliteDatabase, statements: Statements, meta: StateMeta) {
     this.#path = database.path;
+    this.#twins = statements.twins;
     this.rows = new RowTable(database, statements, meta.rowsHash.copy());
     this.requests = new RequestTable(database, meta.requestsHash.copy());
     this.#watched = this.rows;
@@ -155,6 +158,7 @@ export class CurrentState {
       rowsHash: this.rows.hash.copy(),
       requestsHash: this.requests.hash.copy(),
       needsFeatures: this.needsFeatures,
+      isTwinned: this.#twins.exist,
     };
   }
 

@@ -28,6 +28,7 @@ import { assert, must } from "../../server/raft/assert.ts";
 import { encodeConfiguration } from "../../server/raft/configuration.ts";
 import type { LogEntry, Index } from "../../server/raft/entry.ts";
 import type { ChangeSink } from "../../server/state/keys/changes.ts";
+import { isActive } from "../../server/state/keys/known-features.ts";
 import type {
   AppliedState,
   StateDigest,
@@ -48,6 +49,7 @@ import { systemSyncs, type FileSyncs } from "./checkpoint.ts";
 import { StateDatabase } from "./state-database.ts";
 import { openStateFile, type Found, type StateFile } from "./state-file.ts";
 import { incomingPath, SqliteStateRecovery } from "./state-replacement.ts";
+import { migratedAtOnceBytesMax, unmigratedWarning } from "./twin-migration.ts";
 
 export { StateDamaged } from "../tables/schema.ts";
 
@@ -56,6 +58,8 @@ interface Engine {
   readonly syncs: FileSyncs;
   /** New databases get this owner too. */
   readonly owner: Owner;
+  /** Gets a line for the operator. */
+  readonly warn: (message: string) => void;
 }
 
 export interface OpenOptions extends Partial<Engine> {
@@ -82,16 +86,17 @@ export class KeyValueStore implements StateMachine {
 
   /**
    * Opens the database, or creates it in an existing directory. The time does not depend on the size of
-   * the data. Throws `SqliteError` if the file cannot be accessed.
+   * the data, unless the database is migrated. Throws `SqliteError` if the file cannot be accessed.
    */
   static open(options: OpenOptions): OpenResult {
-    const { driver, path, syncs = systemSyncs, ownership = unowned } = options;
+    const { driver, path, syncs = systemSyncs, ownership = unowned, warn = () => {} } = options;
     let file: StateFile | null = null;
     try {
       file = openStateFile(driver, path, ownership);
       const { database, meta, found } = file;
       const state = new StateDatabase(database, meta, syncs);
-      const store = new KeyValueStore({ driver, syncs, owner: ownership.owner }, state);
+      const store = new KeyValueStore({ driver, syncs, owner: ownership.owner, warn }, state);
+      store.#migrate(Infinity);
       return { ok: true, store, ...found };
     } catch (error) {
       file?.database.close();
@@ -100,6 +105,11 @@ export class KeyValueStore implements StateMachine {
       const { detail, isRepairable } = cause;
       return { ok: false, damage: { path, detail, isRepairable } };
     }
+  }
+
+  #migrate(bytesMax: number): void {
+    const obstacle = this.#state.addTwins(bytesMax);
+    if (obstacle !== null) this.#engine.warn(unmigratedWarning(this.#state.path, obstacle));
   }
 
   close(): void {
@@ -115,7 +125,9 @@ export class KeyValueStore implements StateMachine {
 
   /** If this throws (`SqliteError`, `StateDamaged`), the state returns to that of the last flush. */
   apply(entry: LogEntry): CommandResult | null {
-    return this.#state.apply(entry);
+    const result = this.#state.apply(entry);
+    if (entry.kind === "configuration") this.#migrate(migratedAtOnceBytesMax);
+    return result;
   }
 
   /** Raises the applied index to `at` without entries. A recovered cluster skips indexes, so that none is used twice. */
@@ -234,6 +246,7 @@ export class KeyValueStore implements StateMachine {
       requestsHash: StateHash.parse(digest.bookHash),
       needsFeatures:
         this.#state.current.needsFeatures || applied.configuration?.features !== undefined,
+      isTwinned: isActive(applied.configuration, "twin-indexes"),
     };
     this.#recovery = new SqliteStateRecovery({
       driver: this.#engine.driver,

@@ -10,6 +10,7 @@
 import type { CommandResult } from "../../server/state/commands/command.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import { index, type LogEntry, type Index } from "../../server/raft/entry.ts";
+import { isActive } from "../../server/state/keys/known-features.ts";
 import type { StateView } from "../../server/state/keys/port.ts";
 import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { damageInRow } from "../tables/row-check.ts";
@@ -26,6 +27,7 @@ import { StateCheckpoint, type FileSyncs } from "./checkpoint.ts";
 import { CurrentState } from "./current-state.ts";
 import { StateShrinking } from "./shrinking.ts";
 import { SqliteStateView } from "./state-view.ts";
+import { createTwins, lacksTemporaryFiles, type MigrationObstacle } from "./twin-migration.ts";
 
 /** A page in the write-ahead log, with its header. */
 const walPageBytes = pageBytes + 24;
@@ -211,16 +213,45 @@ export class StateDatabase {
     this.#walBytes = this.#checkpoint.files.verify().walBytes;
   }
 
+  // ------------------------------------------------------------------ format
+
   /** See `StateMachine`. Durable when this returns "done". */
   needFeatures(): "done" | "full" {
-    if (this.current.needsFeatures) return "done";
+    return this.current.needsFeatures ? "done" : this.#changeFormat({ needsFeatures: true });
+  }
+
+  /**
+   * Adds the twins of the indexes, if their feature is in force and the database has at most `bytesMax` bytes.
+   * Returns null if nothing is left to do.
+   */
+  addTwins(bytesMax: number): MigrationObstacle | null {
+    const { twins } = this.#statements;
+    if (twins.exist || !isActive(this.current.applied.configuration, "twin-indexes")) return null;
+    if (this.#stateBytes + this.#walBytes > bytesMax) return "large";
+    try {
+      const format = { needsFeatures: true, isTwinned: true };
+      twins.exist = this.#changeFormat(format, () => createTwins(this.#database)) === "done";
+    } catch (error) {
+      if (lacksTemporaryFiles(error)) return "unsorted";
+      throw error;
+    }
+    if (twins.exist) return null;
+    // The write-ahead log keeps the space of the failed transaction until it is truncated.
+    this.#measureWal();
+    this.sync();
+    return "full";
+  }
+
+  /** Runs `migrate` and stores the format in one transaction. Durable when this returns "done". */
+  #changeFormat(format: Partial<StateMeta>, migrate?: () => void): "done" | "full" {
     // A flush that is under way writes its rows again later.
     if (this.#isInTransaction) this.#endTransaction();
-    const marked = { ...this.#flushed, needsFeatures: true };
+    const marked = { ...this.#flushed, ...format };
     try {
       // With this setting, the commit also syncs the write-ahead log.
       this.#database.exec("PRAGMA main.synchronous = FULL");
       this.#begin();
+      migrate?.();
       saveMeta(this.#statements.saveMeta, marked);
       this.#statements.commit.run();
     } catch (error) {
@@ -233,7 +264,7 @@ export class StateDatabase {
     this.#isInTransaction = false;
     this.current.needsFeatures = true;
     this.#flushed = marked;
-    if (this.#flushing) this.#flushing = { ...this.#flushing, needsFeatures: true };
+    if (this.#flushing) this.#flushing = { ...this.#flushing, ...format };
     this.#measureWal();
     return "done";
   }

@@ -4,6 +4,7 @@ import { existsSync, rmSync } from "node:fs";
 import { foreignDetail, type Owner, type Ownership } from "../disk/owner.ts";
 import { isFullDatabase, type SqliteDatabase, type SqliteDriver } from "../sqlite/port.ts";
 import {
+  hasUnknownVersion,
   isTruncated,
   openSchema,
   ownerIn,
@@ -41,6 +42,8 @@ export function openStateFile(driver: SqliteDriver, path: string, ownership: Own
   rmSync(scratchPath(path), { force: true });
   const isNew = !existsSync(path);
   if (isTruncated(path)) throw new StateDamaged(path, "its end is missing");
+  if (hasUnknownVersion(path))
+    throw new StateDamaged(path, "it is not a database, or its header is damaged");
   const database = driver.open(path);
   try {
     configure(database);

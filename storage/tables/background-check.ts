@@ -1,21 +1,23 @@
 /**
  * Verifies all rows in the background, in small steps and in the order of their keys.
  *
- * Each read verifies the checksum of the row. That finds no missing rows: a flipped bit in a key, in an
- * inner page or in the list of pages can hide rows, and no read reaches them. So this check adds up the
- * hashes of all rows that it finds. At the end, the sum must be equal to the state hash.
+ * Each read verifies what it returns. This check finds damage in rows that are not read, before another
+ * node is damaged too. It compares the index of the keys with its twin, and adds up the hashes of all rows
+ * that it finds. At the end, the sum must be equal to the state hash.
  */
 
 import { Buffer } from "node:buffer";
-import type { SqliteDatabase, SqliteRow, SqliteStatement } from "../sqlite/port.ts";
-import { isIndexed } from "./schema.ts";
+import type { SqliteRow } from "../sqlite/port.ts";
+import { headColumns, keyIndex } from "./schema.ts";
 import { StateHash, type RowVersion } from "./state-hash.ts";
+import type { Statements } from "./statements.ts";
+import type { ProvenQuery } from "./twin-indexes.ts";
 
 /** Maximum rows in one step. `bytesMax` may end it earlier. */
 const rowsPerStep = 256;
 
 export interface BackgroundCheckOptions {
-  readonly database: SqliteDatabase;
+  readonly statements: Statements;
   /** Throws if the row does not match its checksum. Returns the size of the row in bytes. */
   readonly check: (row: SqliteRow) => number;
 }
@@ -26,23 +28,29 @@ export interface BackgroundCheckOptions {
  * including `#last`.
  */
 export class BackgroundCheck {
-  readonly #next: SqliteStatement;
+  readonly #next: ProvenQuery;
   readonly #check: (row: SqliteRow) => number;
   /** The last key that was read, as UTF-8, because SQLite compares these bytes. Empty at the start. */
   #last = Buffer.alloc(0);
   #lastKey = "";
   #seen = new StateHash(0, 0);
 
-  constructor({ database, check }: BackgroundCheckOptions) {
+  constructor({ statements: { twins, hasRowids }, check }: BackgroundCheckOptions) {
     this.#check = check;
-    const columns = "value, content_type, create_revision, revision, checksum, expires_ms, lease";
+    const columns = `row.key, row.value, row.${headColumns.replaceAll(", ", ", row.")}`;
+    const next = (select: string, from: string, name: string): string =>
+      `SELECT ${name}.key AS place${select} FROM ${from}
+       WHERE ${name}.key > ? ORDER BY ${name}.key LIMIT 1`;
     // SQLite finds a row through the index, which has a copy of the key. Both copies may be damaged.
-    const sql = isIndexed(database)
-      ? `SELECT place.key AS place, row.key, row.${columns.replaceAll(", ", ", row.")}
-         FROM kv AS place CROSS JOIN kv AS row ON row.rowid = place.rowid
-         WHERE place.key > ? ORDER BY place.key LIMIT 1`
-      : `SELECT key AS place, key, ${columns} FROM kv WHERE key > ? ORDER BY key LIMIT 1`;
-    this.#next = database.prepare(sql);
+    const join = "CROSS JOIN kv AS row ON row.rowid = place.rowid";
+    this.#next = twins.prepare(
+      keyIndex,
+      (indexed) =>
+        hasRowids
+          ? next(`, ${columns}`, `kv AS place ${indexed} ${join}`, "place")
+          : next(`, ${columns}`, `kv AS row ${indexed}`, "row"),
+      (indexed) => next("", `kv ${indexed}`, "kv"),
+    );
   }
 
   /**

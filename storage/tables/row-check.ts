@@ -39,12 +39,12 @@ export function rowDamage(columns: readonly SqliteValue[]): string | null {
   return `the row of key ${JSON.stringify(key)} does not match its checksum`;
 }
 
-export function readRow(found: SqliteRow): Row {
+export function readRow(key: string, found: SqliteRow, value = found["value"] as Uint8Array): Row {
   const lasts = found["expires_ms"] as number | null;
   const lease = found["lease"] as number | null;
   const row = {
-    key: found["key"] as string,
-    value: found["value"] as Uint8Array,
+    key,
+    value,
     contentType: found["content_type"] as string | null,
     expiresMs: lasts ?? undefined,
     lease: lease ?? undefined,

@@ -7,9 +7,9 @@
  *   flush writes it in the same transaction as the rows. So after a crash, the node knows which entry it
  *   has to apply next.
  *
- * Every row has a checksum, which is verified when the row is read. So the checks at the start of a node
- * take a time that does not depend on the size of the data. Snapshots and backups contain `kv` and
- * `request`, and have their own form of `meta`.
+ * Every row has a checksum, which is verified when the row is read, and every index has a twin
+ * (`twin-indexes.ts`). So the checks at the start of a node take a time that does not depend on the size of
+ * the data. Snapshots and backups contain `kv` and `request`, and have their own form of `meta`.
  */
 
 import { openSync, readSync, statSync } from "node:fs";
@@ -22,7 +22,6 @@ import {
   type SqliteDatabase,
   type SqliteRow,
   type SqliteStatement,
-  type SqliteValue,
 } from "../sqlite/port.ts";
 import { StateHash } from "./state-hash.ts";
 
@@ -33,6 +32,9 @@ const formatVersion = 5;
  * features reject this number, so they never apply entries that they do not understand.
  */
 const featuredFormat = 6;
+/** The cluster uses features, and the indexes have twins. */
+const twinnedFormat = 7;
+const knownFormats = [formatVersion, featuredFormat, twinnedFormat];
 
 /** "kvst" in ASCII. It distinguishes the file from other SQLite databases. */
 const applicationId = 0x6b767374;
@@ -72,6 +74,41 @@ const requestTableSql = `CREATE TABLE request (
 
 /** The index is not unique: a key can be used again after its request has expired. */
 const requestIndex = `CREATE INDEX request_key ON request (key)`;
+
+/** SQLite's name for the primary key of `kv`. */
+export const keyIndex = "sqlite_autoindex_kv_1";
+
+/** The name of the twin of each index. The table `request` is itself the index of its numbers. */
+export const twinNames = {
+  [keyIndex]: "twin_key",
+  kv_expires: "twin_expires",
+  kv_lease: "twin_lease",
+  request: "twin_number",
+  request_key: "twin_request",
+} as const;
+
+export type TwinnedIndex = keyof typeof twinNames;
+
+/** The columns of `kv` except the key and the value. */
+export const headColumns = "content_type, create_revision, revision, checksum, expires_ms, lease";
+
+/** A value that is too large to be read only because the checksum of its row covers it. */
+export const isLargeSql = "length(value) > 4096";
+
+/** A copy of the other columns of rows with a large value. It proves them without the checksum. */
+const largeIndex = `CREATE INDEX kv_large ON kv (key, ${headColumns}) WHERE ${isLargeSql}`;
+
+/** Ordered by name. */
+const twinIndexes = [
+  expiresIndex.replace("kv_expires", twinNames.kv_expires),
+  `CREATE INDEX ${twinNames[keyIndex]} ON kv (key)`,
+  leaseIndex.replace("kv_lease", twinNames.kv_lease),
+  `CREATE INDEX ${twinNames.request} ON request (number)`,
+  requestIndex.replace("request_key", twinNames.request_key),
+];
+
+/** SQL that creates the indexes that `twinnedFormat` adds. */
+export const twinsSql: string = [largeIndex, ...twinIndexes].join("; ");
 
 const metaTable = `CREATE TABLE meta (
   id INTEGER PRIMARY KEY CHECK (id = 1),
@@ -136,21 +173,27 @@ export const stateTablesSql: string = [
   requestIndex,
 ].join("; ");
 
-const schemaOf = (userSql: readonly string[]): string =>
-  [...userSql, metaTable, requestTableSql, requestIndex].join(";");
+/** The table `kv` and its indexes. */
+type UserSchema = readonly [table: string, expires: string, lease: string];
 
-/** The whole schema, ordered by name. */
-const schema = schemaOf([kvTable, expiresIndex, leaseIndex]);
+const userSchema: UserSchema = [kvTable, expiresIndex, leaseIndex];
 
 /**
  * The schema of databases that earlier versions created. They stay as they are. The indexes of a table
  * without rowids contain the key anyway.
  */
-const schemaBefore = schemaOf([
+const userSchemaBefore: UserSchema = [
   `${kvTable.replace("TEXT NOT NULL PRIMARY", "TEXT PRIMARY")} WITHOUT ROWID`,
   expiresIndex.replace(", key)", ")"),
   leaseIndex.replace(", key)", ")"),
-]);
+];
+
+/** The whole schema, ordered by name. */
+function schemaOf([table, expires, lease]: UserSchema, isTwinned: boolean): string {
+  const [large, twins] = isTwinned ? [[largeIndex], twinIndexes] : [[], []];
+  const others = [metaTable, requestTableSql, requestIndex];
+  return [table, expires, ...large, lease, ...others, ...twins].join(";");
+}
 
 /** The content of `meta` at one moment. Its hashes are never changed. */
 export interface StateMeta {
@@ -167,6 +210,8 @@ export interface StateMeta {
   readonly configuration: Uint8Array | null;
   /** Versions without features must reject the file. Once true, it stays true. */
   readonly needsFeatures: boolean;
+  /** The indexes have twins. Then `needsFeatures` is true too. */
+  readonly isTwinned: boolean;
 }
 
 const emptyMeta: StateMeta = {
@@ -178,10 +223,13 @@ const emptyMeta: StateMeta = {
   requestsHash: new StateHash(0, 0),
   configuration: null,
   needsFeatures: false,
+  isTwinned: false,
 };
 
-const formatOf = ({ needsFeatures }: StateMeta): number =>
-  needsFeatures ? featuredFormat : formatVersion;
+function formatOf({ needsFeatures, isTwinned }: StateMeta): number {
+  if (isTwinned) return twinnedFormat;
+  return needsFeatures ? featuredFormat : formatVersion;
+}
 
 /** The file has other content than the node wrote, or belongs to another node. */
 export class StateDamaged extends Error {
@@ -216,7 +264,8 @@ export function openSchema(database: SqliteDatabase, owner = 0): StateMeta {
   } else {
     const found = tables.map((table) => table["sql"]).join(";");
     if (id === applicationId) rejectOtherFormat(database);
-    if (id !== applicationId || (found !== schema && found !== schemaBefore)) {
+    const known = [userSchema, userSchemaBefore].map((user) => schemaOf(user, hasTwins(database)));
+    if (id !== applicationId || !known.includes(found)) {
       throw new StateDamaged(database.path, "it is not a state database of kv");
     }
   }
@@ -231,16 +280,21 @@ export function openSchema(database: SqliteDatabase, owner = 0): StateMeta {
  * read, the file is damaged, and a later check reports that.
  */
 function rejectOtherFormat(database: SqliteDatabase): void {
-  let format: SqliteValue | undefined;
+  let row: SqliteRow | null;
   try {
-    format = database.prepare("SELECT format FROM meta").get()?.["format"];
+    row = database.prepare("SELECT * FROM meta").get();
   } catch (error) {
-    // The table or its column does not exist.
+    // The table does not exist.
     if (error instanceof SqliteError && error.code === "SQLITE_ERROR") return;
     throw error;
   }
-  if (typeof format !== "number" || format < 1) return;
-  if (format === formatVersion || format === featuredFormat) return;
+  const format = row?.["format"];
+  if (row === null || typeof format !== "number" || format < 1) return;
+  // A flipped bit in the number of a known format leaves the checksum of that format.
+  const isKnown = (known: number): boolean =>
+    known === format ||
+    (differInOneBit(known, format) && metaChecksum(metaOf(row, known)) === row["checksum"]);
+  if (knownFormats.some(isKnown)) return;
   const detail =
     format > formatVersion
       ? `its format ${format} needs a newer version of this program`
@@ -249,10 +303,16 @@ function rejectOtherFormat(database: SqliteDatabase): void {
   throw new StateDamaged(database.path, detail, false);
 }
 
+const differInOneBit = (a: number, b: number): boolean => Number.isInteger(Math.log2(a ^ b));
+
+const hasIndex = (database: SqliteDatabase, name: string): boolean =>
+  database.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(name) !== null;
+
 /** True if the table has rowids and an index for its keys. False if an earlier version created the table. */
-export const isIndexed = (database: SqliteDatabase): boolean =>
-  database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_autoindex_kv_1'").get() !==
-  null;
+export const isIndexed = (database: SqliteDatabase): boolean => hasIndex(database, keyIndex);
+
+export const hasTwins = (database: SqliteDatabase): boolean =>
+  hasIndex(database, twinNames[keyIndex]);
 
 /**
  * Allows the file to become smaller. This is possible only before the first write to a new file. It is not
@@ -280,6 +340,7 @@ export function createSchema(database: SqliteDatabase, meta: StateMeta, owner: n
   saveOwner(database, owner);
   database.exec(`PRAGMA application_id = ${applicationId}`);
   database.exec(`${stateTablesSql}; ${metaTable}`);
+  if (meta.isTwinned) database.exec(twinsSql);
   database.exec(`INSERT INTO meta VALUES (1, 0, 0, 0, 0, 0, 0, 0, 0, 0, NULL, 0)`);
   saveMeta(prepareSaveMeta(database), meta);
   database.exec("COMMIT");
@@ -316,12 +377,12 @@ function metaChecksum(meta: StateMeta): number {
   const hashes = `${entryChain} ${rowsHash.high} ${rowsHash.low} ${requestsHash.high} ${requestsHash.low}`;
   const head = `${appliedIndex} ${appliedTerm} ${appliedTimeMs} ${hashes}`;
   const checksum = crc32(`${formatOf(meta)} ${head} ${configuration === null ? "-" : "+"}`);
-  return configuration === null ? checksum : crc32(configuration, checksum);
+  return configuration instanceof Uint8Array ? crc32(configuration, checksum) : checksum;
 }
 
-function readMeta(path: string, row: SqliteRow): StateMeta {
-  const { format, checksum } = row;
-  const meta = {
+/** The content of `row`, if it has this format. Nothing is verified. */
+function metaOf(row: SqliteRow, format: unknown): StateMeta {
+  return {
     appliedIndex: row["applied_index"],
     appliedTerm: row["applied_term"],
     appliedTimeMs: row["applied_time_ms"],
@@ -329,8 +390,14 @@ function readMeta(path: string, row: SqliteRow): StateMeta {
     rowsHash: new StateHash(row["hash_high"] as number, row["hash_low"] as number),
     requestsHash: new StateHash(row["book_high"] as number, row["book_low"] as number),
     configuration: row["configuration"],
-    needsFeatures: format === featuredFormat,
+    needsFeatures: format === featuredFormat || format === twinnedFormat,
+    isTwinned: format === twinnedFormat,
   } as StateMeta;
+}
+
+function readMeta(path: string, row: SqliteRow): StateMeta {
+  const { format, checksum } = row;
+  const meta = metaOf(row, format);
   if (format !== formatOf(meta) || checksum !== metaChecksum(meta)) {
     throw new StateDamaged(path, "its table meta does not match its checksum");
   }
@@ -347,17 +414,30 @@ export function isTruncated(path: string): boolean {
   }
   const bytes = fileBytes(path);
   if (bytes === 0 || walBytes(path) > 0) return false;
-  const header = new Uint8Array(100);
+  const header = readHeader(path);
+  if (header === null) return true;
+  const ownPageBytes = header.getUint16(16) === 1 ? 65_536 : header.getUint16(16);
+  return header.getUint32(28) * ownPageBytes > bytes;
+}
+
+/**
+ * True if the header names a write version or a schema format that no SQLite has. SQLite would not report
+ * damage, but call the file read-only or unsupported.
+ */
+export function hasUnknownVersion(path: string): boolean {
+  const header = fileBytes(path) === 0 ? null : readHeader(path);
+  return header !== null && (header.getUint8(18) > 2 || header.getUint32(44) > 4);
+}
+
+/** https://www.sqlite.org/fileformat2.html#the_database_header. Null if the file is too short. */
+function readHeader(path: string): DataView | null {
+  const header = new DataView(new ArrayBuffer(100));
   const file = openSync(path, "r");
   try {
-    if (readSync(file, header, 0, header.byteLength, 0) < header.byteLength) return true;
+    return readSync(file, header, 0, header.byteLength, 0) < header.byteLength ? null : header;
   } finally {
     closeKeepingLocks(file);
   }
-  // https://www.sqlite.org/fileformat2.html#the_database_header
-  const view = new DataView(header.buffer);
-  const ownPageBytes = view.getUint16(16) === 1 ? 65_536 : view.getUint16(16);
-  return view.getUint32(28) * ownPageBytes > bytes;
 }
 
 /** Size of the file, 0 if it does not exist. */

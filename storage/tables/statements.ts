@@ -1,7 +1,16 @@
 /** Settings of the state database, and the prepared statements. */
 
 import type { SqliteDatabase } from "../sqlite/port.ts";
-import { isIndexed, makeShrinkable, prepareSaveMeta } from "./schema.ts";
+import {
+  headColumns,
+  isIndexed,
+  isLargeSql,
+  keyIndex,
+  makeShrinkable,
+  prepareSaveMeta,
+  twinNames,
+} from "./schema.ts";
+import { TwinIndexes } from "./twin-indexes.ts";
 
 /**
  * Size of the page cache. If a transaction changes more pages than fit, SQLite writes some of them to the
@@ -32,42 +41,54 @@ export function configure(database: SqliteDatabase): void {
 }
 
 export function prepareStatements(database: SqliteDatabase) {
-  const columns = "content_type, create_revision, revision, checksum, expires_ms, lease";
   // All columns, even `create_revision`: if a row was deleted and created again between two flushes, its
   // new creation revision must be written.
-  const update = `UPDATE kv SET value = ?, ${columns.replaceAll(",", " = ?,")} = ?`;
+  const update = `UPDATE kv SET value = ?, ${headColumns.replaceAll(",", " = ?,")} = ?`;
   const hasRowids = isIndexed(database);
+  const twins = new TwinIndexes(database);
+  // Rows are always read through the same index. If damage has led a write to a wrong row, the twin still
+  // points to the old one.
+  const rows = `kv INDEXED BY ${keyIndex}`;
+  const smallValue = `iif(${isLargeSql}, NULL, value) AS value`;
+  const range = (value: string, clauses: string) =>
+    twins.prepare(
+      keyIndex,
+      (indexed) => `SELECT key, ${value}, ${headColumns} FROM kv ${indexed} ${clauses}`,
+      (indexed) => `SELECT key FROM kv ${indexed} ${clauses}`,
+    );
   // A forward scan continues after the key in the second parameter. A backward scan continues before the
   // key in the last one.
   const scan = (value: string) => ({
-    forward: database.prepare(
-      `SELECT key, ${value}, ${columns} FROM kv WHERE key >= ? AND key <> ? AND key < ?
-       ORDER BY key LIMIT ?`,
-    ),
-    backward: database.prepare(
-      `SELECT key, ${value}, ${columns} FROM kv WHERE key >= ? AND key < ?
-       ORDER BY key DESC LIMIT ?`,
-    ),
+    forward: range(value, "WHERE key >= ? AND key <> ? AND key < ? ORDER BY key LIMIT ?"),
+    backward: range(value, "WHERE key >= ? AND key < ? ORDER BY key DESC LIMIT ?"),
   });
   return {
+    hasRowids,
+    twins,
     begin: database.prepare("BEGIN IMMEDIATE"),
     commit: database.prepare("COMMIT"),
     rollBack: database.prepare("ROLLBACK"),
     saveMeta: prepareSaveMeta(database),
-    get: database.prepare(`SELECT key, value, ${columns} FROM kv WHERE key = ?`),
+    get: database.prepare(`SELECT value, ${headColumns} FROM ${rows} WHERE key = ?`),
     getVersion: database.prepare(
-      `SELECT create_revision, revision, checksum, ${hasRowids ? "rowid" : "0"} AS rowid
-       FROM kv WHERE key = ?`,
+      `SELECT ${smallValue}, ${headColumns}, ${hasRowids ? "rowid" : "0"} AS rowid
+       FROM ${rows} WHERE key = ?`,
+    ),
+    findInTwin: twins.prepareLater(
+      `SELECT 1 FROM kv INDEXED BY ${twinNames[keyIndex]} WHERE key = ?`,
+    ),
+    findLarge: twins.prepareLater(
+      `SELECT ${headColumns} FROM kv INDEXED BY kv_large WHERE key = ? AND ${isLargeSql}`,
     ),
     insert: database.prepare(
-      `INSERT INTO kv (value, ${columns}, key) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
+      `INSERT INTO kv (value, ${headColumns}, key) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
     ),
     update: database.prepare(`${update} WHERE key = ?`),
     // Faster, because SQLite does not search the index.
     updateByRowid: hasRowids ? database.prepare(`${update} WHERE rowid = ? AND key = ?`) : null,
     delete: database.prepare("DELETE FROM kv WHERE key = ?"),
     scanRows: scan("value"),
-    scanKeys: scan("x'' AS value"),
+    scanKeys: scan(smallValue),
     copyWal: database.prepare("PRAGMA main.wal_checkpoint(PASSIVE)"),
     truncateWal: database.prepare("PRAGMA main.wal_checkpoint(TRUNCATE)"),
   };

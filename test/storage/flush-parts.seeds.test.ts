@@ -205,7 +205,7 @@ test("who writes a key again does not ask the database what was there", () => {
   withScene((scene) => {
     scene.put("a", "1");
     scene.store.flush();
-    failing.sql = "SELECT create_revision";
+    failing.sql = "SELECT iif";
     assert.equal(scene.put("a", "2"), { op: "put", created: false, revision: 2 });
     scene.store.flush();
     assert.equal(scene.delete("a"), { op: "delete", deleted: 1, revision: 3 });

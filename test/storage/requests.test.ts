@@ -93,7 +93,7 @@ test("after a roll-back, a flushed request is answered again, and a later one is
     scene.do(once("a"));
     scene.store.flush();
     assert.is(counted(scene.do(once("b"))), 2n);
-    failing.sql = "SELECT create_revision";
+    failing.sql = "SELECT iif";
     assert.throws(() => scene.put("other", "value"), /disk is full/);
     failing.sql = null;
     scene.goOnAt(scene.store.applied.appliedIndex);

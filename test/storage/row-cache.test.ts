@@ -123,7 +123,7 @@ test("who reads a row again does not ask the database, written or not in between
     scene.put("a", "1");
     scene.store.flush();
     assert.is(scene.get("a")?.revision, 1);
-    failing.sql = "SELECT key, value";
+    failing.sql = "SELECT value";
     assert.is(scene.get("a")?.revision, 1);
     scene.put("a", "2");
     scene.store.flush();
@@ -142,7 +142,7 @@ test("what was written in a transaction that was taken back is neither read nor 
     failing.sql = "COMMIT";
     assert.is(scene.store.flush(), "full");
     // Whatever fails for good takes back what is not flushed.
-    failing.sql = "SELECT create_revision";
+    failing.sql = "SELECT iif";
     assert.throws(() => scene.put("b", "1"), /full/);
     failing.sql = null;
     assert.is(scene.get("a")?.revision, 1);

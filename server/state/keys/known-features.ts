@@ -18,6 +18,8 @@ export const knownFeatures = [
   "deno-kv",
   /** Only time deletes an idempotency key. Large results are stored apart, and a key may have a short life. */
   "lasting-requests",
+  /** The database has a second copy of each index. Earlier versions cannot open it. */
+  "twin-indexes",
 ] as const satisfies readonly string[];
 
 export type Feature = (typeof knownFeatures)[number];

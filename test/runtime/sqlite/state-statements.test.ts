@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { openSchema } from "../../../storage/tables/schema.ts";
+import { openSchema, twinsSql } from "../../../storage/tables/schema.ts";
 import { prepareStatements } from "../../../storage/tables/statements.ts";
 import type { SqliteDatabase } from "../../../storage/sqlite/port.ts";
 import { driver } from "../../storage/store-scene.ts";
@@ -15,12 +15,15 @@ test("rows are found and put in order by an index, never by a look at all of the
   const database = driver.open(join(directory, "state.sqlite"));
   try {
     openSchema(database);
+    database.exec(twinsSql);
     const statements: string[] = [];
     const prepare = (sql: string) => {
       statements.push(sql);
       return database.prepare(sql);
     };
-    prepareStatements({ prepare } as SqliteDatabase);
+    const { findInTwin, findLarge } = prepareStatements({ prepare } as SqliteDatabase);
+    findInTwin();
+    findLarge();
     const onRows = statements.filter((sql) => /^SELECT[^]* FROM kv /.test(sql));
     assert.is(onRows.length, 8);
     for (const sql of onRows) {

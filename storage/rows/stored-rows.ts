@@ -1,0 +1,126 @@
+/**
+ * Reads rows from the table `kv`, and proves each answer. All methods throw `StateDamaged`.
+ *
+ * | answer | proof |
+ * |---|---|
+ * | a row | its checksum, which covers the key that was asked for |
+ * | no row | the twin of the index has no such key either (`storage/tables/twin-indexes.ts`) |
+ * | the rows of a range | the twin has the same keys, and each row has its own proof |
+ * | a row without its value | its checksum; if the value is large, the copy of its other columns in `kv_large` |
+ */
+
+import { Buffer } from "node:buffer";
+import type { KeyRange } from "../../server/state/commands/key-range.ts";
+import type { Row } from "../../server/state/commands/row.ts";
+import type { ScanOptions } from "../../server/state/keys/rows.ts";
+import type { SqliteRow } from "../sqlite/port.ts";
+import { readRow, rowDamage } from "../tables/row-check.ts";
+import { keyIndex, StateDamaged } from "../tables/schema.ts";
+import type { Statements } from "../tables/statements.ts";
+import { hasColumns } from "../tables/twin-indexes.ts";
+import { usableRowid, type StoredVersion } from "./row-versions.ts";
+
+/** Rows that a scan reads at first. A value may have a megabyte, and many scans need only one row. */
+const firstScanRows = 16;
+/** A scan of keys doubles the number of rows that it reads at a time, up to this one. */
+const keysPerScanMax = 256;
+
+export const noBytes = new Uint8Array();
+
+export class StoredRows {
+  readonly #path: string;
+  readonly #statements: Statements;
+
+  constructor(path: string, statements: Statements) {
+    this.#path = path;
+    this.#statements = statements;
+  }
+
+  get(key: string): Row | null {
+    const found = this.#confirmed(key, this.#statements.get.get(key));
+    if (found === null) return null;
+    this.#verify(key, found);
+    return readRow(key, found);
+  }
+
+  version(key: string): StoredVersion | null {
+    const found = this.#confirmed(key, this.#statements.getVersion.get(key));
+    if (found === null) return null;
+    this.#verifyHead(key, found);
+    const { checksum, revision, create_revision: createRevision } = found;
+    const rowid = usableRowid(found["rowid"] as number);
+    return { checksum, revision, createRevision, rowid } as StoredVersion;
+  }
+
+  *scan({ start, end }: KeyRange, { reverse, keysOnly }: ScanOptions): Generator<Row> {
+    const scans = keysOnly ? this.#statements.scanKeys : this.#statements.scanRows;
+    let [from, to] = [start, end];
+    let last: string | null = null;
+    for (let rowsMax = firstScanRows; ;) {
+      const page: SqliteRow[] = reverse
+        ? scans.backward.all(from, to, rowsMax)
+        : scans.forward.all(from, last ?? "", to, rowsMax);
+      for (const found of page) {
+        last = found["key"] as string;
+        if (keysOnly) this.#verifyHead(last, found);
+        else this.#verify(last, found);
+        yield keysOnly ? readRow(last, found, noBytes) : readRow(last, found);
+      }
+      if (page.length < rowsMax || last === null) return;
+      if (reverse) to = last;
+      else from = last;
+      if (keysOnly) rowsMax = Math.min(keysPerScanMax, 2 * rowsMax);
+    }
+  }
+
+  /** Verifies a row with all of its columns. Returns the bytes of its key and its value. */
+  verifiedBytes(found: SqliteRow): number {
+    const key = found["key"] as string;
+    this.#verify(key, found);
+    return Buffer.byteLength(key) + (found["value"] as Uint8Array).byteLength;
+  }
+
+  damaged(key: string, how: string): StateDamaged {
+    return new StateDamaged(this.#path, `the row of key ${JSON.stringify(key)} ${how}`);
+  }
+
+  /**
+   * Returns `found` if the twin agrees that the key exists, or that it does not. With rowids, a row needs no
+   * twin: both the index and the table have it. Without rowids, it could be the remains of a deleted row.
+   */
+  #confirmed(key: string, found: SqliteRow | null): SqliteRow | null {
+    const { twins, hasRowids, findInTwin } = this.#statements;
+    if ((found !== null && hasRowids) || !twins.exist) return found;
+    if ((findInTwin().get(key) === null) === (found === null)) return found;
+    throw twins.differing(keyIndex);
+  }
+
+  #verify(key: string, found: SqliteRow): void {
+    const detail = rowDamage([
+      key,
+      found["value"] ?? null,
+      found["content_type"] ?? null,
+      found["create_revision"] ?? null,
+      found["revision"] ?? null,
+      found["checksum"] ?? null,
+      found["expires_ms"] ?? null,
+      found["lease"] ?? null,
+    ]);
+    if (detail !== null) throw new StateDamaged(this.#path, detail);
+  }
+
+  /** Verifies all columns except the value. The query has left out a large value. */
+  #verifyHead(key: string, found: SqliteRow): void {
+    const { twins, findLarge } = this.#statements;
+    if (found["value"] !== null) {
+      this.#verify(key, found);
+    } else if (twins.exist) {
+      if (hasColumns(found, findLarge().get(key))) return;
+      throw this.damaged(key, "differs from its copy in the index kv_large");
+    } else {
+      const numbers = [found["checksum"], found["revision"], found["create_revision"]];
+      if (numbers.every(Number.isSafeInteger)) return;
+      throw this.damaged(key, "has a column with a wrong type");
+    }
+  }
+}

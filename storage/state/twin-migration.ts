@@ -1,0 +1,44 @@
+/**
+ * Adds the twins of the indexes to a database of an earlier format (`storage/tables/twin-indexes.ts`).
+ *
+ * Earlier versions reject the result, so it waits for the feature `twin-indexes`. SQLite builds an index in
+ * one step, and all nodes get a feature at the same moment. So only a small database is migrated at once. A
+ * larger one is migrated at the next start of its node, while the other nodes serve.
+ *
+ * The migration is one transaction. After a crash or on a full disk, the database has its earlier format.
+ * SQLite builds the twins from the tables, so a twin does not inherit the damage of an index.
+ */
+
+import { statfsSync } from "node:fs";
+import { SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
+import { fileBytes, pageBytes, twinsSql } from "../tables/schema.ts";
+
+/** A running node migrates a database of at most this size. That takes about a quarter of a second. */
+export const migratedAtOnceBytesMax = 16 << 20;
+
+/** Creates the twins. The caller has begun a transaction. Throws `SqliteError`. */
+export function createTwins(database: SqliteDatabase): void {
+  const { path } = database;
+  database.exec(twinsSql);
+  // The new pages are in the write-ahead log. The next checkpoint needs the same space again.
+  const pages = database.prepare("PRAGMA main.page_count").get()?.["page_count"] as number;
+  const { bavail, bsize } = statfsSync(path);
+  if (pages * pageBytes - fileBytes(path) <= bavail * bsize) return;
+  throw new SqliteError(path, "SQLITE_FULL", "the disk has no space for the new indexes");
+}
+
+/** True if SQLite found no directory for the temporary files in which it sorts the keys. */
+export const lacksTemporaryFiles = (error: unknown): boolean =>
+  error instanceof SqliteError && /^SQLITE_(?:CANTOPEN|IOERR_GETTEMPPATH)/.test(error.code);
+
+const remedies = {
+  large: "restart this node to add them, one node at a time",
+  full: "free some space on its disk and in the temporary directory, and restart this node",
+  unsorted: "set SQLITE_TMPDIR to a writable directory, and restart this node",
+};
+
+export type MigrationObstacle = keyof typeof remedies;
+
+export const unmigratedWarning = (path: string, obstacle: MigrationObstacle): string =>
+  `${path} has no second copies of its indexes yet, so damage can hide a key until the background check ` +
+  `finds it; ${remedies[obstacle]}`;
