@@ -11,6 +11,15 @@ import { routes } from "./app.ts";
 const bytesOf = (body: HttpAnswer["body"] | undefined): Uint8Array =>
   body instanceof Uint8Array ? body : Buffer.from(body ?? "");
 
+const failureField =
+  /^(?:ok|code|detail|outcome|field|retryAfterSeconds|revision|oldestRevision|leader)$/;
+
+/** An operation may add the fields of its answer to a result without checking that it is no failure. */
+const onlyFailure = (failure: Failure) =>
+  Object.fromEntries(
+    Object.entries(failure).filter(([name]) => failureField.test(name)),
+  ) as unknown as Failure;
+
 export async function sendLocally(
   reach: Reach,
   { method, path: target, body, headers: given, also = [] }: SentRequest,
@@ -22,15 +31,8 @@ export async function sendLocally(
   const call = { ...reach, head, target, body: bytesOf(body), requester };
   // Commands open streams by the methods of the store.
   const answer = (await answerAdmitted(routes.resourceOf(target), call)) as HttpAnswer;
-  const { status } = answer;
-  if (status < 300 || also.includes(status)) {
-    return { ok: true, status, headers: new Headers(answer.headers), bytes: bytesOf(answer.body) };
-  }
-  const {
-    type: _type,
-    title: _title,
-    status: _status,
-    ...failure
-  } = JSON.parse(String(answer.body)) as Record<string, unknown>;
-  return { ok: false, ...failure } as Failure;
+  const { status, failure, row } = answer;
+  if (failure !== undefined && !also.includes(status)) return onlyFailure(failure);
+  const headers = new Headers(answer.headers);
+  return { ok: true, status, headers, bytes: bytesOf(answer.body), ...(row && { row }) };
 }

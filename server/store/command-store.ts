@@ -3,6 +3,7 @@
  * Most commands only `send` requests. The other methods are for commands that need more than one request, or more than JSON.
  */
 
+import type { Row } from "../state/commands/row.ts";
 import type { Result } from "./failure.ts";
 import type { TakenJob, Taking } from "./jobs.ts";
 import type { Store } from "./store.ts";
@@ -34,6 +35,8 @@ export interface NodeAnswer {
   readonly status: number;
   readonly headers: Pick<Headers, "get">;
   readonly bytes: Uint8Array;
+  /** The row that `getdel` has deleted, if the node is in this process. It says more than the headers. */
+  readonly row?: Row;
 }
 
 export interface CommandStore extends Pick<

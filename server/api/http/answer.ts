@@ -3,6 +3,8 @@
  * cost more than all other work, so requests on a single key do without them.
  */
 
+import type { Row } from "../../state/commands/row.ts";
+import type { Failure } from "../../store/failure.ts";
 import { pathOf } from "../../store/format/key-path.ts";
 
 /** The part of a request that a route reads. A standard `Request` has this form too. */
@@ -40,6 +42,9 @@ export interface HttpAnswer {
   readonly status: number;
   readonly headers: Record<string, string>;
   readonly body: string | Uint8Array | null;
+  /** The failure or the deleted row as the store has reported it. It is not sent: the prompt of the node prints it. */
+  readonly failure?: Failure;
+  readonly row?: Row;
 }
 
 /** Keeps browsers from guessing the type of an answer, and pages of other sites from embedding it. */

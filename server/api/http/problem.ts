@@ -21,7 +21,7 @@ export interface ProblemOptions {
   readonly fields?: Readonly<Record<string, unknown>>;
 }
 
-function outcomeOf(failure: Failure, write: boolean): string | undefined {
+function outcomeOf(failure: Failure, write: boolean): Failure["outcome"] {
   if (failure.outcome !== undefined || !write) return failure.outcome;
   // All other codes are reported before the write is proposed.
   return failure.code === "timeout" || failure.code === "internal" ? "unknown" : "not_applied";
@@ -42,13 +42,14 @@ export function problemAnswer(failure: Failure, options: ProblemOptions = {}): H
     const seconds = failure.retryAfterSeconds ?? retryAfterSecondsDefault;
     headers["Retry-After"] = String(Math.max(1, Math.ceil(seconds)));
   }
+  const outcome = outcomeOf(failure, options.write ?? false);
   const body = JSON.stringify({
     type: "about:blank",
     title: reasonPhrase(status),
     status,
     code: failure.code,
     detail: withoutTokens(failure.detail),
-    outcome: outcomeOf(failure, options.write ?? false),
+    outcome,
     field: failure.field,
     revision: failure.revision,
     succeeded: failure.succeeded,
@@ -56,7 +57,7 @@ export function problemAnswer(failure: Failure, options: ProblemOptions = {}): H
     leader: failure.leader,
     ...options.fields,
   });
-  return { status, headers, body };
+  return { status, headers, body, failure: outcome ? { ...failure, outcome } : failure };
 }
 
 /** The answer for `failure` as a standard `Response`. */

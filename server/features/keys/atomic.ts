@@ -155,8 +155,7 @@ const getdel = inPlace({
     example: "getdel job/7",
     inShell: { help: "Print the value of a key and delete the key" },
     fields: {},
-    reply({ revision, ...deleted }) {
-      const row = rowOfJson({ ...deleted, revision });
+    reply({ revision, ...deleted }, _, row = rowOfJson({ ...deleted, revision })) {
       const json = { ...deleted, deleted: 1, revision };
       return reply(() => renderValue(row.value), json, {
         table: () => tableOf([row]),

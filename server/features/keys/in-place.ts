@@ -69,7 +69,7 @@ interface InPlaceCommand<Query extends FieldSet, Words extends FieldSet>
   extends KeyCommandTexts, Pick<DeclaredCommand<Words>, "fields" | "words" | "flags" | "check"> {
   /** Default: each field is the parameter of its name. The field `body` is the body. */
   asRequest?(values: ValuesOf<Words>): Partial<ValuesOf<Query>>;
-  reply(changed: JsonRow, values: ValuesOf<Words>): ReplyForms;
+  reply(changed: JsonRow, values: ValuesOf<Words>, row: NodeAnswer["row"]): ReplyForms;
 }
 
 export const inPlace = <Name extends Op, Query extends FieldSet, Words extends FieldSet>(
@@ -101,7 +101,8 @@ export function inPlaceCommand(declared: InPlace): Declaration[] {
       if (!received.ok) return received;
       if (received.status === 404) return keyNotFound(key);
       const row = op === "getdel" ? deletedRowIn(received, key) : parsedRowIn(received);
-      return row?.revision ? command.reply(row, values) : { ...foreignAnswer, outcome: "unknown" };
+      if (!row?.revision) return { ...foreignAnswer, outcome: "unknown" };
+      return command.reply(row, values, received.row);
     },
   });
 }
@@ -112,10 +113,10 @@ function parsedRowIn({ bytes }: NodeAnswer): JsonRow | null {
 }
 
 /** The body is the value itself. */
-const deletedRowIn = ({ headers, bytes }: NodeAnswer, key: string): JsonRow => ({
+const deletedRowIn = ({ headers, bytes, row }: NodeAnswer, key: string): JsonRow => ({
   key,
   ...valueJson(bytes),
-  ...definedIn({ contentType: headers.get("content-type") ?? undefined }),
+  ...definedIn({ contentType: (row ? row.contentType : headers.get("content-type")) ?? undefined }),
   revision: Number(headers.get("x-kv-revision")) as JsonRow["revision"],
 });
 

@@ -393,7 +393,7 @@ export function deletedValueAnswer(row: Row, revision: number): HttpAnswer {
     "Content-Length": String(row.value.length),
     "X-KV-Revision": String(revision),
   };
-  return { status: 200, headers: { ...valueHeaders, ...about }, body: row.value };
+  return { status: 200, headers: { ...valueHeaders, ...about }, body: row.value, row };
 }
 
 /** A type that was stored without HTTP may contain characters that a header cannot have. */

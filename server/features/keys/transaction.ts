@@ -1,6 +1,7 @@
 /** `POST /v1/txn`: conditions and operations on any keys. All are executed together, in one log entry. */
 
 import * as v from "valibot";
+import { problemAnswer } from "../../api/http/problem.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import {
@@ -118,7 +119,7 @@ export const transactOperation = operation({
     const read = json.ok ? transactionOfJson(json.value) : json;
     if (!read.ok) return read;
     const done = await store.transact(read.value, once);
-    if (!done.ok) return withPath(done, read.value);
+    if (!done.ok) return problemAnswer(done, { write: true, fields: pathIn(done, read.value) });
     return { ...done, results: done.results.map(resultJson) as (Record<string, unknown> | null)[] };
   },
 });
@@ -132,16 +133,16 @@ export function sendTransaction(
 }
 
 /**
- * Adds the path to the operation that failed, such as `then[2].by`. The store reports only the number of the
+ * The path to the operation that failed, such as `then[2].by`. The store reports only the number of the
  * operation. If both sides have an operation with that number, the path is unknown.
  */
-function withPath(failure: Failure, sent: TransactionCommand): Failure {
+function pathIn(failure: Failure, sent: TransactionCommand): { readonly field?: string } {
   const number = /^operation (\d+): /.exec(failure.detail)?.[1];
-  if (number === undefined) return failure;
+  if (number === undefined) return {};
   const at = Number(number) - 1;
   const mayBeThen = at < sent.then.length;
   const mayBeElse = at < sent.otherwise.length && sent.conditions.length > 0;
-  if (mayBeThen === mayBeElse) return failure;
+  if (mayBeThen === mayBeElse) return {};
   const place = `${mayBeThen ? "then" : "else"}[${at}]`;
-  return { ...failure, field: failure.field ? `${place}.${failure.field}` : place };
+  return { field: failure.field ? `${place}.${failure.field}` : place };
 }
