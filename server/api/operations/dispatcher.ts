@@ -16,7 +16,7 @@ import { isWrite, type HttpAnswer, type RequestHead } from "../http/answer.ts";
 import { methodNotAllowed, problemAnswer } from "../http/problem.ts";
 import type { HttpOptions } from "./http-options.ts";
 import { pathValues, runOperation } from "./input.ts";
-import type { Admitted, Answering, OperationAnswer, Arrived, HttpOperation } from "./operation.ts";
+import type { Admitted, Answering, OperationAnswer, Arrived } from "./operation.ts";
 import type { Resource } from "./routes.ts";
 
 const allMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
@@ -57,13 +57,15 @@ export function answerAdmitted(resource: Resource, call: Admitted): Answering {
   return operation.handle === undefined ? runOperation(operation, call) : operation.handle(call);
 }
 
-function withoutOperation({ operations, failure }: Resource, call: Arrived): HttpAnswer {
+function withoutOperation({ operations, failure, prefix }: Resource, call: Arrived): HttpAnswer {
   const { method } = call.head;
   // RFC 9110 §9.3.7: `OPTIONS *` asks about the whole server.
   if (call.target === "*") return methodNotAllowed(method, allMethods);
-  if (failure !== null) return refusal(call, failure);
-  const path = pathValues(operations.values().next().value as HttpOperation, call.target, true);
-  if (!path.ok) return problemAnswer(path, { write: method !== "GET" && method !== "HEAD" });
+  if (failure !== null && prefix === undefined) return refusal(call, failure);
+  const [first = prefix?.checkedAs] = operations.values();
+  const path = first && pathValues(first, call.target, true);
+  const wrong = path?.ok === false ? path : failure;
+  if (wrong !== null) return problemAnswer(wrong, { write: method !== "GET" && method !== "HEAD" });
   return methodNotAllowed(method, [...operations.keys()].join(", "));
 }
 
@@ -95,8 +97,8 @@ export class HttpDispatcher {
   }
 
   #enter(resource: Resource, call: Arrived): Answering {
-    const { operations, failure, isUnguarded } = resource;
-    if (isUnguarded === true && failure !== null) return problemAnswer(failure);
+    const { operations, prefix } = resource;
+    if (prefix?.isUnguarded === true) return problemAnswer(prefix.failure);
     // A method that the path does not support is treated like the first one that it does.
     const { access } = operations.get(call.head.method) ?? operations.values().next().value ?? {};
     if (access === "own") return this.#served(resource, call);

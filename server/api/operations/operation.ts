@@ -155,6 +155,8 @@ export interface PathPrefix {
   readonly pattern?: string;
   /** The answer and the label for each path below it that no operation has. */
   readonly failure: Failure;
+  /** An invalid name in the path is reported in place of `failure`, as this operation reports it. */
+  readonly checkedAs?: HttpOperation;
   /** The failure is answered without the gate and the guards, because the paths belong to another protocol. */
   readonly isUnguarded?: boolean;
   readonly metricLabel: string;

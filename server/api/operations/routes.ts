@@ -26,7 +26,8 @@ export interface Resource {
   readonly metricLabel: string;
   readonly bodyBytesMax: number;
   readonly isData: boolean;
-  readonly isUnguarded?: boolean;
+  /** For a path that does not exist: the prefix that it has. */
+  readonly prefix?: PathPrefix;
 }
 
 function resourceOf(
@@ -56,8 +57,9 @@ function resourceOf(
 
 const { valueBytesMax } = defaultLimits;
 
-const missing = ({ bodyBytesMax, ...paths }: Omit<PathPrefix, "below">): Resource => ({
-  ...paths,
+const missing = ({ bodyBytesMax, failure, metricLabel }: Omit<PathPrefix, "below">): Resource => ({
+  failure,
+  metricLabel,
   operations: new Map(),
   bodyBytesMax: bodyBytesMax ?? valueBytesMax,
   isData: false,
@@ -118,8 +120,8 @@ export class Routes {
     )) {
       (resource.isData ? this.#frequent : this.#others).add("ALL", pattern, resource);
     }
-    for (const paths of prefixes)
-      this.#others.add("ALL", paths.pattern ?? `${paths.below}*`, missing(paths));
+    for (const prefix of prefixes)
+      this.#others.add("ALL", prefix.pattern ?? `${prefix.below}*`, { ...missing(prefix), prefix });
   }
 
   /** Notes the resource on the head of a request, because the metrics ask for it again after other requests have begun. */

@@ -320,6 +320,7 @@ export const countJobs = operation({
 /** `action` is what follows the name of the queue in the label of the metrics. */
 const otherPaths = (action: string): PathPrefix => ({
   below: "/v1/jobs/",
+  checkedAs: countJobs,
   // In JSON, a value takes up to six times its size.
   bodyBytesMax: defaultLimits.transactionBytesMax,
   metricLabel: `/v1/jobs/{queue}/${action}`,

@@ -9,7 +9,7 @@
 import * as v from "valibot";
 import { isWrite } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import { runOperation } from "../../api/operations/input.ts";
+import { pathValues, runOperation } from "../../api/operations/input.ts";
 import {
   methodOf,
   type Admitted,
@@ -44,6 +44,15 @@ const baseSegment = withTraits(
   { isCheckedFirst: true, fromPath: baseOf },
 );
 
+/** The equivalent target under `/v1/kv`. */
+const keyTargetOf = (target: string): string => keyPathPrefix + target.slice(basePathPrefix.length);
+
+/** Also checks the folder below the base. */
+function baseOfFolder(path: string): ReturnType<typeof baseOf> {
+  const [base, folder] = [baseOf(path), pathValues(keysBelow, keyTargetOf(path))];
+  return base.ok && !folder.ok ? folder : base;
+}
+
 const item = {
   template: "/v1/unstorage/{base}/{key}",
   path: { base: baseSegment, key: withTraits(keySegment, { isCheckedFirst: false }) },
@@ -52,7 +61,7 @@ const item = {
 
 const folder = {
   template: "/v1/unstorage/{base}/:",
-  path: { base: baseSegment },
+  path: { base: withTraits(baseSegment, { fromPath: baseOfFolder }) },
   patterns: [basePathPrefix + folderPattern],
 } as const;
 
@@ -72,10 +81,7 @@ const inBase = (
     const { head, target } = call;
     const base = baseOf(pathOf(target));
     if (!base.ok) return problemAnswer(base, { write: isWrite(head.method, target) });
-    return answer(
-      { ...call, target: keyPathPrefix + target.slice(basePathPrefix.length) },
-      base.value,
-    );
+    return answer({ ...call, target: keyTargetOf(target) }, base.value);
   },
 });
 

@@ -73,7 +73,9 @@ const listLeases = operation({
     }),
   ),
   async run({ lists }, { cursor: after = null, limit }) {
-    const listed = await lists.leases({ after, limit });
+    // The audit log prints this argument, and released versions print all four fields.
+    const part = { ok: true, prefix: "", after, limit };
+    const listed = await lists.leases(part);
     return listed.ok ? { ...listed, ...cursorIf(listed.more) } : listed;
   },
 });

@@ -127,4 +127,12 @@ test("each use of the shared secret's token is logged, and further uses are coun
   assert.equal(events, [used("10.0.0.1"), used("10.0.0.2"), more, used("10.0.0.1")]);
 });
 
+test("the line of a listing of leases has the fields that released versions print", async () => {
+  const { ask, lines } = await scene("admin", { admin: true });
+  assert.is((await ask("GET", "/v1/leases?limit=5")).status, 200);
+  const given = JSON.stringify([{ ok: true, prefix: "", after: null, limit: 5 }]);
+  assert.is(lines().length, 1);
+  assert.ok(lines()[0]?.endsWith(`"given":${JSON.stringify(given)}}`), lines()[0]);
+});
+
 test.run();
