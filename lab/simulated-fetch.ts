@@ -175,7 +175,7 @@ export class SimulatedFetch {
   /** The parts of a process that its HTTP routes use. */
   routesOf(process: SimProcess, life: Life): HttpOptions {
     const { store, clock } = watchingIn(life);
-    const lists = new StoreSessionLists(store, (lease) => life.node.machine.leasedKeys(lease));
+    const lists = new StoreSessionLists(store, (lease) => life.node.machine.leaseContent(lease));
     const objects = objectPort(this.objectsOf(process, life), (text) => console.warn(text));
     const deno = new DenoDatabases(store, clock);
     const port: ClientPort = { store, objects, deno, operations, lists };

@@ -126,10 +126,7 @@ export class HttpService {
       store,
       objects: this.calls,
       deno: new DenoDatabases(store, clock),
-      lists: new StoreSessionLists(
-        store,
-        (lease) => options.figures().node?.machine.leasedKeys(lease) ?? [],
-      ),
+      lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
       operations: {
         nodes: async () => ({ ok: true, answer: await this.#nodes() }),
         metrics: async () => ({ ok: true, text: await this.#metrics() }),

@@ -118,6 +118,10 @@ const soak: Record<string, Program> = {
     summary: "100,000 keys expire in one second, by time to live and with leases, under load",
     command: ["node", "test/soak/expiry.ts"],
   },
+  "many-keys": {
+    summary: "5 million keys with a time to live: memory, kill -9, and a million expire together",
+    command: ["node", "test/soak/many-keys.ts"],
+  },
   deno: {
     summary: "a Deno program loses no write while leaders are killed and nodes are restarted",
     command: ["node", "test/soak/deno-kv.ts"],

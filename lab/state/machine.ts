@@ -19,6 +19,7 @@ import {
 } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
+import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
 import type { QueryResult, CommandResult, Query } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { execute } from "../../server/state/keys/execute.ts";
@@ -279,8 +280,8 @@ export class SimMachine implements StateMachine {
     this.#isAhead = false;
   }
 
-  leasedKeys(lease: number): Iterable<string> {
-    return this.#reader().leased.attachedTo(lease);
+  leaseContent(lease: number): LeaseContent {
+    return this.#reader().leased.contentOf(lease);
   }
 
   lookup(query: Query): QueryResult {
@@ -470,10 +471,6 @@ export class SimMachine implements StateMachine {
 
   get nextDeadlineMs(): number | null {
     return this.#lasting.deadlines.next?.timeMs ?? null;
-  }
-
-  get deadlineCount(): number {
-    return this.#lasting.deadlines.count;
   }
 
   #reader(): MapRows {

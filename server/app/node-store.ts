@@ -75,6 +75,7 @@ import type { TraceAnswer } from "../store/trace.ts";
 import type { WatchAnswer, WatchOptions } from "../store/watching.ts";
 import { NodeSeries } from "../features/series/node-series.ts";
 import { isActive, type Feature } from "../state/keys/known-features.ts";
+import type { LeaseContent } from "../state/keys/leased-keys.ts";
 import type { Watches } from "../replica/watch/watches.ts";
 import {
   atomicAnswer,
@@ -586,6 +587,16 @@ export class NodeStore implements Store, DenoBase {
     if (!watches) return this.#noLeader();
     const timeoutMsDefault = limits.requestDeadlineMs;
     return whenWithin({ clock, watches, ageMs: () => node.info.ageMs, timeoutMsDefault }, options);
+  }
+
+  /** Describes the rows of a lease, from this node's data. Throws if the data is damaged, and starts the repair. */
+  leaseContent(lease: number): LeaseContent {
+    try {
+      return this.#formed?.node.machine.leaseContent(lease) ?? { count: 0, hidden: [] };
+    } catch (error) {
+      this.#options.failed(error);
+      throw error;
+    }
   }
 
   #lookUp(node: Node, query: Query, meta: ReadMeta): QueryAnswer {

@@ -58,6 +58,7 @@ const keys: Machine = {
   execute({ watched, requests, configuration }, entry) {
     const command = commandOf(entry);
     if (command.op === "refused") return command;
+    watched.deadlines.isLimited = !isActive(configuration, "unlimited-expiry");
     const remembersCodes = isActive(configuration, "result-codes");
     const keepsKeys = isActive(configuration, "lasting-requests");
     return execute(watched, requests, { command, entry, remembersCodes, keepsKeys });

@@ -1,29 +1,50 @@
 /** Reads the index `kv_expires`, which has the rows with a deadline, ordered by time and key. */
 
-import type { Deadlines } from "../../server/state/keys/deadlines.ts";
+import { compareKeys } from "../../server/state/commands/key-range.ts";
+import type { Deadline } from "../../server/state/keys/deadlines.ts";
 import type { SqliteDatabase, SqliteStatement } from "../sqlite/port.ts";
+import { StateDamaged } from "../tables/schema.ts";
+
+/** The order of the index: by time, and then by the UTF-8 bytes of the key. */
+export const compareInIndex = (a: Deadline, b: Deadline): number =>
+  a.timeMs - b.timeMs || compareKeys(a.key, b.key);
+
+/** The first position of the index after `deadline`. */
+export const afterDeadline = ({ timeMs, key }: Deadline): Deadline => ({ timeMs, key: `${key}\0` });
 
 export class ExpiryIndex {
+  readonly #path: string;
   readonly #page: SqliteStatement;
+  readonly #count: SqliteStatement;
 
   constructor(database: SqliteDatabase) {
+    this.#path = database.path;
     this.#page = database.prepare(
       `SELECT key, expires_ms FROM kv WHERE expires_ms IS NOT NULL
-         AND (expires_ms, key) > (?, ?) ORDER BY expires_ms, key LIMIT 1000`,
+         AND (expires_ms, key) >= (?, ?) ORDER BY expires_ms, key LIMIT ?`,
     );
+    this.#count = database.prepare("SELECT count(*) AS count FROM kv WHERE expires_ms IS NOT NULL");
   }
 
-  /** Replaces the content of `deadlines` by that of the index. */
-  readInto(deadlines: Deadlines): void {
-    deadlines.clear();
-    let [time, last] = [-1, ""];
-    for (;;) {
-      const page = this.#page.all(time, last);
-      for (const { key, expires_ms: expires } of page) {
-        [time, last] = [expires as number, key as string];
-        deadlines.set(last, time);
-      }
-      if (page.length === 0) return;
+  /** The first `limit` rows at or after the position `from`. Throws `StateDamaged`. */
+  page(from: Deadline, limit: number): Deadline[] {
+    const page: Deadline[] = [];
+    for (const { key, expires_ms: timeMs } of this.#page.all(from.timeMs, from.key, limit)) {
+      if (typeof key !== "string" || typeof timeMs !== "number") throw this.#damaged();
+      const deadline = { timeMs, key };
+      // Otherwise a reader that continues after the last row could go round in a circle.
+      if (compareInIndex(deadline, page.at(-1) ?? from) < 0) throw this.#damaged();
+      page.push(deadline);
     }
+    return page;
+  }
+
+  /** Reads the whole index. */
+  count(): number {
+    return this.#count.get()?.["count"] as number;
+  }
+
+  #damaged(): StateDamaged {
+    return new StateDamaged(this.#path, "its index of expiry times has an invalid entry");
   }
 }

@@ -1,29 +1,24 @@
 /** Reads the index `kv_lease`, which has the rows that are attached to a lease, ordered by lease and key. */
 
-import type { LeasedKeys } from "../../server/state/keys/leased-keys.ts";
+import { afterEveryKey } from "../../server/state/commands/key-range.ts";
 import type { SqliteDatabase, SqliteStatement } from "../sqlite/port.ts";
 
 export class LeaseIndex {
-  readonly #page: SqliteStatement;
+  readonly #keys: SqliteStatement;
+  readonly #count: SqliteStatement;
 
   constructor(database: SqliteDatabase) {
-    this.#page = database.prepare(
-      `SELECT key, lease FROM kv WHERE lease IS NOT NULL
-         AND (lease, key) > (?, ?) ORDER BY lease, key LIMIT 1000`,
-    );
+    this.#keys = database.prepare("SELECT key FROM kv WHERE lease = ? AND key < ? ORDER BY key");
+    this.#count = database.prepare("SELECT count(*) AS count FROM kv WHERE lease IS NOT NULL");
   }
 
-  /** Replaces the content of `leased` by that of the index. */
-  readInto(leased: LeasedKeys): void {
-    leased.clear();
-    let [lease, last] = [-1, ""];
-    for (;;) {
-      const page = this.#page.all(lease, last);
-      for (const found of page) {
-        [lease, last] = [found["lease"] as number, found["key"] as string];
-        leased.set(last, lease);
-      }
-      if (page.length === 0) return;
-    }
+  /** The keys of a lease that are less than `end`. A lease has at most `leaseKeysMax` keys. */
+  keysOf(lease: number, end = afterEveryKey): string[] {
+    return this.#keys.all(lease, end).map(({ key }) => key as string);
+  }
+
+  /** Reads the whole index, which has at most `leasedKeysMax` rows. */
+  count(): number {
+    return this.#count.get()?.["count"] as number;
   }
 }

@@ -10,11 +10,11 @@ import {
 } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { must } from "../../server/raft/assert.ts";
-import type { RowVersion } from "../tables/state-hash.ts";
+import type { StoredVersion } from "./row-versions.ts";
 
 export interface WaitingRow {
   /** The row of this key in the table, at the time when this row is flushed. Null if there is none. */
-  readonly stored: RowVersion | null;
+  readonly stored: StoredVersion | null;
   /** Rowid of that row. 0 if it is unknown or there is no row. */
   rowid: number;
   /** Null: the key is deleted. Readers get this object and must not change it. */

@@ -13,16 +13,14 @@
  * 3. `writeSome` writes some rows of the frozen buffer to the table. Other work runs between the calls.
  * 4. After the transaction is committed, `flushed` drops the frozen buffer.
  *
- * Expiry times and leases of all rows are also in memory (`Deadlines`, `LeasedKeys`), because the state
- * machine must find them without a search.
+ * The state machine finds rows by their deadline or their lease through two indexes of the table.
+ * `TableDeadlines` and `TableLeases` add the changes of both buffers to them.
  */
 
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import { Deadlines } from "../../server/state/keys/deadlines.ts";
-import { LeasedKeys } from "../../server/state/keys/leased-keys.ts";
 import {
   mergeRows,
   rowOf,
@@ -46,11 +44,19 @@ import { ExpiryIndex } from "./expiry-index.ts";
 import { LeaseIndex } from "./lease-index.ts";
 import { RowBuffer, writeOrder, type WaitingRow } from "./row-buffer.ts";
 import { RowCache } from "./row-cache.ts";
+import type { IndexedRows } from "./row-index-view.ts";
 import { RowVersions, type StoredVersion } from "./row-versions.ts";
 import { noBytes, StoredRows } from "./stored-rows.ts";
+import { TableDeadlines } from "./table-deadlines.ts";
+import { TableLeases } from "./table-leases.ts";
 
 /** Approximate memory for a deleted row until its flush, without the key. */
 const deletedRowBytes = 200;
+/**
+ * A row that replaces one with a deadline counts as at least this many bytes. Until the flush, the search for the
+ * next deadline has to skip the old row in the index, so the number of such rows must be limited.
+ */
+const outdatedDeadlineBytes = 100;
 
 /** Invariant: when a row of a buffer is written, the table contains the version `stored` of that row. */
 export class RowTable implements Rows {
@@ -66,10 +72,14 @@ export class RowTable implements Rows {
   readonly #cache = new RowCache();
   readonly #backgroundCheck: BackgroundCheck;
   #hash: StateHash;
-  readonly #deadlines = new Deadlines();
-  readonly #leased = new LeasedKeys();
   readonly #expiryIndex: ExpiryIndex;
   readonly #leaseIndex: LeaseIndex;
+  readonly #indexed: IndexedRows = {
+    isWaiting: (key) => (this.#buffer.get(key) ?? this.#frozen?.get(key)) !== undefined,
+    version: (key) => this.#before(key, this.#buffer.get(key)),
+  };
+  #deadlines: TableDeadlines;
+  #leased: TableLeases;
   /** Log time of the last applied entry in milliseconds. It determines the remaining time to live of rows. */
   timeMs = 0;
   /** Bytes of all values that were ever written, and of the memory for rows that were deleted. */
@@ -84,7 +94,8 @@ export class RowTable implements Rows {
     this.#backgroundCheck = new BackgroundCheck({ statements, check });
     this.#expiryIndex = new ExpiryIndex(database);
     this.#leaseIndex = new LeaseIndex(database);
-    this.#readTimesAndLeases();
+    this.#deadlines = new TableDeadlines(this.#expiryIndex, this.#indexed);
+    this.#leased = new TableLeases(this.#leaseIndex, this.#indexed);
   }
 
   /** Hash of the current rows, including changes that are not flushed. */
@@ -130,27 +141,24 @@ export class RowTable implements Rows {
     if (waiting === undefined) {
       const rowid = before === null ? 0 : before.rowid;
       if (after === null) this.writtenBytes += deletedRowBytes + key.length;
+      else if (before?.hasDeadline === true) {
+        this.writtenBytes += Math.max(0, outdatedDeadlineBytes - after.value.byteLength);
+      }
       this.#buffer.add(key, { stored: before, rowid, row: after, checksum });
     } else {
       waiting.row = after;
       waiting.checksum = checksum;
     }
-    this.#deadlines.set(key, after?.expiresMs);
-    this.#leased.set(key, after?.lease);
+    this.#deadlines.changed(key, before, after);
+    this.#leased.changed(key, before, after);
   }
 
-  get deadlines(): Deadlines {
+  get deadlines(): TableDeadlines {
     return this.#deadlines;
   }
 
-  get leased(): LeasedKeys {
+  get leased(): TableLeases {
     return this.#leased;
-  }
-
-  /** Reads the expiry times and leases from the table. */
-  #readTimesAndLeases(): void {
-    this.#expiryIndex.readInto(this.#deadlines);
-    this.#leaseIndex.readInto(this.#leased);
   }
 
   // ------------------------------------------------------------------ reading
@@ -185,13 +193,7 @@ export class RowTable implements Rows {
     return row;
   }
 
-  scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
-    return this.#deadlines.count === 0
-      ? this.#scanAll(range, options)
-      : this.#scanWithTtl(range, options);
-  }
-
-  *#scanWithTtl(range: KeyRange, options: ScanOptions): Generator<Row> {
+  *scan(range: KeyRange, options: ScanOptions): Generator<Row> {
     for (const row of this.#scanAll(range, options)) yield withTtl(row, this.timeMs);
   }
 
@@ -224,6 +226,8 @@ export class RowTable implements Rows {
     assert(this.#frozen === null, "only one flush runs at a time");
     this.#frozen = this.#buffer;
     this.#buffer = new RowBuffer();
+    this.#deadlines.freeze();
+    this.#leased.freeze();
   }
 
   /** Continues the flush. The caller has begun a transaction. */
@@ -250,6 +254,8 @@ export class RowTable implements Rows {
     this.#versions.set(key, version, rowid);
     this.#cache.written(key, row);
     this.#backgroundCheck.changed(key, stored, version);
+    this.#deadlines.written(stored, row);
+    this.#leased.written(stored, row);
   }
 
   /** Returns the rowid of the row, or 0 if it is unknown. */
@@ -283,6 +289,8 @@ export class RowTable implements Rows {
   flushed(): void {
     this.#frozen = null;
     this.#left = null;
+    this.#deadlines.flushed();
+    this.#leased.flushed();
   }
 
   /** The transaction of the flush was rolled back. `writeSome` starts again with the first row. */
@@ -291,6 +299,8 @@ export class RowTable implements Rows {
     this.#versions.clear();
     this.#cache.clear();
     this.#backgroundCheck.restart();
+    this.#deadlines.flushFailed();
+    this.#leased.flushFailed();
   }
 
   /** Drops all changes that are not in the table. `hash` is the hash of the table. */
@@ -299,7 +309,8 @@ export class RowTable implements Rows {
     this.flushed();
     this.#hash = hash;
     this.#buffer = new RowBuffer();
-    this.#readTimesAndLeases();
+    this.#deadlines = new TableDeadlines(this.#expiryIndex, this.#indexed);
+    this.#leased = new TableLeases(this.#leaseIndex, this.#indexed);
   }
 
   /**
@@ -327,7 +338,9 @@ interface Change {
 /** Without the value, so that the value can be freed. */
 function waitingVersion({ row, checksum }: WaitingRow): StoredVersion | null {
   if (row === null) return null;
-  return { checksum, revision: row.revision, createRevision: row.createRevision, rowid: 0 };
+  const { revision, createRevision, lease } = row;
+  const hasDeadline = row.expiresMs !== undefined;
+  return { checksum, revision, createRevision, rowid: 0, hasDeadline, lease };
 }
 
 function* changesOf(

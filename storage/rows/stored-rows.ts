@@ -49,7 +49,9 @@ export class StoredRows {
     this.#verifyHead(key, found);
     const { checksum, revision, create_revision: createRevision } = found;
     const rowid = usableRowid(found["rowid"] as number);
-    return { checksum, revision, createRevision, rowid } as StoredVersion;
+    const hasDeadline = found["expires_ms"] !== null;
+    const lease = found["lease"] ?? undefined;
+    return { checksum, revision, createRevision, rowid, hasDeadline, lease } as StoredVersion;
   }
 
   *scan({ start, end }: KeyRange, { reverse, keysOnly }: ScanOptions): Generator<Row> {

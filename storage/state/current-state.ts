@@ -82,6 +82,15 @@ export class CurrentState {
     }
   }
 
+  /** Runs `reading`, and reports damage that SQLite finds as `StateDamaged`. */
+  read<Result>(reading: (rows: RowTable) => Result): Result {
+    try {
+      return reading(this.rows);
+    } catch (error) {
+      throw asDamage(this.#path, error);
+    }
+  }
+
   /** Reports all changes to `sink` from now on. */
   watch(sink: ChangeSink): void {
     this.#sink = sink;

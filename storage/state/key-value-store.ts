@@ -29,6 +29,7 @@ import { encodeConfiguration } from "../../server/raft/configuration.ts";
 import type { LogEntry, Index } from "../../server/raft/entry.ts";
 import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import { isActive } from "../../server/state/keys/known-features.ts";
+import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
 import type {
   AppliedState,
   StateDigest,
@@ -144,16 +145,12 @@ export class KeyValueStore implements StateMachine {
     return this.#state.current.lookup(query);
   }
 
-  leasedKeys(lease: number): Iterable<string> {
-    return this.#state.current.rows.leased.attachedTo(lease);
+  leaseContent(lease: number): LeaseContent {
+    return this.#state.current.read((rows) => rows.leased.contentOf(lease));
   }
 
   get nextDeadlineMs(): number | null {
-    return this.#state.current.rows.deadlines.next?.timeMs ?? null;
-  }
-
-  get deadlineCount(): number {
-    return this.#state.current.rows.deadlines.count;
+    return this.#state.current.read((rows) => rows.deadlines.next?.timeMs ?? null);
   }
 
   get requests(): RequestEnds {

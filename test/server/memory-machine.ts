@@ -5,6 +5,7 @@ import { assert } from "../../server/raft/assert.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import { commandOf } from "../../server/state/keys/newer-entry.ts";
+import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
 import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import type {
   QueryResult,
@@ -62,10 +63,6 @@ export class MemoryMachine implements StateMachine {
     return null;
   }
 
-  get deadlineCount(): number {
-    return 0;
-  }
-
   watch(sink: ChangeSink): void {
     this.#sink = sink;
   }
@@ -78,8 +75,8 @@ export class MemoryMachine implements StateMachine {
   }
 
   /** Its rows have no leases. */
-  leasedKeys(): Iterable<string> {
-    return [];
+  leaseContent(): LeaseContent {
+    return { count: 0, hidden: [] };
   }
 
   digest(): StateDigest {

@@ -63,7 +63,7 @@ export function gateOf(
       store,
       objects,
       deno: new DenoDatabases(store, { ...systemClock, wallMs: () => store.timeMs }),
-      lists: new StoreSessionLists(store, (lease) => store.leasedKeys(lease)),
+      lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
       operations: {
         nodes: async () => ({ ok: true, answer: { nodes: [] } }),
         metrics: async () => ({ ok: true, text: "up 1\n" }),

@@ -46,6 +46,7 @@ import { StoreSessions } from "../../server/features/leases/sessions.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import type { Clock } from "../../server/ports.ts";
 import { WatchedRows } from "../../server/state/keys/changes.ts";
+import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
 import type {
   Command,
   CommandResult,
@@ -138,8 +139,8 @@ export class RowsClient implements DenoBase {
     return this.#write(command, options, putAnswer);
   }
 
-  leasedKeys(lease: number): Iterable<string> {
-    return this.#reader.leased.attachedTo(lease);
+  leaseContent(lease: number): LeaseContent {
+    return this.#reader.leased.contentOf(lease);
   }
 
   async delete(key: string, options: WriteOptions = {}): Promise<DeleteAnswer> {

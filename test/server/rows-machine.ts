@@ -23,10 +23,6 @@ export class RowsMachine extends MemoryMachine {
     return this.#rows.deadlines.next?.timeMs ?? null;
   }
 
-  override get deadlineCount(): number {
-    return this.#rows.deadlines.count;
-  }
-
   override lookup(query: Query): QueryResult {
     return answerQuery(this.#rows, query, this.applied.appliedIndex);
   }

@@ -4,6 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RowVersions } from "../../storage/rows/row-versions.ts";
 
+const lasting = { hasDeadline: false, lease: undefined };
+
 /** How many of `count` keys, each so long, are known afterwards. */
 function known(count: number, keyLength: number): number {
   const versions = new RowVersions();
@@ -22,13 +24,13 @@ test("short keys are bounded in number, long ones by their length", () => {
 test("a version comes back to the last digit, a newer one in place of it, and so does that there is none", () => {
   const versions = new RowVersions();
   const revisions = { revision: 2 ** 53 - 1, createRevision: 2 ** 53 - 2 };
-  const version = { checksum: 2 ** 32 - 1, ...revisions };
+  const version = { checksum: 2 ** 32 - 1, ...revisions, ...lasting };
   assert.is(versions.get("k"), undefined);
   versions.set("k", version, 2 ** 32 - 1);
   assert.equal(versions.get("k"), { ...version, rowid: 2 ** 32 - 1 });
   versions.set("k", null, 0);
   assert.is(versions.get("k"), null);
-  const other = { checksum: 0, revision: 1, createRevision: 2 };
+  const other = { checksum: 0, revision: 1, createRevision: 2, ...lasting, hasDeadline: true };
   versions.set("k", other, 7);
   assert.equal(versions.get("k"), { ...other, rowid: 7 });
   versions.clear();
@@ -37,9 +39,17 @@ test("a version comes back to the last digit, a newer one in place of it, and so
 
 test("a rowid that is too large to be kept is not known", () => {
   const versions = new RowVersions();
-  const version = { checksum: 1, revision: 2, createRevision: 1 };
+  const version = { checksum: 1, revision: 2, createRevision: 1, ...lasting };
   versions.set("k", version, 2 ** 32 + 5);
   assert.equal(versions.get("k"), { ...version, rowid: 0 });
+});
+
+test("a row that is attached to a lease is not known, nor is its former version", () => {
+  const versions = new RowVersions();
+  const version = { checksum: 1, revision: 2, createRevision: 1, ...lasting };
+  versions.set("k", version, 5);
+  versions.set("k", { ...version, lease: 7 }, 5);
+  assert.is(versions.get("k"), undefined);
 });
 
 test.run();

@@ -6,7 +6,14 @@ import { index } from "../../server/raft/entry.ts";
 import { RowBuffer, type WaitingRow, writeOrder } from "../../storage/rows/row-buffer.ts";
 import { Random } from "../raft/random.ts";
 
-const version = { checksum: 1, revision: 2, createRevision: 2 };
+const version = {
+  checksum: 1,
+  revision: 2,
+  createRevision: 2,
+  rowid: 0,
+  hasDeadline: false,
+  lease: undefined,
+};
 
 function waiting(key: string, rowid: number, kind: "new" | "changed" | "gone"): WaitingRow {
   const revisions = { revision: index(3), createRevision: index(2) };

@@ -11,23 +11,17 @@ import type { Store } from "../../store/store.ts";
 import { integerOfBytes } from "../../state/commands/integer.ts";
 import type { Index } from "../../raft/entry.ts";
 import { closedMark, tokenOfKey } from "../../api/access/token-table.ts";
-import {
-  isHidden,
-  leaseKey,
-  leaseOfKey,
-  queueNameOf,
-  queuePrefix,
-} from "../../state/keys/hidden-rows.ts";
+import { leaseKey, leaseOfKey, queueNameOf, queuePrefix } from "../../state/keys/hidden-rows.ts";
+import type { LeaseContent } from "../../state/keys/leased-keys.ts";
 
 export class StoreSessionLists implements SessionLists {
   readonly #store: Pick<Store, "list" | "count">;
 
-  readonly #keysOf: (lease: number) => Iterable<string>;
+  readonly #contentOf: (lease: number) => LeaseContent;
 
-  /** `keysOf` gives the keys that are attached to a lease, places in queues included. */
-  constructor(store: Pick<Store, "list" | "count">, keysOf: (lease: number) => Iterable<string>) {
+  constructor(store: Pick<Store, "list" | "count">, contentOf: (lease: number) => LeaseContent) {
     this.#store = store;
-    this.#keysOf = keysOf;
+    this.#contentOf = contentOf;
   }
 
   async queues(kind: QueueKind, { prefix, after, limit }: ListedPart) {
@@ -88,12 +82,12 @@ export class StoreSessionLists implements SessionLists {
   }
 
   #attachedTo(lease: number): Pick<LeaseState, "keys" | "accessToken"> {
-    let keys = 0;
-    for (const key of this.#keysOf(lease)) {
+    const { count, hidden } = this.#contentOf(lease);
+    const keys = count - hidden.length;
+    for (const key of hidden) {
       const accessToken = tokenOfKey(key);
       // A token has a lease of its own.
       if (accessToken !== null) return { keys, accessToken };
-      if (!isHidden(key)) keys++;
     }
     return { keys };
   }

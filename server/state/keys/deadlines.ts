@@ -1,20 +1,39 @@
 /**
- * The deadlines of rows, ordered by time. They are kept in memory, so their number is limited. Rows expire
- * by log time, so all nodes delete them with the same log entry.
+ * The deadlines of rows, ordered by time. Rows expire by log time, so all nodes delete them with the same log
+ * entry.
  */
 
-/** Maximum number of rows with a deadline. */
+/** Maximum number of rows with a deadline, until the feature `unlimited-expiry` is in force. */
 export const deadlinesMax = 500_000;
 /** Number of expired rows after which an `expire` command stops. The keys of a lease are not split. */
 export const expiredPerEntry = 400;
 
-interface Deadline {
+export interface Deadline {
   readonly key: string;
   /** Log time. */
   readonly timeMs: number;
 }
 
-export class Deadlines {
+/**
+ * The order in which rows expire. It is part of the replicated state. Equal times are ordered by the UTF-16 units
+ * of the keys, which is not the order of `compareKeys`. The keys must differ.
+ */
+export const compareDeadlines = (a: Deadline, b: Deadline): number =>
+  a.timeMs - b.timeMs || (a.key < b.key ? -1 : 1);
+
+export interface DeadlinesReader {
+  /** Whether `deadlinesMax` holds for the entry that is being applied. It is set before each command. */
+  isLimited: boolean;
+  /** Use it only while `isLimited`, because a large index takes long to count. */
+  readonly count: number;
+  /** The earliest deadline. Null if no row has one. */
+  readonly next: Deadline | null;
+  has(key: string): boolean;
+}
+
+/** Deadlines in memory. */
+export class Deadlines implements DeadlinesReader {
+  isLimited = true;
   readonly #times = new Map<string, number>();
   /**
    * A binary heap in two lists. Comparisons need only the times, which lie together in memory, unless two
@@ -43,7 +62,6 @@ export class Deadlines {
     if (this.#heapTimes.length > 2 * this.#times.size + 1_000) this.#rebuild();
   }
 
-  /** The earliest deadline. Null if no row has one. */
   get next(): Deadline | null {
     for (;;) {
       const timeMs = this.#heapTimes[0];
@@ -52,12 +70,6 @@ export class Deadlines {
       if (this.#times.get(key) === timeMs) return { key, timeMs };
       this.#pop();
     }
-  }
-
-  clear(): void {
-    this.#times.clear();
-    this.#heapTimes = [];
-    this.#heapKeys = [];
   }
 
   #rebuild(): void {

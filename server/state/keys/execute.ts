@@ -75,7 +75,7 @@ function expire(rows: Rows): ExpiredResult {
   return { op: "expired", keys };
 }
 
-/** A put with a time to live can fail, because the number of deadlines is limited. */
+/** A put with a time to live can fail while the number of deadlines is limited. */
 function putWithTtl(rows: Rows, command: PutCommand, revision: Index): CommandResult {
   const done = transact(rows, transactionOf([], command), {
     revision,

@@ -20,6 +20,8 @@ export const knownFeatures = [
   "lasting-requests",
   /** The database has a second copy of each index. Earlier versions cannot open it. */
   "twin-indexes",
+  /** The number of keys with a time to live is no longer limited to `deadlinesMax`. */
+  "unlimited-expiry",
 ] as const satisfies readonly string[];
 
 export type Feature = (typeof knownFeatures)[number];

@@ -36,9 +36,9 @@ export const tooManyDeadlines: Failed = rejected("deadlinesFull", null, deadline
 
 const leaseGone = (lease: number): Failed => rejected("leaseGone", null, lease);
 
-/** Whether the row may get a deadline. Deadlines are kept in memory, so their number is limited. */
-export const hasRoomFor = (rows: Rows, key: string): boolean =>
-  rows.deadlines.count < deadlinesMax || rows.deadlines.has(key);
+/** Whether the row may get a deadline. Earlier versions keep all deadlines in memory, and limit their number. */
+export const hasRoomFor = ({ deadlines }: Rows, key: string): boolean =>
+  !deadlines.isLimited || deadlines.count < deadlinesMax || deadlines.has(key);
 
 export type LeaseOperation = Extract<
   TransactionOperation,

@@ -1,6 +1,7 @@
-/** The keys that are attached to each lease. They are kept in memory, so their number is limited. */
+/** The keys that are attached to each lease. */
 
 import { compareKeys } from "../commands/key-range.ts";
+import { isHidden } from "./hidden-rows.ts";
 
 export interface LeasedKeysReader {
   readonly count: number;
@@ -9,6 +10,15 @@ export interface LeasedKeysReader {
   keysOf(lease: number): readonly string[];
 }
 
+/** What a list of leases shows of the rows that are attached to one. */
+export interface LeaseContent {
+  /** Number of all rows. */
+  readonly count: number;
+  /** The keys of the hidden rows among them: places in queues, and access tokens. */
+  readonly hidden: readonly string[];
+}
+
+/** The keys of leases in memory. */
 export class LeasedKeys implements LeasedKeysReader {
   readonly #leases = new Map<string, number>();
   readonly #keys = new Map<number, Set<string>>();
@@ -23,6 +33,10 @@ export class LeasedKeys implements LeasedKeysReader {
 
   keysOf(lease: number): string[] {
     return [...(this.#keys.get(lease) ?? [])].sort(compareKeys);
+  }
+
+  contentOf(lease: number): LeaseContent {
+    return { count: this.countOf(lease), hidden: [...this.attachedTo(lease)].filter(isHidden) };
   }
 
   /** Also has the places in queues. Read it at once, because it follows each change. */
@@ -40,11 +54,6 @@ export class LeasedKeys implements LeasedKeysReader {
     const keys = this.#keys.get(lease);
     if (keys) keys.add(key);
     else this.#keys.set(lease, new Set([key]));
-  }
-
-  clear(): void {
-    this.#leases.clear();
-    this.#keys.clear();
   }
 
   #detach(key: string, lease: number): void {

@@ -30,6 +30,7 @@ import type { CommandResult, Query, QueryResult } from "../commands/command.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { LogEntry, Index, Term } from "../../raft/entry.ts";
 import type { ChangeSink } from "./changes.ts";
+import type { LeaseContent } from "./leased-keys.ts";
 import type { RequestEnds } from "./stored-requests.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
@@ -135,14 +136,12 @@ export interface StateMachine {
   readonly unflushedBytes: number;
   /** Log time at which the next row expires. Null if no row expires. */
   readonly nextDeadlineMs: number | null;
-  /** The number of rows that expire. There is a maximum, `deadlinesMax`. */
-  readonly deadlineCount: number;
   /** The oldest and the newest stored requests. Valid until the next entry is applied. */
   readonly requests: RequestEnds;
   /** Answers a query from the applied state. */
   lookup(query: Query): QueryResult;
-  /** The keys that are attached to a lease, places in queues included. Valid until the next entry is applied. */
-  leasedKeys(lease: number): Iterable<string>;
+  /** Describes the rows that are attached to a lease. */
+  leaseContent(lease: number): LeaseContent;
   digest(): StateDigest;
   /** Checksum of 32 bits of `entryChainHash`. It is cheap enough to be read after each entry. */
   readonly entryChainMark: number;

@@ -5,7 +5,7 @@
 
 import type { Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
-import type { Deadlines } from "./deadlines.ts";
+import type { DeadlinesReader } from "./deadlines.ts";
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
 import type { LeasedKeysReader } from "./leased-keys.ts";
 
@@ -70,7 +70,7 @@ export interface Rows extends RowReader {
    * change.
    */
   touch(key: string, expiresMs: number): void;
-  readonly deadlines: Pick<Deadlines, "count" | "next" | "has">;
+  readonly deadlines: DeadlinesReader;
   readonly leased: LeasedKeysReader;
   /** Log time of the entry that is being applied. */
   timeMs: number;
@@ -184,10 +184,11 @@ export class Overlay implements Rows {
   }
 
   /** The count is too high if a row with a deadline was changed. The limit does not need to be exact. */
-  get deadlines(): Pick<Deadlines, "count" | "next" | "has"> {
-    const { count, next } = this.#base.deadlines;
-    const has = (key: string): boolean => this.#base.deadlines.has(key);
-    return { count: count + this.#newDeadlines, next, has };
+  get deadlines(): DeadlinesReader {
+    const base = this.#base.deadlines;
+    if (!base.isLimited) return base;
+    const has = (key: string): boolean => base.has(key);
+    return { isLimited: true, count: base.count + this.#newDeadlines, next: base.next, has };
   }
 
   /** The counts are too high if a leased row was changed. The limits do not need to be exact. */

@@ -77,7 +77,7 @@ test("the lease of an access token names it, and the mark of a closed cluster is
     } as const;
     await store.transact(transactionOf([], { ...place, ttlMs: 5_000, waits: false }));
   }
-  const lists = new StoreSessionLists(store, (lease) => store.leasedKeys(lease));
+  const lists = new StoreSessionLists(store, (lease) => store.leaseContent(lease));
   const answer = await lists.leases({ after: null, limit: 10 });
   assert.ok(answer.ok);
   assert.equal(answer.leases, [

@@ -1,0 +1,106 @@
+/**
+ * The deadlines of all rows. Their number is limited only by the disk, because memory has just these:
+ *
+ *   buffer     deadlines of the rows that changed since the last freeze
+ *   frozen     deadlines of the rows that the flush writes, unless they changed again
+ *   near       one page of the index: the earliest deadlines in the table
+ *
+ * The next deadline is the earliest of the three. A row of the index counts only if its key is in neither buffer.
+ * So it does not matter what an open transaction has written, or whether it is rolled back: a flush writes only
+ * keys of the frozen buffer. After its commit these rows count, and the index is read from its start again.
+ */
+
+import type { Row } from "../../server/state/commands/row.ts";
+import {
+  compareDeadlines,
+  Deadlines,
+  type Deadline,
+  type DeadlinesReader,
+} from "../../server/state/keys/deadlines.ts";
+import { ExpiryCursor } from "./expiry-cursor.ts";
+import type { ExpiryIndex } from "./expiry-index.ts";
+import { IndexCount } from "./index-count.ts";
+import type { IndexedRows, RowIndexView } from "./row-index-view.ts";
+import type { StoredVersion } from "./row-versions.ts";
+
+/** Rows of the index that are read at a time. */
+const nearRows = 128;
+
+export class TableDeadlines implements DeadlinesReader, RowIndexView {
+  isLimited = true;
+  readonly #index: ExpiryIndex;
+  readonly #rows: IndexedRows;
+  readonly #count: IndexCount;
+  #buffer = new Deadlines();
+  /** Null if no flush is under way. */
+  #frozen: Deadlines | null = null;
+  /** The earliest deadline is the last one. */
+  #near: Deadline[] = [];
+  #cursor: ExpiryCursor;
+
+  constructor(index: ExpiryIndex, rows: IndexedRows) {
+    this.#index = index;
+    this.#rows = rows;
+    this.#count = new IndexCount(index);
+    this.#cursor = new ExpiryCursor(index, nearRows);
+  }
+
+  /** The first call reads the whole index. It is needed only while the number is limited. */
+  get count(): number {
+    return this.#count.value;
+  }
+
+  has(key: string): boolean {
+    return this.#rows.version(key)?.hasDeadline ?? false;
+  }
+
+  get next(): Deadline | null {
+    return earlier(earlier(this.#buffer.next, this.#frozen?.next ?? null), this.#nextStored());
+  }
+
+  #nextStored(): Deadline | null {
+    for (;;) {
+      const next = this.#near.at(-1);
+      if (next === undefined) {
+        const page = this.#cursor.read();
+        if (page === null) return null;
+        this.#near = page.toReversed();
+      } else if (this.#rows.isWaiting(next.key)) this.#near.pop();
+      else return next;
+    }
+  }
+
+  changed(key: string, before: StoredVersion | null, after: Row | null): void {
+    const hadDeadline = before?.hasDeadline ?? false;
+    const timeMs = after?.expiresMs;
+    if (!hadDeadline && timeMs === undefined) return;
+    this.#count.changed(hadDeadline, timeMs !== undefined);
+    this.#frozen?.set(key, undefined);
+    this.#buffer.set(key, timeMs);
+  }
+
+  freeze(): void {
+    this.#frozen = this.#buffer;
+    this.#buffer = new Deadlines();
+  }
+
+  written(before: StoredVersion | null, after: Row | null): void {
+    this.#count.written(before?.hasDeadline ?? false, after?.expiresMs !== undefined);
+  }
+
+  flushed(): void {
+    this.#count.flushed();
+    this.#frozen = null;
+    this.#near = [];
+    this.#cursor = new ExpiryCursor(this.#index, nearRows);
+  }
+
+  flushFailed(): void {
+    this.#count.flushFailed();
+  }
+}
+
+function earlier(a: Deadline | null, b: Deadline | null): Deadline | null {
+  if (a === null || b === null) return a ?? b;
+  return compareDeadlines(a, b) < 0 ? a : b;
+}

@@ -1,0 +1,141 @@
+/**
+ * Three nodes store millions of keys with a time to live. The script prints their memory, the time until they
+ * serve after `kill -9`, and the changes of the leader while very many keys expire together.
+ *
+ *   --keys N       keys that live for a day
+ *   --together N   more keys, which expire in the same second
+ */
+
+import { readFileSync } from "node:fs";
+import { Agent } from "node:http";
+import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
+import { pauseFor, until } from "../e2e/wait.ts";
+import { numbers, run, secondsSince } from "./run.ts";
+
+const { keys, together } = numbers({ keys: 5_000_000, together: 1_000_000 });
+
+const memoryBytesMax = 300e6;
+const restartMsMax = 2_000;
+const perTransaction = 125;
+const writers = 4;
+const patienceMs = 60_000;
+
+const agent = new Agent({ keepAlive: true });
+const misses: string[] = [];
+
+/** Prints a figure, and notes it if it is not as promised. */
+function report(text: string, isMet: boolean): void {
+  console.log(text);
+  if (!isMet) misses.push(text);
+}
+
+/** The keys are written in no order, like the ids of logins. */
+const keyOf = (prefix: string, at: number): string =>
+  prefix + (Math.imul(at, 0x9e3779b1) >>> 0).toString(16).padStart(8, "0");
+
+interface Filling {
+  readonly prefix: string;
+  readonly count: number;
+  readonly ttl: () => string;
+}
+
+/** Returns the time for one key in milliseconds. */
+async function fill(cluster: Cluster, { prefix, count, ttl }: Filling): Promise<number> {
+  const leader = await cluster.leader(patienceMs);
+  const headers = { "Content-Type": "application/json" };
+  const startMs = performance.now();
+  let next = 0;
+  const write = async (from: number): Promise<true> => {
+    const put = { op: "put", value: "a value of 20 bytes.", ttl: ttl() };
+    const length = Math.min(perTransaction, count - from);
+    const then = Array.from({ length }, (_, at) => ({ ...put, key: keyOf(prefix, from + at) }));
+    const body = JSON.stringify({ then });
+    const answer = await leader.ask("POST", "/v1/txn", { headers, body, agent });
+    if (answer.status !== 200) throw new Error(`${answer.status} ${answer.text}`);
+    return true;
+  };
+  const writer = async (): Promise<void> => {
+    while (next < count) {
+      const from = next;
+      next += perTransaction;
+      await until("a transaction succeeds", patienceMs, () => write(from));
+    }
+  };
+  await Promise.all(Array.from({ length: writers }, writer));
+  console.log(`${count} keys under ${prefix} were written in ${secondsSince(startMs)}`);
+  return (performance.now() - startMs) / count;
+}
+
+/** Reports the highest resident memory of each node since its start. */
+function reportMemory(cluster: Cluster, when: string): void {
+  const bytes = cluster.nodes.map(({ process }) => {
+    const status = readFileSync(`/proc/${process.pid}/status`, "utf8");
+    return 1_024 * Number(/^VmHWM:\s+(\d+)/m.exec(status)?.[1]);
+  });
+  const text = bytes.map((each) => (each / 1e6).toFixed(0)).join(", ");
+  report(`peak memory ${when}: ${text} MB`, Math.max(...bytes) < memoryBytesMax);
+}
+
+/** Kills the nodes. Returns the time from their start until each has answered a linearizable read. */
+async function restartMs(nodes: readonly ClusterNode[], key: string): Promise<number> {
+  await Promise.all(nodes.map((node) => node.kill()));
+  const startMs = performance.now();
+  for (const node of nodes) node.start();
+  for (const node of nodes) {
+    await until(`node ${node.id} serves`, patienceMs, async () => {
+      return (await node.get(key)).status === 200;
+    });
+  }
+  return Math.round(performance.now() - startMs);
+}
+
+async function reportRestarts(cluster: Cluster, key: string): Promise<void> {
+  const followers = await cluster.followers(patienceMs);
+  const oneMs = await restartMs(followers.slice(0, 1), key);
+  report(`a follower serves ${oneMs} ms after kill -9`, oneMs <= restartMsMax);
+  const allMs = await restartMs(cluster.nodes, key);
+  console.log(`all nodes serve ${allMs} ms after kill -9 of all, the election included`);
+}
+
+async function hasKeys(node: ClusterNode, prefix: string): Promise<boolean> {
+  const answer = await node.ask("GET", `/v1/kv?prefix=${prefix}&limit=1`, { agent });
+  return answer.status !== 200 || answer.text.includes(prefix);
+}
+
+/** Writes a key again and again while the keys under `prefix` expire. */
+async function reportExpiry(cluster: Cluster, prefix: string, dueMs: number): Promise<void> {
+  await pauseFor(Math.max(0, dueMs - 1_000 - performance.now()));
+  const leader = await cluster.whole(patienceMs);
+  const { term } = await leader.status();
+  let longestMs = 0;
+  for (let count = 1; count % 20 !== 0 || (await hasKeys(leader, prefix)); count++) {
+    const startMs = performance.now();
+    await leader.mustPut("probe", "v", patienceMs);
+    longestMs = Math.max(longestMs, performance.now() - startMs);
+    await pauseFor(20);
+  }
+  console.log(`${together} keys were gone ${secondsSince(dueMs)} after their time`);
+  console.log(`the longest put meanwhile took ${longestMs.toFixed(0)} ms`);
+  await cluster.assertSameState(patienceMs);
+  const elections = (await (await cluster.whole(patienceMs)).status()).term - term;
+  report(`changes of the leader meanwhile: ${elections}`, elections === 0);
+}
+
+await run(async (scope) => {
+  const cluster = await Cluster.start(scope);
+  scope.onEnd(() => agent.destroy());
+
+  const keyMs = await fill(cluster, { prefix: "login/", count: keys, ttl: () => "1d" });
+  reportMemory(cluster, "while the keys were written");
+  await reportRestarts(cluster, keyOf("login/", keys - 1));
+
+  // Twice the expected time, because writes get slower while the database grows.
+  const dueMs = performance.now() + 2 * keyMs * together + 5_000;
+  const ttl = (): string => `${Math.max(1, Math.round(dueMs - performance.now()))}ms`;
+  await fill(cluster, { prefix: "brief/", count: together, ttl });
+  if (performance.now() > dueMs) throw new Error("the keys were not written in time; try again");
+  await reportExpiry(cluster, "brief/", dueMs);
+  reportMemory(cluster, "since the restart");
+
+  if (misses.length > 0) throw new Error(`not as promised: ${misses.join("; ")}`);
+});
