@@ -321,7 +321,7 @@ test("an offer of a leader of an older term is not taken", () => {
 });
 
 test("a snapshot whose messages are cut off at any place is resumed or sent anew", () => {
-  for (let cut = 0; cut < 12; cut++) {
+  for (const cut of sharedNumbers(12)) {
     const nodes = cluster();
     const down = lagging(nodes);
     let count = 0;
@@ -335,7 +335,7 @@ test("a snapshot whose messages are cut off at any place is resumed or sent anew
 });
 
 test("the receiver may lose power at any message of the transfer", () => {
-  for (let cut = 1; cut < 30; cut++) {
+  for (const cut of sharedNumbers(29, 1)) {
     const nodes = cluster({}, cut);
     const down = lagging(nodes);
     let count = 0;
@@ -355,7 +355,7 @@ test("the receiver may lose power at any message of the transfer", () => {
 });
 
 test("the sender may lose power at any message of the transfer", () => {
-  for (let cut = 1; cut < 30; cut++) {
+  for (const cut of sharedNumbers(29, 1)) {
     const nodes = cluster({}, cut);
     const down = lagging(nodes);
     const leader = nodes.awaitLeader();
