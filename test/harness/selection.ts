@@ -31,12 +31,21 @@ export const isEndToEnd = (path: string): boolean =>
 const isLong = (path: string): boolean => path.endsWith(".long.test.ts");
 const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
 
+/**
+ * In a process of a few seconds, the last compiler tier of Bun costs more processor time than it saves: a tenth to a
+ * fifth of a unit test. The long tests and the executable keep it.
+ */
+const withoutLastTier = { BUN_JSC_useFTLJIT: "0" };
+
 function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
   const share = shareOf(unitRuntimes.indexOf(runtime), unitRuntimes.length);
   return {
     runtime,
     paths: paths.filter((path) => !isEndToEnd(path)),
-    environmentOf: (path) => (sharesSeeds(path) ? share : {}),
+    environmentOf: (path) => ({
+      ...(sharesSeeds(path) ? share : {}),
+      ...(runtime === "bun" && !isLong(path) ? withoutLastTier : {}),
+    }),
   };
 }
 
