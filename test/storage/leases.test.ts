@@ -8,7 +8,9 @@ import {
   transactionOf,
   type TransactionOperation,
 } from "../../server/state/commands/transaction.ts";
-import { members, none, roomy, withScene, type Scene } from "./store-scene.ts";
+import type { SqliteDriver } from "../../storage/sqlite/port.ts";
+import { KeyValueStore } from "../../storage/state/key-value-store.ts";
+import { driver, members, none, roomy, withScene, type Scene } from "./store-scene.ts";
 
 const run = (scene: Scene, operation: TransactionOperation, timeMs = 0) =>
   scene.do(transactionOf([], operation), timeMs);
@@ -28,6 +30,27 @@ function filled(scene: Scene): void {
     run(scene, { op: "join", ...join });
   }
 }
+
+/** A driver that adds the SQL of each query that runs to `asked`. */
+const noting = (asked: string[]): SqliteDriver => ({
+  name: driver.name,
+  open(path) {
+    const database = driver.open(path);
+    const prepare: typeof database.prepare = (sql) => {
+      const statement = database.prepare(sql);
+      const note = () => {
+        asked.push(sql);
+        return statement;
+      };
+      return {
+        ...statement,
+        get: (...values) => note().get(...values),
+        all: (...values) => note().all(...values),
+      };
+    };
+    return { ...database, prepare };
+  },
+});
 
 function assertItGoes(scene: Scene): void {
   const expired = scene.do({ op: "expire" }, 1_001);
@@ -88,6 +111,32 @@ test("a row that is attached to another lease than it was is noticed", () => {
       assert.throws(() => scene.get("a"), /does not match its checksum/);
     });
   }
+});
+
+test("a start reads neither deadlines nor keys of leases", () => {
+  withScene((scene) => {
+    filled(scene);
+    scene.store.close();
+    const asked: string[] = [];
+    const opened = KeyValueStore.open({ driver: noting(asked), path: scene.path });
+    assert.ok(opened.ok);
+    scene.store = opened.store;
+    const readsIndex = (sql: string): boolean => /WHERE.*(expires_ms|lease)\b/s.test(sql);
+    assert.not(asked.some(readsIndex));
+    assert.is(scene.store.nextDeadlineMs, 1_000);
+    assert.ok(asked.some(readsIndex));
+  });
+});
+
+test("short rows that outdate a deadline in the index bring the next flush nearer", () => {
+  withScene((scene) => {
+    const put = { op: "put", value: none, contentType: null } as const;
+    for (let at = 0; at < 100; at++) run(scene, { ...put, key: `k${at}`, ttlMs: 5 });
+    scene.store.flush();
+    for (let at = 0; at < 100; at++) scene.put(`k${at}`, none);
+    assert.is(scene.store.unflushedBytes, 100 * 100);
+    assert.is(scene.store.nextDeadlineMs, null);
+  });
 });
 
 test.run();
