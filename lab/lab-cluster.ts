@@ -31,6 +31,7 @@ const processOptions: ProcessOptions = {
   logSizes: { segmentBytes: 1 << 20, preallocateBytes: 1 << 12, cacheBytes: 1 << 20 },
   watcherLimits: defaultWatcherLimits,
   firstVersion: "newer",
+  historyVersions: ["newer"],
 };
 
 export class LabCluster {

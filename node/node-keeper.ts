@@ -101,10 +101,11 @@ export class NodeKeeper {
     const { clusterId } = formed;
     const warn = (message: string): void => log.warn(message);
     const group = directory.openGroup(formedConfiguration(formed), { limits, suspect, warn });
+    const history = directory.openHistory({ limits, wallMs: () => clock.wallMs(), warn });
     opened();
     const network = following.link ?? peers.transport;
     const running = new RunningNode({
-      ...{ self, incarnation, limits, formed, group, clock, hooks, log },
+      ...{ self, incarnation, limits, formed, group, history, clock, hooks, log },
       tokens: store.tokenTable,
       network: replace?.network?.(network) ?? network,
       logStore: replace?.logStore,

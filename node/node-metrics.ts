@@ -16,6 +16,7 @@ import {
 import type { NodeId } from "../server/raft/entry.ts";
 import type { RequestCounts } from "../server/api/metrics/request-counts.ts";
 import type { PeerCounters } from "../server/replica/peers/transport.ts";
+import type { HistoryStore } from "../server/state/history/port.ts";
 import type { CertificateFiles } from "./certificate-files.ts";
 import type { Listener } from "../server/api/http/server.ts";
 import { followerMetrics, standbyMetrics } from "./standby/standby-metrics.ts";
@@ -47,6 +48,8 @@ export interface NodeFigures {
   readonly keys: number | null;
   /** The size of the log on disk; 0 before the cluster has formed. */
   readonly logBytes: number;
+  /** Null before the cluster has formed. */
+  readonly history: Pick<HistoryStore, "bytes" | "floor"> | null;
   /** Null if this node is not a standby. */
   readonly standby: StandbyInfo | null;
   /** The standbys of this node, and the bytes that they were sent. */
@@ -189,7 +192,7 @@ function measuredMetrics({ measures, machine, info }: NonNullable<NodeFigures["n
 }
 
 function raftMetrics(figures: NodeFigures): Metric[] {
-  const { status, pendingWrites, watchers, logBytes } = figures;
+  const { status, pendingWrites, watchers, logBytes, history } = figures;
   const { role, leaderId, version, disk } = status;
   return [
     gauge("kv_build_info", "Always 1.", [{ labels: { version }, value: 1 }]),
@@ -222,6 +225,12 @@ function raftMetrics(figures: NodeFigures): Metric[] {
       { labels: { part: "state" }, value: typeof status.mending?.state === "string" ? 1 : 0 },
     ]),
     gauge("kv_watchers", "Watches, and reads that wait for a change.", watchers),
+    gauge("kv_history_bytes", "Size of the history on disk.", history?.bytes ?? 0),
+    gauge(
+      "kv_history_oldest_revision",
+      "The oldest revision at which keys can be read.",
+      history?.floor ?? 0,
+    ),
     gauge("kv_disk_free_bytes", "Free space on the disk of the data directory.", disk.freeBytes),
     gauge(
       "kv_disk_low",

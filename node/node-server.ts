@@ -197,6 +197,7 @@ export class NodeServer {
         methods: this.#objects.durations(),
         node: this.#keeper.node,
         pendingWrites: this.#keeper.node?.pendingWriteCount ?? 0,
+        history: this.#keeper.running?.watches.stored ?? null,
         logBytes: this.#keeper.running?.group.log.bytes ?? 0,
         counters: (peer) => this.#peers.transport.counters(peer),
       }),

@@ -82,6 +82,8 @@ export interface EmbeddedNodeOptions {
   readonly audit?: "admin" | "all";
   /** Limits of this node by name, such as `{ watchersMax: 2048 }`. */
   readonly limits?: Readonly<Record<string, number>>;
+  /** Time and size for which changes and old values are kept, such as `7d,20GB`, or `off`. Default: `1d,1GB`. */
+  readonly history?: string;
   /** Memory for pending writes and messages, in bytes. */
   readonly memoryBytes?: number;
   /** Maximum writes kept in the log for nodes that lag behind. */

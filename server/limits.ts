@@ -133,6 +133,17 @@ const defaults = {
   /** Maximum time for which a read may wait until the node's data is recent enough. */
   recencyWaitMsMax: 60_000,
 
+  // ---------------------------------------------------------------- the history on disk
+
+  /** Time for which this node stores changes and the values that they replaced. */
+  historyMs: 86_400_000,
+  /** Maximum bytes of the history. 0: the node stores none. */
+  historyBytesMax: 1_000_000_000,
+  /** Maximum part of the disk for the history. */
+  historyDiskPercent: 10,
+  /** Changes after which a file of the history is complete. Its index is in memory until then. */
+  historySegmentChanges: 16_384,
+
   // ---------------------------------------------------------------- replication
 
   /** Maximum bytes of entries in one message to a node. */

@@ -11,4 +11,6 @@ export interface ProcessOptions {
   readonly watcherLimits: WatcherLimits;
   /** The version of kv that all nodes run at first. */
   readonly firstVersion: Version;
+  /** The versions that keep a history on disk. */
+  readonly historyVersions: readonly Version[];
 }

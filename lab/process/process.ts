@@ -24,7 +24,7 @@ import type { PeerIdentity } from "../../server/peer-identity.ts";
 import { Node } from "../../server/replica/loop/node.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import type { Clock, LogStore, Network } from "../../server/ports.ts";
-import { configuration, hasOtherVoter, voters } from "../../server/raft/configuration.ts";
+import { configuration, hasOtherVoter } from "../../server/raft/configuration.ts";
 import { index, type NodeId } from "../../server/raft/entry.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { Roster } from "../../server/replica/members/roster.ts";
@@ -50,7 +50,7 @@ import { SimDisk, SimulatedCrash } from "../world/disk.ts";
 import { type AppliedPoint, MachineFile, SimMachine } from "../state/machine.ts";
 import { observedIn, type Observed } from "../checks/observed.ts";
 import type { Surroundings } from "./surroundings.ts";
-import { tickingClock } from "../world/ticking.ts";
+import { simulatedNodeClock } from "./node-clock.ts";
 import { claim } from "../world/trace.ts";
 import { simulatedGroup, WatchedHardState, WatchedLog, watchedNote } from "./watched.ts";
 import { versionFeatures, type Version } from "../state/versions.ts";
@@ -221,17 +221,13 @@ export class SimProcess {
   end(): void {
     const { life } = this;
     if (!life) return;
-    this.enter(life, () => {
-      try {
-        life.watching?.close();
-        life.node.stop();
-        life.watching?.save();
-        life.node.machine.sync();
-        this.#world.coverage.add("ended in order");
-        this.#ended(new SimulatedCrash("in order"));
-      } catch (error) {
-        this.#ended(error);
-      }
+    this.enterWithDisk(life, () => {
+      life.watching?.close();
+      life.node.stop();
+      life.watching?.save();
+      life.node.machine.sync();
+      this.#world.coverage.add("ended in order");
+      throw new SimulatedCrash("in order");
     });
   }
 
@@ -371,8 +367,9 @@ export class SimProcess {
     const hasLeader = (): boolean =>
       this.life !== null && this.life.node.leadership.leaderId !== null;
     // Created before the node, so that the history gets the changes of each entry that the node applies.
-    const watching = changes && new Watching({ ...surroundings, changes, hasLeader });
-    const node = this.#createNode({ ...opened.files, watchedLog, identity });
+    const watching =
+      changes && new Watching({ ...surroundings, changes, hasLeader, version: this.#version });
+    const node = this.#createNode({ ...opened.files, watchedLog, identity, watching });
     watching?.formed(node);
     const { clusterId } = this.#world;
     const { incarnation } = identity;
@@ -401,7 +398,9 @@ export class SimProcess {
     watchedLog: log,
     members: memberNote,
     identity: { incarnation, members },
-  }: GroupFiles<SimMachine> & { watchedLog: WatchedLog; identity: Identity }): Node {
+    watching,
+  }: GroupFiles<SimMachine> &
+    Pick<Life, "watching"> & { watchedLog: WatchedLog; identity: Identity }): Node {
     const { options, checks, coverage, clusterId } = this.#world;
     const formed = configuration(members);
     const snapshots = new SnapshotFiles({
@@ -425,7 +424,10 @@ export class SimProcess {
       },
       formed,
       limits: options.limits,
-      clock: this.#nodeClock(),
+      clock: simulatedNodeClock({
+        ...{ clock: this.#clock(), tickMs: options.limits.tickMs, coverage },
+        life: () => this.life,
+      }),
       random: { fraction: () => this.#random.float(), bytes: (count) => new Uint8Array(count) },
       network: this.#network(isCurrent),
       log,
@@ -434,6 +436,7 @@ export class SimProcess {
       repairs: watchedNote(note, { id: this.id, checks, coverage }),
       snapshots,
       space: new ReservedSpace(this.disk, directory),
+      ...(watching?.history && { history: watching.history }),
       fatal: (error) => this.#ended(error),
       warn: (text) => {
         if (text.startsWith("the disk ")) coverage.add(text.replace(/ \(.*/, ""));
@@ -511,6 +514,17 @@ export class SimProcess {
     this.#runNow(life, run);
   }
 
+  /** Runs an event that uses the disk outside the loop of the node. A fault of the disk ends the process. */
+  enterWithDisk(life: Life, run: () => void): void {
+    this.enter(life, () => {
+      try {
+        run();
+      } catch (error) {
+        this.#ended(error);
+      }
+    });
+  }
+
   #runNow(life: Life, run: () => void): void {
     this.#stallMs = 0;
     run();
@@ -574,20 +588,6 @@ export class SimProcess {
     return this.clock.port((run) => {
       if (isCurrent() && this.life) this.enter(this.life, run);
     });
-  }
-
-  #nodeClock(): Clock {
-    const { coverage, options } = this.#world;
-    const { tickMs } = options.limits;
-    const ticked = (count: number): void => {
-      // Null if the tick has ended the process.
-      const { life } = this;
-      if (!life) return;
-      const { leadership } = life.node;
-      if (count > 1) coverage.add(`a ${leadership.role} rested`);
-      life.contact.ticked(leadership, voters(life.node.configuration), count);
-    };
-    return tickingClock({ clock: this.#clock(), tickMs, ticked });
   }
 
   #network(isCurrent: () => boolean): Network {

@@ -1,4 +1,4 @@
-/** Watches on one simulated node, and the change history that it saves for its next process. */
+/** Watches on one simulated node, its history on disk, and the changes in memory that it saves for its next process. */
 
 import type { Node } from "../../server/replica/loop/node.ts";
 import { NodeStore } from "../../server/app/node-store.ts";
@@ -7,10 +7,12 @@ import { must } from "../../server/raft/assert.ts";
 import type { Index, NodeId } from "../../server/raft/entry.ts";
 import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
+import { HistoryFiles } from "../../storage/history/history-files.ts";
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";
 import type { CommittedChange, CommittedChanges } from "../state/changes.ts";
 import type { SimDisk } from "../world/disk.ts";
 import type { SimMachine } from "../state/machine.ts";
+import type { Version } from "../state/versions.ts";
 import type { ProcessOptions } from "./options.ts";
 import type { Coverage } from "../world/trace.ts";
 import { simulatedGroup } from "./watched.ts";
@@ -25,7 +27,11 @@ export interface WatchingOptions {
   readonly coverage: Coverage;
   readonly changes: CommittedChanges;
   readonly hasLeader: () => boolean;
+  readonly version: Version;
 }
+
+/** Directory of the history on every simulated disk. */
+export const simulatedHistory: string = `${simulatedGroup}/history`;
 
 /** Upper limit for the bytes of one change in the history, without its key and its values. */
 const changeBytesMax = 1_000;
@@ -33,6 +39,8 @@ const changeBytesMax = 1_000;
 /** The watches of one process, from its start to its end. */
 export class Watching {
   readonly watches: Watches;
+  /** Null if the version of this process keeps no history on disk. */
+  readonly history: HistoryFiles | null;
   readonly clock: Clock;
   /** The store API of this node. Simulated HTTP requests use it. */
   readonly store: NodeStore;
@@ -53,10 +61,17 @@ export class Watching {
     this.#machine = machine;
     this.startIndex = appliedIndex;
     const savedHistory = this.#file.take(machine.digest());
-    const own = { clock, limits, watcherLimits, hasLeader };
+    this.history = options.historyVersions.includes(given.version) ? openHistory(given) : null;
+    const own = {
+      clock,
+      limits,
+      watcherLimits,
+      hasLeader,
+      ...(this.history && { stored: this.history }),
+    };
     this.watches = new Watches({ ...own, appliedIndex, savedHistory });
     if (this.watches.oldestRevision < appliedIndex) coverage.add("a history outlived its process");
-    this.#base = this.watches.oldestRevision;
+    this.#base = savedHistory?.floor ?? appliedIndex;
     machine.watch(this.#sink());
     this.clock = clock;
     this.store = new NodeStore({
@@ -76,9 +91,9 @@ export class Watching {
   #sink(): ChangeSink {
     const { watches } = this;
     return {
-      get wantsRowBefore() {
-        return watches.wantsRowBefore;
-      },
+      wantsRowBefore: (key, revisions) => watches.wantsRowBefore(key, revisions),
+      touched: (key) => watches.touched(key),
+      flushing: () => watches.flushing(),
       changed: (change) => watches.changed(change),
       applied: (at) => watches.applied(at),
       replaced: (at) => {
@@ -122,6 +137,19 @@ export class Watching {
   save(): void {
     this.#file.save(this.#machine.digest(), this.watches.savedHistory);
   }
+}
+
+function openHistory({ disk, machine, clock, options, coverage }: WatchingOptions): HistoryFiles {
+  const history = new HistoryFiles({
+    ...{ disk, machine, directory: simulatedHistory, limits: options.limits },
+    wallMs: () => clock.wallMs(),
+    warn: (text) => {
+      if (text.includes("now begins after"))
+        coverage.add("a damaged part of a history was deleted");
+    },
+  });
+  if (history.bytes > 0) coverage.add("a history on disk outlived its process");
+  return history;
 }
 
 const bytesMaxOf = ({ key, before, after }: CommittedChange): number =>

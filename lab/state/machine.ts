@@ -24,7 +24,7 @@ import type { QueryResult, CommandResult, Query } from "../../server/state/comma
 import type { Row } from "../../server/state/commands/row.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import type { RequestEnds, RequestRecord } from "../../server/state/keys/stored-requests.ts";
-import { rowOf } from "../../server/state/keys/rows.ts";
+import { rowOf, type RowReader } from "../../server/state/keys/rows.ts";
 import type {
   AppliedState,
   RowBatch,
@@ -265,6 +265,7 @@ export class SimMachine implements StateMachine {
   }
 
   #freeze(): void {
+    this.#sink?.flushing();
     const { high, low } = this.#hash;
     const after = {
       applied: this.applied,
@@ -290,6 +291,10 @@ export class SimMachine implements StateMachine {
 
   get requests(): RequestEnds {
     return this.#requests;
+  }
+
+  readRows<T>(read: (rows: RowReader) => T): T {
+    return read(this.#reader());
   }
 
   digest(): StateDigest {

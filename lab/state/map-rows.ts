@@ -8,12 +8,13 @@ import { LeasedKeys } from "../../server/state/keys/leased-keys.ts";
 import {
   rowOf,
   withTtl,
+  type BeforeChange,
   type NewRow,
-  type Rows,
   type ScanOptions,
+  type MachineRows,
 } from "../../server/state/keys/rows.ts";
 
-export class MapRows implements Rows {
+export class MapRows implements MachineRows {
   readonly #rows: Map<string, Row>;
   readonly #changed: (key: string, before: Row | null, after: Row | null) => void;
   readonly deadlines: Deadlines;
@@ -49,9 +50,10 @@ export class MapRows implements Rows {
       .map((row) => (keysOnly ? { ...row, value: new Uint8Array() } : row));
   }
 
-  put(row: NewRow, revision: Index): RowRevisions | null {
+  put(row: NewRow, revision: Index, beforeChange?: BeforeChange): RowRevisions | null {
     const { key, value } = row;
     const before = this.#rows.get(key) ?? null;
+    if (before !== null) beforeChange?.(key, before);
     const createRevision = before?.createRevision ?? revision;
     this.#change(
       key,
@@ -67,9 +69,10 @@ export class MapRows implements Rows {
     this.#change(key, before, rowOf({ ...before, expiresMs, lease: undefined }, before));
   }
 
-  remove(key: string): RowRevisions | null {
+  remove(key: string, _why?: string, beforeChange?: BeforeChange): RowRevisions | null {
     const before = this.#rows.get(key);
     if (before === undefined) return null;
+    beforeChange?.(key, before);
     this.#change(key, before, null);
     return before;
   }

@@ -460,6 +460,8 @@ class SimFile implements DiskFile {
 
   writeBack(): void {}
 
+  syncSoon(): void {}
+
   readonly isBehind = false;
 
   close(): void {}

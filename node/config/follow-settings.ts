@@ -2,6 +2,7 @@
 
 import { rateBytesMax, rateBytesMin } from "../../server/store/standby.ts";
 import { UsageError } from "../process/exit.ts";
+import { parseBytes } from "./flag-parsers.ts";
 import type { Setting } from "./flag.ts";
 
 /** Reads the id of a cluster, 32 hex digits. */
@@ -10,13 +11,9 @@ export function parseClusterId({ text, from }: Setting): string {
   throw new UsageError(`${from}: "${text}" is not the id of a cluster, which has 32 hex digits`);
 }
 
-const units = { "": 1, kb: 1e3, mb: 1e6, gb: 1e9 } as const;
-
 /** Reads a number of bytes such as `10MB`. */
 export function parseRate({ text, from }: Setting): number {
-  const [, digits = "", unit = ""] = /^(\d{1,12})\s*([kmg]?b?)$/i.exec(text) ?? [];
-  const factor = units[unit.toLowerCase() as keyof typeof units] ?? 0;
-  const bytes = Number(digits) * factor;
-  if (digits !== "" && bytes >= rateBytesMin && bytes <= rateBytesMax) return bytes;
+  const bytes = parseBytes(text) ?? 0;
+  if (bytes >= rateBytesMin && bytes <= rateBytesMax) return bytes;
   throw new UsageError(`${from}: "${text}" is not a rate from 64 KiB to 1000 GB, such as 10MB`);
 }

@@ -81,6 +81,7 @@ export function nodeConfig(flags: NodeFlagValues, environment: Environment): Nod
       ...flushLimitsOf(id),
       ...settings.valuesBy("limit"),
       ...queueLimits(settings.value("memory-bytes")),
+      ...settings.value("history"),
       ...named?.limits,
     },
   };

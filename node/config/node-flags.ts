@@ -20,6 +20,7 @@ import {
 } from "./flag-parsers.ts";
 import type { FlagDeclaration, FlagValues, Setting } from "./flag.ts";
 import { parseClusterId } from "./follow-settings.ts";
+import { parseHistory } from "./history-settings.ts";
 import { defaultMemoryBytes, parseLimits } from "./limit-settings.ts";
 
 export interface NodeFlagDeclaration extends FlagDeclaration {
@@ -117,6 +118,11 @@ export const nodeFlags = {
     default: defaultLimits.logBytesMax,
     parse: wholeNumber(logBytesMin),
     limit: "logBytesMax",
+  },
+  history: {
+    value: "LIMIT",
+    help: "Time and size for which changes and old values are kept, such as 7d,20GB, or off (default: 1d,1GB)",
+    parse: parseHistory,
   },
   "memory-bytes": {
     value: "N",

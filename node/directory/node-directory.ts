@@ -24,6 +24,7 @@ import {
   type Identity,
   type StandbySettings,
 } from "../../storage/directory/identity.ts";
+import { HistoryFiles, type HistoryOptions } from "../../storage/history/history-files.ts";
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";
 import { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { MemberNote } from "../../storage/directory/member-note.ts";
@@ -48,7 +49,7 @@ export interface OpenedGroup extends GroupFiles<KeyValueStore> {
   /** Snapshots for standbys. */
   readonly copies: SnapshotFiles;
   readonly backups: BackupFiles;
-  readonly history: HistoryFile;
+  readonly watchHistory: HistoryFile;
 }
 
 /** A directory, and the ways to its files. */
@@ -74,6 +75,7 @@ export class NodeDirectory {
   readonly #parts: Parts;
   #identity: Identity;
   #group: OpenedGroup | null = null;
+  #history: HistoryFiles | null = null;
 
   private constructor(parts: Parts) {
     this.#parts = parts;
@@ -191,8 +193,21 @@ export class NodeDirectory {
       directory: snapshots.directory,
     });
     const space = new ReservedSpace(disk, path);
-    const history = new HistoryFile({ disk, directory, clusterId });
-    return { ...opened.files, snapshots, copies, backups, history, space };
+    const watchHistory = new HistoryFile({ disk, directory, clusterId });
+    return { ...opened.files, snapshots, copies, backups, watchHistory, space };
+  }
+
+  /** Opens the history of the open group. It is closed with the group, after the last flush of the state. */
+  openHistory(options: Pick<HistoryOptions, "limits" | "wallMs" | "warn">): HistoryFiles {
+    const { disk, path } = this.#parts;
+    const { machine } = must(this.#group, "the group is open");
+    try {
+      const directory = `${groupDirectory(path)}/history`;
+      this.#history = new HistoryFiles({ ...options, disk, directory, machine });
+      return this.#history;
+    } catch (error) {
+      throw explainDiskError(path, error);
+    }
   }
 
   /** Closes the files of the group after damage was found. */
@@ -209,6 +224,7 @@ export class NodeDirectory {
     } catch {
       // The state may be damaged. Entries that it has not flushed are applied again from the log.
     }
+    this.#history?.close();
   }
 
   close(): void {
@@ -217,6 +233,7 @@ export class NodeDirectory {
       this.#group.copies.close();
       this.#group.machine.sync();
       this.#group.machine.close();
+      this.#history?.close();
       this.#group.log.close();
       this.#group.hardState.close();
     }

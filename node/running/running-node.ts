@@ -12,6 +12,7 @@ import type { Clock, LogStore } from "../../server/ports.ts";
 import type { OfferedNode } from "../../server/features/standby/offer.ts";
 import type { Hooks } from "../../server/replica/trace/hooks.ts";
 import type { Watches } from "../../server/replica/watch/watches.ts";
+import type { HistoryStore } from "../../server/state/history/port.ts";
 import type { OpenedGroup } from "../directory/node-directory.ts";
 import type { Log } from "../process/log.ts";
 import { systemRandom } from "../process/system.ts";
@@ -38,6 +39,7 @@ export interface RunningNodeOptions extends Pick<
   readonly clock: Clock;
   readonly formed: Formed;
   readonly group: OpenedGroup;
+  readonly history: HistoryStore;
   readonly hooks: Hooks | null;
   readonly log: Log;
   /** Makes the log that takes the place of the node's own. */
@@ -55,12 +57,12 @@ export class RunningNode {
 
   constructor(options: RunningNodeOptions) {
     const { group, hooks, log, logStore, tokens, ...given } = options;
-    const { clock, formed, limits } = given;
-    const { hardState, history, machine, members, note, snapshots, space, verdict } = group;
+    const { clock, formed, history: stored, limits } = given;
+    const { hardState, watchHistory, machine, members, note, snapshots, space, verdict } = group;
     this.#options = options;
     this.formed = formed;
     this.group = group;
-    const savedHistory = history.take(machine.digest());
+    const savedHistory = watchHistory.take(machine.digest());
     log.info(verdict);
     if (note.current.log !== null) log.warn(lostEntries);
     this.node = new Node({
@@ -76,7 +78,7 @@ export class RunningNode {
       ...(hooks && { hooks }),
     });
     members.update(this.node.configurations.committed);
-    this.watches = watchesOf(this.node, { clock, limits, savedHistory, tokens });
+    this.watches = watchesOf(this.node, { clock, limits, savedHistory, stored, tokens });
     tokens.awaitFrom(group.log, machine.applied.appliedIndex);
   }
 
@@ -94,9 +96,9 @@ export class RunningNode {
 
   /** Saves the changes for watchers that reconnect after a restart. Returns the error, or null. */
   saveHistory(): string | null {
-    const { history, machine } = this.group;
+    const { watchHistory, machine } = this.group;
     const { savedHistory } = this.watches;
-    return savedHistory && history.save(machine.digest(), savedHistory);
+    return savedHistory && watchHistory.save(machine.digest(), savedHistory);
   }
 
   /** The node, as standbys see it. */

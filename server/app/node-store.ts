@@ -7,6 +7,7 @@
  *             local                the state machine answers at once, or when the state is recent enough
  *                                  (`read-bounds.ts`)
  *     list    range-reads.ts       reads in steps
+ *     past    past-reads.ts        the newest rows, set back with the history on disk
  *     watch   watching.ts          the change history of this node
  *     locks   sessions.ts          transactions and watches of this store
  *     tokens  tokens.ts            transactions of this store, and `owned-store.ts` for the holder of a token
@@ -49,6 +50,7 @@ import {
   rangeOf,
   type AtomicOperation,
   type DeleteRowsOptions,
+  type KeyHistoryOptions,
   type ListRowsOptions,
   type OnceOptions,
   type QueryAnswer,
@@ -65,6 +67,7 @@ import type {
   DeleteRangeAnswer,
   GetAnswer,
   GetManyAnswer,
+  KeyHistoryAnswer,
   ListAnswer,
   PutAnswer,
   Status,
@@ -89,14 +92,18 @@ import {
   transactionAnswer,
 } from "../replica/requests/command-answers.ts";
 import { noLeader, notYet, readFailure, stoppingFailure } from "../replica/requests/failures.ts";
+import { compactNode } from "../replica/requests/compacting.ts";
 import { KeyCounting } from "../replica/requests/key-counting.ts";
+import { getAnswer } from "../replica/requests/get-answer.ts";
 import { readRows } from "../replica/requests/many-rows.ts";
 import { whenCurrent, whenWritten, type ExecutedWrite } from "../replica/requests/node-calls.ts";
 import { QueueWaits } from "../features/leases/queue-waits.ts";
+import { noHistoryBefore, type PastNode } from "../replica/requests/past-reads.ts";
 import { RangeReads } from "../replica/requests/range-reads.ts";
 import { whenWithin } from "../replica/requests/read-bounds.ts";
 import { StoreSessions } from "../features/leases/sessions.ts";
 import {
+  featureObstacle,
   membersAnswer,
   statusOf,
   type FormedNode,
@@ -181,6 +188,7 @@ export class NodeStore implements Store, DenoBase {
       // A listing may have waited while the node has closed its files.
       read: async (query, read) =>
         this.#watches?.isClosed ? stoppingFailure : this.#read(query, read),
+      readPast: (read) => this.#readPast(read),
     });
   }
 
@@ -251,7 +259,10 @@ export class NodeStore implements Store, DenoBase {
   }
 
   get(key: string, options: ReadOptions = {}): Promise<GetAnswer> {
-    return this.#read({ type: "get", key }, options).then((answer) => this.#getAnswer(answer));
+    if (options.revision !== undefined) return this.#ranges.getPast(key, options);
+    return this.#read({ type: "get", key }, options).then((answer) =>
+      getAnswer(answer, this.#formed?.node.info),
+    );
   }
 
   async getMany(keys: readonly string[]): Promise<GetManyAnswer> {
@@ -265,22 +276,6 @@ export class NodeStore implements Store, DenoBase {
         resolve(answer.ok ? readRows(keys, look, batchReadBytesMax) : readFailure(answer, node));
       });
     });
-  }
-
-  #getAnswer(answer: QueryAnswer): GetAnswer {
-    if (!answer.ok) return answer;
-    assert(answer.answer.type === "get", "the result is that of a get");
-    const { row } = answer.answer;
-    const { level } = answer.meta;
-    const { revision } = answer;
-    if (level !== "local") return { ok: true, level, row, revision };
-    if (row === null && this.#formed?.node.info.mayLackAcknowledged) {
-      return staleFailure(
-        "this node has just started, and its log has entries that may be committed; " +
-          "the key may be in one of them: try again, or ask another node",
-      );
-    }
-    return { ok: true, ...answer.meta, row, revision };
   }
 
   async watch(options: WatchOptions): Promise<WatchAnswer> {
@@ -358,6 +353,10 @@ export class NodeStore implements Store, DenoBase {
     return this.#ranges.count(options);
   }
 
+  history(key: string, options: KeyHistoryOptions = {}): Promise<KeyHistoryAnswer> {
+    return this.#ranges.history(key, options);
+  }
+
   async status(): Promise<Result<{ readonly status: Status }>> {
     return { ok: true, status: statusOf(this.#formed, this.#options, this.#startMs) };
   }
@@ -397,17 +396,8 @@ export class NodeStore implements Store, DenoBase {
     const node = await this.#node();
     const watches = this.#watches;
     if (!node || !watches) return notApplied(this.#noLeader());
-    const through = index(revision ?? node.appliedIndex);
-    const { lastLogIndex } = node.info;
-    if (through > lastLogIndex) return notYet(through, lastLogIndex);
-    // The revision is in the log. Wait until it is applied.
-    const late = await this.#whenWithin(node, { minRevision: through });
-    if (late !== null) return notApplied(late);
-    watches.compact(through);
-    await new Promise<void>((resolve) => node.compactLog(through, resolve));
-    const { firstLogIndex, checkpointIndex: snapshotIndex } = node.info;
-    const reached = { oldestRevision: watches.oldestRevision, firstLogIndex, snapshotIndex };
-    return { ok: true, nodeId: this.#options.self, revision: through, ...reached };
+    const whenApplied = (minRevision: number) => this.#whenWithin(node, { minRevision });
+    return compactNode({ nodeId: this.#options.self, node, watches, whenApplied }, revision);
   }
 
   /** Why this node should get no requests, and no other node should be stopped. Null if it is ready. */
@@ -452,21 +442,10 @@ export class NodeStore implements Store, DenoBase {
 
   // ------------------------------------------------------------------ inside
 
-  /**
-   * Why a feature is not in force. A member with an older version would let requests without a token in, and could not
-   * apply an entry with series. `what` follows "a version that does not".
-   */
   #obstacleOf(feature: Feature, what: string): Failure | null {
     const configuration = this.#formed?.node.configurations.committed ?? null;
     if (isActive(configuration, feature)) return null;
-    const { members } = statusOf(this.#formed, this.#options, this.#startMs);
-    const old = members.filter(({ features }) => features?.includes(feature) !== true);
-    const nodes = old.map(({ id }) => id).join(", ");
-    const detail =
-      nodes === ""
-        ? "the cluster has just formed or been upgraded; try again in a moment"
-        : `these nodes do not run, or run a version that does not ${what}: ${nodes}; start or update them first`;
-    return { ok: false, code: "conflict", detail, retryAfterSeconds: 1 };
+    return featureObstacle(statusOf(this.#formed, this.#options, this.#startMs), feature, what);
   }
 
   async #askLeader(request: ClusterRequest): Promise<ClusterAnswer> {
@@ -551,6 +530,17 @@ export class NodeStore implements Store, DenoBase {
     return this.#readAsAsked(waiting, query, options);
   }
 
+  #readPast<T>(read: (past: PastNode) => Result<T>): Result<T> {
+    const machine = this.#formed?.node.machine;
+    const watches = this.#watches;
+    if (machine === undefined || watches === null || watches.isClosed) return stoppingFailure;
+    try {
+      return read({ machine, history: watches.stored ?? noHistoryBefore(watches.appliedIndex) });
+    } catch (error) {
+      return this.#damaged(error);
+    }
+  }
+
   async #readAsAsked(
     waiting: Promise<Node | null> | Node,
     query: Query,
@@ -603,9 +593,13 @@ export class NodeStore implements Store, DenoBase {
     try {
       return { ok: true, answer: node.machine.lookup(query), meta, revision: node.appliedIndex };
     } catch (error) {
-      this.#options.failed(error);
-      return staleFailure("this node has found damage in its data; ask another node");
+      return this.#damaged(error);
     }
+  }
+
+  #damaged(error: unknown): Failure {
+    this.#options.failed(error);
+    return staleFailure("this node has found damage in its data; ask another node");
   }
 
   get #standbyFailure(): Failure | null {

@@ -15,6 +15,7 @@ import type {
   Abortable,
   AtomicOperation,
   DeleteRowsOptions,
+  KeyHistoryOptions,
   ListRowsOptions,
   ReadMeta,
   ReadOptions,
@@ -181,6 +182,10 @@ export class OwnedStore implements Store {
 
   count(options: RowSelection & ReadOptions) {
     return whileKnown(options, this.#store.count(options));
+  }
+
+  history(key: string, options: KeyHistoryOptions = {}) {
+    return whileKnown(options, this.#store.history(key, options));
   }
 
   async watch(options: WatchOptions): Promise<WatchAnswer> {

@@ -51,6 +51,18 @@ export interface ReadOptions extends Abortable {
   readonly maxStaleMs?: number;
   /** Maximum time to wait for `minRevision` and `maxStaleMs`. Default: the deadline of all requests. */
   readonly timeoutMs?: number;
+  /**
+   * For `get`, `list` and `count`: reads the keys as they were at this revision. Fails with `compacted` if the history
+   * of the node does not reach back to it, and with `bad_request` if there is no such revision yet.
+   */
+  readonly revision?: number;
+}
+
+export interface KeyHistoryOptions extends ReadOptions {
+  /** Begins with the newest version at or before this revision. Default: with the newest of all. */
+  readonly revision?: number;
+  /** Maximum number of versions. Default 1,000, at most 10,000. */
+  readonly limit?: number;
 }
 
 /** The freshness of the answer to a read. */

@@ -33,6 +33,7 @@ import {
 import type {
   AtomicOperation,
   DeleteRowsOptions,
+  KeyHistoryOptions,
   ListRowsOptions,
   ReadMeta,
   ReadOptions,
@@ -46,6 +47,7 @@ import type { TraceAnswer } from "./trace.ts";
 import type { WatchAnswer, WatchOptions } from "./watching.ts";
 import type { Index } from "../raft/entry.ts";
 import type { Row } from "../state/commands/row.ts";
+import type { KeyVersion } from "../state/keys/changes.ts";
 import type {
   TransactionOperationResult,
   TransactionCommand,
@@ -68,6 +70,8 @@ export interface Store extends ClusterPort {
   delete(key: string, options?: WriteOptions): Promise<DeleteAnswer>;
   list(options: ListRowsOptions): Promise<ListAnswer>;
   count(options: RowSelection & ReadOptions): Promise<CountAnswer>;
+  /** The versions of a key that the history of this node has, the newest first. */
+  history(key: string, options?: KeyHistoryOptions): Promise<KeyHistoryAnswer>;
   atomic(operation: AtomicOperation, options?: WriteOptions): Promise<AtomicAnswer>;
   transact(transaction: TransactionCommand, options?: WriteOptions): Promise<TransactionAnswer>;
   deleteRange(selection: RowSelection, options?: DeleteRowsOptions): Promise<DeleteRangeAnswer>;
@@ -105,7 +109,23 @@ export type ListAnswer = Result<
   }
 >;
 
-/** A large range is counted in parts. Rows that are written in the meantime may or may not be counted. */
+export type KeyHistoryAnswer = Result<
+  ReadMeta & {
+    /** The last page ends with the version that the key had at `oldestRevision`, if it existed then. */
+    readonly versions: readonly KeyVersion[];
+    /** There are older versions. To continue, ask for the revision before that of the last version. */
+    readonly more: boolean;
+    /** The history has every change after this revision. */
+    readonly oldestRevision: Index;
+    /** The revision of the data that was read. */
+    readonly revision: Index;
+  }
+>;
+
+/**
+ * A large range is counted in parts. Without `revision`, rows that are written in the meantime may or may not be
+ * counted.
+ */
 export type CountAnswer = Result<ReadMeta & { readonly count: number; readonly revision: Index }>;
 
 /** Fails with `conflict` if an operation is impossible for the current values. Then nothing is executed. */

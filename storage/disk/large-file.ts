@@ -81,6 +81,8 @@ export class WriteBack {
   readonly #fd: number;
   #bytes = 0;
   #isUnderWay = false;
+  /** Another sync must follow the one that is under way. */
+  #isOwed = false;
   #isClosed = false;
   #error: Error | null = null;
 
@@ -100,6 +102,12 @@ export class WriteBack {
     if (this.#bytes >= syncBytes && !this.#isUnderWay) this.#begin();
   }
 
+  /** Syncs all bytes that were written, even if the file is closed meanwhile. */
+  syncSoon(): void {
+    if (this.#isUnderWay) this.#isOwed = true;
+    else this.#begin();
+  }
+
   /** Many bytes are not synced, so the caller should write no more for now. */
   get isBehind(): boolean {
     return this.#bytes >= behindBytes;
@@ -114,10 +122,12 @@ export class WriteBack {
   #begin(): void {
     this.#bytes = 0;
     this.#isUnderWay = true;
+    this.#isOwed = false;
     syncInBackground(this.#fd, (error) => {
       this.#isUnderWay = false;
       this.#error ??= error;
-      if (this.#isClosed) closeKeepingLocks(this.#fd);
+      if (this.#isOwed) this.#begin();
+      else if (this.#isClosed) closeKeepingLocks(this.#fd);
     });
   }
 }

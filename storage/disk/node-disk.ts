@@ -76,6 +76,10 @@ class NodeDiskFile implements DiskFile {
     this.#writeBack ??= new WriteBack(this.#fd);
   }
 
+  syncSoon(): void {
+    (this.#writeBack ??= new WriteBack(this.#fd)).syncSoon();
+  }
+
   get isBehind(): boolean {
     return this.#writeBack?.isBehind ?? false;
   }

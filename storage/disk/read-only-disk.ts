@@ -131,6 +131,8 @@ class ReadOnlyFile implements DiskFile {
 
   writeBack(): void {}
 
+  syncSoon(): void {}
+
   readonly isBehind = false;
 
   truncate(bytes: number): void {

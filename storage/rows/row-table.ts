@@ -25,10 +25,11 @@ import {
   mergeRows,
   rowOf,
   withTtl,
+  type BeforeChange,
   type NewRow,
   type RowChange,
-  type Rows,
   type ScanOptions,
+  type MachineRows,
 } from "../../server/state/keys/rows.ts";
 import {
   SqliteError,
@@ -59,7 +60,7 @@ const deletedRowBytes = 200;
 const outdatedDeadlineBytes = 100;
 
 /** Invariant: when a row of a buffer is written, the table contains the version `stored` of that row. */
-export class RowTable implements Rows {
+export class RowTable implements MachineRows {
   readonly #path: string;
   readonly #statements: Statements;
   readonly #stored: StoredRows;
@@ -105,18 +106,21 @@ export class RowTable implements Rows {
 
   // ------------------------------------------------------------------ changes
 
-  put(row: NewRow, revision: Index): RowVersion | null {
+  put(row: NewRow, revision: Index, beforeChange?: BeforeChange): RowVersion | null {
     const waiting = this.#buffer.get(row.key);
     const before = this.#before(row.key, waiting);
+    if (before !== null) beforeChange?.(row.key, before);
     const createRevision = (before === null ? revision : before.createRevision) as Index;
     this.#change(row.key, { waiting, before, after: rowOf(row, { revision, createRevision }) });
     return before;
   }
 
-  remove(key: string): RowVersion | null {
+  remove(key: string, _why?: string, beforeChange?: BeforeChange): RowVersion | null {
     const waiting = this.#buffer.get(key);
     const before = this.#before(key, waiting);
-    if (before !== null) this.#change(key, { waiting, before, after: null });
+    if (before === null) return null;
+    beforeChange?.(key, before);
+    this.#change(key, { waiting, before, after: null });
     return before;
   }
 

@@ -75,8 +75,12 @@ export class CurrentState {
   }
 
   lookup(query: Query): QueryResult {
+    return this.readRows((rows) => answerQuery(rows, query, this.#applied.appliedIndex));
+  }
+
+  readRows<T>(read: (rows: Rows) => T): T {
     try {
-      return answerQuery(this.rows, query, this.#applied.appliedIndex);
+      return read(this.rows);
     } catch (error) {
       throw asDamage(this.#path, error);
     }
@@ -173,6 +177,7 @@ export class CurrentState {
 
   /** Begins a flush. It writes the current state. Later changes wait for the next flush. */
   freeze(): StateMeta {
+    this.#sink?.flushing();
     this.appliedBytes = 0;
     this.rows.freeze();
     this.requests.freeze();

@@ -38,6 +38,7 @@ import type {
   StateView,
 } from "../../server/state/keys/port.ts";
 import type { RequestEnds } from "../../server/state/keys/stored-requests.ts";
+import type { RowReader } from "../../server/state/keys/rows.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import type { FileDamage } from "../disk/disk.ts";
 import { replaceLarge } from "../disk/large-file.ts";
@@ -143,6 +144,10 @@ export class KeyValueStore implements StateMachine {
 
   lookup(query: Query): QueryResult {
     return this.#state.current.lookup(query);
+  }
+
+  readRows<T>(read: (rows: RowReader) => T): T {
+    return this.#state.current.readRows(read);
   }
 
   leaseContent(lease: number): LeaseContent {

@@ -5,6 +5,7 @@ import { checkBatch } from "./batch.ts";
 import { checkDeno } from "./deno.ts";
 import * as commandLine from "./command-line.ts";
 import { checkDenoClient } from "./deno-client.ts";
+import { checkStoredHistory } from "./history.ts";
 import { checkApp } from "./http.ts";
 import { checkAnswer, checkBatchAnswer } from "./http-answer.ts";
 import { checkImport } from "./import.ts";
@@ -49,6 +50,7 @@ export const targets: readonly Target[] = [
   onTape("log-flips", { tapeBytesMax: 256, testRuns: 40 }, record.checkFlips),
   onTape("log-losses", { tapeBytesMax: 256, testRuns: 40 }, record.checkLosses),
   onTape("log-anything", { tapeBytesMax: 512, testRuns: 40 }, record.checkAnything),
+  onTape("history", { tapeBytesMax: 2_048, testRuns: 40 }, checkStoredHistory),
   onTape("hard-state", { tapeBytesMax: 128, testRuns: 200 }, smallFiles.checkHardState),
   onTape("identity", { tapeBytesMax: 128, testRuns: 300 }, smallFiles.checkIdentity),
   onTape("truncation-note", { tapeBytesMax: 64, testRuns: 1_000 }, smallFiles.checkNote),

@@ -6,6 +6,7 @@ import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import { commandOf } from "../../server/state/keys/newer-entry.ts";
 import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
+import type { RowReader } from "../../server/state/keys/rows.ts";
 import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import type {
   QueryResult,
@@ -72,6 +73,10 @@ export class MemoryMachine implements StateMachine {
     const found = this.rows.get(query.key);
     const row = found ? { key: query.key, contentType: null, ...found } : null;
     return { type: "get", row };
+  }
+
+  readRows<T>(_read: (rows: RowReader) => T): T {
+    throw new Error("nobody reads at a revision here");
   }
 
   /** Its rows have no leases. */

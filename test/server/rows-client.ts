@@ -25,6 +25,7 @@ import type {
 import {
   type AtomicOperation,
   type DeleteRowsOptions,
+  type KeyHistoryOptions,
   type ListRowsOptions,
   type ReadMeta,
   type ReadOptions,
@@ -32,7 +33,7 @@ import {
   type WriteOptions,
   rangeOf,
 } from "../../server/store/options.ts";
-import type { Store } from "../../server/store/store.ts";
+import type { KeyHistoryAnswer, Store } from "../../server/store/store.ts";
 import type { TokenPort } from "../../server/store/tokens.ts";
 import { notValid } from "../../server/api/access/refusals.ts";
 import { TokenTable, type KnownToken } from "../../server/api/access/token-table.ts";
@@ -50,6 +51,9 @@ import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
 import type {
   Command,
   CommandResult,
+  CountResult,
+  GetResult,
+  ListResult,
   PlainCommand,
   Query,
   QueryResult,
@@ -61,7 +65,9 @@ import type { Rows } from "../../server/state/keys/rows.ts";
 import { QueueWaits } from "../../server/features/leases/queue-waits.ts";
 import { openWatch } from "../../server/replica/requests/watching.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
-import { count, list } from "../../server/state/keys/listing.ts";
+import { lookUpAt, lookUpVersions } from "../../server/replica/requests/past-reads.ts";
+import { memoryHistory } from "./memory-history.ts";
+import { list } from "../../server/state/keys/listing.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { answerQuery } from "../../server/state/answer-query.ts";
 import { runSeriesCommand } from "../../server/state/series/series.ts";
@@ -75,9 +81,21 @@ export class RowsClient implements DenoBase {
   readonly rows = new Map<string, Row>();
   readonly #reader = new MapRows(this.rows);
   #watches: Watches | null = null;
-  #written: Rows = new WatchedRows(this.#reader, {
-    wantsRowBefore: false,
-    changed: (change) => this.tokenTable.changed(change),
+  timeMs = 0;
+  #revision = 0;
+  readonly #history = memoryHistory(this.#reader, () => ({
+    revision: this.#revision,
+    timeMs: this.timeMs,
+  }));
+  readonly #written: Rows = new WatchedRows(this.#reader, {
+    wantsRowBefore: () => true,
+    changed: (change) => {
+      this.tokenTable.changed(change);
+      this.#history.recorder.changed(change);
+      this.#watches?.changed(change);
+    },
+    touched: (key) => this.#history.recorder.touched(key),
+    flushing() {},
     applied() {},
     replaced() {},
   });
@@ -127,8 +145,6 @@ export class RowsClient implements DenoBase {
   #nextByte = 0;
   #clock: Clock | null = null;
   writes = 0;
-  timeMs = 0;
-  #revision = 0;
 
   async put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
     const { contentType = null } = options;
@@ -169,8 +185,31 @@ export class RowsClient implements DenoBase {
 
   async get(key: string, options: ReadOptions = {}): Promise<GetAnswer> {
     if (this.failure !== null) return this.failure;
-    const revision = this.#revision as Index;
-    return { ok: true, ...metaOf(options), row: this.#reader.get(key), revision };
+    const found = this.#lookUp({ type: "get", key }, options);
+    return found.ok ? { ...found.meta, row: (found.answer as GetResult).row } : found;
+  }
+
+  async history(key: string, options: KeyHistoryOptions = {}): Promise<KeyHistoryAnswer> {
+    if (this.failure !== null) return this.failure;
+    const limit = Math.min(options.limit ?? 1_000, this.pageRowsMax);
+    const query = { key, revision: options.revision, limit, bytesMax: 4 << 20 };
+    const found = lookUpVersions(this.#history.past, query);
+    return found.ok ? { ...found, ...metaOf(options) } : found;
+  }
+
+  /** Deletes the history up to `revision`. */
+  forgetHistory(revision = this.#revision): void {
+    this.#history.past.history.compact(revision as Index);
+  }
+
+  #lookUp(query: Query, options: ReadOptions) {
+    const revision = (options.revision ?? this.#revision) as Index;
+    const found =
+      options.revision === undefined
+        ? ({ ok: true, answer: answerQuery(this.#reader, query, revision) } as const)
+        : lookUpAt(this.#history.past, query, revision);
+    const meta = { ok: true, ...metaOf(options), revision } as const;
+    return found.ok ? { ...found, meta } : found;
   }
 
   async getMany(keys: readonly string[]): Promise<GetManyAnswer> {
@@ -180,19 +219,22 @@ export class RowsClient implements DenoBase {
   async list(options: ListRowsOptions): Promise<ListAnswer> {
     if (this.failure !== null) return this.failure;
     const { prefix = "", after = null, reverse = false, keysOnly = false, delimiter } = options;
-    const answer = list(this.#reader, {
-      type: "list",
-      range: rangeOf(options),
-      after,
-      reverse,
-      keysOnly,
-      limit: Math.min(options.limit ?? 1_000, this.pageRowsMax),
-      bytesMax: 4 << 20,
-      groups: delimiter === undefined ? null : { prefix, delimiter },
-    });
-    const { rows, prefixes, more, last } = answer;
-    const meta = metaOf(options);
-    return { ok: true, ...meta, rows, prefixes, more, last, revision: this.#revision as Index };
+    const found = this.#lookUp(
+      {
+        type: "list",
+        range: rangeOf(options),
+        after,
+        reverse,
+        keysOnly,
+        limit: Math.min(options.limit ?? 1_000, this.pageRowsMax),
+        bytesMax: 4 << 20,
+        groups: delimiter === undefined ? null : { prefix, delimiter },
+      },
+      options,
+    );
+    if (!found.ok) return found;
+    const { rows, prefixes, more, last } = found.answer as ListResult;
+    return { ...found.meta, rows, prefixes, more, last };
   }
 
   /** From here on it can be watched. */
@@ -201,7 +243,6 @@ export class RowsClient implements DenoBase {
     const watches = new Watches(options);
     this.#watches = watches;
     this.#clock = clock;
-    this.#written = new WatchedRows(this.#written, watches);
     this.watched = async (asked) => openWatch({ watches, clock }, asked);
   }
 
@@ -256,8 +297,8 @@ export class RowsClient implements DenoBase {
   async count(options: RowSelection & ReadOptions): Promise<CountAnswer> {
     if (this.failure !== null) return this.failure;
     const query = { type: "count", range: rangeOf(options), limit: Infinity } as const;
-    const found = count(this.#reader, query).count;
-    return { ok: true, ...metaOf(options), count: found, revision: this.#revision as Index };
+    const found = this.#lookUp(query, options);
+    return found.ok ? { ...found.meta, count: (found.answer as CountResult).count } : found;
   }
 
   #write<T>(
@@ -281,6 +322,7 @@ export class RowsClient implements DenoBase {
       remembersCodes: true,
       keepsKeys: true,
     });
+    this.#history.recorder.applied(entry.index);
     this.#watches?.applied(entry.index);
     return result;
   }

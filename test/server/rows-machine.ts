@@ -8,6 +8,7 @@ import type { CommandResult, Query, QueryResult } from "../../server/state/comma
 import type { Row } from "../../server/state/commands/row.ts";
 import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
+import type { RowReader } from "../../server/state/keys/rows.ts";
 import { MapRows } from "../../lab/state/map-rows.ts";
 import { MemoryMachine } from "./memory-machine.ts";
 
@@ -25,6 +26,10 @@ export class RowsMachine extends MemoryMachine {
 
   override lookup(query: Query): QueryResult {
     return answerQuery(this.#rows, query, this.applied.appliedIndex);
+  }
+
+  override readRows<T>(read: (rows: RowReader) => T): T {
+    return read(this.#rows);
   }
 
   override apply(entry: LogEntry): CommandResult | null {

@@ -125,6 +125,7 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
   const firstVersion = upgradeTimeouts === 0 ? "older" : upgrading.pick(firstVersions);
   // Nor do the clients have batches there.
   const batchShare = new Random(seed ^ 0x3814c731).pick([0, 0, 0, 0.3]);
+  const remembering = new Random(seed ^ 0x5a827999);
   for (const [i, kind] of simFaults.entries()) {
     if (kind === "silentChange") {
       if (areCompared && comparing.float() < 0.7 && !without.has(kind)) faults.add(kind);
@@ -185,6 +186,9 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     watchChangesMax: watching.pick([4, 40, 65_536, 65_536]),
     watchBytesMax: watching.pick([30_000, 8 << 20, 8 << 20]),
     watchProgressMs: electionTimeoutMs * watching.pick([0.2, 3]),
+    historyMs: electionTimeoutMs * remembering.pick([12, 100_000]),
+    historyBytesMax: remembering.pick([0, 20_000, 200_000, 1e9, 1e9]),
+    historySegmentChanges: remembering.pick([3, 50, defaultLimits.historySegmentChanges]),
     compareMs: areCompared ? electionTimeoutMs : Infinity,
     ...(callers > 0 && { listBytesMax, countRowsMax }),
   };
@@ -194,6 +198,7 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     spareCount: members.pick([0, 0, 1, 2]),
     operatorEveryMs: electionTimeoutMs * members.pick([0, 0, 1, 5]),
     firstVersion,
+    historyVersions: upgradeTimeouts === 0 ? ["older"] : ["newer"],
     upgradeEveryMs: electionTimeoutMs * upgradeTimeouts,
     faults,
     faultEveryMs: electionTimeoutMs * random.pick([0.5, 2, 5]),

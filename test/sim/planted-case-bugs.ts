@@ -301,9 +301,9 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "listings: a local one is of what its node had before it was asked to wait",
     file: ranges,
-    find: "const ready = await this.#options.read(nothing, options);",
+    find: "const ready = await this.#options.read(nothing, recency);",
     replace:
-      "const { minRevision: __, ...now } = options;\n    const ready = await this.#options.read(nothing, now);",
+      "const { minRevision: __, ...now } = recency;\n    const ready = await this.#options.read(nothing, now);",
   },
   {
     name: "leases: one that is revoked by whoever leaves a queue keeps its keys",

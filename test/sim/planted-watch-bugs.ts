@@ -23,8 +23,8 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   {
     name: "watch: it goes on one revision late",
     file: hub,
-    find: "place: since === null ? history.nextPlace : history.placeAfter(since),",
-    replace: "place: since === null ? history.nextPlace : history.placeAfter(since + 1),",
+    find: "since: index(since ?? this.#appliedIndex),",
+    replace: "since: index(since === null ? this.#appliedIndex : since + 1),",
   },
   {
     name: "watch: it goes on one revision early",
@@ -35,20 +35,20 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   {
     name: "watch: what is not applied yet is told of as if it were",
     file: watcher,
-    find: 'events.push({ type: "progress", revision: appliedIndex() });',
-    replace: 'events.push({ type: "progress", revision: (appliedIndex() + 1) as Index });',
+    find: 'events.push({ type: "progress", revision: this.#toldRevision });',
+    replace: 'events.push({ type: "progress", revision: index(this.#toldRevision + 1) });',
   },
   {
     name: "watch: progress passes over changes that are waited for",
     file: watcher,
-    find: "if (this.#owesProgress && this.#queue.length === 0 && this.#scanPlace === null) {",
-    replace: "if (this.#owesProgress && this.#scanPlace === null) {",
+    find: "if (this.#queue.length > 0 || this.#scanPlace !== null) return events;",
+    replace: "if (this.#scanPlace !== null) return events;",
   },
   {
     name: "watch: progress passes over changes that are looked for",
     file: watcher,
-    find: "if (this.#owesProgress && this.#queue.length === 0 && this.#scanPlace === null) {",
-    replace: "if (this.#owesProgress && this.#queue.length === 0) {",
+    find: "if (this.#queue.length > 0 || this.#scanPlace !== null) return events;",
+    replace: "if (this.#queue.length > 0) return events;",
   },
   {
     name: "watch: what no longer fits into the queue is left out",
@@ -143,7 +143,7 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   {
     name: "watch: what stood there before is never told",
     file: watcher,
-    find: "const before = this.wantsBefore ? this.#options.history.rowBefore(change) : null;",
+    find: "const before = this.wantsBefore && revisionsBefore !== null ? this.#rowBefore(change) : null;",
     replace: "const before = null;",
   },
   {

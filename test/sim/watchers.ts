@@ -3,6 +3,7 @@
 import { index } from "../../server/raft/entry.ts";
 import type { Life, SimProcess } from "../../lab/process/process.ts";
 import { MixedWrites } from "./mixed-writes.ts";
+import { PastReaders } from "./past-readers.ts";
 import { claim } from "../../lab/world/trace.ts";
 import { WatchingClient } from "./watching-client.ts";
 import type { SimWorld } from "./world.ts";
@@ -14,11 +15,13 @@ export class Watchers {
   readonly #world: SimWorld;
   readonly #clients: readonly WatchingClient[];
   readonly #writes: MixedWrites;
+  readonly #past: PastReaders;
   #isOver = false;
 
   constructor(world: SimWorld) {
     this.#world = world;
     this.#writes = new MixedWrites(world);
+    this.#past = new PastReaders(world);
     const count = world.changes === null ? 0 : world.options.watchers;
     this.#clients = Array.from({ length: count }, (_, i) => new WatchingClient(world, i + 1));
   }
@@ -28,12 +31,14 @@ export class Watchers {
     for (const client of this.#clients) client.start();
     if (this.#world.options.forgetEveryMs > 0) this.#forgetLater();
     this.#writes.start();
+    this.#past.start();
   }
 
   /** Nothing more happens; who watches goes on. */
   stop(): void {
     this.#isOver = true;
     this.#writes.stop();
+    this.#past.stop();
   }
 
   died(life: Life): void {
@@ -76,7 +81,7 @@ export class Watchers {
     const { life } = process;
     const kept = this.#world.random.below(keptMax);
     if (!life) return;
-    process.enter(life, () => {
+    process.enterWithDisk(life, () => {
       const { watching, node } = life;
       watching?.forget(index(Math.max(0, node.appliedIndex - kept)));
     });

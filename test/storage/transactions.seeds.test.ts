@@ -118,7 +118,9 @@ test("any transactions, done once or as often as they come, do on SQLite what th
 function changesOf(scene: Scene): string[] {
   const changes: string[] = [];
   scene.store.watch({
-    wantsRowBefore: true,
+    wantsRowBefore: () => true,
+    touched() {},
+    flushing() {},
     changed: (change) => changes.push(JSON.stringify(change)),
     applied: (at) => changes.push(`applied ${at}`),
     replaced: () => {},

@@ -152,6 +152,7 @@ const storageRooms: Readonly<Record<string, readonly string[]>> = {
   "storage/tables/": ["storage/disk/", "storage/sqlite/"],
   "storage/rows/": ["storage/sqlite/", "storage/tables/"],
   "storage/state/": ["storage/disk/", "storage/sqlite/", "storage/tables/", "storage/rows/"],
+  "storage/history/": ["storage/disk/", "storage/tables/text-hash.ts"],
   "storage/snapshots/": [
     "storage/disk/",
     "storage/log/",

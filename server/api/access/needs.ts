@@ -83,6 +83,7 @@ export const storeNeeds: NeedsOf<Store> = {
   delete: writes(onKey("write")),
   list: reads(onRange("read")),
   count: reads(onRange("read")),
+  history: reads(onKey("read")),
   atomic: writes(({ key }) => onKey("write")(key)),
   transact: { effect: "readOrWrite", needs: needsOfTransaction },
   deleteRange: writes(onRange("write")),

@@ -7,7 +7,8 @@
  *   - full   something could not be written: every command is rejected
  *
  * A part of the disk is reserved. It is released when the disk is full, so that the node can still write what
- * frees space: a delete, a checkpoint.
+ * frees space: a delete, a checkpoint. The history uses only space that is well above the watermark, and gives it back
+ * before the disk is low.
  */
 
 import type { Limits } from "../../limits.ts";
@@ -15,6 +16,7 @@ import type { Room } from "../../peer-message.ts";
 import type { DiskSpace } from "../../ports.ts";
 import { assert, unreachable } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import type { HistoryStore } from "../../state/history/port.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import type { MachineNumber } from "../../state/commands/command-header.ts";
 import { machines } from "../../state/machines.ts";
@@ -24,6 +26,7 @@ export interface DiskMonitorOptions {
   readonly space: DiskSpace;
   readonly limits: Limits;
   readonly machine: Pick<StateMachine, "stateBytes" | "unsyncedBytes" | "reusableBytes">;
+  readonly history?: Pick<HistoryStore, "bytes" | "fit">;
   readonly warn: (text: string) => void;
 }
 
@@ -38,6 +41,8 @@ const watermarkPart = 1 / 8;
 const reservePart = 1 / 32;
 /** To end `low`, this many times the watermark must be free. Otherwise the node would switch back and forth. */
 const easedFactor = 1.25;
+/** The history leaves this many times the watermark free. */
+const historyFactor = 1.5;
 
 /** The free space is measured again after this many written bytes. */
 const measureBytes = 256 << 10;
@@ -109,9 +114,10 @@ export class DiskMonitor {
     this.#logChange(before);
   }
 
-  /** Called when a write found the disk full. Returns true if the reserve was released: retry at once. */
+  /** Called when a write found the disk full. Returns true if space was released: retry at once. */
   foundFull(use: DiskUse): boolean {
-    if (this.#options.space.release()) return true;
+    const { space } = this.#options;
+    if (this.#fitHistory(-Infinity, Infinity) > 0 || space.release()) return true;
     const before = this.own;
     this.#full.add(use);
     this.#measure();
@@ -165,11 +171,13 @@ export class DiskMonitor {
   #measure(): void {
     const { space, limits, machine } = this.#options;
     this.#wroteBytes = 0;
-    const { freeBytes, totalBytes } = space.measure();
-    assert(freeBytes >= 0 && totalBytes >= 0, "a disk has a size");
-    this.#freeBytes = freeBytes;
+    const { freeBytes: measured, totalBytes } = space.measure();
+    assert(measured >= 0 && totalBytes >= 0, "a disk has a size");
     const kept = Math.max(limits.diskFreeBytesMin, machine.stateBytes);
     const watermark = Math.min(kept, totalBytes * watermarkPart);
+    const spareBytes = measured - machine.unsyncedBytes - historyFactor * watermark;
+    const freeBytes = measured + this.#fitHistory(spareBytes, totalBytes);
+    this.#freeBytes = freeBytes;
     this.#neededBytes = watermark;
     const needed = this.#isLow ? watermark * easedFactor : watermark;
     // The next checkpoint writes `unsyncedBytes` to the state's file. That file reuses the space of deleted
@@ -178,6 +186,15 @@ export class DiskMonitor {
     this.#isLow = left + machine.reusableBytes < needed || left < needed / 2;
     const reserve = Math.min(limits.diskReserveBytes, totalBytes * reservePart);
     if (this.#full.size === 0 && freeBytes >= 2 * reserve) space.reserve(Math.floor(reserve));
+  }
+
+  /** Returns the bytes that the history has deleted. */
+  #fitHistory(spareBytes: number, totalBytes: number): number {
+    const { history } = this.#options;
+    if (history === undefined) return 0;
+    const { bytes } = history;
+    history.fit({ spareBytes, totalBytes });
+    return Math.max(0, bytes - history.bytes);
   }
 
   #logChange(before: Room): void {

@@ -13,6 +13,7 @@ import type {
 } from "../../ports.ts";
 import type { Configuration, Configurations } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
+import type { HistoryStore } from "../../state/history/port.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import type { Hooks } from "../trace/hooks.ts";
 import type { RoleStatus } from "./leadership.ts";
@@ -33,6 +34,8 @@ export interface NodeOptions {
   readonly hardState: HardStateStore;
   readonly machine: StateMachine;
   readonly space: DiskSpace;
+  /** The node tells it how much of the disk it may use. Default: there is none. */
+  readonly history?: Pick<HistoryStore, "bytes" | "fit">;
   readonly snapshots: SnapshotStore;
   readonly repairs: RepairStore;
   /** The last entry that every standby of this node has. Null without standbys. Default: null. */

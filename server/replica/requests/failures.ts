@@ -89,6 +89,10 @@ export function readFailure(answer: ReadAnswer & { ok: false }, node: Node | nul
   }
 }
 
+export const unreadableHistory: Failure = staleFailure(
+  "this node cannot read a file of its history; try again, or ask another node",
+);
+
 export const notYet = (revision: number, newestRevision: number): Failure =>
   badRequest(
     `revision ${revision} does not exist yet; the newest is ${newestRevision}`,

@@ -1,5 +1,5 @@
 /**
- * Listings and counts. They may touch millions of rows, so they run in steps, and the node does its other work between
+ * Listings, counts and reads of the history. They may touch millions of rows, so they run in steps, and the node does its other work between
  * the steps. At most `runningMax` run at the same time, because each may hold some megabytes. The others
  * wait for a slot. A read waits for the leader, or for a revision, before it takes its slot, so that it delays no other.
  */
@@ -11,17 +11,19 @@ import type { Row } from "../../state/commands/row.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
-import type { Index } from "../../raft/entry.ts";
+import { index, type Index } from "../../raft/entry.ts";
 import {
   rangeOf,
+  type KeyHistoryOptions,
   type ListRowsOptions,
   type QueryAnswer,
   type ReadMeta,
   type ReadOptions,
   type RowSelection,
 } from "../../store/options.ts";
-import type { Failure } from "../../store/failure.ts";
-import type { CountAnswer, ListAnswer } from "../../store/store.ts";
+import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../../store/store.ts";
+import { lookUpAt, lookUpVersions, type PastNode } from "./past-reads.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
 import { delay } from "../../delay.ts";
@@ -38,6 +40,8 @@ export interface RangeReadsOptions {
   >;
   readonly clock: Pick<Clock, "after" | "soon">;
   readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
+  /** Calls `read` at once, with the state of this node and its history. */
+  readonly readPast: <T>(read: (past: PastNode) => Result<T>) => Result<T>;
 }
 
 const runningMax = 2;
@@ -57,10 +61,8 @@ export class RangeReads {
     const { limits } = this.#options;
     const { after = null, limit = limits.listRowsDefault, delimiter, prefix = "" } = options;
     const { keysOnly = false, reverse = false } = options;
-    if (!Number.isSafeInteger(limit) || limit < 1 || limit > limits.listRowsMax) {
-      const detail = `limit must be a whole number from 1 to ${limits.listRowsMax}`;
-      return { ok: false, code: "bad_request", detail, field: "limit" };
-    }
+    const invalid = this.#invalidLimit(limit);
+    if (invalid !== null) return invalid;
     const bytesMax = limits.listBytesMax;
     const groups = delimiter === undefined ? null : { prefix, delimiter };
     const shape = { after, reverse, limit, keysOnly, bytesMax, groups };
@@ -68,17 +70,61 @@ export class RangeReads {
     return this.#inSlot(options, (local) => this.#list(query, local));
   }
 
+  #invalidLimit(limit: number): Failure | null {
+    const { listRowsMax } = this.#options.limits;
+    if (Number.isSafeInteger(limit) && limit >= 1 && limit <= listRowsMax) return null;
+    return badRequest(`limit must be a whole number from 1 to ${listRowsMax}`, "limit");
+  }
+
+  /** Reads a key at `options.revision`. That may search all files of the history. */
+  getPast(key: string, options: ReadOptions): Promise<GetAnswer> {
+    return this.#inSlot(options, async (local): Promise<GetAnswer> => {
+      const found = await this.#step({ type: "get", key }, local);
+      if (!found.ok) return found;
+      assert(found.answer.type === "get", "the result is that of a get");
+      return { ok: true, ...found.meta, row: found.answer.row, revision: found.revision };
+    });
+  }
+
+  async history(key: string, options: KeyHistoryOptions): Promise<KeyHistoryAnswer> {
+    const { limits, read, readPast } = this.#options;
+    const { limit = limits.listRowsDefault } = options;
+    const query = { key, limit, bytesMax: limits.listBytesMax };
+    const run = async ({ revision, ...local }: ReadOptions): Promise<KeyHistoryAnswer> => {
+      const ready = await read(nothing, local);
+      if (!ready.ok) return ready;
+      const found = readPast((past) => lookUpVersions(past, { ...query, revision }));
+      return found.ok ? { ...found, ...ready.meta } : found;
+    };
+    return this.#invalidLimit(limit) ?? this.#inSlot(options, run);
+  }
+
+  /** Answers one query, from the newest rows or at `revision`. */
+  async #step(query: Query, { revision, ...options }: ReadOptions): Promise<QueryAnswer> {
+    const { read, readPast } = this.#options;
+    if (revision === undefined) return read(query, options);
+    const ready = await read(nothing, options);
+    if (!ready.ok) return ready;
+    const found = readPast((past) => lookUpAt(past, query, revision));
+    return found.ok ? { ...found, meta: ready.meta, revision: index(revision) } : found;
+  }
+
   /** Calls `run` when the state is as new as `options` require, and a slot is free. */
-  async #inSlot<T extends ListAnswer | CountAnswer>(
+  async #inSlot<T extends Result<ReadMeta>>(
     options: ReadOptions,
     run: (local: ReadOptions) => Promise<T>,
   ): Promise<T | Failure> {
-    const ready = await this.#options.read(nothing, options);
+    const { revision, ...recency } = options;
+    // This node may not have the revision yet. A linearizable read brings it up to date, and a local read waits for it.
+    if (revision !== undefined && options.level === "local") {
+      recency.minRevision = Math.max(revision, options.minRevision ?? 0);
+    }
+    const ready = await this.#options.read(nothing, recency);
     if (!ready.ok) return ready;
     if (!(await this.#slots.enter())) return tooManyReads;
     try {
       // A node that has replaced damaged files meanwhile may have an older state.
-      const answer = await run({ level: "local", minRevision: ready.revision });
+      const answer = await run({ ...stepOf(options), minRevision: ready.revision });
       if (!answer.ok || ready.meta.level === "local") return answer;
       const { ageMs: _, ...found } = answer;
       return { ...found, ...ready.meta } as T;
@@ -97,7 +143,7 @@ export class RangeReads {
     options: ReadOptions,
     goneMax = this.#options.limits.listGoneMax,
   ): Promise<ListAnswer> {
-    const first = await this.#options.read({ ...query, goneMax }, options);
+    const first = await this.#step({ ...query, goneMax }, options);
     if (!first.ok) return first;
     assert(first.answer.type === "list", "the result is that of a list");
     const { rows, prefixes } = first.answer;
@@ -108,7 +154,7 @@ export class RangeReads {
       if (limit === 0) break;
       await delay(this.#options.clock, 0);
       const asked = { ...query, range: rest, after: null, limit, bytesMax: bytesLeft, goneMax };
-      const next = await this.#options.read(asked, { level: "local" });
+      const next = await this.#step(asked, stepOf(options));
       if (!next.ok) return next;
       assert(next.answer.type === "list", "the result is that of a list");
       if (next.revision !== first.revision) return this.#list(query, options, Infinity);
@@ -125,15 +171,15 @@ export class RangeReads {
     return this.#inSlot(options, (local) => this.#count(options, local));
   }
 
-  /** The first step reads as `local` says. Rows that change between two steps may be missed. */
+  /** The first step reads as `local` says. Without a revision, rows that change between two steps may be missed. */
   async #count(options: RowSelection & ReadOptions, local: ReadOptions): Promise<CountAnswer> {
     const { countRowsMax: limit, listGoneMax: goneMax } = this.#options.limits;
     let range: KeyRange | null = rangeOf(options);
     let first: (ReadMeta & { readonly revision: Index }) | null = null;
     let count = 0;
     while (range !== null && (first === null || !options.signal?.aborted)) {
-      const level: ReadOptions = first === null ? local : { level: "local" };
-      const answer = await this.#options.read({ type: "count", range, limit, goneMax }, level);
+      const level: ReadOptions = first === null ? local : stepOf(options);
+      const answer = await this.#step({ type: "count", range, limit, goneMax }, level);
       if (!answer.ok) return answer;
       assert(answer.answer.type === "count", "the result is that of a count");
       first ??= { ...answer.meta, revision: answer.revision };
@@ -145,6 +191,10 @@ export class RangeReads {
     return { ok: true, ...first, count };
   }
 }
+
+/** The options for each step of a read. */
+const stepOf = ({ revision }: ReadOptions): ReadOptions =>
+  revision === undefined ? { level: "local" } : { level: "local", revision };
 
 /** Bytes of keys and values, as the state machine counts them for `bytesMax`. */
 function bytesOf(rows: readonly Row[]): number {

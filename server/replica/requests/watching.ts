@@ -1,7 +1,7 @@
 /** Watches on the node in this process. It translates between the contract (`store/watching.ts`) and `watch/`. */
 
 import { type Failure, type Result, badRequest, bugFailure } from "../../store/failure.ts";
-import { stoppingFailure } from "./failures.ts";
+import { stoppingFailure, unreadableHistory } from "./failures.ts";
 import { barrierMs } from "../members/barriers.ts";
 import type { RoleStatus } from "../loop/leadership.ts";
 import type { NodeInfo } from "../loop/node-info.ts";
@@ -9,6 +9,8 @@ import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { Clock, Timer } from "../../ports.ts";
 import { unreachable } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
+import type { RowRevisions } from "../../state/commands/row.ts";
+import type { HistoryStore } from "../../state/history/port.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
 import { rangeOf } from "../../store/options.ts";
 import type { SavedHistory, StateMachine } from "../../state/keys/port.ts";
@@ -37,6 +39,7 @@ export function watchesOf(
     readonly clock: Clock;
     readonly limits: WatchLimits;
     readonly savedHistory?: SavedHistory | null;
+    readonly stored?: HistoryStore;
     /** Follows the tokens in the state. */
     readonly tokens?: TokenFollower;
   },
@@ -63,8 +66,16 @@ class TokenSink implements ChangeSink {
     this.#machine = machine;
   }
 
-  get wantsRowBefore(): boolean {
-    return this.#watches.wantsRowBefore;
+  wantsRowBefore(key: string, revisions: RowRevisions): boolean {
+    return this.#watches.wantsRowBefore(key, revisions);
+  }
+
+  touched(key: string): void {
+    this.#watches.touched(key);
+  }
+
+  flushing(): void {
+    this.#watches.flushing();
   }
 
   changed(change: RowChanged): void {
@@ -198,6 +209,8 @@ export function endFailure(end: WatchEnd): Failure {
         "this node got a snapshot, so it lacks some changes: continue the watch on another node";
       return { ok: false, code: "stale", detail };
     }
+    case "unreadable":
+      return unreadableHistory;
     case "stopped":
       return stoppingFailure;
     case "failed":

@@ -4,7 +4,7 @@
  */
 
 import { isHidden } from "../../state/keys/hidden-rows.ts";
-import { compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
+import { compareKeys, prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
 
 /** The keys that a watcher follows. An empty prefix stands for all keys except hidden ones. */
 export type Watched =
@@ -25,6 +25,23 @@ export function isWatched(watched: Watched, key: string): boolean {
       return isInRange(watched.range, key);
   }
 }
+
+/** Ranges that contain all watched keys, and perhaps others. */
+export function rangesOf(watched: Watched): KeyRange[] {
+  switch (watched.kind) {
+    case "key":
+      return [rangeOfKey(watched.key)];
+    case "keys":
+      return [...watched.keys].map(rangeOfKey);
+    case "prefix":
+      return [prefixRange(watched.prefix)];
+    case "range":
+      return [watched.range];
+  }
+}
+
+/** Hidden keys may contain NUL, so `afterKey` would let the ranges of two keys overlap. */
+const rangeOfKey = (key: string): KeyRange => ({ start: key, end: `${key}\0` });
 
 const isInRange = ({ start, end }: KeyRange, key: string): boolean =>
   compareKeys(key, start) >= 0 && compareKeys(key, end) < 0;

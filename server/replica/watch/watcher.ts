@@ -5,12 +5,20 @@
  *   - `#scanPlace`: from this place on, the history has not been searched for matches
  *
  * A watcher that starts at an earlier revision begins with a scan, and switches to the queue at the end of the history.
- * If the queue is full, it goes back to scanning.
+ * If the queue is full, it goes back to scanning. If its next change is no longer in memory, it reads the history on disk,
+ * from the last change that its client has, and returns to a scan when it has reached the changes in memory.
  */
 
-import type { Index } from "../../raft/entry.ts";
+import { index, type Index } from "../../raft/entry.ts";
+import type { Row } from "../../state/commands/row.ts";
+import {
+  HistoryUnreadable,
+  type ChangePlace,
+  type ChangeSelection,
+  type HistoryStore,
+} from "../../state/history/port.ts";
 import type { RetainedChange, ChangeHistory } from "./change-history.ts";
-import { isWatched, type Watched } from "./watch-index.ts";
+import { isWatched, rangesOf, type Watched } from "./watch-index.ts";
 import type { ChangeEvent, WatchEvent } from "../../store/watching.ts";
 
 /**
@@ -18,10 +26,11 @@ import type { ChangeEvent, WatchEvent } from "../../store/watching.ts";
  *
  * - `behind`: the client was too slow, and its next change is no longer in the history.
  * - `replaced`: a snapshot has replaced the state, so the changes in between are unknown.
+ * - `unreadable`: a file of the history on disk cannot be read.
  * - `stopped`: the node is stopping, or the client has closed the watch.
  * - `failed`: making a batch has thrown `bug`.
  */
-export type WatchEnd = "behind" | "replaced" | "stopped" | "failed";
+export type WatchEnd = "behind" | "replaced" | "unreadable" | "stopped" | "failed";
 
 export type WatchBatch = readonly WatchEvent[] | WatchEnd;
 
@@ -38,10 +47,13 @@ export interface WatcherOptions {
   readonly watched: Watched;
   readonly wantsBefore: boolean;
   readonly history: ChangeHistory;
+  readonly stored: HistoryStore | null;
   readonly appliedIndex: () => Index;
   readonly limits: WatcherLimits;
-  /** The place of the first change to watch. */
-  readonly place: number;
+  /** The changes after this revision are watched. */
+  readonly since: Index;
+  /** Called when the watcher must read the history on disk: call its `takeTurn` later. */
+  readonly awaitTurn: (watcher: Watcher) => void;
   /** Called after `scanMax` places: call `deliver` on the watcher after other work. */
   readonly continueLater: (watcher: Watcher) => void;
   readonly onClose: (watcher: Watcher) => void;
@@ -56,9 +68,13 @@ export class Watcher {
   /** Places of matching changes, in order. */
   #queue: number[] = [];
   /** The history must be searched from here on, after the queue is empty. Null if the queue has all matches. */
-  #scanPlace: number | null;
+  #scanPlace: number | null = null;
+  /** Set while the watcher reads the history on disk. Then it has no queue and no scan. */
+  #selection: ChangeSelection | null = null;
   /** The client has every matching change up to this revision. */
-  #toldRevision = -1;
+  #toldRevision: Index;
+  /** The client also has this many changes of the next revision that has matching ones. */
+  #toldCount = 0;
   #owesProgress = true;
   /** The client waits for the next batch. */
   #waiting: ((batch: WatchBatch) => void) | null = null;
@@ -69,7 +85,8 @@ export class Watcher {
     this.#options = options;
     this.watched = options.watched;
     this.wantsBefore = options.wantsBefore;
-    this.#scanPlace = options.place;
+    this.#toldRevision = options.since;
+    if (!this.#returnToMemory()) this.#turnToDisk();
   }
 
   get end(): WatchEnd | null {
@@ -88,6 +105,7 @@ export class Watcher {
 
   /** Adds a matching change. Returns whether the client waits for it. */
   push(place: number): boolean {
+    if (this.#selection !== null) return false;
     if (this.#scanPlace === null) {
       if (this.#queue.length < this.#options.limits.queuedMax) this.#queue.push(place);
       else this.#scanPlace = place;
@@ -102,15 +120,39 @@ export class Watcher {
   }
 
   /**
-   * Ends the watcher if its next change is no longer in the history. A watcher that already has every change of the
+   * Ends the watcher if its next change is neither in memory nor on disk. A watcher that already has every change of the
    * dropped revisions continues.
    */
   check(): void {
-    const { firstPlace, floor } = this.#options.history;
+    const { history, stored } = this.#options;
     const next = this.#queue[0] ?? this.#scanPlace;
-    if (next === null || next >= firstPlace) return;
-    if (this.#queue.length === 0 && this.#toldRevision >= floor) this.#scanPlace = firstPlace;
+    if (this.#selection === null && (next === null || next >= history.firstPlace)) return;
+    if (this.#returnToMemory()) return;
+    if (stored !== null && this.#toldRevision >= stored.floor) this.#turnToDisk();
     else this.finish("behind");
+  }
+
+  /** Returns false if the changes in memory do not reach back to the next change. */
+  #returnToMemory(): boolean {
+    const { history } = this.#options;
+    if (this.#toldCount > 0 || this.#toldRevision < history.floor) return false;
+    this.#selection = null;
+    this.#queue = [];
+    this.#scanPlace = history.placeAfter(this.#toldRevision);
+    return true;
+  }
+
+  #turnToDisk(): void {
+    const { watched, wantsBefore, limits } = this.#options;
+    this.#queue = [];
+    this.#scanPlace = null;
+    this.#selection ??= {
+      ranges: rangesOf(watched),
+      has: (key) => isWatched(watched, key),
+      wantsBefore,
+      countMax: batchEventsMax,
+      bytesMax: limits.batchBytesMax,
+    };
   }
 
   /** Called when the client needs no more changes. */
@@ -123,26 +165,52 @@ export class Watcher {
     this.#end = end;
     this.#queue = [];
     this.#scanPlace = null;
+    this.#selection = null;
     this.#options.onClose(this);
     this.deliver();
   }
 
   /** Gives the client the next batch, if it waits for one and there is one. */
   deliver(): void {
+    this.#deliver(false);
+  }
+
+  /** Delivers the next batch, and may read the history on disk for it. */
+  takeTurn(): void {
+    this.#deliver(true);
+  }
+
+  #deliver(hasTurn: boolean): void {
     const resolve = this.#waiting;
     if (resolve === null) return;
     let batch: WatchBatch;
     // The caller may be a timer for all watchers, and its exception would end the process.
     try {
       if (this.#end === null) this.check();
-      batch = this.#end ?? this.#take();
+      const selection = this.#selection;
+      batch =
+        this.#end ?? (selection === null ? this.#take() : this.#takeStored(selection, hasTurn));
     } catch (error) {
+      if (error instanceof HistoryUnreadable) return this.finish("unreadable");
       this.bug = error;
       return this.finish("failed");
     }
     if (typeof batch !== "string" && batch.length === 0) return;
     this.#waiting = null;
     resolve(batch);
+  }
+
+  #takeStored(selection: ChangeSelection, hasTurn: boolean): WatchEvent[] {
+    const { stored, awaitTurn } = this.#options;
+    const place: ChangePlace = { revision: this.#toldRevision, count: this.#toldCount };
+    const found = hasTurn ? stored?.reader.changesAfter(place, selection) : undefined;
+    if (found === undefined || found.changes.length === 0) awaitTurn(this);
+    if (found === undefined) return [];
+    this.#toldRevision = found.next.revision;
+    this.#toldCount = found.next.count;
+    return found.changes.map(({ type, key, row, revision, isLast, rowBefore, revisionsBefore }) => {
+      return { type, key, row, revision, isLast, before: rowBefore, revisionsBefore };
+    });
   }
 
   #take(): WatchEvent[] {
@@ -177,10 +245,10 @@ export class Watcher {
       events.push(this.#eventOf(change, this.#hasMoreFrom(this.#scanPlace, change)));
       bytes += change.bytes;
     }
-    if (this.#owesProgress && this.#queue.length === 0 && this.#scanPlace === null) {
-      this.#owesProgress = false;
-      events.push({ type: "progress", revision: appliedIndex() });
-    }
+    if (this.#queue.length > 0 || this.#scanPlace !== null) return events;
+    this.#toldRevision = appliedIndex();
+    if (this.#owesProgress) events.push({ type: "progress", revision: this.#toldRevision });
+    this.#owesProgress = false;
     return events;
   }
 
@@ -205,7 +273,15 @@ export class Watcher {
   #eventOf(change: RetainedChange, hasMore: boolean): ChangeEvent {
     const { type, key, row, revision, revisionsBefore } = change;
     if (!hasMore) this.#toldRevision = revision;
-    const before = this.wantsBefore ? this.#options.history.rowBefore(change) : null;
+    this.#toldCount = hasMore ? this.#toldCount + 1 : 0;
+    const before = this.wantsBefore && revisionsBefore !== null ? this.#rowBefore(change) : null;
     return { type, key, row, revision, isLast: !hasMore, before, revisionsBefore };
+  }
+
+  #rowBefore(change: RetainedChange): Row | null {
+    const { history, stored } = this.#options;
+    const row = history.rowBefore(change);
+    if (row !== null || stored === null || change.revision <= stored.floor) return row;
+    return stored.reader.rowAt(index(change.revision - 1), change.key) ?? null;
   }
 }

@@ -10,8 +10,9 @@
  *      the history (`watcher.ts`), so a slow client costs no memory.
  *   4. After the turn, each waiting client gets its changes in one batch.
  *
- * The history is limited. A watcher that falls behind the retained history is disconnected. The *floor* is the
- * revision up to which changes are gone: a watch can start at the floor or later.
+ * Each change also goes into the history on disk (`server/state/history/port.ts`), which reaches much further back. A
+ * watcher that is behind the changes in memory reads from there until it has caught up. A watcher that falls behind both
+ * is disconnected. The *floor* is the revision up to which changes are gone: a watch can start at the floor or later.
  *
  * A watcher also gets a `progress` event now and then. It says that no change up to a revision is missing, so a client
  * that reconnects can continue from there, even if its keys have not changed for a long time.
@@ -20,7 +21,9 @@
 import type { Clock, Timer } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Limits } from "../../limits.ts";
-import type { Index } from "../../raft/entry.ts";
+import { index, type Index } from "../../raft/entry.ts";
+import type { RowRevisions } from "../../state/commands/row.ts";
+import type { HistoryStore } from "../../state/history/port.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { restoreHistory, saveHistory } from "./history-rows.ts";
@@ -55,6 +58,8 @@ export interface WatchesOptions {
   readonly hasLeader?: () => boolean;
   /** The history from before a restart. Without it, or if it belongs to another state, the history starts empty. */
   readonly savedHistory?: SavedHistory | null;
+  /** The history on disk. It ends at `appliedIndex`. Default: there is none. */
+  readonly stored?: HistoryStore;
 }
 
 /**
@@ -75,12 +80,16 @@ interface Waiting {
 
 export class Watches implements ChangeSink {
   readonly keys = new KeyCount();
+  readonly stored: HistoryStore | null;
   readonly #options: WatchesOptions;
   readonly #history: ChangeHistory;
   readonly #index = new WatchIndex<Watcher>();
   readonly #all = new Set<Watcher>();
   /** Watchers with new changes for a client that waits. */
   readonly #woken = new Set<Watcher>();
+  /** Watchers that wait for their turn to read the history on disk, in order. */
+  readonly #catchingUp = new Set<Watcher>();
+  #isTurnScheduled = false;
   readonly #waiting = new Set<Waiting>();
   /** Changes of the entry that is being applied. */
   readonly #entry: RowChanged[] = [];
@@ -98,6 +107,7 @@ export class Watches implements ChangeSink {
     const { watchChangesMax: changesMax, watchBytesMax: bytesMax } = limits;
     const bounds = { changesMax, bytesMax };
     this.#options = options;
+    this.stored = options.stored ?? null;
     this.#appliedIndex = appliedIndex;
     // With the history of another state, changes between the two states would be missing.
     const isUsable = savedHistory?.appliedIndex === appliedIndex;
@@ -114,7 +124,7 @@ export class Watches implements ChangeSink {
 
   /** The floor of the history: changes after this revision can be watched. */
   get oldestRevision(): Index {
-    return this.#history.floor;
+    return index(Math.min(this.#history.floor, this.stored?.floor ?? Infinity));
   }
 
   get appliedIndex(): Index {
@@ -142,6 +152,7 @@ export class Watches implements ChangeSink {
   compact(revision: Index): void {
     assert(revision <= this.#appliedIndex, "only applied changes are dropped");
     this.#history.compact(revision);
+    this.stored?.compact(revision);
     for (const watcher of this.#all) watcher.check();
   }
 
@@ -155,10 +166,9 @@ export class Watches implements ChangeSink {
    * row to each change.
    */
   open(watched: Watched, since: number | null, wantsBefore: boolean): Opened {
-    const history = this.#history;
     if (this.#isClosed) return { ok: false, error: "stopped" };
     if (since !== null && since > this.#appliedIndex) return { ok: false, error: "future" };
-    if (since !== null && since < history.floor) return { ok: false, error: "compacted" };
+    if (since !== null && since < this.oldestRevision) return { ok: false, error: "compacted" };
     if (this.#all.size >= this.#options.limits.watchersMax) {
       return { ok: false, error: "overloaded" };
     }
@@ -166,10 +176,12 @@ export class Watches implements ChangeSink {
     const watcher = new Watcher({
       watched,
       wantsBefore,
-      history,
+      history: this.#history,
+      stored: this.stored,
       appliedIndex: () => this.#appliedIndex,
       limits: watcherLimits,
-      place: since === null ? history.nextPlace : history.placeAfter(since),
+      since: index(since ?? this.#appliedIndex),
+      awaitTurn: (waiting) => this.#awaitTurn(waiting),
       continueLater: (waiting) => this.#options.clock.after(0, () => waiting.deliver()),
       onClose: (closed) => this.#remove(closed),
     });
@@ -203,20 +215,34 @@ export class Watches implements ChangeSink {
 
   // ------------------------------------------------------------------ called by the state machine
 
-  get wantsRowBefore(): boolean {
-    return this.#wantingBefore > 0;
+  wantsRowBefore(key: string, revisions: RowRevisions): boolean {
+    return this.#wantingBefore > 0 || this.stored?.wantsRow(key, revisions) === true;
   }
 
   changed(change: RowChanged): void {
-    this.#entry.push(change);
+    const { key, rowBefore } = change;
+    if (rowBefore !== null && this.stored?.wantsRow(key, rowBefore)) this.stored.keepRow(rowBefore);
+    // An entry may delete thousands of large rows, so they stay in memory only for a watcher.
+    const isNeeded = rowBefore === null || this.#wantingBefore > 0;
+    this.#entry.push(isNeeded ? change : { ...change, rowBefore: null });
     this.keys.changed(change);
+  }
+
+  touched(key: string): void {
+    this.stored?.touched(key);
+  }
+
+  flushing(): void {
+    this.stored?.flushing();
   }
 
   applied(appliedIndex: Index): void {
     this.#appliedIndex = appliedIndex;
-    if (this.#entry.length > 0) {
+    const changes = this.#entry.length > 0 ? netChanges(this.#entry) : null;
+    this.stored?.applied(changes);
+    if (changes !== null) {
       const isWatched = this.#all.size > 0;
-      for (const change of netChanges(this.#entry)) {
+      for (const change of changes) {
         this.#history.add(change, appliedIndex);
         if (isWatched) this.#index.each(change.key, this.#found);
       }
@@ -232,6 +258,7 @@ export class Watches implements ChangeSink {
     this.keys.restart();
     this.#endAll("replaced");
     this.#history.restart(appliedIndex);
+    this.stored?.restart();
     if (this.#waiting.size > 0) this.#scheduleFlush();
   }
 
@@ -241,6 +268,23 @@ export class Watches implements ChangeSink {
   #sendProgress(): void {
     if (this.#options.hasLeader?.() === false) return;
     for (const watcher of this.#all) watcher.progress();
+  }
+
+  /** One watcher at a time reads from the disk, and the node does its other work in between. */
+  #awaitTurn(watcher: Watcher): void {
+    this.#catchingUp.add(watcher);
+    this.#scheduleTurn();
+  }
+
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled || this.#catchingUp.size === 0) return;
+    this.#isTurnScheduled = true;
+    this.#options.clock.soon(() => {
+      this.#isTurnScheduled = false;
+      const [first] = this.#catchingUp;
+      if (first !== undefined && this.#catchingUp.delete(first)) first.takeTurn();
+      this.#scheduleTurn();
+    });
   }
 
   #wake(watcher: Watcher): void {
@@ -273,13 +317,14 @@ export class Watches implements ChangeSink {
   #remove(watcher: Watcher): void {
     this.#all.delete(watcher);
     this.#woken.delete(watcher);
+    this.#catchingUp.delete(watcher);
     this.#index.remove(watcher);
     if (watcher.wantsBefore) this.#wantingBefore--;
   }
 }
 
 /** Merges the changes of one entry into one change for each key. A key that was created and deleted has none. */
-function netChanges(changes: readonly RowChanged[]): Iterable<RowChanged> {
+function netChanges(changes: readonly RowChanged[]): readonly RowChanged[] {
   if (changes.length === 1) return changes;
   const net = new Map<string, RowChanged>();
   for (const change of changes) {
@@ -292,5 +337,5 @@ function netChanges(changes: readonly RowChanged[]): Iterable<RowChanged> {
     if (change.row === null && revisionsBefore === null) net.delete(change.key);
     else net.set(change.key, { ...change, revisionsBefore, rowBefore });
   }
-  return net.values();
+  return [...net.values()];
 }

@@ -3,10 +3,19 @@
 import type { Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { KeyRange } from "../commands/key-range.ts";
-import type { NewRow, Rows, ScanOptions } from "./rows.ts";
+import type { BeforeChange, NewRow, Rows, ScanOptions, MachineRows } from "./rows.ts";
 
 /** `expire`: the row was deleted because its deadline, or that of its lease, had passed. */
 export type ChangeType = "put" | "delete" | "expire";
+
+/** One change in the history of a key. */
+export interface KeyVersion {
+  readonly type: ChangeType;
+  /** Index of the log entry that made the change. */
+  readonly revision: Index;
+  /** The new row. Null if the row was deleted. */
+  readonly row: Row | null;
+}
 
 export interface RowChanged {
   readonly type: ChangeType;
@@ -20,24 +29,34 @@ export interface RowChanged {
 }
 
 export interface ChangeSink {
-  /** Whether changes need `rowBefore`, which costs a read. */
-  readonly wantsRowBefore: boolean;
+  /** Whether the change of this row needs `rowBefore`, which costs a read. */
+  wantsRowBefore(key: string, revisions: RowRevisions): boolean;
   /** A row was changed by the entry that is being applied. A later change of the key replaces this one. */
   changed(change: RowChanged): void;
+  /** A row got a new deadline. That is no change, because its value and its revision stay. */
+  touched(key: string): void;
   /** The entry is applied completely. Also called for entries that changed no row. */
   applied(index: Index): void;
+  /** A flush of the applied entries begins. After a crash, the node may start with this state. */
+  flushing(): void;
   /** The state was replaced by a snapshot of this index. */
   replaced(index: Index): void;
 }
 
 /** Rows that report their changes to a sink. */
 export class WatchedRows implements Rows {
-  readonly #rows: Rows;
+  readonly #rows: MachineRows;
   readonly #sink: ChangeSink;
+  /** The old row of the change that is being made, if the sink wants it. */
+  #rowBefore: Row | null = null;
+  readonly #readRowBefore: BeforeChange;
 
-  constructor(rows: Rows, sink: ChangeSink) {
+  constructor(rows: MachineRows, sink: ChangeSink) {
     this.#rows = rows;
     this.#sink = sink;
+    this.#readRowBefore = (key, revisions) => {
+      if (sink.wantsRowBefore(key, revisions)) this.#rowBefore = rows.get(key);
+    };
   }
 
   revisions(key: string): RowRevisions | null {
@@ -54,8 +73,8 @@ export class WatchedRows implements Rows {
 
   put(row: NewRow, revision: Index): RowRevisions | null {
     const { key } = row;
-    const rowBefore = this.#sink.wantsRowBefore ? this.#rows.get(key) : null;
-    const revisionsBefore = this.#rows.put(row, revision);
+    const revisionsBefore = this.#rows.put(row, revision, this.#readRowBefore);
+    const rowBefore = this.#takeRowBefore();
     // Read again, because readers get more fields, for example `ttlMs`.
     const after = this.#rows.get(key);
     this.#sink.changed({ type: "put", key, row: after, revisionsBefore, rowBefore });
@@ -63,16 +82,22 @@ export class WatchedRows implements Rows {
   }
 
   remove(key: string, type: "delete" | "expire" = "delete"): RowRevisions | null {
-    const rowBefore = this.#sink.wantsRowBefore ? this.#rows.get(key) : null;
-    const revisionsBefore = this.#rows.remove(key);
+    const revisionsBefore = this.#rows.remove(key, type, this.#readRowBefore);
     if (revisionsBefore === null) return null;
+    const rowBefore = this.#takeRowBefore();
     this.#sink.changed({ type, key, row: null, revisionsBefore, rowBefore });
     return revisionsBefore;
   }
 
-  /** A renewal is not reported, because value and revision do not change. */
+  #takeRowBefore(): Row | null {
+    const row = this.#rowBefore;
+    this.#rowBefore = null;
+    return row;
+  }
+
   touch(key: string, expiresMs: number): void {
     this.#rows.touch(key, expiresMs);
+    this.#sink.touched(key);
   }
 
   get leased(): Rows["leased"] {

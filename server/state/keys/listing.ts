@@ -44,6 +44,7 @@ function listGroups(
     }
     if (found === null) return answer.ended(left, effort);
     answer.addPrefix(found);
+    if (effort.isSpent) return answer.made(true, rangeBehind(range, found, reverse, true));
     last = found;
   }
 }

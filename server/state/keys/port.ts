@@ -32,6 +32,7 @@ import type { LogEntry, Index, Term } from "../../raft/entry.ts";
 import type { ChangeSink } from "./changes.ts";
 import type { LeaseContent } from "./leased-keys.ts";
 import type { RequestEnds } from "./stored-requests.ts";
+import type { RowReader } from "./rows.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
 export interface AppliedState {
@@ -140,6 +141,8 @@ export interface StateMachine {
   readonly requests: RequestEnds;
   /** Answers a query from the applied state. */
   lookup(query: Query): QueryResult;
+  /** Calls `read` with the applied rows, for reads that are no `Query`. */
+  readRows<T>(read: (rows: RowReader) => T): T;
   /** Describes the rows that are attached to a lease. */
   leaseContent(lease: number): LeaseContent;
   digest(): StateDigest;

@@ -31,6 +31,15 @@ export class ScanEffort {
     this.#left = goneMax;
   }
 
+  get isSpent(): boolean {
+    return this.#left <= 0;
+  }
+
+  /** Counts other work, as much as that of `count` deleted rows. */
+  spend(count: number): void {
+    this.#left -= count;
+  }
+
   /** Counts the deleted row `key`. Returns false if the scan must stop there. */
   skip(key: string): boolean {
     if (this.#left-- > 0) return true;
@@ -58,6 +67,9 @@ export interface NewRow {
   readonly lease?: number | undefined;
 }
 
+/** Called just before an existing row is replaced or deleted, while it can still be read. */
+export type BeforeChange = (key: string, revisions: RowRevisions) => void;
+
 export interface Rows extends RowReader {
   /** Returns the old revisions, or null if the row is new. An existing row keeps its create revision. */
   put(row: NewRow, revision: Index): RowRevisions | null;
@@ -74,6 +86,12 @@ export interface Rows extends RowReader {
   readonly leased: LeasedKeysReader;
   /** Log time of the entry that is being applied. */
   timeMs: number;
+}
+
+/** The rows of a state machine. A change looks up the old row anyway, so it can tell others of it at no cost. */
+export interface MachineRows extends Rows {
+  put(row: NewRow, revision: Index, beforeChange?: BeforeChange): RowRevisions | null;
+  remove(key: string, why?: "delete" | "expire", beforeChange?: BeforeChange): RowRevisions | null;
 }
 
 /** Adds the remaining time to live, which a row has when it is read. */

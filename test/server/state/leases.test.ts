@@ -30,7 +30,9 @@ class Scene {
   timeMs = 0;
   readonly #requests = new MapRequests();
   readonly #watched = new WatchedRows(this.rows, {
-    wantsRowBefore: false,
+    wantsRowBefore: () => false,
+    touched() {},
+    flushing() {},
     changed: ({ type, key }: RowChanged) => void this.told.push(`${type} ${key}`),
     applied: () => {},
     replaced: () => {},

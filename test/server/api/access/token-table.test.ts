@@ -40,7 +40,9 @@ class State {
     this.#revision++;
     const entry = { index: this.#revision as Index, timeMs: this.timeMs };
     const sink: ChangeSink = {
-      wantsRowBefore: false,
+      wantsRowBefore: () => false,
+      touched() {},
+      flushing() {},
       changed: (change) => this.table.changed(change),
       applied() {},
       replaced() {},

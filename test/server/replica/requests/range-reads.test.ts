@@ -18,6 +18,9 @@ function endless(): { reads: RangeReads; steps: () => number } {
     },
   };
   const reads = new RangeReads({
+    readPast: () => {
+      throw new Error("no test here reads the past");
+    },
     clock,
     limits: defaultLimits,
     read: (query, { level = "linearizable" }) => {

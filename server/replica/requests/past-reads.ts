@@ -1,0 +1,95 @@
+/** Reads at a revision, and the versions of a key. The node answers them from its rows and its history on disk. */
+
+import { assert } from "../../raft/assert.ts";
+import { index, type Index } from "../../raft/entry.ts";
+import type { Query, QueryResult } from "../../state/commands/command.ts";
+import { PastRows, versionsOf, type PastSources } from "../../state/history/past-rows.ts";
+import { HistoryUnreadable } from "../../state/history/port.ts";
+import type { KeyVersion } from "../../state/keys/changes.ts";
+import { count, list } from "../../state/keys/listing.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
+import type { Failure, Result } from "../../store/failure.ts";
+import type { KeyHistoryAnswer } from "../../store/store.ts";
+import type { ReadMeta } from "../../store/options.ts";
+import { notYet, unreadableHistory } from "./failures.ts";
+
+/** A state, and the history that leads to it. */
+export interface PastNode {
+  readonly machine: Pick<StateMachine, "applied" | "readRows">;
+  readonly history: PastSources["history"];
+}
+
+export interface VersionsQuery {
+  readonly key: string;
+  /** Begin with the newest version at or before this revision. Default: with the newest of all. */
+  readonly revision: number | undefined;
+  readonly limit: number;
+  /** Maximum bytes of values. The first version is returned even if it is larger. */
+  readonly bytesMax: number;
+}
+
+export type VersionsAnswer = Result<
+  Omit<Extract<KeyHistoryAnswer, { ok: true }>, "ok" | keyof ReadMeta>
+>;
+
+/** The history of a node that stores none: nothing has changed after the floor. */
+export const noHistoryBefore = (floor: Index): PastNode["history"] => ({
+  floor,
+  reader: { rowAt: () => undefined, rowsAt: () => [], versions: () => [] },
+});
+
+/** Answers a get, a list or a count at `revision`. Throws if the state is damaged. */
+export function lookUpAt(
+  node: PastNode,
+  query: Query,
+  revision: number,
+): Result<{ readonly answer: QueryResult }> {
+  return readAt(node, revision, (sources) => {
+    const rows = new PastRows(sources, index(revision));
+    if (query.type === "get") return { answer: { type: "get", row: rows.get(query.key) } };
+    if (query.type === "list") return { answer: list(rows, query) };
+    assert(query.type === "count", "only keys are read at a revision");
+    return { answer: count(rows, query) };
+  });
+}
+
+/** Throws if the state is damaged. */
+export function lookUpVersions(node: PastNode, query: VersionsQuery): VersionsAnswer {
+  const { key, limit, bytesMax } = query;
+  const revision = index(query.revision ?? node.machine.applied.appliedIndex);
+  return readAt(node, revision, (sources) => {
+    const versions: KeyVersion[] = [];
+    const page = { versions, oldestRevision: node.history.floor, revision };
+    let bytes = 0;
+    for (const version of versionsOf(sources, key, revision)) {
+      bytes += version.row?.value.byteLength ?? 0;
+      const isFull = versions.length === limit || (versions.length > 0 && bytes > bytesMax);
+      if (isFull) return { ...page, more: true };
+      versions.push(version);
+    }
+    return { ...page, more: false };
+  });
+}
+
+function readAt<T extends object>(
+  { machine, history }: PastNode,
+  revision: number,
+  read: (sources: PastSources) => T,
+): Result<T> {
+  const { appliedIndex, appliedTimeMs: timeMs } = machine.applied;
+  if (revision > appliedIndex) return notYet(revision, appliedIndex);
+  if (revision < history.floor) return compacted(revision, history.floor);
+  try {
+    return { ok: true, ...machine.readRows((newest) => read({ newest, history, timeMs })) };
+  } catch (error) {
+    if (!(error instanceof HistoryUnreadable)) throw error;
+    return revision < history.floor ? compacted(revision, history.floor) : unreadableHistory;
+  }
+}
+
+function compacted(revision: number, oldestRevision: number): Failure {
+  const detail =
+    `revision ${revision} is no longer in the history of this node, which begins at revision ${oldestRevision}: ` +
+    "use a later revision, or ask another node";
+  return { ok: false, code: "compacted", detail, oldestRevision };
+}

@@ -1,0 +1,77 @@
+/** The rows as they were at a revision, and the versions of a key. Both come from the newest rows and the history. */
+
+import type { Index } from "../../raft/entry.ts";
+import type { KeyRange } from "../commands/key-range.ts";
+import type { Row } from "../commands/row.ts";
+import type { KeyVersion } from "../keys/changes.ts";
+import { mergeRows, withTtl, type RowReader, type ScanOptions } from "../keys/rows.ts";
+import type { HistoryReader } from "./port.ts";
+
+export interface PastSources {
+  readonly newest: RowReader;
+  readonly history: { readonly floor: Index; readonly reader: Omit<HistoryReader, "changesAfter"> };
+  /** Log time of the last applied entry. The time to live of a past row counts from it. */
+  readonly timeMs: number;
+}
+
+/** A value of this size costs a scan as much as a deleted row. */
+const bytesPerEffort = 1_024;
+
+export class PastRows implements RowReader {
+  readonly #sources: PastSources;
+  readonly #revision: Index;
+
+  /** `revision` must be applied, and at least the floor of the history. */
+  constructor(sources: PastSources, revision: Index) {
+    this.#sources = sources;
+    this.#revision = revision;
+  }
+
+  revisions(key: string): Row | null {
+    return this.get(key);
+  }
+
+  get(key: string): Row | null {
+    const { newest, history, timeMs } = this.#sources;
+    const row = newest.get(key);
+    if (row !== null && row.revision <= this.#revision) return row;
+    const past = history.reader.rowAt(this.#revision, key);
+    return past === undefined ? row : past && withTtl(past, timeMs);
+  }
+
+  /** A past row can cost much more than a new one, so the scan may stop after any row. */
+  *scan(range: KeyRange, options: ScanOptions): Generator<Row> {
+    const { history, timeMs } = this.#sources;
+    const changed = history.reader.rowsAt(this.#revision, range, options);
+    for (const row of mergeRows(this.#scanNewest(range, options), changed, options)) {
+      yield withTtl(row, timeMs);
+      if (options.effort?.skip(row.key) === false) return;
+    }
+  }
+
+  /** Values of rows that were written later are read in vain, so they count as effort. */
+  *#scanNewest(range: KeyRange, options: ScanOptions): Generator<Row> {
+    for (const row of this.#sources.newest.scan(range, options)) {
+      if (row.revision > this.#revision)
+        options.effort?.spend(row.value.byteLength / bytesPerEffort);
+      yield row;
+    }
+  }
+}
+
+/**
+ * The versions of `key` up to `revision`, the newest first, with the deadlines that they were written with. The last
+ * one is the row that the key had at the floor.
+ */
+export function* versionsOf(
+  sources: PastSources,
+  key: string,
+  revision: Index,
+): Generator<KeyVersion> {
+  const { history, timeMs } = sources;
+  for (const { type, revision: at, row } of history.reader.versions(key, revision)) {
+    yield { type, revision: at, row: row && withTtl(row, timeMs) };
+  }
+  const oldest = new PastRows(sources, history.floor).get(key);
+  if (oldest !== null) yield { type: "put", revision: oldest.revision, row: oldest };
+}

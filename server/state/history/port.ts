@@ -1,0 +1,97 @@
+/**
+ * # The history on disk
+ *
+ * The state machine has only the newest row of each key. The history has the changes that led to these rows, and the
+ * rows that they replaced. It serves watchers that return, the versions of a key, and reads at a revision:
+ *
+ *   rows at revision R  =  the newest rows, with each key that has changed since R set back  (`past-rows.ts`)
+ *
+ * The history is not replicated. Each node writes its own while it applies entries, and deletes the oldest part when
+ * it likes. The *floor* is the revision after which the history has every change. So the rows can be read at the floor
+ * and at each later revision, however old their values are.
+ *
+ * A new deadline is no change, because it keeps the revision of its row. A past row has the last deadline that it had.
+ *
+ * `storage/history/` implements this interface.
+ */
+
+import type { Index } from "../../raft/entry.ts";
+import type { KeyRange } from "../commands/key-range.ts";
+import type { Row, RowRevisions } from "../commands/row.ts";
+import type { KeyVersion, RowChanged } from "../keys/changes.ts";
+import type { RowChange, ScanOptions } from "../keys/rows.ts";
+
+/** A place in the changes that one watcher gets. */
+export interface ChangePlace {
+  /** The watcher has all its changes up to this revision. */
+  readonly revision: Index;
+  /** The watcher also has this many of its changes of the next revision that has any. */
+  readonly count: number;
+}
+
+export interface ChangeSelection {
+  /** The selected keys are in these ranges, which do not overlap. */
+  readonly ranges: readonly KeyRange[];
+  readonly has: (key: string) => boolean;
+  readonly wantsBefore: boolean;
+  readonly countMax: number;
+  /** Maximum bytes of values. The first change is returned even if it is larger. */
+  readonly bytesMax: number;
+}
+
+export interface StoredChange extends KeyVersion, RowChanged {
+  /** No other selected change of this revision follows. */
+  readonly isLast: boolean;
+}
+
+/**
+ * All revisions must be at least the floor. The methods throw `HistoryUnreadable` if a file cannot be read, and the
+ * results are valid until the next entry is applied.
+ */
+export interface HistoryReader {
+  /** The keys in `range` that have changed after `revision`, in the order of a scan, with their rows at `revision`. */
+  rowsAt(revision: Index, range: KeyRange, options: ScanOptions): Iterable<RowChange>;
+  /** The row of `key` at `revision`. Undefined if the key has not changed since. */
+  rowAt(revision: Index, key: string): Row | null | undefined;
+  /** The changes of `key` after the floor and up to `revision`, the newest first. */
+  versions(key: string, revision: Index): Iterable<KeyVersion>;
+  /**
+   * The next selected changes, in order, and the place after them. Each call does a bounded amount of work, so it may
+   * return no change although there are more.
+   */
+  changesAfter(
+    place: ChangePlace,
+    selection: ChangeSelection,
+  ): { readonly changes: readonly StoredChange[]; readonly next: ChangePlace };
+}
+
+/** Writing does not fail: if the history cannot store a change, it deletes itself and raises the floor. */
+export interface HistoryStore {
+  readonly floor: Index;
+  /** Size of the files. */
+  readonly bytes: number;
+  readonly reader: HistoryReader;
+  /** Whether `keepRow` must get this row, which the current entry replaces or deletes. */
+  wantsRow(key: string, revisions: RowRevisions): boolean;
+  keepRow(row: Row): void;
+  /** The row of `key` got a new deadline. */
+  touched(key: string): void;
+  /** Called after each entry, with at most one change for each key. Null if the entry changed no row. */
+  applied(changes: Iterable<RowChanged> | null): void;
+  /** The state machine begins to flush the applied entries. After a crash it may start with this state. */
+  flushing(): void;
+  /** Deletes the changes up to `revision`, which must be applied. */
+  compact(revision: Index): void;
+  /** Deletes all changes, because a snapshot has replaced the state. */
+  restart(): void;
+  /**
+   * Deletes the changes that are too old, and those for which the disk has no space. The history may grow by
+   * `spareBytes`, or must shrink if the number is negative. Call it often.
+   */
+  fit(disk: { readonly spareBytes: number; readonly totalBytes: number }): void;
+}
+
+/** A file of the history cannot be read. If it is damaged, it was deleted, and the floor is higher now. */
+export class HistoryUnreadable extends Error {
+  override name = "HistoryUnreadable";
+}

@@ -1,0 +1,361 @@
+/**
+ * The history of a node, in the directory `history` of its group. It implements `HistoryStore`.
+ *
+ * Changes are appended to a *segment*, a file of a few megabytes that ends with an index of its keys (`segment.ts`). So
+ * a write costs no search and no random access to the disk. Successive segments form a *generation*:
+ *
+ *   generation 0               generation 900             generation 1750
+ *   [0] [310] [620]            [900] [1180] [1460]        [1750] [2030 …  is written
+ *   ▲ floor
+ *
+ * A read at a revision needs the rows that later changes replaced. If such a row was written in the generation of the
+ * change, the record of that write has it. Otherwise the row is read from the state and stored beside the change. So each
+ * generation is complete in itself, and the oldest one is deleted when the history is too old or too large.
+ *
+ * No write waits for a sync of the history. Each flush of the state machine first writes a mark to the history, and a
+ * start continues from the mark of its state (`recovery.ts`).
+ */
+
+import { index, type Index } from "../../server/raft/entry.ts";
+import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
+import { HistoryUnreadable, type HistoryStore } from "../../server/state/history/port.ts";
+import type { RowChanged } from "../../server/state/keys/changes.ts";
+import type { StateMachine } from "../../server/state/keys/port.ts";
+import { DiskError } from "../disk/disk.ts";
+import { HistoryDamaged } from "./record-file.ts";
+import { floorFileName, recoverHistory } from "./recovery.ts";
+import { SegmentReader, type ReadHistory } from "./segment-reader.ts";
+import { HistorySegment, type HistoryMark, type HistoryPlace } from "./segment.ts";
+import { TouchedKeys } from "./touched-keys.ts";
+
+export interface HistoryOptions extends HistoryPlace {
+  readonly machine: Pick<StateMachine, "applied" | "entryChainMark">;
+  /** `server/limits.ts` explains them. */
+  readonly limits: {
+    readonly historyMs: number;
+    readonly historyBytesMax: number;
+    readonly historyDiskPercent: number;
+    readonly historySegmentChanges: number;
+  };
+  readonly wallMs: () => number;
+  readonly warn: (text: string) => void;
+}
+
+/** A segment is sealed at this size. */
+const segmentBytes = 4 << 20;
+/** A generation ends when it has these parts of the maximum size or of the maximum age. */
+const generationSizePart = 1 / 8;
+const generationAgePart = 1 / 24;
+
+/** The generation that is written. */
+interface Generation {
+  /** Rows up to this revision are not in the generation. */
+  readonly after: Index;
+  readonly beganMs: number;
+  readonly touched: TouchedKeys;
+  /** Bytes of its sealed segments. */
+  sealedBytes: number;
+}
+
+export class HistoryFiles implements HistoryStore, ReadHistory {
+  readonly reader: SegmentReader = new SegmentReader(this);
+  readonly #options: HistoryOptions;
+  #segments: HistorySegment[];
+  /** Bytes of the sealed segments. */
+  #sealedBytes: number;
+  /** The last segment, if it is not sealed. */
+  #open: HistorySegment | null = null;
+  /** Null if the next record begins a new one. */
+  #generation: Generation | null = null;
+  /** While an entry is applied whose changes cannot be stored, this is the revision of that entry. */
+  #floor: Index;
+  /** The revision of the floor file. Null if there is none. */
+  #compacted: Index | null;
+  /** The next segment has the changes after this revision. */
+  #end: Index;
+  /** The last entry that is applied completely. */
+  #lastApplied: Index;
+  /** No later entry has changed a row. */
+  #lastChange: Index;
+  /** Maximum size. 0: nothing is stored, and the floor follows the changes. */
+  #bytesMax: number;
+  /** The offsets of the old rows of the entry that is being applied. */
+  readonly #kept = new Map<string, number>();
+  /** The disk has no space for the size that the limits allow. */
+  #isShortOfSpace = false;
+
+  /** Opens the history that leads to the state of the machine, or begins an empty one. */
+  constructor(options: HistoryOptions) {
+    const { disk, directory, limits } = options;
+    this.#options = options;
+    this.#bytesMax = limits.historyBytesMax;
+    const { segments, compacted } = disk.exists(directory)
+      ? recoverHistory(options, this.#mark())
+      : { segments: [], compacted: null };
+    this.#segments = segments;
+    this.#sealedBytes = bytesOf(segments);
+    this.#compacted = compacted;
+    this.#end = this.#lastApplied = this.#lastChange = this.appliedIndex;
+    this.#floor = index(Math.max(segments[0]?.after ?? this.#end, compacted ?? 0));
+    this.#trim(this.#lastChange);
+  }
+
+  get segments(): readonly HistorySegment[] {
+    return this.#segments;
+  }
+
+  get floor(): Index {
+    return this.#floor;
+  }
+
+  get appliedIndex(): Index {
+    return this.#options.machine.applied.appliedIndex;
+  }
+
+  get bytes(): number {
+    return this.#sealedBytes + (this.#open?.file.bytes ?? 0);
+  }
+
+  // ------------------------------------------------------------------ writing
+
+  wantsRow(key: string, { revision }: RowRevisions): boolean {
+    const generation = this.#generation;
+    if (this.#bytesMax === 0 || this.#floor > this.#lastApplied) return false;
+    if (revision > this.#lastApplied) return false;
+    return generation === null || revision <= generation.after || generation.touched.mayHave(key);
+  }
+
+  keepRow(row: Row): void {
+    const { key, revision } = row;
+    const entry = index(this.#lastApplied + 1);
+    try {
+      const record = { key, revision, row, revisionsBefore: null, offsetBefore: null };
+      this.#kept.set(key, this.#writable().add({ type: "row", ...record }));
+    } catch (error) {
+      this.#writeFailed(error, entry);
+    }
+    if (this.bytes > this.#bytesMax) this.#trim(entry);
+  }
+
+  touched(key: string): void {
+    this.#generation?.touched.add(key);
+  }
+
+  applied(changes: Iterable<RowChanged> | null): void {
+    const revision = this.appliedIndex;
+    this.#lastApplied = revision;
+    if (changes === null) return;
+    this.#lastChange = revision;
+    if (this.#bytesMax === 0) this.#deleteAll(revision);
+    else if (revision > this.#floor) this.#add(changes, revision);
+    if (this.#kept.size > 0) this.#kept.clear();
+  }
+
+  #add(changes: Iterable<RowChanged>, revision: Index): void {
+    try {
+      const segment = this.#writable();
+      for (const { type, key, row, revisionsBefore } of changes) {
+        const offsetBefore = this.#kept.size === 0 ? null : (this.#kept.get(key) ?? null);
+        segment.add({ type, key, revision, row, revisionsBefore, offsetBefore });
+      }
+      this.#sealIfFull(segment);
+    } catch (error) {
+      this.#writeFailed(error, revision);
+    }
+    if (this.bytes > this.#bytesMax) this.#trim(revision);
+  }
+
+  flushing(): void {
+    // A segment that was sealed at this state has its mark already.
+    if (this.#bytesMax === 0 || this.#end === this.appliedIndex) return;
+    try {
+      this.#writable().mark(this.#mark());
+    } catch (error) {
+      this.#writeFailed(error, this.appliedIndex);
+    }
+  }
+
+  /** The open segment. It is made if there is none. */
+  #writable(): HistorySegment {
+    if (this.#open !== null) return this.#open;
+    const { disk, directory, wallMs } = this.#options;
+    const after = this.#end;
+    if (this.#segments.length === 0) disk.makeDirectory(directory);
+    this.#generation ??= { after, beganMs: wallMs(), touched: new TouchedKeys(), sealedBytes: 0 };
+    this.#open = new HistorySegment(this.#options, { generation: this.#generation.after, after });
+    this.#segments.push(this.#open);
+    return this.#open;
+  }
+
+  #sealIfFull({ file, changeCount }: HistorySegment): void {
+    const generationBytes = (this.#generation?.sealedBytes ?? 0) + file.bytes;
+    if (generationBytes >= this.#bytesMax * generationSizePart) this.#endGeneration();
+    else if (
+      file.bytes >= segmentBytes ||
+      changeCount >= this.#options.limits.historySegmentChanges
+    ) {
+      this.#seal();
+    }
+  }
+
+  #seal(): void {
+    const open = this.#open;
+    if (open === null) return;
+    open.seal(this.#mark());
+    this.#open = null;
+    this.#end = this.appliedIndex;
+    this.#sealedBytes += open.file.bytes;
+    if (this.#generation !== null) this.#generation.sealedBytes += open.file.bytes;
+  }
+
+  #endGeneration(): void {
+    this.#seal();
+    this.#generation = null;
+  }
+
+  #mark(): HistoryMark {
+    const { machine, wallMs } = this.#options;
+    return { revision: this.appliedIndex, entryChain: machine.entryChainMark, wallMs: wallMs() };
+  }
+
+  /** The history lacks a change up to `revision`, so all of it is useless. It stays empty until the next `fit`. */
+  #writeFailed(error: unknown, revision: Index): void {
+    if (!(error instanceof DiskError)) throw error;
+    if (error.code === "ENOSPC") this.#noteShortOfSpace();
+    else this.#options.warn(`the history cannot be written, so it begins again: ${error.message}`);
+    this.#bytesMax = 0;
+    this.#deleteAll(revision);
+  }
+
+  // ------------------------------------------------------------------ deleting
+
+  fit({ spareBytes, totalBytes }: Parameters<HistoryStore["fit"]>[0]): void {
+    const { limits, wallMs } = this.#options;
+    const allowed = Math.min(
+      limits.historyBytesMax,
+      (totalBytes * limits.historyDiskPercent) / 100,
+    );
+    this.#bytesMax = Math.max(0, Math.min(allowed, this.bytes + spareBytes));
+    if (this.#bytesMax === allowed) this.#isShortOfSpace = false;
+    else if (this.bytes >= this.#bytesMax * (1 - generationSizePart)) this.#noteShortOfSpace();
+    // The system clock may have been set back.
+    const ageMs = Math.abs(wallMs() - (this.#generation?.beganMs ?? NaN));
+    try {
+      if (ageMs >= limits.historyMs * generationAgePart) this.#endGeneration();
+    } catch (error) {
+      this.#writeFailed(error, this.appliedIndex);
+    }
+    this.#trim(this.#lastChange);
+    this.reader.rest();
+  }
+
+  compact(revision: Index): void {
+    const { disk, directory } = this.#options;
+    if (revision <= this.#floor) return;
+    if (revision >= this.#lastChange) this.#deleteAll(revision);
+    else {
+      this.#deleteWhile(({ end }) => end !== null && end.revision <= revision, revision);
+      this.#floor = revision;
+      this.#noteFloor(revision);
+    }
+    if (disk.exists(directory)) disk.syncDirectory(directory);
+  }
+
+  restart(): void {
+    this.#lastApplied = this.#lastChange = this.appliedIndex;
+    this.#deleteAll(this.appliedIndex);
+  }
+
+  readFailed(error: unknown): unknown {
+    if (!(error instanceof HistoryDamaged || error instanceof DiskError)) return error;
+    const damaged = this.#segments.find(({ file }) => file.path === error.path);
+    // Another error, such as too many open files, may pass.
+    const isDamage = error instanceof HistoryDamaged || ["EIO", "ENOENT"].includes(error.code);
+    if (damaged !== undefined && isDamage) {
+      this.#deleteWhile(({ generation }) => generation <= damaged.generation, this.#lastChange);
+      this.#options.warn(
+        `${error.message}; the history of this node now begins after revision ${this.#floor}; ` +
+          "the keys are not affected",
+      );
+    }
+    return new HistoryUnreadable(error.message);
+  }
+
+  /** Deletes the generations that are too old, and the oldest ones while the history is too large. */
+  #trim(revision: Index): void {
+    const { limits, wallMs } = this.#options;
+    const isOld = ({ end }: HistorySegment): boolean =>
+      end !== null && Math.abs(wallMs() - end.wallMs) >= limits.historyMs;
+    this.#deleteWhile((last) => this.bytes > this.#bytesMax || isOld(last), revision);
+  }
+
+  /**
+   * Deletes the oldest generation while `isUnwanted` is true of its last segment. `revision` is that of the newest
+   * change.
+   */
+  #deleteWhile(isUnwanted: (last: HistorySegment) => boolean, revision: Index): void {
+    for (let first = this.#segments[0]; first !== undefined; first = this.#segments[0]) {
+      const { generation } = first;
+      const next = this.#segments.findIndex((segment) => segment.generation !== generation);
+      const last = this.#segments.at(next < 0 ? -1 : next - 1) as HistorySegment;
+      if (!isUnwanted(last)) return;
+      if (next < 0) return this.#deleteAll(revision);
+      const deleted = this.#segments.splice(0, next);
+      this.#sealedBytes -= bytesOf(deleted);
+      this.#floor = index(Math.max(this.#floor, last.end?.revision ?? 0));
+      this.#remove(deleted);
+    }
+  }
+
+  /** If the disk needs the space, it is free when this returns. Otherwise the node does not wait for the disk. */
+  #remove(segments: readonly HistorySegment[]): void {
+    const { disk } = this.#options;
+    for (const { file } of segments) {
+      file.close();
+      if (!this.#isShortOfSpace) disk.removeLarge(file.path);
+      else if (disk.exists(file.path)) disk.remove(file.path);
+    }
+  }
+
+  #deleteAll(floor: Index): void {
+    this.#floor = index(Math.max(this.#floor, floor));
+    this.#end = this.#floor;
+    if (this.#segments.length === 0) return;
+    const deleted = this.#segments;
+    this.#segments = [];
+    this.#sealedBytes = 0;
+    this.#open = null;
+    this.#generation = null;
+    this.#remove(deleted);
+    this.#noteFloor(null);
+  }
+
+  /** Replaces the floor file, or with null deletes it. */
+  #noteFloor(revision: Index | null): void {
+    const { disk, directory } = this.#options;
+    const before = this.#compacted;
+    try {
+      if (revision !== null) disk.open(`${directory}/${floorFileName(revision)}`, "create").close();
+    } catch (error) {
+      return this.#writeFailed(error, this.appliedIndex);
+    }
+    this.#compacted = revision;
+    if (before !== null) disk.removeLarge(`${directory}/${floorFileName(before)}`);
+  }
+
+  #noteShortOfSpace(): void {
+    if (this.#isShortOfSpace) return;
+    this.#isShortOfSpace = true;
+    this.#options.warn(
+      "the node keeps less history than --history allows, because the disk has little space",
+    );
+  }
+
+  /** Call it after the last flush of the state machine. */
+  close(): void {
+    this.#open?.file.close();
+  }
+}
+
+const bytesOf = (segments: readonly HistorySegment[]): number =>
+  segments.reduce((bytes, { file }) => bytes + file.bytes, 0);

@@ -1,0 +1,193 @@
+/** One file of the history: records are appended through a buffer, and are read by their offset. */
+
+import { Buffer } from "node:buffer";
+import { crc32 } from "node:zlib";
+import { readFully, writeFully, type Disk, type DiskFile } from "../disk/disk.ts";
+import {
+  claimedLength,
+  historyHeadBytes,
+  isRowKind,
+  readHistoryRecord,
+  readRowBody,
+  rowBodyBytesMax,
+  writeRecordHead,
+  writeRowBody,
+  type HistoryRecord,
+  type RecordKind,
+  type RowRecord,
+} from "./record.ts";
+
+/** A file of the history has other content than the node wrote. */
+export class HistoryDamaged extends Error {
+  override name = "HistoryDamaged";
+  readonly path: string;
+
+  constructor(path: string, detail: string) {
+    super(`${path}: ${detail}`);
+    this.path = path;
+  }
+}
+
+/** Records are written to the file when they fill a buffer of this size. */
+const bufferBytes = 64 << 10;
+/** Most records fit into a first read of this size. */
+const firstReadBytes = 512;
+/** Bytes that a scan of the file reads at a time. */
+const scanBytes = 256 << 10;
+/** A longer record is damaged. */
+const recordBytesMax = 8 << 20;
+
+const noBuffer = Buffer.alloc(0);
+
+export class RecordFile {
+  readonly path: string;
+  readonly #disk: Disk;
+  readonly #salt: number;
+  /** Open while records are appended. A file that is only read is opened for each read, because there are hundreds. */
+  #file: DiskFile | null = null;
+  #writtenBytes: number;
+  /** The first `#bufferedBytes` are whole records that follow those in the file. */
+  #buffer = noBuffer;
+  #bufferedBytes = 0;
+
+  /** With `bytes` of 0 the file does not exist, and the first write creates it. */
+  constructor(disk: Disk, place: { directory: string; name: string }, bytes = 0) {
+    this.path = `${place.directory}/${place.name}`;
+    this.#disk = disk;
+    this.#salt = crc32(place.name);
+    this.#writtenBytes = bytes;
+  }
+
+  get bytes(): number {
+    return this.#writtenBytes + this.#bufferedBytes;
+  }
+
+  // ------------------------------------------------------------------ writing
+
+  /** Returns the offset of the record. */
+  appendRow(record: RowRecord): number {
+    const start = this.#makeRoom(rowBodyBytesMax(record));
+    return this.#append(record.type, writeRowBody(this.#buffer, start, record));
+  }
+
+  /** Returns the offset of the record. */
+  appendJson(kind: RecordKind, value: unknown): number {
+    const json = JSON.stringify(value);
+    const start = this.#makeRoom(Buffer.byteLength(json));
+    return this.#append(kind, start + this.#buffer.write(json, start));
+  }
+
+  /** Returns the position in the buffer for the body of the next record. */
+  #makeRoom(bodyBytes: number): number {
+    const bytes = historyHeadBytes + bodyBytes;
+    if (this.#bufferedBytes + bytes > this.#buffer.byteLength) {
+      this.#write();
+      if (bytes > this.#buffer.byteLength) {
+        this.#buffer = Buffer.allocUnsafeSlow(Math.max(bytes, bufferBytes));
+      }
+    }
+    return this.#bufferedBytes + historyHeadBytes;
+  }
+
+  #append(kind: RecordKind, end: number): number {
+    const offset = this.bytes;
+    writeRecordHead(this.#buffer.subarray(this.#bufferedBytes, end), kind, this.#seedAt(offset));
+    this.#bufferedBytes = end;
+    return offset;
+  }
+
+  #write(): void {
+    if (this.#bufferedBytes === 0) return;
+    this.#file ??= this.#disk.open(this.path, "create");
+    writeFully(this.#file, this.#writtenBytes, this.#buffer.subarray(0, this.#bufferedBytes));
+    this.#writtenBytes += this.#bufferedBytes;
+    this.#bufferedBytes = 0;
+  }
+
+  /** All records survive the end of the process. They survive a power loss a moment later. */
+  flush(): void {
+    this.#write();
+    this.#file?.syncSoon();
+  }
+
+  /** Deletes the records from `offset` on, so that others can be appended. */
+  truncate(offset: number): void {
+    this.#file ??= this.#disk.open(this.path, "readWrite");
+    this.#file.truncate(offset);
+    this.#writtenBytes = offset;
+  }
+
+  /** Ends writing. Records that were not flushed are lost. */
+  close(): void {
+    const file = this.#file;
+    this.#file = null;
+    this.#buffer = noBuffer;
+    this.#bufferedBytes = 0;
+    file?.close();
+  }
+
+  // ------------------------------------------------------------------ reading
+
+  readRow(offset: number): RowRecord {
+    const { kind, body } = this.#read(offset);
+    if (!isRowKind(kind)) throw this.#damaged(offset);
+    return readRowBody(kind, body);
+  }
+
+  readJson(offset: number, expected: RecordKind): unknown {
+    const { kind, body } = this.#read(offset);
+    if (kind !== expected) throw this.#damaged(offset);
+    return JSON.parse(body.toString());
+  }
+
+  /** The records from the start of the file, with their offsets. Ends before the first one that is invalid. */
+  *scan(): Generator<readonly [offset: number, record: HistoryRecord]> {
+    let bytes = noBuffer;
+    for (let offset = 0; offset < this.bytes;) {
+      const length = claimedLength(bytes);
+      if (length === 0 || length > bytes.byteLength) bytes = this.#bytesFrom(offset, scanBytes);
+      const record = readHistoryRecord(bytes, this.#seedAt(offset));
+      if (record === null) return;
+      yield [offset, record];
+      const taken = historyHeadBytes + record.body.byteLength;
+      offset += taken;
+      bytes = bytes.subarray(taken);
+    }
+  }
+
+  #read(offset: number): HistoryRecord {
+    const bytes = this.#bytesFrom(offset, firstReadBytes);
+    const record = readHistoryRecord(bytes, this.#seedAt(offset));
+    if (record === null) throw this.#damaged(offset);
+    return record;
+  }
+
+  /** A copy of the bytes from `offset`: the record there, or `bytesMin` if it is shorter. */
+  #bytesFrom(offset: number, bytesMin: number): Buffer<ArrayBuffer> {
+    if (offset >= this.#writtenBytes) {
+      const rest = this.#buffer.subarray(offset - this.#writtenBytes, this.#bufferedBytes);
+      return Buffer.from(rest.subarray(0, claimedLength(rest)));
+    }
+    const file = this.#file ?? this.#disk.open(this.path, "read");
+    try {
+      const first = readAt(file, offset, bytesMin);
+      const length = claimedLength(first);
+      return length > bytesMin && length <= recordBytesMax ? readAt(file, offset, length) : first;
+    } finally {
+      if (file !== this.#file) file.close();
+    }
+  }
+
+  #seedAt(offset: number): number {
+    return (this.#salt ^ offset) >>> 0;
+  }
+
+  #damaged(offset: number): HistoryDamaged {
+    return new HistoryDamaged(this.path, `the record at byte ${offset} is damaged`);
+  }
+}
+
+function readAt(file: DiskFile, offset: number, bytes: number): Buffer<ArrayBuffer> {
+  const target = Buffer.allocUnsafe(bytes);
+  return target.subarray(0, readFully(file, offset, target));
+}

@@ -1,0 +1,169 @@
+/**
+ * A segment is one file with the changes of successive revisions. No revision is split between two segments.
+ *
+ *   changes, rows and marks, in the order in which they happened
+ *   blocks of the index                                            ┐
+ *   "end": the last mark, and the list of the blocks               │ when the segment is *sealed*
+ *   "end": the offset of that record, in a fixed width             ┘
+ *
+ * A *mark* says that the records before it lead to a certain state of the state machine. The name of the file is
+ * `GENERATION-AFTER.history`.
+ */
+
+import { assert } from "../../server/raft/assert.ts";
+import type { Index } from "../../server/raft/entry.ts";
+import type { Disk } from "../disk/disk.ts";
+import { GrowingIndex, StoredIndex, type IndexBlocks, type KeyIndex } from "./key-index.ts";
+import { RecordFile } from "./record-file.ts";
+import { historyHeadBytes, isRowKind, readRowBody, type RowRecord } from "./record.ts";
+
+export interface SegmentName {
+  /** The `after` of the first segment of its generation. */
+  readonly generation: Index;
+  /** The segment has the changes after this revision. */
+  readonly after: Index;
+}
+
+export interface HistoryPlace {
+  readonly disk: Disk;
+  readonly directory: string;
+}
+
+/** Identifies a state of the state machine. */
+export interface StatePoint {
+  readonly revision: Index;
+  /** The checksum of all entries up to `revision`. */
+  readonly entryChain: number;
+}
+
+export interface HistoryMark extends StatePoint {
+  /** The time of the system clock when the mark was written. */
+  readonly wallMs: number;
+}
+
+interface SegmentEnd {
+  readonly mark: HistoryMark;
+  readonly blocks: IndexBlocks;
+}
+
+const digits = 16;
+const padded = (value: number): string => String(value).padStart(digits, "0");
+/** The last record has the digits as a JSON string. */
+const lastRecordBytes = historyHeadBytes + digits + 2;
+
+const fileName = ({ generation, after }: SegmentName): string =>
+  `${padded(generation)}-${padded(after)}.history`;
+
+/** Null if `name` is not the name of a segment. Names in alphabetical order are in the order of their revisions. */
+export function parseSegmentName(name: string): SegmentName | null {
+  const numbers = /^(\d{16})-(\d{16})\.history$/.exec(name)?.slice(1).map(Number);
+  if (numbers?.every(Number.isSafeInteger) !== true) return null;
+  return { generation: numbers[0] as Index, after: numbers[1] as Index };
+}
+
+export class HistorySegment implements SegmentName {
+  readonly generation: Index;
+  readonly after: Index;
+  readonly file: RecordFile;
+  #index: GrowingIndex | StoredIndex = new GrowingIndex();
+  /** The last mark of a sealed segment. Null while the segment is written. */
+  #end: HistoryMark | null = null;
+
+  /** A new segment, or with `bytes` an existing one that is not read yet. */
+  constructor({ disk, directory }: HistoryPlace, name: SegmentName, bytes = 0) {
+    this.generation = name.generation;
+    this.after = name.after;
+    this.file = new RecordFile(disk, { directory, name: fileName(name) }, bytes);
+  }
+
+  static #existing(place: HistoryPlace, name: SegmentName): HistorySegment {
+    const file = place.disk.open(`${place.directory}/${fileName(name)}`, "read");
+    const bytes = file.size();
+    file.close();
+    return new HistorySegment(place, name, bytes);
+  }
+
+  /** Reads only the end of the file. Throws `HistoryDamaged` if it is not the end of a sealed segment. */
+  static openSealed(place: HistoryPlace, name: SegmentName): HistorySegment {
+    const segment = HistorySegment.#existing(place, name);
+    const { file } = segment;
+    const offset = Number(file.readJson(Math.max(0, file.bytes - lastRecordBytes), "end"));
+    const { mark, blocks } = file.readJson(offset, "end") as SegmentEnd;
+    segment.#index = new StoredIndex(file, blocks);
+    segment.#end = mark;
+    return segment;
+  }
+
+  /** Deletes the records after the mark of `point`, and seals the segment there. Null if it has no such mark. */
+  static sealAt(place: HistoryPlace, name: SegmentName, point: StatePoint): HistorySegment | null {
+    const segment = HistorySegment.#existing(place, name);
+    for (const [offset, { kind, body }] of segment.file.scan()) {
+      if (isRowKind(kind)) segment.#note(readRowBody(kind, body), offset);
+      if (kind !== "mark") continue;
+      const mark = JSON.parse(body.toString()) as HistoryMark;
+      if (mark.revision !== point.revision || mark.entryChain !== point.entryChain) continue;
+      try {
+        segment.file.truncate(offset + historyHeadBytes + body.byteLength);
+        segment.#storeIndex(mark);
+      } finally {
+        segment.file.close();
+      }
+      return segment;
+    }
+    return null;
+  }
+
+  get index(): KeyIndex {
+    return this.#index;
+  }
+
+  get end(): HistoryMark | null {
+    return this.#end;
+  }
+
+  /** The number of changes in a segment that is not sealed. */
+  get changeCount(): number {
+    return this.#growing.changeCount;
+  }
+
+  /** Returns the offset of the record. */
+  add(record: RowRecord): number {
+    const offset = this.file.appendRow(record);
+    this.#note(record, offset);
+    return offset;
+  }
+
+  #note({ type, key, revision }: RowRecord, offset: number): void {
+    if (type !== "row") this.#growing.add(key, revision - this.after, offset);
+  }
+
+  mark(mark: HistoryMark): void {
+    this.file.appendJson("mark", mark);
+    this.file.flush();
+  }
+
+  seal(mark: HistoryMark): void {
+    this.file.appendJson("mark", mark);
+    this.#storeIndex(mark);
+    this.file.close();
+  }
+
+  #storeIndex(mark: HistoryMark): void {
+    const blocks = this.#growing.store(this.file);
+    const offset = this.file.appendJson("end", { mark, blocks } satisfies SegmentEnd);
+    this.file.appendJson("end", padded(offset));
+    this.file.flush();
+    this.#index = new StoredIndex(this.file, blocks);
+    this.#end = mark;
+  }
+
+  /** Frees the memory that reads have used. */
+  rest(): void {
+    if (this.#index instanceof StoredIndex) this.#index.forget();
+  }
+
+  get #growing(): GrowingIndex {
+    assert(this.#index instanceof GrowingIndex, "a sealed segment is not written");
+    return this.#index;
+  }
+}
