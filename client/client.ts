@@ -64,9 +64,11 @@ import type {
   DeleteOptions,
   DeleteRangeOptions,
   GetOptions,
+  HistoryOptions,
   IncrementOptions,
   ListOptions,
   PutOptions,
+  RecencyOptions,
   RequestOptions,
   WaitOptions,
   WriteCallOptions,
@@ -101,6 +103,7 @@ import type { AnyKind } from "./objects/object-run.ts";
 import type { ObjectsInUse } from "./objects/objects-in-use.ts";
 import { TypedStore } from "./typed-store.ts";
 import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
+import type { EntryVersions } from "./keys/versions.ts";
 import { type Change, watch, type WatchSelection } from "./watch/watch.ts";
 import type { ReadRequest, RequestPort } from "./requests/port.ts";
 
@@ -135,9 +138,11 @@ export type {
   DeleteOptions,
   DeleteRangeOptions,
   GetOptions,
+  HistoryOptions,
   IncrementOptions,
   ListOptions,
   PutOptions,
+  RecencyOptions,
   RequestOptions,
   WaitOptions,
 } from "./requests/options.ts";
@@ -159,6 +164,7 @@ export type { TransactionResult } from "./keys/transaction.ts";
 export { TypedStore } from "./typed-store.ts";
 export type { TypedChange, TypedEntry } from "./typed-store.ts";
 export type { UpdateOptions } from "./keys/update.ts";
+export type { EntryVersion, EntryVersions } from "./keys/versions.ts";
 export type { Change, WatchSelection } from "./watch/watch.ts";
 
 /** Default timeout. A node holds a request for a shorter time, and its answer says more than a timeout. */
@@ -287,7 +293,7 @@ export class Client {
 
   /**
    * Reads many keys. The result has their entries in the order of `keys`. Each key is read by itself; a
-   * transaction reads keys at one moment.
+   * transaction, or `revision`, reads keys at one moment.
    */
   async getMany(keys: readonly string[], options: GetOptions = {}): Promise<(Entry | undefined)[]> {
     checkOptions("getMany", options, this.#warn);
@@ -320,7 +326,8 @@ export class Client {
 
   /**
    * Lists entries in the order of the keys' UTF-8 bytes. The client fetches them in pages, so a write during
-   * the listing may be missing from it. `revision` of the listing is the place from which to watch.
+   * the listing may be missing from it, unless it has `oneInstant` or `revision`. `revision` of the listing is the
+   * place from which to watch.
    */
   list(options: ListOptions = {}): Listing<Entry> {
     checkOptions("list", options, this.#warn);
@@ -336,6 +343,12 @@ export class Client {
   async count(selection: Selection & GetOptions = {}): Promise<number> {
     checkOptions("count", selection, this.#warn);
     return this.#keys.count(optionsAtCall(selection));
+  }
+
+  /** Lists the versions of a key, the newest first, as far back as the history of the node that answers reaches. */
+  history(key: string, options: HistoryOptions = {}): EntryVersions {
+    checkOptions("history", options, this.#warn);
+    return this.#keys.history(key, optionsAtCall(options));
   }
 
   /**
@@ -555,7 +568,10 @@ export class Client {
     return follow(this.#requests, reader, signal ? [this.#signal, signal] : [this.#signal]);
   }
 
-  #read({ isWaiting, ...call }: ReadRequest, { signal, ...recency }: GetOptions): Promise<Reply> {
+  #read(
+    { isWaiting, ...call }: ReadRequest,
+    { signal, ...recency }: RecencyOptions,
+  ): Promise<Reply> {
     const timing = timingOf(call.path, recency, isWaiting);
     const options = signal === undefined ? {} : { signal };
     return this.#request({ ...call, method: "GET", timing }, options);

@@ -13,6 +13,7 @@ import type {
   DeleteOptions,
   DeleteRangeOptions,
   GetOptions,
+  HistoryOptions,
   IncrementOptions,
   ListOptions,
   PutOptions,
@@ -26,6 +27,7 @@ import type { Duration } from "./values/time.ts";
 import type { Transaction, TransactionView } from "./keys/transaction.ts";
 import { stoppable } from "./watch/stoppable.ts";
 import { isPromised, type ChangeOf, type UpdateOptions } from "./keys/update.ts";
+import { versionsWith, type EntryVersions } from "./keys/versions.ts";
 import type { Value } from "./values/bytes.ts";
 import type { Change, WatchSelection } from "./watch/watch.ts";
 import type { Client } from "./client.ts";
@@ -33,7 +35,7 @@ import type { Client } from "./client.ts";
 export interface TypedEntry<T> {
   /** The key without the prefix of the store. */
   readonly key: string;
-  /** Throws `undecodable` if the codec cannot read the value of a list, a watch or a mirror. */
+  /** Throws `undecodable` if the codec cannot read the value of a list, a version, a watch or a mirror. */
   readonly value: T;
   readonly revision: number;
   /** The time until the key expires. Missing if it does not expire, and in a mirror. */
@@ -64,7 +66,7 @@ type ValueOfType<T> =
 type Written = Promise<{ readonly revision: number }>;
 type Deleted = Promise<{ readonly deleted: number; readonly revision: number }>;
 
-type Reading = "getMany" | "list" | "keys" | "count" | "watch";
+type Reading = "getMany" | "list" | "keys" | "count" | "history" | "watch";
 type Writing = "put" | "update" | "delete" | "getAndDelete" | "touch" | "incr" | "deleteRange";
 
 /** The methods of the client that a typed store needs. */
@@ -179,6 +181,11 @@ export class TypedStore<T> {
 
   async count(selection: Selection & GetOptions = {}): Promise<number> {
     return this.#client.count({ ...selection, ...this.#selected("count", selection) });
+  }
+
+  history(key: string, options?: HistoryOptions): EntryVersions<TypedEntry<T>> {
+    const versions = this.#client.history(this.#prefix + key, options);
+    return versionsWith(versions, (entry) => this.#typed(entry));
   }
 
   async deleteRange(selection: Selection = {}, options?: DeleteRangeOptions): Deleted {

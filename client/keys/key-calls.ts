@@ -14,6 +14,7 @@ import { claimsOf, transactionSender } from "./send-transaction.ts";
 import { Together, type TogetherPort } from "./together.ts";
 import { plainView, Transaction, type TransactionView } from "./transaction.ts";
 import { isPromised, update, type ChangeOf, type UpdateOptions } from "./update.ts";
+import { versionsOf, type EntryVersions } from "./versions.ts";
 import { deleteKey, getAndDeleteKey, incrementKey, putKey, type WritePort } from "./write-key.ts";
 import {
   optionsAtCall,
@@ -21,6 +22,7 @@ import {
   type DeleteOptions,
   type DeleteRangeOptions,
   type GetOptions,
+  type HistoryOptions,
   type IncrementOptions,
   type PutOptions,
   type WaitOptions,
@@ -28,7 +30,7 @@ import {
 } from "../requests/options.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
-import { queryText, recencyParameters, selectionParameters } from "../requests/request-parts.ts";
+import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
 import type { Value } from "../values/bytes.ts";
 import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
@@ -107,6 +109,10 @@ export class KeyCalls {
     if (wait === undefined && after !== undefined) {
       throw badArgument("`after` needs `wait`", "after");
     }
+    if (wait !== undefined && options.revision !== undefined) {
+      const advice = "to wait for a change after a revision, use `after`";
+      throw badArgument(`\`wait\` cannot be combined with \`revision\`; ${advice}`, "wait");
+    }
     if (!isDotKey(key)) {
       return this.#together.get(key, options) ?? readKey(this.#port.read, key, options);
     }
@@ -184,9 +190,15 @@ export class KeyCalls {
     yield* pagesOf(this.#port.read, options);
   }
 
+  /** The first page waits for the earlier writes of the key. */
+  history(key: string, options: HistoryOptions): EntryVersions {
+    const turn = (): Promise<void> => this.#inOrder(key, "look", options, async () => {});
+    return versionsOf(key, options, { read: this.#port.read, turn });
+  }
+
   count(selection: Selection & GetOptions): Promise<number> {
     return this.#onRange(selection, "look", selection, async () => {
-      const parameters = { ...selectionParameters(selection), ...recencyParameters(selection) };
+      const parameters = { ...selectionParameters(selection), ...readParameters(selection) };
       const path = `/v1/kv${queryText({ ...parameters, count: "true" })}`;
       const { count } = jsonOf(await this.#port.read({ path }, selection));
       if (typeof count !== "number") throw notOfNode();

@@ -4,8 +4,8 @@ import { isJsonRow, type JsonEntry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import type { ListOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import type { ClusterPin } from "../requests/cluster-pin.ts";
-import { queryText, recencyParameters, selectionParameters } from "../requests/request-parts.ts";
+import { ClusterPin } from "../requests/cluster-pin.ts";
+import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
 import type { RequestPort } from "../requests/port.ts";
 
 const pageRowsDefault = 1_000;
@@ -14,7 +14,7 @@ const pageRowsMax = 10_000;
 export interface Listing<T> extends AsyncGenerator<T, void> {
   /**
    * A watch with this `since` misses no change after the listing. It may repeat changes that the listing
-   * includes already. Known as soon as the loop has begun, and throws `bad_request` before that.
+   * includes already, unless that is of one instant. Known as soon as the loop has begun, and throws `bad_request` before that.
    */
   readonly revision: number;
   /** With a `delimiter`: the groups that were found so far. */
@@ -34,30 +34,40 @@ export interface PageOptions extends ListOptions {
   readonly pin?: ClusterPin;
 }
 
+export function checkListLimit(limit: number): void {
+  if (limit === Infinity || (Number.isSafeInteger(limit) && limit >= 0)) return;
+  throw badArgument("`limit` is a whole number of at least 0", "limit");
+}
+
+/** The length of the next page, if the caller wants `left` more items. */
+export const pageLength = (left: number): number =>
+  Number.isFinite(left) ? Math.min(left, pageRowsMax) : pageRowsDefault;
+
 export async function* pagesOf(
   read: RequestPort["read"],
   options: PageOptions,
 ): AsyncGenerator<Page, void> {
-  const { limit = Infinity, reverse, delimiter, keysOnly, pin } = options;
-  if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit >= 0)) {
-    throw badArgument("`limit` is a whole number of at least 0", "limit");
-  }
+  const { limit = Infinity, reverse, delimiter, keysOnly, oneInstant } = options;
+  checkListLimit(limit);
+  let instant = options.revision;
+  const isOfInstant = oneInstant === true || instant !== undefined;
+  const pin = isOfInstant ? ClusterPin.ofRevision(instant) : options.pin;
   let cursor: string | undefined;
   for (let left = limit; left > 0;) {
-    const count = Number.isFinite(left) ? Math.min(left, pageRowsMax) : pageRowsDefault;
     const query = queryText({
       ...selectionParameters(options),
-      ...recencyParameters(options),
+      ...readParameters({ ...options, revision: instant }),
       reverse: reverse === true ? "true" : undefined,
       keys: keysOnly === true ? "true" : undefined,
       delimiter,
-      limit: String(count),
+      limit: String(pageLength(left)),
       cursor,
     });
     const json = jsonOf(await read({ path: `/v1/kv${query}`, pin }, options));
     const { rows, prefixes = [], revision } = json;
     if (!Array.isArray(rows) || !rows.every(isJsonRow)) throw notOfNode();
     if (!Array.isArray(prefixes) || typeof revision !== "number") throw notOfNode();
+    if (isOfInstant) instant ??= revision;
     yield { rows, prefixes: prefixes as readonly string[], revision };
     left -= rows.length + prefixes.length;
     cursor = typeof json["cursor"] === "string" ? json["cursor"] : undefined;

@@ -5,7 +5,12 @@ import type { GetOptions, WaitOptions } from "../requests/options.ts";
 import { headerOf, revisionOf } from "../requests/reply.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import { waitInParts, type WaitPart } from "../requests/long-wait.ts";
-import { keyPath, queryText, recencyParameters } from "../requests/request-parts.ts";
+import {
+  keyPath,
+  queryText,
+  readParameters,
+  recencyParameters,
+} from "../requests/request-parts.ts";
 import { KvError } from "../values/error.ts";
 import { Entry } from "../values/entry.ts";
 import { millisecondsOf } from "../values/time.ts";
@@ -33,7 +38,7 @@ export async function readKey(
 
 /** Resolves to an answer with status 200 or 404. */
 const replyFor = (read: Read, key: string, options: GetOptions): Promise<Reply> =>
-  read({ path: keyPath(key) + queryText(recencyParameters(options)), also: [404] }, options);
+  read({ path: keyPath(key) + queryText(readParameters(options)), also: [404] }, options);
 
 /** Resolves to an answer with status 200 or 404, or to undefined if the wait has ended without a change. */
 async function changeOf(read: Read, key: string, options: WaitOptions): Promise<Reply | undefined> {

@@ -13,7 +13,8 @@ const write = [...call, "idempotencyKey"] as const;
 const read = [...call, "level", "minRevision", "maxStale"] as const;
 const range = ["prefix", "start", "end"] as const;
 const conditional = [...write, "ifMatch", "ifNoneMatch"] as const;
-const list = [...range, ...read, "reverse", "limit", "delimiter"] as const;
+const keyRead = [...read, "revision"] as const;
+const list = [...range, ...keyRead, "reverse", "limit", "delimiter", "oneInstant"] as const;
 const waiting = [...call, "ttl", "wait"] as const;
 
 const ofKeyWrites = {
@@ -29,11 +30,12 @@ const ofKeyWrites = {
 } as const;
 
 const ofKeyReads = {
-  get: [...read, "wait", "after"],
-  getMany: read,
+  get: [...keyRead, "wait", "after"],
+  getMany: keyRead,
+  history: [...keyRead, "limit"],
   list,
   keys: list,
-  count: [...range, ...read],
+  count: [...range, ...keyRead],
   mirror: [...range, ...call, "bytesMax", "onError"],
   watch: call,
 } as const;
@@ -78,8 +80,13 @@ type Method = keyof typeof optionNames;
 const namesIn = (table: Readonly<Record<string, readonly string[]>>): string[] =>
   Object.values(table).flat();
 
-/** Calls about keys are stricter: `list({ from: "a" })` must not list all keys because series have that option. */
-const keyNames = [...namesIn(ofKeyWrites), ...namesIn(ofKeyReads), "since", "prev"];
+/**
+ * Calls about keys are stricter: `list({ from: "a" })` must not list all keys because series have that option.
+ * And `put(key, value, { revision })` must not write without a condition because reads have that option.
+ */
+const keyNames = [...namesIn(ofKeyWrites), ...namesIn(ofKeyReads), "since", "prev"].filter(
+  (name) => name !== "revision",
+);
 export const allOptionNames = namesIn(optionNames);
 
 type Warn = (message: string) => void;
@@ -112,7 +119,7 @@ function hasKnownName(method: Method, options: object): boolean {
   // Programs pass their whole configuration.
   if (method === "connect") return true;
   const known = method in ofKeyWrites || method in ofKeyReads ? keyNames : allOptionNames;
-  return known.some((name) => name in options);
+  return [...known, ...optionNames[method]].some((name) => name in options);
 }
 
 const outcomeOf = (method: Method): "not_applied" | undefined =>

@@ -80,7 +80,8 @@ export interface PutOptions extends DeleteOptions {
   readonly lease?: number;
 }
 
-export interface GetOptions extends CallOptions {
+/** How recent the answer to a read has to be. */
+export interface RecencyOptions extends CallOptions {
   /** `local`: the state of the node that answers, which may be old. Default: `linearizable`. */
   readonly level?: "linearizable" | "lease" | "local";
   /** The node that answers has applied at least this revision. */
@@ -89,7 +90,22 @@ export interface GetOptions extends CallOptions {
   readonly maxStale?: Duration;
 }
 
-export interface WaitOptions extends GetOptions {
+export interface GetOptions extends RecencyOptions {
+  /**
+   * Read the data as it was at this revision. Rejects with `compacted` if the history of no node reaches back to it, and with
+   * `bad_request` if there is no such revision yet.
+   */
+  readonly revision?: number | undefined;
+}
+
+export interface HistoryOptions extends RecencyOptions {
+  /** Begin with the version that the key had at this revision. Default: with the newest one. */
+  readonly revision?: number | undefined;
+  /** The maximum number of versions. Default: no limit. */
+  readonly limit?: number;
+}
+
+export interface WaitOptions extends RecencyOptions {
   /** The maximum time to wait for a change of the key. */
   readonly wait: Duration;
   /**
@@ -109,6 +125,11 @@ export interface ListOptions extends Selection, GetOptions {
    * directories are. `prefixes` of the listing names their groups.
    */
   readonly delimiter?: string;
+  /**
+   * Read all pages at the revision of the first one, so that a transaction is never half in the listing. The loop rejects with
+   * `compacted` if it takes longer than the nodes keep their history.
+   */
+  readonly oneInstant?: boolean;
 }
 
 export interface DeleteRangeOptions extends WriteCallOptions {

@@ -27,13 +27,15 @@
  *   verdicts.ts        what the end of that request means
  *   node-probes.ts     notices that a node which holds a request has gone silent
  *   cluster-pin.ts     notices that another cluster has taken the addresses
+ *   history-gaps.ts    finds a node that has the past which a call reads
  *   misses.ts          makes one error of all tries that have failed
  */
 
 import type { Call, Reply, Timing } from "./call.ts";
-import { KvError, type ErrorAnswer } from "../values/error.ts";
+import { isPassing, KvError, type ErrorAnswer } from "../values/error.ts";
 import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
 import { sendingMsOf } from "./idempotency-key.ts";
+import { historyGapIn, withMoreHistory } from "./history-gaps.ts";
 import { Limit } from "./limit.ts";
 import { Misses, type Miss } from "./misses.ts";
 import { NodeProbes } from "./node-probes.ts";
@@ -207,6 +209,9 @@ export class RequestLoop {
     const turnMs = Math.min(turnMsMax, Math.ceil(timeoutMs / endpoints.count));
     const asked = new Set<string>();
     const running = new Set<Exchange>();
+    let gap: KvError | null = null;
+    /** A node that is busy may have the history that the others lack. */
+    let isAnyBusy = false;
     try {
       let newest: Exchange | null = null;
       for (let asksNext = true; ;) {
@@ -215,7 +220,7 @@ export class RequestLoop {
           newest = this.#send(url, call, { ...progress, asked, turnMs });
           running.add(newest);
         }
-        if (newest === null || running.size === 0) return null;
+        if (newest === null || running.size === 0) break;
         const hasMore = endpoints.candidates().some((each) => !asked.has(each));
         const isDoubted: boolean =
           !hasMore && mayOverlap(call) && !isHeld(call) && newest.mayBeStale;
@@ -238,7 +243,15 @@ export class RequestLoop {
           limit,
         });
         if (!("error" in got)) return got;
+        const lack = historyGapIn(got.error, call);
+        if (lack !== null) {
+          gap = withMoreHistory(lack, gap);
+          // If one endpoint was given, the client may not know the other nodes yet.
+          if (asked.size === 1) await this.#options.discovery?.finish();
+          continue;
+        }
         misses.add(got);
+        isAnyBusy ||= got.silence === null && isPassing(got.error);
         if (got.passing) continue;
         if (got.silence !== null) throw misses.errorAfter(limit);
         await this.#giveUp(running, call, misses);
@@ -247,6 +260,8 @@ export class RequestLoop {
     } finally {
       for (const exchange of running) exchange.giveUp();
     }
+    if (gap !== null && !isAnyBusy) throw limit.abortion ?? gap;
+    return null;
   }
 
   /** Ends the running requests. The way each of them ends tells whether the node may have executed it. */
@@ -439,11 +454,6 @@ async function firstEnded(
   const first = await Promise.race([...ends, turn]);
   cancel();
   return first;
-}
-
-function withMoreHistory(error: KvError, other: KvError | null): KvError {
-  const from = ({ oldestRevision = Infinity }: KvError): number => oldestRevision;
-  return other === null || from(error) < from(other) ? error : other;
 }
 
 /** `left`: the number of nodes that have not been asked in this round. */

@@ -5,7 +5,7 @@ import { badArgument, clusterHeader, type Outcome } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
 import type { Selection } from "../values/selection.ts";
-import type { DeleteOptions, GetOptions } from "./options.ts";
+import type { DeleteOptions, GetOptions, RecencyOptions } from "./options.ts";
 import type { PlainRequest } from "../sockets/request.ts";
 
 /** The maximum time for which a node waits until its state is recent enough. */
@@ -109,7 +109,7 @@ export const ttlText = (ttl: Duration | undefined): string | undefined =>
 
 export const selectionParameters = ({ prefix, start, end }: Selection) => ({ prefix, start, end });
 
-export type Recency = Omit<GetOptions, "signal">;
+export type Recency = Omit<RecencyOptions, "signal">;
 
 export function recencyParameters({ level, minRevision, maxStale }: Recency) {
   return {
@@ -118,6 +118,12 @@ export function recencyParameters({ level, minRevision, maxStale }: Recency) {
     max_stale: maxStale === undefined ? undefined : `${millisecondsOf(maxStale, "maxStale")}ms`,
   };
 }
+
+/** The parameters of a read of keys. */
+export const readParameters = (options: GetOptions) => ({
+  ...recencyParameters(options),
+  revision: options.revision?.toString(),
+});
 
 /**
  * Tells each node how long it may wait. A node that is not recent enough then says so before the client asks the

@@ -4,7 +4,7 @@
  */
 
 import { checkOptions } from "../requests/option-names.ts";
-import { optionsAtCall, type GetOptions, type RequestOptions } from "../requests/options.ts";
+import { optionsAtCall, type RecencyOptions, type RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
 import { queryText, recencyParameters, jsonPost } from "../requests/request-parts.ts";
 import { badArgument } from "../values/error.ts";
@@ -47,7 +47,7 @@ export type SeriesChoice = string | readonly string[] | { readonly prefix: strin
 /** A moment: a date, milliseconds since 1970, or text such as `-1h` for an hour ago. */
 export type SeriesTime = Date | number | string;
 
-export interface SeriesOptions extends GetOptions {
+export interface SeriesOptions extends RecencyOptions {
   /** Default: an hour ago. */
   readonly from?: SeriesTime;
   /** The end, which is not included. Default: now. */
@@ -105,11 +105,11 @@ export class Series {
   }
 
   /** The names of all series that begin with `prefix`, in order. */
-  list(prefix = "", options: GetOptions = {}): AsyncGenerator<string, void> {
+  list(prefix = "", options: RecencyOptions = {}): AsyncGenerator<string, void> {
     return this.#names(prefix, optionsAtCall(options));
   }
 
-  async *#names(prefix: string, options: GetOptions): AsyncGenerator<string, void> {
+  async *#names(prefix: string, options: RecencyOptions): AsyncGenerator<string, void> {
     checkOptions("series.list", options, this.#port.warn);
     let cursor: string | undefined;
     do {
@@ -135,7 +135,7 @@ export class Series {
   }
 
   /** How long all series keep the buckets of each level. */
-  async levels(options: GetOptions = {}): Promise<SeriesLevels> {
+  async levels(options: RecencyOptions = {}): Promise<SeriesLevels> {
     checkOptions("series.levels", options, this.#port.warn);
     const query = queryText(recencyParameters(options));
     const { levels } = jsonOf(await this.#port.read({ path: levelsPath + query }, options));

@@ -62,7 +62,7 @@ export interface KvErrorFields {
   readonly revision?: number | undefined;
   /** With `already_applied`: whether the conditions of the transaction held. */
   readonly succeeded?: boolean | undefined;
-  /** With `compacted`: the oldest revision after which a watch can begin. */
+  /** With `compacted`: the oldest revision that can be read, and after which a watch can begin. */
   readonly oldestRevision?: number | undefined;
   /** The id of the leader, if the node that answered knows it and it helps. */
   readonly leader?: number | undefined;

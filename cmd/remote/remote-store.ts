@@ -183,6 +183,7 @@ const recencyValuesOf = (options: ReadOptions): RecencyValues => ({
   min_revision: options.minRevision,
   max_stale: options.maxStaleMs,
   timeout: options.timeoutMs,
+  revision: options.revision,
 });
 
 interface Listing {

@@ -8,6 +8,7 @@ import {
   type ListPage,
 } from "../../repl/execute/listing.ts";
 import { renderCounts } from "../../repl/render/answers.ts";
+import type { PagedListOptions } from "../../server/api/operations/command.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
@@ -17,7 +18,7 @@ import type { ListRowsOptions } from "../../server/store/options.ts";
 /** Returns null after the last row, or if the reader of the output is gone. */
 export async function runList(
   store: CommandStore,
-  options: ListRowsOptions,
+  options: PagedListOptions,
   mode: Mode,
 ): Promise<Failure | null> {
   const textOf = mode === "json" ? jsonRenderer(options) : lineRenderer(mode, options);

@@ -1,43 +1,62 @@
 /**
- * `kv export`: prints all keys with a prefix as lines of JSON. Rows are read in pages, so memory is bounded,
- * and keys that are written in the meantime may be missing.
+ * `kv export`: prints all keys with a prefix as lines of JSON. Rows are read in pages, so memory is bounded.
+ * All pages are of one instant (`export-pages.ts`).
  */
 
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { readSeriesNames } from "../../server/features/series/commands.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
+import type { Status } from "../../server/store/store.ts";
+import { wholeNumber } from "../../node/config/flag-parsers.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
 import { lineOf, type Exported } from "./entry.ts";
+import { ExportPages } from "./export-pages.ts";
 import { JobClock } from "./jobs.ts";
 import { TransferProgress } from "./progress.ts";
 import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 
-const pageRowsMax = 1_000;
+/** The last line of an export that cannot be completed. It is not JSON, so that no program takes the file for a whole one. */
+const incompleteLine = "kv export has failed here, and this file is incomplete\n";
 
 export const exportCommand = subcommand({
   usage: "export [prefix]",
   help: "Print all keys with a prefix as lines of JSON, for kv import",
   group: "data",
-  flags: { after: { value: "KEY", help: "Continue an export after this key" }, ...connectionFlags },
+  flags: {
+    after: { value: "KEY", help: "Continue an export after this key" },
+    revision: { value: "REVISION", help: "Export the keys as they were at this revision" },
+    ...connectionFlags,
+  },
   example: "kv export user/ > users.ndjson",
-  run: ({ words: [prefix = ""], flags }) =>
-    runExport(prefix, flags.after, endpointsOf(flags.endpoints)),
+  run({ words: [prefix = ""], flags: { after, revision: text, endpoints } }) {
+    const revision = text === undefined ? text : wholeNumber(0)({ text, from: "--revision" });
+    return runExport(prefix, { after, revision }, endpointsOf(endpoints));
+  },
 });
 
 async function runExport(
   prefix: string,
-  after: string | undefined,
+  {
+    after,
+    revision,
+  }: { readonly after: string | undefined; readonly revision: number | undefined },
   endpoints: readonly string[],
 ): Promise<never> {
   if (after !== undefined && !after.startsWith(prefix)) {
     throw new UsageError("--after does not begin with the prefix; use the last key of the export");
   }
-  const store = await patientStore(endpoints);
+  const { store, statuses } = await patientStore(endpoints);
+  const pages = new ExportPages({
+    store,
+    prefix,
+    revision,
+    hasHistory: statuses.some(keepsHistory),
+  });
   const progress = new TransferProgress(!process.stdout.isTTY);
   let last = after ?? null;
   let count = 0;
@@ -45,8 +64,7 @@ async function runExport(
   const clock = new JobClock(store);
   try {
     do {
-      const page = await store.list({ prefix, after: last, limit: pageRowsMax });
-      if (!page.ok) throw new StoreRefused(page);
+      const page = await pages.pageAfter(last);
       const rows: Exported[] = [];
       for (const row of page.rows) rows.push(await clock.exported(row));
       if (!(await write(process.stdout, rows.map(lineOf).join("")))) process.exit();
@@ -58,14 +76,14 @@ async function runExport(
   } catch (error) {
     progress.end();
     if (!(error instanceof StoreRefused)) throw error;
-    const code = exitCodeOf(error.failure);
-    if (last === null && code !== exitCodes.unreachable) throw new StartError(error.message, code);
-    const advice =
-      last === null ? "try again" : `continue with --after '${last.replaceAll("'", "'\\''")}'`;
-    const done = `${counted(count, "key was", "keys were")} exported`;
-    throw new StartError(`${error.message}; ${done}; ${advice}`, code);
+    throw await stopped(error, { last, count, revision: pages.revision });
   }
   progress.end();
+  if (pages.isMixed) {
+    printStderr(
+      "kv: the export is not of one instant, because the nodes keep no history: they are of an older version, or run with --history off",
+    );
+  }
   if (leased > 0) {
     const belong = counted(leased, "key belongs to a lease", "keys belong to leases");
     printStderr(`kv: ${belong}; an import stores such keys without a time to live`);
@@ -74,6 +92,39 @@ async function runExport(
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);
   printStderr(`(${counted(count, "key", "keys")})`);
   process.exit(exitCodes.done);
+}
+
+const keepsHistory = ({ limits }: Partial<Status>): boolean =>
+  (limits?.["historyBytesMax"] ?? 0) > 0;
+
+/** The error for an export that has printed `count` keys, up to the key `last`. */
+async function stopped(
+  { failure, message }: StoreRefused,
+  {
+    last,
+    count,
+    revision,
+  }: {
+    readonly last: string | null;
+    readonly count: number;
+    readonly revision: number | undefined;
+  },
+): Promise<StartError> {
+  const code = exitCodeOf(failure);
+  const done = `${counted(count, "key was", "keys were")} exported`;
+  if (failure.code === "compacted" && count > 0) {
+    await write(process.stdout, incompleteLine);
+    const gone = `the export is incomplete, because no node has revision ${revision} in its history any more`;
+    const advice = "export again with a faster reader, or give the nodes a longer --history";
+    return new StartError(`${gone}; ${done}; ${advice}`, code);
+  }
+  if (failure.code === "compacted" || (last === null && code !== exitCodes.unreachable)) {
+    return new StartError(message, code);
+  }
+  const at = revision === undefined ? "" : ` --revision ${revision}`;
+  const advice =
+    last === null ? "try again" : `continue with --after '${last.replaceAll("'", "'\\''")}'${at}`;
+  return new StartError(`${message}; ${done}; ${advice}`, code);
 }
 
 /** The data below `prefix` that is not in keys. A node does not tell which databases of Deno KV it has. */

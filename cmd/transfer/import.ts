@@ -143,7 +143,7 @@ export async function runImport(
   }
   const options = recordOptions(flags, name);
   const source = new TextSource(bytesOf(name), encodingOf(flags));
-  const store = isDry ? null : await patientStore(endpoints);
+  const store = isDry ? null : (await patientStore(endpoints)).store;
   const writer =
     store === null ? new Printer() : new JobWriter(store, new BatchWriter(store), Date.now);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);

@@ -1,6 +1,7 @@
 /** The store for commands that send many requests: each waits until the cluster has a leader again. */
 
 import { exitCodeOf, StartError } from "../../node/process/exit.ts";
+import type { Status } from "../../server/store/store.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 
 /** An election takes a second or two, and a restart of a node some seconds. */
@@ -8,17 +9,21 @@ const timeoutMs = 30_000;
 /** A node that is silent for this long is asked last. */
 const silentMs = 1_000;
 
-/** Throws a `StartError` if no node answers now. */
-export async function patientStore(endpoints: readonly string[]): Promise<RemoteStore> {
-  const answers = await Promise.all(endpoints.map((endpoint) => isAnswering(endpoint)));
-  if (!answers.includes(true)) {
+/** `statuses` are those of the nodes that answer now. Throws a `StartError` if none does. */
+export async function patientStore(
+  endpoints: readonly string[],
+): Promise<{ readonly store: RemoteStore; readonly statuses: readonly Status[] }> {
+  const answers = await Promise.all(
+    endpoints.map((endpoint) => new RemoteStore([endpoint], { timeoutMs: silentMs }).status()),
+  );
+  const statuses = answers.flatMap((answer) => (answer.ok ? [answer.status] : []));
+  if (statuses.length === 0) {
     const answer = await new RemoteStore(endpoints).status();
     if (!answer.ok) throw new StartError(answer.detail, exitCodeOf(answer));
+    statuses.push(answer.status);
   }
   const those = (isWanted: boolean): string[] =>
-    endpoints.filter((_, at) => answers[at] === isWanted);
-  return new RemoteStore([...those(true), ...those(false)], { timeoutMs, eachNodeOnce: false });
+    endpoints.filter((_, at) => answers[at]?.ok === isWanted);
+  const ordered = [...those(true), ...those(false)];
+  return { store: new RemoteStore(ordered, { timeoutMs, eachNodeOnce: false }), statuses };
 }
-
-const isAnswering = async (endpoint: string): Promise<boolean> =>
-  (await new RemoteStore([endpoint], { timeoutMs: silentMs }).status()).ok;

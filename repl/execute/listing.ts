@@ -1,8 +1,9 @@
 /**
  * Reads a listing in pages. Each page is printed before the next one is requested, so memory is bounded.
- * Rows that are written in the meantime may be missing.
+ * Rows that are written in the meantime may be missing, unless all pages are read at one revision.
  */
 
+import type { PagedListOptions } from "../../server/api/operations/command.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { RowPage } from "../../server/features/keys/range.ts";
 import type { Failure } from "../../server/store/failure.ts";
@@ -28,14 +29,17 @@ export interface ListPage {
     readonly prefixes: number;
     /** The last key or prefix of this page if more follow it, otherwise null. */
     readonly after: string | null;
+    /** The revision of all pages, if they have one. */
+    readonly revision: number | undefined;
   };
 }
 
 /** Ends after the last row, after `options.limit` rows, or with a failure. */
 export async function* listingPages(
   store: CommandStore,
-  options: ListRowsOptions,
+  { oneInstant = false, ...first }: PagedListOptions,
 ): AsyncGenerator<ListPage | Failure, void> {
+  let options: ListRowsOptions = first;
   let [rows, prefixes] = [0, 0];
   let after = options.after ?? null;
   for (let isLast = false; !isLast;) {
@@ -45,11 +49,12 @@ export async function* listingPages(
       yield page;
       return;
     }
+    if (oneInstant) options = { revision: page.revision, ...options };
     rows += page.rows.length;
     prefixes += page.prefixes.length;
     after = page.more ? page.last : null;
     isLast = after === null || page.rows.length + page.prefixes.length >= left;
-    yield { ok: true, page, isLast, listed: { rows, prefixes, after } };
+    yield { ok: true, page, isLast, listed: { rows, prefixes, after, revision: options.revision } };
   }
 }
 
@@ -72,7 +77,7 @@ export interface PrintPagesOptions extends ExecuteOptions {
 /** Prints every page but the last. Returns the last page, with the number of all rows as its remark. */
 export async function printPages(
   store: CommandStore,
-  options: ListRowsOptions,
+  options: PagedListOptions,
   { mode, columns, print, signal }: PrintPagesOptions,
 ): Promise<ReplyForms | Failure> {
   const { keysOnly = false } = options;
@@ -100,11 +105,13 @@ export const listingJson = (
 });
 
 /** The reply with one page. */
-export function listReply(options: ListRowsOptions, answer: RowPage): ReplyForms {
-  const { keysOnly = false } = options;
+export function listReply(options: PagedListOptions, answer: RowPage): ReplyForms {
+  const { keysOnly = false, oneInstant = false } = options;
   const { rows, prefixes, more, last } = answer;
   const json = listingJson(options, answer);
-  const shown = { rows: rows.length, prefixes: prefixes.length, after: more ? last : null };
+  const revision = oneInstant ? answer.revision : options.revision;
+  const after = more ? last : null;
+  const shown = { rows: rows.length, prefixes: prefixes.length, after, revision };
   return reply((columns) => renderList(answer, { columns, keysOnly }), json, {
     table: () => tableOf(rows, { keysOnly, prefixes }),
     remark: renderCounts(shown),

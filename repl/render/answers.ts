@@ -48,10 +48,13 @@ export function renderCounts(listed: {
   readonly prefixes: number;
   /** The last key or prefix that was listed; null if the listing is complete. */
   readonly after: string | null;
+  /** The revision at which the listing continues, if it is of one instant. */
+  readonly revision?: number | undefined;
 }): string {
-  const { rows, prefixes, after } = listed;
+  const { rows, prefixes, after, revision } = listed;
+  const at = revision === undefined ? "" : ` --revision ${revision}`;
   const also = prefixes === 0 ? "" : `, ${counted(prefixes, "prefix", "prefixes")}`;
-  const more = after === null ? "" : `; continue with --after ${renderKey(after)}`;
+  const more = after === null ? "" : `; continue with --after ${renderKey(after)}${at}`;
   return `(${counted(rows, "key", "keys")}${also}${more})`;
 }
 

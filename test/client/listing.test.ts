@@ -2,14 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { KvError, type Listing } from "../../client/client.ts";
-import { withStore } from "./store.ts";
-
-async function allOf<T>(listing: Listing<T>): Promise<T[]> {
-  const items: T[] = [];
-  for await (const item of listing) items.push(item);
-  return items;
-}
+import { KvError } from "../../client/client.ts";
+import { allOf, withStore } from "./store.ts";
 
 test("a watch from the revision of a listing misses nothing that was written during it", () =>
   withStore(async (kv, store) => {

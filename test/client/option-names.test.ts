@@ -32,6 +32,7 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   getMany: (kv, options) => kv.getMany(["k"], options),
   update: (kv, options) => kv.update("k", () => "v", options),
   delete: (kv, options) => kv.delete("k", options),
+  history: (kv, options) => kv.history("k", options).next(),
   count: (kv, options) => kv.count(options),
   deleteRange: (kv, options) => kv.deleteRange({ prefix: "a" }, options),
   "the selection of deleteRange": (kv, options) => kv.deleteRange(options),

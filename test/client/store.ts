@@ -19,3 +19,9 @@ export async function withStore(
     await listener.close(0);
   }
 }
+
+export async function allOf<T>(listing: AsyncIterable<T>): Promise<T[]> {
+  const items: T[] = [];
+  for await (const item of listing) items.push(item);
+  return items;
+}

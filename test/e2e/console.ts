@@ -29,11 +29,12 @@ export function stepsIn(markdown: string): Step[] {
   });
 }
 
-/** A revision, a token or a lease, in JSON or behind its name. A revision begins each item of a batch. */
-const shown = /(?<=\b(?:\w*[rR]evision|token|lease|id)"?[: ]|^\[\[|\],\[)\d+/gm;
+/** A revision, a token or a lease, in JSON or behind its name. A revision begins each item of a batch, and each version. */
+const shown =
+  /(?<=\b(?:\w*[rR]evision|token|lease|id)"?[: ]|^\[\[|\],\[)\d+|^\d+(?= (?:put|delete) )/gm;
 /** The same where a command names one. */
 const named =
-  /(?<=leases\/|release \S+ |\b(?:since|after|lease|token)[ =]|"(?:token|lease)": ?|Match: ")\d+/g;
+  /(?<=leases\/|release \S+ |\b(?:since|after|lease|token|revision)[ =]|"(?:token|lease)": ?|Match: ")\d+/g;
 const duration = /\d+(?:\.\d+)? ms\b/g;
 
 export class Numbers {

@@ -35,7 +35,7 @@ export function otherCluster(
  * else in a cluster that takes over the address.
  */
 export const namesCluster = (target: string): boolean =>
-  /^\/v1\/(?:kv(?:$|\?|\/[^?]*\?(?:.*&)?wait=)|watch|leases|locks|elections)/.test(target);
+  /^\/v1\/(?:kv(?:$|\?|\/[^?]*\?(?:.*&)?wait=)|watch|history|leases|locks|elections)/.test(target);
 
 /** The header that names the cluster of this node, if it has one. */
 export function clusterHeaders({ clusterId }: ClusterGuardOptions): Record<string, string> {

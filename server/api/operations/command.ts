@@ -80,13 +80,18 @@ export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends Comman
     signal?: AbortSignal,
   ): Promise<ReplyForms | Failure>;
   /** In place of `run`: the command prints these rows, page by page. */
-  listing?(values: ValuesOf<Set>): ListRowsOptions;
+  listing?(values: ValuesOf<Set>): PagedListOptions;
   /** In place of `run`: the command prints lines until `signal` aborts. The lines of a batch are printed together. */
   follow?(
     store: CommandStore,
     values: ValuesOf<Set>,
     signal: AbortSignal,
   ): Promise<Result<{ readonly batches: AsyncIterable<readonly (StreamLine | WatchOver)[]> }>>;
+}
+
+export interface PagedListOptions extends ListRowsOptions {
+  /** Reads all pages at the revision of the first one. */
+  readonly oneInstant?: boolean;
 }
 
 /** An event of a stream. Without `text` it only shows progress, and only a shell prints it, as JSON. */

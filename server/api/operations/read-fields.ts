@@ -50,7 +50,10 @@ export const recencyFlags = {
   max_stale: "Accept data that is at most this old, such as 5s",
 };
 
-export type RecencyValues = Partial<ValuesOf<typeof recencyFields>>;
+export type RecencyValues = Partial<ValuesOf<typeof recencyFields>> & {
+  /** Only reads of keys have it. */
+  readonly revision?: number | undefined;
+};
 
 /** `max_stale` without a `level` asks for a local read. `lease` asks for less than a linearizable read, and gets one. */
 export function readOptionsIn(values: RecencyValues): ReadOptions & { readonly level: ReadLevel } {
@@ -61,6 +64,7 @@ export function readOptionsIn(values: RecencyValues): ReadOptions & { readonly l
     ...(maxStaleMs !== undefined && { maxStaleMs }),
     ...(timeoutMs !== undefined && { timeoutMs }),
     ...(minRevision !== undefined && { minRevision }),
+    ...(values.revision !== undefined && { revision: values.revision }),
   };
 }
 

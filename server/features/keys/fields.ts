@@ -9,7 +9,8 @@ import {
   revisionHeaders,
   writtenKind,
 } from "../../api/operations/answer-kinds.ts";
-import { durationField, valueProperties } from "../../api/operations/common-fields.ts";
+import { durationField, isKeyText, valueProperties } from "../../api/operations/common-fields.ts";
+import { recencyFields, revisionField } from "../../api/operations/read-fields.ts";
 import { parseInteger } from "../../state/commands/integer.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
@@ -47,6 +48,17 @@ export const keySegment = withTraits(
     },
   },
 );
+
+/** A key in a query. */
+export const keyParameter = (description: string) =>
+  v.pipe(
+    documented(v.string("a key"), description),
+    refusedIf(
+      (text) => !isKeyText(text),
+      (name) =>
+        badRequest(`\`key\` is not a valid key; use 1 to ${keyBytesMax} bytes without NUL`, name),
+    ),
+  );
 
 const boundField = (bytesMax: number, description: string) =>
   v.optional(
@@ -88,6 +100,18 @@ export const definedIn = <Given extends object>(given: Given) =>
   Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as {
     [Name in keyof Given]?: Exclude<Given[Name], undefined>;
   };
+
+// ------------------------------------------------------------------ at which revision
+
+/** The parameters of all reads of keys. */
+export const keyReadFields = {
+  ...recencyFields,
+  revision: optionalField(revisionField, "Reads the data as it was at this revision."),
+};
+
+export const beyondHistory = {
+  410: "The history of this node begins after `revision`, at `oldestRevision`. Another node may have more.",
+};
 
 // ------------------------------------------------------------------ how long a key lives
 

@@ -8,7 +8,6 @@ import { refusedConditions } from "../../api/headers.ts";
 import { operation } from "../../api/operations/command.ts";
 import {
   readOptionsIn,
-  recencyFields,
   recencyHeaders,
   type RecencyValues,
 } from "../../api/operations/read-fields.ts";
@@ -19,7 +18,7 @@ import type { Failure } from "../../store/failure.ts";
 import { documented, withTraits } from "../../store/field.ts";
 import { folderOfPath } from "../../store/format/key-path.ts";
 import type { Store, DeleteRangeAnswer, ListAnswer } from "../../store/store.ts";
-import { deletedKind } from "./fields.ts";
+import { beyondHistory, deletedKind, keyReadFields } from "./fields.ts";
 import { deletedAnswer } from "./key.ts";
 import { listingHeaders, pagedBody, type RowPage } from "./range.ts";
 
@@ -56,7 +55,7 @@ export const keysBelow = operation({
   summary: "Lists all keys below a path, as one array",
   route: "GET /v1/kv/{folder}/:",
   ...ofFolder,
-  query: recencyFields,
+  query: keyReadFields,
   ownAnswers: {
     200: {
       description: "The keys in the order of their bytes.",
@@ -64,6 +63,7 @@ export const keysBelow = operation({
       headers: recencyHeaders,
     },
   },
+  errors: beyondHistory,
   mayStream: true,
   run: ({ store }, values) => namesBelow(store, values, ""),
 });

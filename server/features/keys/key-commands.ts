@@ -15,7 +15,7 @@ import {
   ttlWithLease,
   valueField,
 } from "../../api/operations/common-fields.ts";
-import { recencyFields, recencyFlags, revisionField } from "../../api/operations/read-fields.ts";
+import { revisionField } from "../../api/operations/read-fields.ts";
 import { waitMsMax } from "../../state/commands/command.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import { valueBytesMax, type Row } from "../../state/commands/row.ts";
@@ -30,8 +30,8 @@ import { renderValue } from "../../store/format/terminal-text.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 import { getChanged, type Wait } from "../../store/long-poll.ts";
 import type { Match, ReadOptions, WriteOptions } from "../../store/options.ts";
-import { definedIn, keyLeaseField } from "./fields.ts";
-import { askedRecency, keyCommand, keyNotFound } from "./words.ts";
+import { definedIn, keyLeaseField, keyReadFields } from "./fields.ts";
+import { askedRecency, keyCommand, keyNotFound, keyReadFlags } from "./words.ts";
 
 const matchOf = (text: string): Match | null => (text === "*" ? text : revisionOfText(text));
 
@@ -135,18 +135,23 @@ export const getCommand = keyCommand({
       }),
     ),
     after: v.optional(revisionField),
-    ...recencyFields,
+    ...keyReadFields,
   },
   words: ["key"],
   flags: {
     wait: "Wait for a change, at most this long, such as 30s",
     after: "With --wait: a change after this revision",
-    ...recencyFlags,
+    ...keyReadFlags,
   },
-  check: ({ wait, after }) =>
-    wait === undefined && after !== undefined
+  check({ wait, after, revision }) {
+    if (wait !== undefined && revision !== undefined) {
+      const advice = "to wait for a change after a revision, use --after";
+      return { at: "revision", problem: ["--revision cannot be combined with --wait", advice] };
+    }
+    return wait === undefined && after !== undefined
       ? { at: "after", problem: ["--after needs --wait", "for example: --wait 30s"] }
-      : null,
+      : null;
+  },
   isWrite: false,
   async run(store, { key, wait: ms, after, ...recency }, signal) {
     const options = { ...askedRecency(recency), ...definedIn({ signal }) };

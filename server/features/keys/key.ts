@@ -24,12 +24,7 @@ import { durationField, heldAtMost, timeParameter } from "../../api/operations/c
 import { problemTypes } from "../../api/operations/description.ts";
 import { queryReader } from "../../api/operations/input.ts";
 import type { Admitted, Answering } from "../../api/operations/operation.ts";
-import {
-  readOptionsIn,
-  recencyFields,
-  recencyHeaders,
-  revisionField,
-} from "../../api/operations/read-fields.ts";
+import { readOptionsIn, recencyHeaders, revisionField } from "../../api/operations/read-fields.ts";
 import { defaultLimits } from "../../limits.ts";
 import { contentTypeBytesMax, valueBytesMax, type Row } from "../../state/commands/row.ts";
 import { type Failure, badRequest, invalidValue } from "../../store/failure.ts";
@@ -44,8 +39,10 @@ import {
 } from "../../store/options.ts";
 import type { GetAnswer, PutAnswer } from "../../store/store.ts";
 import {
+  beyondHistory,
   deletedKind,
   keyLeaseField,
+  keyReadFields,
   keySegment,
   requestedLease,
   requestedTtl,
@@ -88,7 +85,7 @@ const rowHeaders = {
 };
 
 const getQuery = {
-  ...recencyFields,
+  ...keyReadFields,
   wait: optionalField(
     heldAtMost(timeParameter, defaultLimits.changeWaitMsMax),
     "Waits at most this long for a change. 304 if there was none.",
@@ -123,7 +120,7 @@ export const getOperation = operation({
       headers: recencyHeaders,
     },
   },
-  errors: conditionFails,
+  errors: { ...beyondHistory, ...conditionFails },
   handle: withKey(get, false),
 });
 
@@ -310,16 +307,23 @@ async function getWithParameters(
     if (after === undefined) return getAnswer(head, await store.get(key, options), options);
     return problemAnswer(badRequest("`after` has no effect without `wait`; add `wait`", "after"));
   }
+  if (options.revision !== undefined) return problemAnswer(waitInPast);
   const watched = { ...options, signal: requester.disconnectSignal() };
   const found = await getChanged(store, key, { wait: { ms, after }, options: watched });
   if (found.kind === "unchanged") return unchanged(found.answer, options);
   return getAnswer(head, found.answer, options);
 }
 
+const waitInPast = badRequest(
+  "`wait` cannot be combined with `revision`, because the past does not change; to wait for a change after a revision, use `after`",
+  "wait",
+);
+
 function getAnswer(head: RequestHead, answer: GetAnswer, asked: ReadOptions): HttpAnswer {
   if (!answer.ok) return problemAnswer(answer);
   const { row } = answer;
-  if (row === null) return problemAnswer(notFound, { headers: absentHeaders(answer, asked) });
+  if (row === null)
+    return problemAnswer(notFoundIn(asked), { headers: absentHeaders(answer, asked) });
   const condition = readCondition(head, row.revision);
   if (condition === "unchanged") return unchanged(answer, asked);
   if (condition !== null) return problemAnswer(condition, { headers: readHeaders(answer, asked) });
@@ -353,6 +357,11 @@ const notFound: Failure = {
   code: "not_found",
   detail: "the key does not exist; keys are case-sensitive, and slashes are part of them",
 };
+
+const notFoundIn = ({ revision }: ReadOptions): Failure =>
+  revision === undefined
+    ? notFound
+    : { ...notFound, detail: `the key did not exist at revision ${revision}` };
 
 function rowAnswer(
   head: RequestHead,

@@ -1,4 +1,4 @@
-/** The operations and commands on keys: one key, ranges and folders, transactions, batches, watches, and the paths for unstorage. */
+/** The operations and commands on keys: one key, ranges and folders, transactions, batches, watches, versions, and the paths for unstorage. */
 
 import type { Declaration } from "../../api/operations/command.ts";
 import { inPlaceOperations } from "./atomic.ts";
@@ -6,6 +6,7 @@ import { readBatch, writeBatch } from "./batches.ts";
 import { deleteBelow, keysBelow } from "./folder.ts";
 import { changeInPlace, inPlaceCommand } from "./in-place.ts";
 import { delCommand, getCommand, putCommand } from "./key-commands.ts";
+import { historyCommand, keyHistory } from "./key-history.ts";
 import { deleteOperation, getOperation, putOperation } from "./key.ts";
 import { countCommand, delrangeCommand, listCommand, watchCommand } from "./range-commands.ts";
 import { deleteRange, listRange } from "./range.ts";
@@ -17,8 +18,8 @@ import { watchKeys } from "./watch.ts";
 export const keyDeclarations: readonly Declaration[] = [
   ...[getOperation, putOperation, deleteOperation, changeInPlace(inPlaceOperations)],
   ...[keysBelow, deleteBelow, ...unstorageOperations],
-  ...[listRange, deleteRange, transactOperation, writeBatch, readBatch, watchKeys],
+  ...[listRange, deleteRange, transactOperation, writeBatch, readBatch, watchKeys, keyHistory],
   ...[putCommand, getCommand, delCommand, listCommand, countCommand].flat(),
   ...inPlaceOperations.flatMap(inPlaceCommand),
-  ...[delrangeCommand, watchCommand, txnCommand].flat(),
+  ...[delrangeCommand, watchCommand, historyCommand, txnCommand].flat(),
 ];

@@ -4,7 +4,7 @@ import * as v from "valibot";
 import type { StreamLine } from "../../api/operations/command.ts";
 import { booleanField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
 import { limitField } from "../../api/operations/listing-fields.ts";
-import { recencyFields, recencyFlags, revisionField } from "../../api/operations/read-fields.ts";
+import { revisionField } from "../../api/operations/read-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
@@ -15,7 +15,7 @@ import { renderKey, renderListedValue, shorten } from "../../store/format/termin
 import type { DeleteRowsOptions, RowSelection } from "../../store/options.ts";
 import type { DeleteRangeAnswer, Store } from "../../store/store.ts";
 import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
-import { definedIn } from "./fields.ts";
+import { definedIn, keyReadFields } from "./fields.ts";
 import { countRange, deleteRange } from "./range.ts";
 import {
   askedRecency,
@@ -24,6 +24,7 @@ import {
   boundsProblem,
   keyCommand,
   keyFlag,
+  keyReadFlags,
   prefixWord,
 } from "./words.ts";
 
@@ -44,7 +45,8 @@ export const listCommand = keyCommand({
     delimiter: v.optional(
       withTraits(v.pipe(v.string(), v.nonEmpty("text, such as /")), { label: "TEXT" }),
     ),
-    ...recencyFields,
+    oneInstant: v.optional(booleanField),
+    ...keyReadFields,
   },
   words: ["prefix"],
   flags: {
@@ -54,7 +56,8 @@ export const listCommand = keyCommand({
     reverse: "List in descending order",
     keysOnly: "Show keys without values",
     delimiter: "Group keys by their text up to this delimiter",
-    ...recencyFlags,
+    oneInstant: "Read all pages at the revision of the first one",
+    ...keyReadFlags,
   },
   check({ prefix = "", after, ...bounds }) {
     if (after === undefined || after.startsWith(prefix)) return boundsProblem(bounds);
@@ -72,9 +75,10 @@ export const listCommand = keyCommand({
     reverse,
     keysOnly,
     delimiter,
+    oneInstant,
     ...recency
   }) => ({
-    ...definedIn({ prefix, start, end, limit, after, reverse, keysOnly, delimiter }),
+    ...definedIn({ prefix, start, end, limit, after, reverse, keysOnly, delimiter, oneInstant }),
     ...askedRecency(recency),
   }),
 });
@@ -83,9 +87,9 @@ export const countCommand = keyCommand({
   name: "count",
   help: "Count keys",
   example: "count user/",
-  fields: { ...rangeFields, ...recencyFields },
+  fields: { ...rangeFields, ...keyReadFields },
   words: ["prefix"],
-  flags: { ...boundFlags, ...recencyFlags },
+  flags: { ...boundFlags, ...keyReadFlags },
   check: boundsProblem,
   isWrite: false,
   async run(store, values, signal) {

@@ -3,6 +3,7 @@
  *
  *     GET                                    a page of rows as JSON, with a `cursor` if there are more
  *     GET, Accept: application/x-ndjson      all rows as a stream, one in a line
+ *     GET ?revision=N                        the rows as they were at that revision
  *     GET ?count                             only their number
  *     DELETE                                 deletes them, in one log entry
  */
@@ -14,7 +15,7 @@ import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, lengthField } from "../../api/operations/common-fields.ts";
 import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";
-import { readOptionsIn, recencyFields, recencyHeaders } from "../../api/operations/read-fields.ts";
+import { readOptionsIn, recencyHeaders } from "../../api/operations/read-fields.ts";
 import { cursorAfter } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
@@ -23,7 +24,15 @@ import { documented, namedObject, natural, optionalField, refusedIf } from "../.
 import { keyJson, rowJson } from "../../store/format/json-row.ts";
 import type { ListRowsOptions, ReadMeta, ReadOptions } from "../../store/options.ts";
 import type { Store, ListAnswer } from "../../store/store.ts";
-import { definedIn, deletedKind, rowSchema, selectionFields, selectionIn } from "./fields.ts";
+import {
+  beyondHistory,
+  definedIn,
+  deletedKind,
+  keyReadFields,
+  rowSchema,
+  selectionFields,
+  selectionIn,
+} from "./fields.ts";
 import { deletedAnswer } from "./key.ts";
 
 const { listRowsDefault, rangeRowsMax } = defaultLimits;
@@ -63,11 +72,13 @@ const countSchema = namedObject("Count", { count: natural, revision: natural });
 export const listRange = operation({
   id: "list",
   summary: "Lists rows in the order of their keys' bytes",
-  description: "With `Accept: application/x-ndjson`, streams all rows, one in a line.",
+  description:
+    "With `Accept: application/x-ndjson`, streams all rows, one in a line. For pages of one instant, give the " +
+    "`revision` of the first page with each `cursor`.",
   route: "GET /v1/kv",
   query: {
     ...selectionFields,
-    ...recencyFields,
+    ...keyReadFields,
     ...listingFields,
     count: optionalField(booleanField, "Returns only the number of rows."),
   },
@@ -81,6 +92,7 @@ export const listRange = operation({
       headers: recencyHeaders,
     },
   },
+  errors: beyondHistory,
   isData: true,
   mayStream: true,
   async run({ store }, values, { head }) {

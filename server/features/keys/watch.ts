@@ -3,32 +3,21 @@
 import * as v from "valibot";
 import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
 import { operation } from "../../api/operations/command.ts";
-import { booleanField, isKeyText, valueProperties } from "../../api/operations/common-fields.ts";
+import { booleanField, valueProperties } from "../../api/operations/common-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
-import { keyBytesMax } from "../../state/commands/row.ts";
 import { type Result, badRequest, invalidValue } from "../../store/failure.ts";
 import {
   documented,
   namedObject,
   natural,
   optionalField,
-  refusedIf,
   valueOfText,
   withTraits,
 } from "../../store/field.ts";
 import { eventLines, serverSentEvents } from "../../store/format/event-json.ts";
 import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
-import { definedIn, rowSchema, selectionFields, selectionIn } from "./fields.ts";
-
-const watchedKey = v.pipe(
-  documented(v.string(), "Only changes of this key."),
-  refusedIf(
-    (text) => !isKeyText(text),
-    (name) =>
-      badRequest(`\`key\` is not a valid key; use 1 to ${keyBytesMax} bytes without NUL`, name),
-  ),
-);
+import { definedIn, keyParameter, rowSchema, selectionFields, selectionIn } from "./fields.ts";
 
 const change = namedObject("Change", {
   type: v.picklist(["put", "delete", "expire", "progress"]),
@@ -52,7 +41,7 @@ export const watchKeys = operation({
     "a stream that ends at once, because an EventSource does not connect again after a 503.",
   route: "GET /v1/watch",
   query: {
-    key: v.optional(watchedKey),
+    key: v.optional(keyParameter("Only changes of this key.")),
     ...selectionFields,
     // It is checked only if there is no `Last-Event-ID`.
     since: optionalField(

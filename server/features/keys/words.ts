@@ -8,7 +8,11 @@ import type {
   Family,
 } from "../../api/operations/command.ts";
 import { isKeyText } from "../../api/operations/common-fields.ts";
-import { readOptionsIn, type RecencyValues } from "../../api/operations/read-fields.ts";
+import {
+  readOptionsIn,
+  recencyFlags,
+  type RecencyValues,
+} from "../../api/operations/read-fields.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import { parsedBy, withTraits, type FieldSet } from "../../store/field.ts";
 import { nothing, type ReplyForms } from "../../store/format/reply-forms.ts";
@@ -46,6 +50,12 @@ export const boundsProblem = (bounds: Parameters<typeof isBackwards>[0]): Comman
   isBackwards(bounds)
     ? { at: "end", problem: ["--end comes before --start", "give the smaller key first"] }
     : null;
+
+/** The help of the flags for `keyReadFields`. */
+export const keyReadFlags = {
+  revision: "Read the data as it was at this revision",
+  ...recencyFlags,
+};
 
 /** Leaves out the default level, because a request without parameters is the fastest. */
 export function askedRecency(values: RecencyValues): ReadOptions {

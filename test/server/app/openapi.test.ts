@@ -132,7 +132,8 @@ test("what is below the least that the document names is refused", async () => {
             ...(method === "get" ? {} : { body: isProclaiming ? "{}" : "" }),
           };
           const query = place === "query" ? `?prefix=a&${name}=${value}` : "";
-          const plain = template === "/v1/kv" ? query : query.replace("prefix=a&", "");
+          const needed = template === "/v1/history" ? "key=a&" : "";
+          const plain = template === "/v1/kv" ? query : query.replace("prefix=a&", needed);
           const { status, json } = await client().ask(method.toUpperCase(), path + plain, more);
           const isRefused = status === 400 && json["field"] === name.toLowerCase();
           assert.is(isRefused, value < least, `${method} ${path}${plain}: ${status}`);

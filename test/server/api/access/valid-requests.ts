@@ -40,6 +40,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   writeBatch: { right: writes, body: `[["delete","${own}"]]\n`, headers: batch },
   readBatch: { right: reads, body: `["${own}"]\n`, headers: batch },
   watch: { right: watches, query: prefix },
+  history: { right: reads, query: `?key=${own}` },
   grantLease: { right: writes, body: { ttl: "1m" } },
   lease: { right: writes },
   revokeLease: { right: writes },

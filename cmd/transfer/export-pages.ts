@@ -1,0 +1,60 @@
+/**
+ * The pages of an export. All of them are read at the revision of the first one, from the history of the nodes. The nodes keep
+ * nothing for the reader, so a slow one holds up neither writes nor compaction. It fails when the history has passed it.
+ *
+ * If no node keeps a history, each page has the data of its own moment.
+ */
+
+import type { RowPage } from "../../server/features/keys/range.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
+import { StoreRefused } from "./batches.ts";
+
+const pageRowsMax = 1_000;
+
+export interface ExportSource {
+  readonly store: Pick<CommandStore, "list">;
+  /** Whether any of the nodes keeps a history. */
+  readonly hasHistory: boolean;
+  readonly prefix: string;
+  /** The revision that the user has asked for. */
+  readonly revision: number | undefined;
+}
+
+export class ExportPages {
+  /** Whether pages of different revisions were read. */
+  isMixed = false;
+  readonly #source: ExportSource;
+  /** Whether the pages are read at `#first`. */
+  #isOfInstant: boolean;
+  /** The revision of the first page. */
+  #first: number | undefined;
+
+  constructor(source: ExportSource) {
+    this.#source = source;
+    this.#first = source.revision;
+    this.#isOfInstant = source.hasHistory || source.revision !== undefined;
+  }
+
+  /** The revision at which the next page is read. Undefined: the newest one. */
+  get revision(): number | undefined {
+    return this.#isOfInstant ? this.#first : undefined;
+  }
+
+  /** Throws a `StoreRefused`. */
+  async pageAfter(after: string | null): Promise<RowPage> {
+    const { store, prefix, revision: asked } = this.#source;
+    const { revision } = this;
+    const at = revision === undefined ? {} : { revision };
+    const page = await store.list({ prefix, after, limit: pageRowsMax, ...at });
+    if (page.ok) {
+      this.#first ??= page.revision;
+      this.isMixed ||= page.revision !== this.#first;
+      return page;
+    }
+    // During an upgrade, the nodes that still answer may all be older ones.
+    const isOlder = page.code === "not_implemented" && revision !== undefined;
+    if (!isOlder || asked !== undefined) throw new StoreRefused(page);
+    this.#isOfInstant = false;
+    return this.pageAfter(after);
+  }
+}
