@@ -70,14 +70,19 @@ export function changesView({ query, signal, fail }: OpenView): View {
   };
 }
 
+/** The beginning of the value of a change, if it has one. */
+export function valueCell(change: ChangeJson): HTMLElement {
+  const text = change.type === "put" ? (textIn(valueIn(change)) ?? "(bytes)") : "";
+  return h("div.cut", text.slice(0, valueMax));
+}
+
 function changeRow(change: ChangeJson): HTMLElement {
   const { type, key, revision } = change;
-  const text = type === "put" ? (textIn(valueIn(change)) ?? "(bytes)") : "";
   return row(
     timeText(Date.now()),
     type,
     h("a.name", { href: viewAddress("key", { name: key }) }, keyText(key)),
-    h("div.cut", text.slice(0, valueMax)),
+    valueCell(change),
     countText(revision),
   );
 }

@@ -1,4 +1,4 @@
-/** One key: its value in a form that can be read, and what else is known about it. The view follows the key. */
+/** One key: its value in a form that can be read, and what else is known about it. The view follows the key, unless it shows a revision. */
 
 import type { JsonEntry } from "../client/values/entry.ts";
 import { askNode, change, withQuery } from "./api.ts";
@@ -7,7 +7,7 @@ import { editor, hasDraft, leftMs, type Seen, type SavedValue } from "./editor.t
 import { followChanges, type FollowedKeys } from "./follow.ts";
 import { valueIn } from "./value.ts";
 import { bytesText, countText, keyText, leftText, timeText } from "./format.ts";
-import { crumbs } from "./keys.ts";
+import { crumbs, keyCrumbs, pastNote } from "./keys.ts";
 import { valuePanel } from "./value-panel.ts";
 import {
   confirmed,
@@ -31,14 +31,41 @@ export function keyView(view: OpenView): View {
     const form = editor({ key: null, folder: name, seen, said: h("div"), signal, done });
     return { title: "New key", heading: crumbs(name, "New key"), body: [form] };
   }
-  const slash = name.lastIndexOf("/") + 1;
+  const revision = query.get("revision");
   const body = h("div", h("p.quiet", "Reading…"));
-  void showKey(name, body, view);
-  return { title: name, heading: crumbs(name.slice(0, slash), name.slice(slash)), body: [body] };
+  void (revision ? showPast : showKey)(name, body, view);
+  const past = revision && pastNote(revision, viewAddress("key", { name }));
+  return { title: name, heading: keyCrumbs(name, revision), body: [past, body] };
+}
+
+/** Reads the key with a listing of this key alone: only that has the lease, and it takes every key. */
+function listingOfKey(key: string, { query, signal }: OpenView) {
+  const when = { level: query.get("level"), revision: query.get("revision") };
+  const path = withQuery("/v1/kv", { start: key, end: `${key}\u0001`, ...when });
+  return askNode<{ rows: JsonEntry[]; revision: number }>(path, { signal });
+}
+
+const versionsLink = (name: string): HTMLElement =>
+  h("a.button", { href: viewAddress("versions", { name }) }, "Versions");
+
+/** Fills `area` with the key as it was at the revision of the address. */
+async function showPast(key: string, area: Element, view: OpenView) {
+  const actions = h("div.actions", versionsLink(key));
+  try {
+    const [row] = (await listingOfKey(key, view)).rows;
+    if (row === undefined) return replace(area, h("p", "There was no such key."), actions);
+    const [said, value] = [h("div"), valueIn(row)];
+    const panel = valuePanel(key, value, (copied) => replace(said, copied));
+    replace(area, said, facts(row, value, null), panel, actions);
+  } catch (error) {
+    replace(area, actions);
+    view.fail(error);
+  }
 }
 
 /** Fills `area`, and keeps it up to date. */
-async function showKey(key: string, area: Element, { query, signal, fail }: OpenView) {
+async function showKey(key: string, area: Element, view: OpenView) {
+  const { signal, fail } = view;
   /** Shows the result of an action. Screen readers read it aloud. */
   const said = h("div");
   const left = h("span");
@@ -56,7 +83,12 @@ async function showKey(key: string, area: Element, { query, signal, fail }: Open
     const { row } = seen;
     const button = h("button.primary", { click: edit }, row === null ? "Create it" : "Edit");
     if (row === null) {
-      replace(area, said, h("p", "There is no such key."), button);
+      replace(
+        area,
+        said,
+        h("p", "There is no such key."),
+        h("div.actions", button, versionsLink(key)),
+      );
       return;
     }
     showLeft();
@@ -70,6 +102,7 @@ async function showKey(key: string, area: Element, { query, signal, fail }: Open
         "div.actions",
         button,
         h("a.button", { href: viewAddress("changes", { key }) }, "Watch changes"),
+        versionsLink(key),
         h(
           "button.danger",
           { click: () => void remove(key, row, said, signal).catch(tellIn(said)) },
@@ -79,13 +112,8 @@ async function showKey(key: string, area: Element, { query, signal, fail }: Open
     );
   };
 
-  /** Reads the key with a listing of this key alone: only that has the lease, and it takes every key. */
   const read = async (): Promise<number> => {
-    const range = { start: key, end: `${key}\u0001`, level: query.get("level") };
-    const answer = await askNode<{ rows: JsonEntry[]; revision: number }>(
-      withQuery("/v1/kv", range),
-      { signal },
-    );
+    const answer = await listingOfKey(key, view);
     seen = { row: answer.rows[0] ?? null, atMs: performance.now() };
     if (!isEditing) show();
     return answer.revision;
@@ -142,14 +170,15 @@ async function showKey(key: string, area: Element, { query, signal, fail }: Open
   }
 }
 
-function facts(row: JsonEntry, value: Uint8Array, left: Element): HTMLElement {
+/** `left` shows the time until the key expires. Null for a key of the past. */
+function facts(row: JsonEntry, value: Uint8Array, left: Element | null): HTMLElement {
   const fact = (label: string, text: Child): HTMLElement => h("div", h("dt", label), h("dd", text));
   return h(
     "dl.facts",
     fact("Revision", countText(row.revision)),
     fact("Size", bytesText(value.length)),
     fact("Type", row.contentType ?? "none"),
-    row.ttlMs !== undefined && fact("Expires", left),
+    row.ttlMs !== undefined && left && fact("Expires", left),
     row.lease !== undefined && fact("Ends with lease", String(row.lease)),
   );
 }

@@ -27,28 +27,39 @@ export function keysView(place: OpenView): View {
   const { query } = place;
   const folder = query.get("prefix") ?? "";
   const text = query.get("find") ?? "";
+  const revision = query.get("revision");
   const said = h("div");
   const remove = (): void => void removeAll(place, folder, said).catch(tellIn(said));
   return {
     title: folder === "" ? "Keys" : folder,
-    heading: crumbs(folder),
+    heading: crumbs(folder, undefined, revision),
     body: [
+      revision && pastNote(revision, viewAddress("keys", { prefix: folder, find: text })),
       tools(place, folder, text),
       text === "" ? listing(place, folder) : finds(place, folder, text),
       said,
       folder !== "" &&
         text === "" &&
+        !revision &&
         h("div.actions", h("button.danger", { click: remove }, "Delete folder…")),
     ],
   };
 }
 
+/** Says that a view shows the past. `current` is the address of the same view in the present. */
+export const pastNote = (revision: string, current: string): HTMLElement =>
+  note(
+    "warn",
+    `This is the data at revision ${revision}. `,
+    h("a", { href: current }, "Show the current data"),
+  );
+
 /** The folders of a key, each with its slash. The last part has none if it is the beginning of a name. */
 export const folderParts = (folder: string): readonly string[] =>
   folder.match(/[^/]*\/|[^/]+$/g) ?? [];
 
-/** The folders above, as links, and `folder` or `last` as text. */
-export function crumbs(folder: string, last?: string): HTMLElement {
+/** The folders above, as links, and `folder` or `last` as text. The links keep the `revision`. */
+export function crumbs(folder: string, last?: string, revision?: string | null): HTMLElement {
   const steps = [{ name: "Keys", prefix: "" }];
   let prefix = "";
   for (const part of folderParts(folder)) {
@@ -60,27 +71,43 @@ export function crumbs(folder: string, last?: string): HTMLElement {
   }
   const text = last ?? steps.pop()?.name;
   const links = steps.map((step) =>
-    h("a", { href: viewAddress("keys", { prefix: step.prefix }) }, step.name),
+    h("a", { href: viewAddress("keys", { prefix: step.prefix, revision }) }, step.name),
   );
   return h("span", ...links, h("span", keyText(text ?? "")));
 }
 
-/** The two fields. Their text is in the address, so that Back and reload work. */
+export function keyCrumbs(key: string, revision?: string | null): HTMLElement {
+  const slash = key.lastIndexOf("/") + 1;
+  return crumbs(key.slice(0, slash), key.slice(slash), revision);
+}
+
+/** The fields. Their text is in the address, so that Back and reload work. */
 function tools({ query, signal, fail }: OpenView, folder: string, text: string): HTMLElement {
+  const revision = query.get("revision");
   const open = async (key: string): Promise<void> => {
     if (key === "") return;
-    const { rows } = await keysFrom({ start: key, end: `${key}\u0001` }, signal);
-    if (rows.length > 0) go("key", { name: key });
-    else go("keys", { prefix: key });
+    const { rows } = await keysFrom({ start: key, end: `${key}\u0001`, revision }, signal);
+    if (rows.length > 0) go("key", { name: key, revision });
+    else go("keys", { prefix: key, revision });
   };
   const level = query.get("level");
   return h(
     "div.tools",
     searchField("Go to a key or folder", "", (key) => void open(key).catch(fail)),
     searchField(folder === "" ? "Search all keys" : "Search below this folder", text, (find) =>
-      go("keys", { prefix: folder, find, level }),
+      go("keys", { prefix: folder, find, level, revision }),
     ),
-    h("a.button", { href: viewAddress("key", { new: "yes", name: folder }) }, "New key"),
+    searchField("At revision", revision ?? "", (typed) =>
+      // The page shows revisions with separators between the digits.
+      go("keys", {
+        prefix: folder,
+        find: text,
+        level,
+        revision: typed.replaceAll(/[\s,.'’]/g, ""),
+      }),
+    ),
+    !revision &&
+      h("a.button", { href: viewAddress("key", { new: "yes", name: folder }) }, "New key"),
   );
 }
 
@@ -97,17 +124,22 @@ function listing({ query, signal, fail }: OpenView, folder: string): HTMLElement
   const more = h("button", { hidden: true, click: () => void next() }, "Show more");
   const status = h("p.quiet", { role: "status" }, "Reading…");
   const level = query.get("level");
+  const at = query.get("revision");
   let cursor: string | undefined;
   const next = async (): Promise<void> => {
     more.disabled = true;
     try {
       const asked = { prefix: folder, delimiter: "/", limit: String(pageRows), cursor, level };
-      const { rows, prefixes = [], cursor: behind } = await keysFrom(asked, signal);
+      const {
+        rows,
+        prefixes = [],
+        cursor: behind,
+      } = await keysFrom({ ...asked, revision: at }, signal);
       const folders = prefixes.map((key) => ({ key, revision: null }));
       const sorted = [...rows, ...folders].sort((a, b) =>
         inBytes(a.key) < inBytes(b.key) ? -1 : 1,
       );
-      const items = sorted.map(({ key, revision }) => item(folder, key, revision));
+      const items = sorted.map((each) => item(folder, each, at));
       const hadFocus = document.activeElement === more;
       body.append(...items);
       if (hadFocus) items[0]?.querySelector("a")?.focus();
@@ -116,7 +148,7 @@ function listing({ query, signal, fail }: OpenView, folder: string): HTMLElement
       setText(status, body.children.length === 0 ? "There are no keys here." : "");
     } catch (error) {
       const code = codeOf(error);
-      if (code === "forbidden" && folder === "") body.append(...(await grantedFolders()));
+      if (code === "forbidden" && folder === "") body.append(...(await grantedFolders(at)));
       else fail(error);
       replace(status, code === "no_leader" && oldData(folder));
     } finally {
@@ -128,9 +160,11 @@ function listing({ query, signal, fail }: OpenView, folder: string): HTMLElement
 }
 
 /** The top of the tree for a token that may read some folders only. */
-async function grantedFolders(): Promise<HTMLElement[]> {
+async function grantedFolders(at: string | null): Promise<HTMLElement[]> {
   const { write = [], read = [] } = (await ownToken())?.rights ?? {};
-  return [...new Set([...write, ...read])].sort().map((folder) => item("", folder, null));
+  return [...new Set([...write, ...read])]
+    .sort()
+    .map((key) => item("", { key, revision: null }, at));
 }
 
 const oldData = (folder: string): HTMLElement =>
@@ -142,10 +176,16 @@ const oldData = (folder: string): HTMLElement =>
 
 const columns = ["Key", "Revision"];
 
-/** A line of the list: a folder if it has no revision. */
-function item(folder: string, key: string, revision: number | null): HTMLElement {
+/** A line of the list: a folder if it has no revision. `at` is the revision that the view shows. */
+function item(
+  folder: string,
+  { key, revision }: { readonly key: string; readonly revision: number | null },
+  at: string | null,
+): HTMLElement {
   const isFolder = revision === null;
-  const href = isFolder ? viewAddress("keys", { prefix: key }) : viewAddress("key", { name: key });
+  const href = isFolder
+    ? viewAddress("keys", { prefix: key, revision: at })
+    : viewAddress("key", { name: key, revision: at });
   const name = keyText(key.slice(folder.length));
   const link = h("a.name", { href }, icon(isFolder ? "folder" : "key"), name);
   return row(link, isFolder ? "" : countText(revision));
@@ -154,7 +194,8 @@ function item(folder: string, key: string, revision: number | null): HTMLElement
 // ------------------------------------------------------------------ search
 
 /** Reads the names of all keys below `folder`, and shows those that contain `text`. Values are not searched. */
-function finds({ signal, fail }: OpenView, folder: string, text: string): HTMLElement {
+function finds({ query, signal, fail }: OpenView, folder: string, text: string): HTMLElement {
+  const revision = query.get("revision");
   const body = h("tbody");
   const status = h("span", { role: "status" });
   const stopping = new AbortController();
@@ -167,14 +208,14 @@ function finds({ signal, fail }: OpenView, folder: string, text: string): HTMLEl
     const tell = (how: string): void =>
       setText(status, `Searched ${amountText(keys, "key")}${how}, found ${countText(found)}.`);
     try {
-      const path = withQuery("/v1/kv", { keys: "true", prefix: folder });
+      const path = withQuery("/v1/kv", { keys: "true", prefix: folder, revision });
       for await (const rows of stream<KeyRow>(path, either)) {
         keys += rows.length;
         const some = rows.filter(({ key }) =>
           key.slice(folder.length).toLowerCase().includes(wanted),
         );
         const shown = some.slice(0, findsMax - found);
-        body.append(...shown.map(({ key, revision }) => item(folder, key, revision)));
+        body.append(...shown.map((each) => item(folder, each, revision)));
         found += shown.length;
         if (found >= findsMax) break;
         tell(" so far");
@@ -187,7 +228,7 @@ function finds({ signal, fail }: OpenView, folder: string, text: string): HTMLEl
     stop.hidden = true;
   };
   void read();
-  const end = h("a", { href: viewAddress("keys", { prefix: folder }) }, "Show all");
+  const end = h("a", { href: viewAddress("keys", { prefix: folder, revision }) }, "Show all");
   return h("div", h("p.quiet", status, " ", stop, " ", end), table("Found keys", columns, body));
 }
 

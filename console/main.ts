@@ -7,6 +7,7 @@
  *   cluster.ts   the nodes, their load and their disks      figures/     differences of what the nodes count
  *   keys.ts      folders and keys, search                   value.ts     the forms of a value (`value-panel.ts` shows them)
  *   key.ts       one key                                    editor.ts    changes a key, if it has not changed meanwhile
+ *   versions.ts  the versions of one key
  *   changes.ts   changes as they happen                     follow.ts    a watch that connects again
  *   locks.ts     locks, elections and leases                access.ts    the token of this tab
  *   tokens.ts    access tokens, for admins                  series.ts    charts of numbers over time
@@ -27,6 +28,7 @@ import { keysView } from "./keys.ts";
 import { locksView } from "./locks.ts";
 import { seriesView } from "./series.ts";
 import { tokensView } from "./tokens.ts";
+import { versionsView } from "./versions.ts";
 import {
   viewAddress,
   errorNote,
@@ -42,6 +44,7 @@ const views: Readonly<Record<ViewName, (place: OpenView) => View>> = {
   cluster: clusterView,
   keys: keysView,
   key: keyView,
+  versions: versionsView,
   changes: changesView,
   series: seriesView,
   locks: locksView,
@@ -123,7 +126,7 @@ function open(): void {
   document.title = `${title} · kv`;
   replace(heading, text);
   replace(main, heading, failure, ...body);
-  const tab = name === "key" ? "keys" : name;
+  const tab = name === "key" || name === "versions" ? "keys" : name;
   for (const each of tabs) setAttribute(each.link, "aria-current", each.name === tab && "page");
 }
 

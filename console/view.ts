@@ -20,7 +20,15 @@ export interface OpenView {
   readonly fail: (error: unknown) => void;
 }
 
-export type ViewName = "cluster" | "keys" | "key" | "changes" | "series" | "locks" | "tokens";
+export type ViewName =
+  | "cluster"
+  | "keys"
+  | "key"
+  | "versions"
+  | "changes"
+  | "series"
+  | "locks"
+  | "tokens";
 
 /** The address of a view. */
 export const viewAddress = (view: ViewName, parameters: QueryParameters = {}): string =>

@@ -33,6 +33,8 @@ const views = {
   "#key?name=page/json": "Watch changes",
   "#key?name=page/bytes": "Watch changes",
   "#key?name=nothing": "There is no such key.",
+  "#versions?name=page/json": "The history of this node begins",
+  "#keys?revision=1": "There are no keys here.",
   "#key?new=yes": "Content type",
   "#changes": "Waiting for changes.",
   "#series?prefix=page/": "page/visits",
@@ -113,6 +115,32 @@ function scenarios(path: string): void {
     await reader.getByText("Changed at").waitFor();
     assert.is(await text(reader), "on");
   });
+
+  scenario(
+    "the versions of a deleted key lead to its old value and its old folder",
+    async (scope) => {
+      const node = scene().cluster.node(1);
+      const revision = await node.mustPut("past/lamp", "off");
+      await node.mustPut("past/lamp", "on");
+      await node.ask("DELETE", "/v1/kv/past/lamp");
+      const page = await opened(scope, "#key?name=past/lamp");
+      await page.getByRole("link", { name: "Versions" }).click();
+      await page
+        .getByRole("row", { name: /^put off / })
+        .getByRole("link")
+        .click();
+      await page.getByText(`This is the data at revision ${revision}.`).waitFor();
+      assert.is(await text(page), "off");
+      assert.is(await button(page, "Edit").count(), 0);
+      await page.getByRole("link", { name: "past", exact: true }).click();
+      await page.getByRole("link", { name: "lamp" }).waitFor();
+      await page.getByRole("link", { name: "Show the current data" }).click();
+      await page.getByText("There are no keys here.").waitFor();
+      await page.getByRole("searchbox", { name: "At revision" }).fill(String(revision));
+      await page.keyboard.press("Enter");
+      await page.getByRole("link", { name: "lamp" }).waitFor();
+    },
+  );
 
   scenario(
     "of two people who save one key, the second is told, and nothing is lost",
