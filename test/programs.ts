@@ -19,7 +19,8 @@ const bench: Record<string, Program> = {
     command: ["node", "test/bench/compare.ts"],
   },
   builds: {
-    summary: "CPU time of a get and of a put beside another executable; fails from 3 % more",
+    summary:
+      "CPU time of a get and of a put beside another executable; fails from --percent N more",
     command: ["node", "test/bench/builds.ts"],
   },
   program: {
@@ -117,6 +118,10 @@ const soak: Record<string, Program> = {
   expiry: {
     summary: "100,000 keys expire in one second, by time to live and with leases, under load",
     command: ["node", "test/soak/expiry.ts"],
+  },
+  history: {
+    summary: "a full history of 1 GB: reads at its oldest revision, watches, memory and kill -9",
+    command: ["node", "test/soak/history.ts"],
   },
   "many-keys": {
     summary: "5 million keys with a time to live: memory, kill -9, and a million expire together",

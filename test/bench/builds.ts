@@ -3,7 +3,7 @@
  *
  * Each round starts three nodes of each build, and loads both clusters at the same time with `kv bench`. So
  * both meet the same noise of the machine. New processes in each round average out how well the
- * compiler has optimized one of them. Prints the medians, and fails if this build needs over 3 % more.
+ * compiler has optimized one of them. Prints the medians, and fails if this build needs over 3 % more, or `--percent N`.
  */
 
 import { execFile } from "node:child_process";
@@ -17,19 +17,30 @@ const { values: flags, positionals } = parseArgs({
   options: {
     rounds: { type: "string", default: "7" },
     seconds: { type: "string", default: "4" },
+    keys: { type: "string", default: "1000" },
+    percent: { type: "string", default: "3" },
     nodes: { type: "string", default: "3" },
   },
 });
 const [other] = positionals;
 if (other === undefined) throw new Error("name the executable of the other build");
-const ratioMax = 1.03;
+const ratioMax = 1 + Number(flags.percent) / 100;
 const reads = { put: "0", get: "100" };
 
 /** The processor time of all nodes for one request. The same program makes the load for both builds. */
 async function costUs(cluster: BenchCluster, share: string, seconds: string): Promise<number> {
   const endpoint = `127.0.0.1:${(await cluster.leader()).httpPort}`;
   const ids = cluster.nodes.map(({ process }) => process.pid ?? 0);
-  const load = ["--reads", share, "--keys", "1000", "--duration", seconds, "--endpoints", endpoint];
+  const load = [
+    "--reads",
+    share,
+    "--keys",
+    flags.keys,
+    "--duration",
+    seconds,
+    "--endpoints",
+    endpoint,
+  ];
   const before = cpuUs(ids);
   const { stdout } = await promisify(execFile)(kvExecutable, ["bench", ...load, "-o", "json"]);
   const { count, errorCount } = JSON.parse(stdout) as BenchReport;

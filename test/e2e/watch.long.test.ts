@@ -30,7 +30,7 @@ function deafWatcher(scope: Scope, port: number): Socket {
 }
 
 scenario("watchers that read nothing are cut off, and take no memory that grows", async (scope) => {
-  const cluster = await Cluster.start(scope, { size: 1 });
+  const cluster = await Cluster.start(scope, { size: 1, flags: ["--history", "10MB"] });
   const node = await cluster.leader();
   const [reader] = watchersOf(cluster, 1, await node.mustPut("begin", ""));
   assert.ok(reader);

@@ -67,9 +67,9 @@ async function eventsAfter(node: ClusterNode, id: number, count: number): Promis
 }
 
 scenario(
-  "after an orderly restart of every node, whoever was behind misses nothing",
+  "without a history on disk, a watcher misses nothing after an orderly restart",
   async (scope) => {
-    const cluster = await Cluster.start(scope, { size: 1 });
+    const cluster = await Cluster.start(scope, { size: 1, flags: ["--history", "off"] });
     const node = await cluster.leader();
     const since = await node.mustPut("begin", "");
     const kv = kvConnect(`127.0.0.1:${node.httpPort}`);

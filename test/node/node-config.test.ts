@@ -26,6 +26,33 @@ test("a node id that is none of the cluster is refused", () => {
   assertRefused(() => config({ nodeid: "" }), "--nodeid");
 });
 
+test("--history takes a time, a size, both or off", () => {
+  const limitsOf = (history?: string) => {
+    const { limits } = config(history === undefined ? {} : { history });
+    return [limits.historyMs, limits.historyBytesMax, limits.historyDiskPercent];
+  };
+  assert.equal(limitsOf(), [86_400_000, 1e9, 10]);
+  assert.equal(limitsOf("2h"), [7_200_000, 1e9, 10]);
+  assert.equal(limitsOf("20gb"), [86_400_000, 20e9, 100]);
+  assert.equal(limitsOf("500MB, 7d"), [604_800_000, 500e6, 100]);
+  assert.equal(limitsOf("off"), [86_400_000, 0, 10]);
+  for (const history of [
+    "0",
+    "3600",
+    "1d,2d",
+    "1GB,1GB",
+    "1kB",
+    "5ms",
+    "-1d",
+    "1d,",
+    "off,1d",
+    "1GiB",
+    "on",
+  ]) {
+    assertRefused(() => limitsOf(history), `--history: "${history}" is not off, a time from 1s`);
+  }
+});
+
 test("a cluster that cannot be is refused by what is wrong in it", () => {
   const good = "1=127.0.0.1:21/127.0.0.1:22";
   const specs: [cluster: string, names: string][] = [

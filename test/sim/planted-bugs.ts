@@ -5,6 +5,7 @@
 
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
+import { plantedHistoryBugs } from "./planted-history-bugs.ts";
 import { plantedMemberBugs } from "./planted-member-bugs.ts";
 import { plantedReadBugs } from "./planted-read-bugs.ts";
 import { plantedSessionBugs } from "./planted-session-bugs.ts";
@@ -356,5 +357,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedReadBugs,
   ...plantedSessionBugs,
   ...plantedWatchBugs,
+  ...plantedHistoryBugs,
   ...plantedClientBugs,
 ];
