@@ -23,7 +23,11 @@ import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
 import type { QueryResult, CommandResult, Query } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { execute } from "../../server/state/keys/execute.ts";
-import type { RequestEnds, RequestRecord } from "../../server/state/keys/stored-requests.ts";
+import type {
+  RequestEnds,
+  RequestRecord,
+  ResultLimits,
+} from "../../server/state/keys/stored-requests.ts";
 import { rowOf, type RowReader } from "../../server/state/keys/rows.ts";
 import type {
   AppliedState,
@@ -179,6 +183,7 @@ export interface MachineOptions {
   /** Records the changes of each entry. Null if the simulation has no watchers. */
   readonly changes: CommittedChanges | null;
   readonly version: Version;
+  readonly limits: ResultLimits;
 }
 
 export class SimMachine implements StateMachine {
@@ -213,7 +218,7 @@ export class SimMachine implements StateMachine {
   readonly scatteredPages = (): number => 0;
   readonly shrinkSome = (): number => 0;
 
-  constructor(file: MachineFile, { formed, onApplied, changes, version }: MachineOptions) {
+  constructor(file: MachineFile, { formed, onApplied, changes, version, limits }: MachineOptions) {
     this.#version = version;
     const { rows, state } = file.read();
     this.#file = file;
@@ -223,7 +228,7 @@ export class SimMachine implements StateMachine {
     this.#rows = rows;
     this.#hash = new StateHash(state.high, state.low);
     this.#entryChain = state.entryChain;
-    this.#requests = new MapRequests(state.requests);
+    this.#requests = new MapRequests(state.requests, limits);
     this.#lasting = lastingOf(rows);
     this.applied = state.applied;
   }
@@ -372,7 +377,7 @@ export class SimMachine implements StateMachine {
   beginRecovery(applied: AppliedState, digest: StateDigest): StateRecovery {
     const rows = new Map<string, Row>();
     const hash = new StateHash(0, 0);
-    const requests = new MapRequests();
+    const requests = new MapRequests([], this.#requests.limits);
     return {
       add: (batch) => {
         if (batch.table === "request") {

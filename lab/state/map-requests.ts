@@ -2,7 +2,7 @@
 
 import { crc32 } from "node:zlib";
 import { StateHash } from "../../storage/tables/state-hash.ts";
-import { requestsBytesMax } from "../../server/state/keys/once.ts";
+import { resultLimits } from "../../server/state/keys/once.ts";
 import { must } from "../../server/raft/assert.ts";
 import {
   queueIdOf,
@@ -10,6 +10,7 @@ import {
   type RequestQueue,
   type RequestRecord,
   type RequestStore,
+  type ResultLimits,
 } from "../../server/state/keys/stored-requests.ts";
 import type { RowBatch, SnapshotValue } from "../../server/state/keys/port.ts";
 
@@ -35,10 +36,10 @@ export class MapRequests implements RequestStore {
   /** A copy of the records. Null if they have changed since it was made. */
   #list: readonly RequestRecord[] | null = null;
 
-  readonly largeBytesMax: number;
+  readonly limits: ResultLimits;
 
-  constructor(list: readonly RequestRecord[] = [], largeBytesMax: number = requestsBytesMax) {
-    this.largeBytesMax = largeBytesMax;
+  constructor(list: readonly RequestRecord[] = [], limits: ResultLimits = resultLimits) {
+    this.limits = limits;
     for (const record of list) this.add(record);
   }
 

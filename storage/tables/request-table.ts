@@ -1,7 +1,7 @@
 /** Stores the keys and results of idempotent requests, so that a repeated request gets the first result. */
 
 import { must } from "../../server/raft/assert.ts";
-import { requestsBytesMax } from "../../server/state/keys/once.ts";
+import { resultLimits } from "../../server/state/keys/once.ts";
 import {
   dayLife,
   queueIdOf,
@@ -12,6 +12,7 @@ import {
   type RequestQueue,
   type RequestRecord,
   type RequestStore,
+  type ResultLimits,
 } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteDatabase } from "../sqlite/port.ts";
 import { QueueKeys } from "./queue-keys.ts";
@@ -47,7 +48,7 @@ export class RequestTable implements RequestStore {
   readonly #path: string;
   readonly #statements: RequestStatements;
   #held: Held;
-  readonly largeBytesMax: number = requestsBytesMax;
+  readonly limits: ResultLimits = resultLimits;
   /** Bytes of all records that were ever added or deleted. */
   writtenBytes = 0;
 

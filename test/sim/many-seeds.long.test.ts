@@ -126,6 +126,8 @@ const places: readonly { readonly seeds: number; readonly names: readonly string
         (what) => `an election: ${what}`,
       ),
       "a request again: done",
+      "a repeated request: from before the feature",
+      "a repeated request: its result was dropped",
       "a request under another's key: idempotency_mismatch",
     ],
   },

@@ -85,6 +85,8 @@ export interface SimOptions extends QuietOptions, ProcessOptions {
   /** Clients that try every case of what a node can be asked, and whether the log's time leaps under them. */
   readonly callers: number;
   readonly leaps: boolean;
+  /** Requests with idempotency keys are repeated during the upgrades. */
+  readonly repeatsRequests: boolean;
   /** How much of what the clients do is in batches. */
   readonly batchShare: number;
 }
@@ -122,6 +124,7 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
   // The seeds that have failed before draw no upgrade, so that they still mean what they did.
   const upgrading = new Random(seed ^ 0x99164bf1);
   const upgradeTimeouts = upgrading.pick([0, 0, 0, 0, 1, 4]);
+  const repeatsRequests = upgradeTimeouts > 0 && new Random(seed ^ 0x510e527f).below(3) > 0;
   const firstVersion = upgradeTimeouts === 0 ? "older" : upgrading.pick(firstVersions);
   // Nor do the clients have batches there.
   const batchShare = new Random(seed ^ 0x3814c731).pick([0, 0, 0, 0.3]);
@@ -191,6 +194,8 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     historySegmentChanges: remembering.pick([3, 50, defaultLimits.historySegmentChanges]),
     compareMs: areCompared ? electionTimeoutMs : Infinity,
     ...(callers > 0 && { listBytesMax, countRowsMax }),
+    // The callers expect every result again.
+    ...(repeatsRequests && callers === 0 && { smallResultBytesMax: 400, requestsBytesMax: 1_000 }),
   };
   return {
     seed,
@@ -231,6 +236,7 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     // Where clocks run apart, nobody's time is held against another's.
     leaps: callers > 0 && mayLeap && faults.has("clockDrift"),
     batchShare,
+    repeatsRequests,
   };
 }
 

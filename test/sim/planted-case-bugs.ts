@@ -287,6 +287,38 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
     replace: "if (known !== null && ageMs < requestKeptMs) {",
   },
   {
+    name: "once: a request whose large result was dropped is executed again",
+    file: once,
+    find: "    return storedResult(requests, known);",
+    replace:
+      '    const stored = storedResult(requests, known);\n    if (stored.op !== "large") return stored;',
+  },
+  {
+    name: "once: a dropped result leaves a wrong revision",
+    file: once,
+    find: 'return { op: "large", revision, succeeded,',
+    replace: 'return { op: "large", revision: revision + 1, succeeded,',
+  },
+  {
+    name: "once: after the upgrade, every key has a short life",
+    file: once,
+    find: "isShortLived ? shortLife : dayLife;",
+    replace: "shortLife;",
+  },
+  {
+    name: "once: a short life is a tenth of a second",
+    file: "server/state/keys/stored-requests.ts",
+    find: "shortRequestKeptMs: number = 10 * minuteMs;",
+    replace: "shortRequestKeptMs: number = 100;",
+  },
+  {
+    name: "once: the upgrade forgets the keys from before",
+    file: once,
+    find: "  const ageMs = timeMs - (known?.timeMs ?? -Infinity);",
+    replace:
+      '  const isEarly = keepsKeys && key.startsWith("kv-10m-") && known?.number < 2 ** 50;\n  const ageMs = isEarly ? Infinity : timeMs - (known?.timeMs ?? -Infinity);',
+  },
+  {
     name: "counts: between two steps a row is left out",
     file: listing,
     find: "rest: { ...range, start: key } };",

@@ -299,7 +299,7 @@ class Simulation {
       () => this.#chosen.map((process) => describeNode(process)).join("; "),
     );
     const members = this.#chosen.filter((process) => this.#isMember(process));
-    this.#upgrades.checkSeries(members);
+    this.#upgrades.checkLoads(members);
     this.#watchers.finish(this.#checks.lastCommitted, members);
     await this.#runUntil(
       () => this.#watchers.areDone,

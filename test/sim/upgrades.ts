@@ -10,6 +10,7 @@ import { Random } from "../raft/random.ts";
 import type { SimProcess } from "../../lab/process/process.ts";
 import { claim } from "../../lab/world/trace.ts";
 import { isTrialActive, trialCommand, type Version } from "../../lab/state/versions.ts";
+import { RepeatedRequests } from "./repeated-requests.ts";
 import { SeriesLoad } from "./series-load.ts";
 import type { SimWorld } from "./world.ts";
 
@@ -21,12 +22,14 @@ export class Upgrades {
   readonly #random: Random;
   /** The values need a feature, which only these clusters have. */
   readonly #series: SeriesLoad;
+  readonly #repeated: RepeatedRequests;
   #isOver = false;
 
   constructor(world: SimWorld) {
     this.#world = world;
     this.#random = new Random(world.options.seed ^ 0x6c078965);
     this.#series = new SeriesLoad(world);
+    this.#repeated = new RepeatedRequests(world);
   }
 
   start(): void {
@@ -34,12 +37,14 @@ export class Upgrades {
     this.#changeLater();
     this.#writeLater();
     this.#series.start();
+    this.#repeated.start();
   }
 
   /** All nodes run the newer version in the end, because the older one cannot serve once the feature is in force. */
   finish(): void {
     this.#isOver = true;
     this.#series.stop();
+    this.#repeated.stop();
     if (this.#world.options.upgradeEveryMs === 0) return;
     for (const process of this.#world.processes) {
       if (this.#install(process, "newer")) process.kill(false);
@@ -47,8 +52,9 @@ export class Upgrades {
   }
 
   /** Each of these nodes has applied everything. */
-  checkSeries(processes: readonly SimProcess[]): void {
+  checkLoads(processes: readonly SimProcess[]): void {
     this.#series.check(processes);
+    this.#repeated.check(processes);
   }
 
   #changeLater(): void {

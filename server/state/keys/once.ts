@@ -36,6 +36,7 @@ import {
   type RequestQueue,
   type RequestRecord,
   type RequestStore,
+  type ResultLimits,
 } from "./stored-requests.ts";
 
 /** Maximum number of stored requests before the feature `lasting-requests`. */
@@ -44,6 +45,7 @@ export const requestsMax = 250_000;
 export const requestsBytesMax: number = 64 << 20;
 /** Maximum bytes of a result that is stored with its key. Only the result of a transaction can have more. */
 export const smallResultBytesMax: number = 4 << 10;
+export const resultLimits: ResultLimits = { smallResultBytesMax, requestsBytesMax };
 /** Maximum bytes of keys and values in the results of an idempotent transaction, because they are stored. */
 export const onceResultBytesMax: number = 2 << 20;
 
@@ -130,12 +132,15 @@ function remember(requests: RequestStore, request: NewRecord, executed: Executed
     // An entry adds at most one record to a queue. So this number is above all that an empty queue has had.
     addAfter(requests, requests.newest(queue) ?? emptyAt(queue.base + index), record);
   dropOutdated(requests, keys, { timeMs: request.timeMs, countMax: outdatedPerRequest });
-  if (request.answer.byteLength <= smallResultBytesMax || result.op !== "transaction") {
+  if (
+    request.answer.byteLength <= requests.limits.smallResultBytesMax ||
+    result.op !== "transaction"
+  ) {
     append(keys, request);
     return;
   }
   const large = { ...request, key: "" };
-  const roomBytes = requests.largeBytesMax - requestBytes(large);
+  const roomBytes = requests.limits.requestsBytesMax - requestBytes(large);
   while (exceeds(requests, results, roomBytes)) requests.dropOldest(results);
   append(keys, { ...request, answer: encodeResult(summaryOf(result, append(results, large))) });
 }

@@ -78,9 +78,16 @@ export interface RequestEnds {
   newest(queue: RequestQueue): RequestMark | null;
 }
 
+/** These limits change the replicated state, so they must be equal on all nodes. */
+export interface ResultLimits {
+  /** Maximum bytes of a result that is stored with its key. */
+  readonly smallResultBytesMax: number;
+  /** Maximum bytes in each queue of large results. */
+  readonly requestsBytesMax: number;
+}
+
 export interface RequestStore extends RequestEnds {
-  /** Maximum bytes in each queue of large results. It must be equal on all nodes. */
-  readonly largeBytesMax: number;
+  readonly limits: ResultLimits;
   /** The newest request with this key. */
   find(key: string): RequestRecord | null;
   /** The record with this number. Null if it was deleted. */
