@@ -183,7 +183,8 @@ export interface MachineOptions {
   /** Records the changes of each entry. Null if the simulation has no watchers. */
   readonly changes: CommittedChanges | null;
   readonly version: Version;
-  readonly limits: ResultLimits;
+  /** Default: those of a real node. */
+  readonly limits?: ResultLimits;
 }
 
 export class SimMachine implements StateMachine {

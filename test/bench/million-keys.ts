@@ -1,10 +1,9 @@
 /** What a node takes that holds many keys: memory while they come, processor time when idle, time to start. */
 
-import { once } from "node:events";
-import { connect } from "node:net";
 import { parseArgs } from "node:util";
 import { BenchCluster } from "./cluster.ts";
 import { idleShares } from "./idle.ts";
+import { sendPuts } from "./pipelined-puts.ts";
 
 const { values: flags } = parseArgs({
   options: {
@@ -15,48 +14,16 @@ const { values: flags } = parseArgs({
   },
 });
 const keyCount = Number(flags.keys);
-const connectionCount = Number(flags.connections);
-const requestCount = Number(flags.requests);
 
-async function fill(port: number): Promise<void> {
-  const value = "x".repeat(100);
-  const head = "HTTP/1.1 ";
-  let next = 0;
-  const load = async (): Promise<void> => {
-    const socket = connect(port, "127.0.0.1").setEncoding("latin1");
-    await once(socket, "connect");
-    let underWay = 0;
-    let text = "";
-    const send = (): void => {
-      const requests: string[] = [];
-      for (; underWay < requestCount && next < keyCount; underWay++) {
-        const path = `/v1/kv/key-${String(next++).padStart(9, "0")}`;
-        requests.push(
-          `PUT ${path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n${value}`,
-        );
-      }
-      if (underWay === 0) socket.end();
-      else if (requests.length > 0) socket.write(requests.join(""));
-    };
-    socket.on("data", (chunk: string) => {
-      text += chunk;
-      for (
-        let at = text.indexOf(head);
-        at >= 0 && text.length >= at + 12;
-        at = text.indexOf(head)
-      ) {
-        const status = text.slice(at + head.length, at + 12);
-        if (status !== "201") throw new Error(`a PUT was answered with ${status}`);
-        text = text.slice(at + 12);
-        underWay--;
-      }
-      send();
-    });
-    send();
-    await once(socket, "close");
-  };
-  await Promise.all(Array.from({ length: connectionCount }, load));
-}
+const fill = (port: number): Promise<void> =>
+  sendPuts({
+    port,
+    count: keyCount,
+    connections: Number(flags.connections),
+    requests: Number(flags.requests),
+    put: (at) => ({ key: `key-${String(at).padStart(9, "0")}`, headers: "" }),
+    value: "x".repeat(100),
+  });
 
 const cluster = await BenchCluster.start(3);
 const leader = await cluster.leader();

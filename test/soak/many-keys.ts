@@ -1,23 +1,34 @@
 /**
- * Three nodes store millions of keys with a time to live. The script prints their memory, the time until they
+ * Nodes store millions of keys with a time to live, and as many idempotency keys. The script prints their memory, the time until they
  * serve after `kill -9`, and the changes of the leader while very many keys expire together.
  *
  *   --keys N       keys that live for a day
+ *   --keyed 0      writes them in transactions without idempotency keys, which is much faster than a put for each
+ *   --nodes N      the size of the cluster
  *   --together N   more keys, which expire in the same second
  *   --places N     new keys are added at this many places of the key order. Many places are like random keys,
  *                  which take several times as long
  */
 
+import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { Agent } from "node:http";
+import { sendPuts } from "../bench/pipelined-puts.ts";
 import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { pauseFor, until } from "../e2e/wait.ts";
 import { numbers, run, secondsSince } from "./run.ts";
 
-const { keys, together, places } = numbers({ keys: 5_000_000, together: 1_000_000, places: 100 });
+const {
+  keys,
+  keyed,
+  nodes: size,
+  together,
+  places,
+} = numbers({ keys: 5_000_000, keyed: 1, nodes: 3, together: 1_000_000, places: 100 });
 
 const memoryBytesMax = 300e6;
 const restartMsMax = 2_000;
+const value = "a value of 20 bytes.";
 const perTransaction = 125;
 const writers = 4;
 const patienceMs = 60_000;
@@ -47,7 +58,7 @@ async function fill(cluster: Cluster, { prefix, count, ttl }: Filling): Promise<
   const startMs = performance.now();
   let next = 0;
   const write = async (from: number): Promise<true> => {
-    const put = { op: "put", value: "a value of 20 bytes.", ttl: ttl() };
+    const put = { op: "put", value, ttl: ttl() };
     const length = Math.min(perTransaction, count - from);
     const then = Array.from({ length }, (_, at) => ({ ...put, key: keyOf(prefix, from + at) }));
     const body = JSON.stringify({ then });
@@ -65,6 +76,35 @@ async function fill(cluster: Cluster, { prefix, count, ttl }: Filling): Promise<
   await Promise.all(Array.from({ length: writers }, writer));
   console.log(`${count} keys under ${prefix} were written in ${secondsSince(startMs)}`);
   return (performance.now() - startMs) / count;
+}
+
+/** Sends a put with a random idempotency key for each of the first keys, `step` apart. A second execution fails with 200. */
+async function putKeyed(cluster: Cluster, step: number): Promise<void> {
+  const { httpPort: port } = await cluster.leader(patienceMs);
+  await sendPuts({
+    ...{ port, count: Math.ceil(keys / step), connections: 8, requests: 32 },
+    put: (at) => ({
+      key: keyOf("login/", at * step),
+      headers: `X-TTL: 1d\r\nIdempotency-Key: ${hash("md5", String(at * step))}\r\n`,
+    }),
+    value,
+    retried: ["429", "503", "504"],
+  });
+}
+
+async function fillKeyed(cluster: Cluster): Promise<void> {
+  const startMs = performance.now();
+  await putKeyed(cluster, 1);
+  console.log(`${keys} keys and idempotency keys were written in ${secondsSince(startMs)}`);
+}
+
+async function reportRepetitions(cluster: Cluster): Promise<void> {
+  await putKeyed(cluster, 100);
+  console.log("every hundredth put was sent again, and none was executed again");
+  const { text } = await (await cluster.leader(patienceMs)).ask("GET", "/metrics", { agent });
+  const stored = Number(/^kv_idempotency_keys\{life="day"\} (\d+)/m.exec(text)?.[1]);
+  report(`stored idempotency keys: ${stored}`, stored >= keys);
+  console.log(`size of the data: ${/^kv_state_bytes (\d+)/m.exec(text)?.[1]} bytes`);
 }
 
 /** Reports the highest resident memory of each node since its start. */
@@ -91,9 +131,9 @@ async function restartMs(nodes: readonly ClusterNode[], key: string): Promise<nu
 }
 
 async function reportRestarts(cluster: Cluster, key: string): Promise<void> {
-  const followers = await cluster.followers(patienceMs);
-  const oneMs = await restartMs(followers.slice(0, 1), key);
-  report(`a follower serves ${oneMs} ms after kill -9`, oneMs <= restartMsMax);
+  const [follower] = await cluster.followers(patienceMs);
+  const oneMs = await restartMs([follower ?? cluster.node(1)], key);
+  report(`a node serves ${oneMs} ms after kill -9`, oneMs <= restartMsMax);
   const allMs = await restartMs(cluster.nodes, key);
   console.log(`all nodes serve ${allMs} ms after kill -9 of all, the election included`);
 }
@@ -123,12 +163,16 @@ async function reportExpiry(cluster: Cluster, prefix: string, dueMs: number): Pr
 }
 
 await run(async (scope) => {
-  const cluster = await Cluster.start(scope);
+  const cluster = await Cluster.start(scope, { size });
   scope.onEnd(() => agent.destroy());
 
-  const keyMs = await fill(cluster, { prefix: "login/", count: keys, ttl: () => "1d" });
+  if (keyed === 1) await fillKeyed(cluster);
+  // After the puts, some more keys tell how fast transactions are.
+  const [prefix, count] = keyed === 1 ? ["more/", Math.ceil(together / 10)] : ["login/", keys];
+  const keyMs = await fill(cluster, { prefix, count, ttl: () => "1d" });
   reportMemory(cluster, "while the keys were written");
   await reportRestarts(cluster, keyOf("login/", keys - 1));
+  if (keyed === 1) await reportRepetitions(cluster);
 
   // Twice the expected time, because writes get slower while the database grows.
   const dueMs = performance.now() + 2 * keyMs * together + 5_000;
