@@ -132,7 +132,7 @@ function scenarios(path: string): void {
       await page.getByText(`This is the data at revision ${revision}.`).waitFor();
       assert.is(await text(page), "off");
       assert.is(await button(page, "Edit").count(), 0);
-      await page.getByRole("link", { name: "past", exact: true }).click();
+      await page.getByRole("link", { name: /^past/ }).click();
       await page.getByRole("link", { name: "lamp" }).waitFor();
       await page.getByRole("link", { name: "Show the current data" }).click();
       await page.getByText("There are no keys here.").waitFor();
