@@ -28,7 +28,7 @@ const manual = readFileSync(join(root, "docs/upgrades.md"), "utf8");
 
 for (const release of releases) {
   const started = shared(async (scope) => ({ released: await startReleased(scope, release) }));
-  /** Whether this version has features that the release lacks. */
+  /** Whether the release is older than features. A later one lacks only some of them. */
   const isOutdated = release === "5eab9d2";
 
   /** The stages of a release use one cluster, each as the stage before has left it. */
@@ -81,13 +81,11 @@ for (const release of releases) {
 
   stage("after the upgrade, its node does what the manual says", async ({ cluster }) => {
     const node = cluster.node(3);
-    if (isOutdated) {
-      await node.stop();
-      node.form = release;
-      assert.is((await node.start().endsWithin(commandMs)).code, 4, node.process.stderr);
-      for (const text of [node.process.stderr, manual]) assert.match(text, "is damaged");
-    }
-    await replaceNode(cluster, 3, isOutdated ? "executable" : release);
+    await node.stop();
+    node.form = release;
+    assert.is((await node.start().endsWithin(commandMs)).code, 4, node.process.stderr);
+    for (const text of [node.process.stderr, manual]) assert.match(text, "is damaged");
+    await replaceNode(cluster, 3, "executable");
     assert.is((await node.status()).mending, null);
     await cluster.assertSameState();
     await cluster.stopAll();
