@@ -28,19 +28,14 @@ const ratioMax = 1 + Number(flags.percent) / 100;
 const reads = { put: "0", get: "100" };
 
 /** The processor time of all nodes for one request. The same program makes the load for both builds. */
-async function costUs(cluster: BenchCluster, share: string, seconds: string): Promise<number> {
+async function costUs(
+  cluster: BenchCluster,
+  share: string,
+  more: readonly string[],
+): Promise<number> {
   const endpoint = `127.0.0.1:${(await cluster.leader()).httpPort}`;
   const ids = cluster.nodes.map(({ process }) => process.pid ?? 0);
-  const load = [
-    "--reads",
-    share,
-    "--keys",
-    flags.keys,
-    "--duration",
-    seconds,
-    "--endpoints",
-    endpoint,
-  ];
+  const load = ["--reads", share, "--keys", flags.keys, "--endpoints", endpoint, ...more];
   const before = cpuUs(ids);
   const { stdout } = await promisify(execFile)(kvExecutable, ["bench", ...load, "-o", "json"]);
   const { count, errorCount } = JSON.parse(stdout) as BenchReport;
@@ -58,11 +53,11 @@ for (let round = 0; round < Number(flags.rounds); round++) {
     await BenchCluster.start(Number(flags.nodes), [], other),
   ];
   for (const kind of ["put", "get"] as const) {
-    const both = (seconds: string) =>
-      Promise.all(clusters.map((cluster) => costUs(cluster, reads[kind], seconds)));
-    // The first seconds are those of the compiler.
-    await both("3");
-    costs[kind].push(await both(flags.seconds));
+    const both = (...more: string[]) =>
+      Promise.all(clusters.map((cluster) => costUs(cluster, reads[kind], more)));
+    // The first seconds are those of the compiler. Afterwards all keys exist.
+    await both("--duration", "3", ...(kind === "put" ? ["--fill"] : []));
+    costs[kind].push(await both("--duration", flags.seconds));
   }
   for (const cluster of clusters) cluster.end();
 }
