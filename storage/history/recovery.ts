@@ -1,5 +1,5 @@
 /**
- * Finds the part of the history that leads to the state with which a node starts, and deletes all other files.
+ * Finds the part of the history that leads to the state with which a node starts, and deletes the rest.
  *
  * After a crash the history is usually ahead of the state. It is cut at the mark of that state, and the entries that
  * the node applies again write its end again. If the mark is missing, the history has a gap or belongs to another
@@ -7,7 +7,7 @@
  */
 
 import { index, type Index } from "../../server/raft/entry.ts";
-import { isFullDisk } from "../disk/disk.ts";
+import { DiskError } from "../disk/disk.ts";
 import { HistoryDamaged } from "./record-file.ts";
 import {
   HistorySegment,
@@ -29,7 +29,7 @@ export interface RecoveredHistory {
 
 export function recoverHistory(place: HistoryPlace, point: StatePoint): RecoveredHistory {
   const { disk, directory } = place;
-  const files = disk.list(directory);
+  const files = disk.list(directory).filter((file) => /\.(?:history|floor)$/.test(file));
   const names = files.flatMap((file) => parseSegmentName(file) ?? []);
   const floors = files.flatMap((file) => /^(\d{1,16})\.floor$/.exec(file)?.[1] ?? []).map(Number);
   const floor = Math.max(-1, ...floors);
@@ -60,7 +60,8 @@ function segmentsUpTo(
       segments.unshift(segment);
     }
   } catch (error) {
-    if (!(error instanceof HistoryDamaged || isFullDisk(error))) throw error;
+    // The node can start without the older part of its history.
+    if (!(error instanceof HistoryDamaged || error instanceof DiskError)) throw error;
   }
   const first = segments.findIndex(({ generation, after }) => generation === after);
   return first < 0 ? [] : segments.slice(first);

@@ -237,6 +237,18 @@ test("the history of another cluster is not used, although it has the revision",
   assert.equal([other.files, other.history.floor], [[], 12]);
 });
 
+test("a start leaves foreign files alone, and goes on if the disk fails to seal a file", () => {
+  const scene = new HistoryScene();
+  fill(scene, 12);
+  scene.machine.flush();
+  scene.disk.open("group/history/notes.txt", "create").close();
+  scene.disk.kill();
+  scene.disk.interfere = (operation) =>
+    operation === "truncate" ? { kind: "error", code: "EIO" } : { kind: "none" };
+  scene.start();
+  assert.equal([scene.files, scene.history.floor], [["group/history/notes.txt"], 12]);
+});
+
 test("a flipped bit anywhere gives the right answer or a refusal, and newer generations stay", () => {
   let refusals = 0;
   for (let place = 0; place < 1_500; place += 7) {
