@@ -14,7 +14,7 @@ import { claimsOf, transactionSender } from "./send-transaction.ts";
 import { Together, type TogetherPort } from "./together.ts";
 import { plainView, Transaction, type TransactionView } from "./transaction.ts";
 import { isPromised, update, type ChangeOf, type UpdateOptions } from "./update.ts";
-import { versionsOf, type EntryVersions } from "./versions.ts";
+import { fetchVersions, type EntryVersions } from "./versions.ts";
 import { deleteKey, getAndDeleteKey, incrementKey, putKey, type WritePort } from "./write-key.ts";
 import {
   optionsAtCall,
@@ -193,7 +193,7 @@ export class KeyCalls {
   /** The first page waits for the earlier writes of the key. */
   history(key: string, options: HistoryOptions): EntryVersions {
     const turn = (): Promise<void> => this.#inOrder(key, "look", options, async () => {});
-    return versionsOf(key, options, { read: this.#port.read, turn });
+    return fetchVersions(key, options, { read: this.#port.read, turn });
   }
 
   count(selection: Selection & GetOptions): Promise<number> {

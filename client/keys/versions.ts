@@ -24,7 +24,7 @@ export interface EntryVersions<E = Entry> extends AsyncGenerator<EntryVersion<E>
 }
 
 /** `turn` resolves when the first page may be fetched. */
-export function versionsOf(
+export function fetchVersions(
   key: string,
   options: HistoryOptions,
   { read, turn }: Pick<RequestPort, "read"> & { readonly turn: () => Promise<void> },

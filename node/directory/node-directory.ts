@@ -24,7 +24,7 @@ import {
   type Identity,
   type StandbySettings,
 } from "../../storage/directory/identity.ts";
-import { HistoryFiles, type HistoryOptions } from "../../storage/history/history-files.ts";
+import { HistoryFiles, type HistoryFilesOptions } from "../../storage/history/history-files.ts";
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";
 import { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { MemberNote } from "../../storage/directory/member-note.ts";
@@ -198,7 +198,7 @@ export class NodeDirectory {
   }
 
   /** Opens the history of the open group. It is closed with the group, after the last flush of the state. */
-  openHistory(options: Pick<HistoryOptions, "limits" | "wallMs" | "warn">): HistoryFiles {
+  openHistory(options: Pick<HistoryFilesOptions, "limits" | "wallMs" | "warn">): HistoryFiles {
     const { disk, path } = this.#parts;
     const { machine } = must(this.#group, "the group is open");
     try {

@@ -28,7 +28,7 @@ import { SegmentReader, type ReadHistory } from "./segment-reader.ts";
 import { HistorySegment, type HistoryMark, type HistoryPlace } from "./segment.ts";
 import { TouchedKeys } from "./touched-keys.ts";
 
-export interface HistoryOptions extends HistoryPlace {
+export interface HistoryFilesOptions extends HistoryPlace {
   readonly machine: Pick<StateMachine, "applied" | "entryChainMark">;
   /** `server/limits.ts` explains them. */
   readonly limits: {
@@ -59,7 +59,7 @@ interface Generation {
 
 export class HistoryFiles implements HistoryStore, ReadHistory {
   readonly reader: SegmentReader = new SegmentReader(this);
-  readonly #options: HistoryOptions;
+  readonly #options: HistoryFilesOptions;
   #segments: HistorySegment[];
   /** Bytes of the sealed segments. */
   #sealedBytes: number;
@@ -85,7 +85,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   #isShortOfSpace = false;
 
   /** Opens the history that leads to the state of the machine, or begins an empty one. */
-  constructor(options: HistoryOptions) {
+  constructor(options: HistoryFilesOptions) {
     const { disk, directory, limits } = options;
     this.#options = options;
     this.#bytesMax = limits.historyBytesMax;
