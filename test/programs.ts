@@ -124,7 +124,7 @@ const soak: Record<string, Program> = {
     command: ["node", "test/soak/history.ts"],
   },
   "many-keys": {
-    summary: "5 million keys with a time to live: memory, kill -9, and a million expire together",
+    summary: "5 million keys that expire, with idempotency keys: memory, kill -9, and mass expiry",
     command: ["node", "test/soak/many-keys.ts"],
   },
   deno: {

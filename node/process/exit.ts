@@ -43,6 +43,8 @@ export function exitCodeOf(failure: Pick<Failure, "code">): ExitCode {
     case "unreachable":
     case "overloaded":
     case "internal":
+    // A script must not take a write that was applied for a rejected one.
+    case "already_applied":
       return exitCodes.unreachable;
     default:
       return exitCodes.refused;

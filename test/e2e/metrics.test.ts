@@ -170,4 +170,23 @@ scenario("a peer that is gone is seen as such", async () => {
   await cluster().whole();
 });
 
+scenario("idempotency keys are counted by their life", async () => {
+  const leader = await cluster().leader();
+  await until("the features are in force", electionMs, async () => {
+    return (
+      (await leader.ask("GET", "/v1/status")).text.match(/"features":\[[^\]]*lasting-requests/g)
+        ?.length ===
+      cluster().nodes.length + 1
+    );
+  });
+  for (const key of ["a", "kv-10m-a", "kv-10m-b"]) {
+    await leader.ask("PUT", "/v1/kv/k", { headers: { "Idempotency-Key": key }, body: "v" });
+  }
+  const metrics = await metricsOf(leader);
+  assert.is(metrics.get('kv_idempotency_keys{life="day"}'), 1);
+  assert.is(metrics.get('kv_idempotency_keys{life="short"}'), 2);
+  assert.ok((metrics.get('kv_idempotency_oldest_key_seconds{life="day"}') ?? Infinity) < 60);
+  assert.is(metrics.get('kv_idempotency_oldest_result_seconds{life="day"}'), 0);
+});
+
 test.run();

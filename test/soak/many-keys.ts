@@ -3,7 +3,8 @@
  * serve after `kill -9`, and the changes of the leader while very many keys expire together.
  *
  *   --keys N       keys that live for a day
- *   --keyed 0      writes them in transactions without idempotency keys, which is much faster than a put for each
+ *   --batch N      1: each of them is a put with an idempotency key. More, such as 125: they are written in
+ *                  transactions without idempotency keys, which is much faster
  *   --nodes N      the size of the cluster
  *   --together N   more keys, which expire in the same second
  *   --places N     new keys are added at this many places of the key order. Many places are like random keys,
@@ -20,16 +21,17 @@ import { numbers, run, secondsSince } from "./run.ts";
 
 const {
   keys,
-  keyed,
+  batch,
   nodes: size,
   together,
   places,
-} = numbers({ keys: 5_000_000, keyed: 1, nodes: 3, together: 1_000_000, places: 100 });
+} = numbers({ keys: 5_000_000, batch: 1, nodes: 3, together: 1_000_000, places: 100 });
 
 const memoryBytesMax = 300e6;
 const restartMsMax = 2_000;
 const value = "a value of 20 bytes.";
-const perTransaction = 125;
+const isKeyed = batch === 1;
+const perTransaction = isKeyed ? 125 : batch;
 const writers = 4;
 const patienceMs = 60_000;
 
@@ -166,13 +168,13 @@ await run(async (scope) => {
   const cluster = await Cluster.start(scope, { size });
   scope.onEnd(() => agent.destroy());
 
-  if (keyed === 1) await fillKeyed(cluster);
+  if (isKeyed) await fillKeyed(cluster);
   // After the puts, some more keys tell how fast transactions are.
-  const [prefix, count] = keyed === 1 ? ["more/", Math.ceil(together / 10)] : ["login/", keys];
+  const [prefix, count] = isKeyed ? ["more/", Math.ceil(together / 10)] : ["login/", keys];
   const keyMs = await fill(cluster, { prefix, count, ttl: () => "1d" });
   reportMemory(cluster, "while the keys were written");
   await reportRestarts(cluster, keyOf("login/", keys - 1));
-  if (keyed === 1) await reportRepetitions(cluster);
+  if (isKeyed) await reportRepetitions(cluster);
 
   // Twice the expected time, because writes get slower while the database grows.
   const dueMs = performance.now() + 2 * keyMs * together + 5_000;

@@ -127,6 +127,27 @@ test("before the feature, an `expire` command deletes no request", () => {
   });
 });
 
+test("before the feature, requests are deleted exactly as in released versions", () => {
+  withScene((scene) => {
+    const hashes: string[] = [];
+    const many = (prefix: string, count: number, timeMs: number, command?: PlainCommand): void => {
+      for (let at = 0; at < count; at++) scene.do(once(prefix + at, command), timeMs + at);
+      scene.reopen();
+      hashes.push(scene.store.digest().bookHash);
+    };
+    scene.do(putLarge(1 << 20));
+    many("a", 200, 0);
+    many("outdated", 2, requestKnownMs + 150);
+    many("too large", 66, requestKnownMs + 160, read);
+    many("all outdated", 2, 3 * requestKnownMs);
+    // These are the hashes of commit 5e770e62.
+    assert.equal(
+      [...hashes, scene.store.digest().entryChainHash],
+      ["356d5824c017f1c6", "69883293ccbc3b93", "4b17d9c233091eb1", "493dd670396d243e", "2a831f67"],
+    );
+  });
+});
+
 /** Installs a snapshot of `scene` in `other`. That verifies the rows of the table against their hash. */
 function copy(scene: Scene, other: Scene): void {
   const view = roomy(scene.store.prepareSnapshot());
