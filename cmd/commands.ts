@@ -1,9 +1,12 @@
 /**
  * The list of all commands. Each is declared in the folder that runs it, or beside its operation. The parser, `--help` and the
  * completion follow from the list.
+ *
+ * Every start loads all declarations. So if a command needs much code of its own, such as the storage or the prompt, its
+ * `run` loads that code with `import()`.
  */
 
-import { benchCommand } from "./bench/bench.ts";
+import { benchCommand } from "./bench/bench-command.ts";
 import { certCommand } from "./certificates/cert.ts";
 import { secretCommand } from "./certificates/secret.ts";
 import type { Subcommand, Subcommands } from "./command-line/subcommand.ts";
@@ -15,10 +18,9 @@ import { requestCommands } from "./requests/client-commands.ts";
 import { healthCommand } from "./requests/health.ts";
 import { shellCommand } from "./requests/shell.ts";
 import { standbyCommand } from "./requests/standby.ts";
-import { clusterCommand } from "./serve/local-cluster.ts";
-import { nodeCommand } from "./serve/run-node.ts";
+import { clusterCommand, nodeCommand } from "./serve/serve-commands.ts";
 import { exportCommand } from "./transfer/export.ts";
-import { importCommand } from "./transfer/import.ts";
+import { importCommand } from "./transfer/import-command.ts";
 
 const declared: readonly Subcommand[] = [
   nodeCommand,

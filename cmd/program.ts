@@ -85,7 +85,9 @@ function run(command: Subcommand, given: Invocation): Promise<unknown> {
 
 function build(literal: LiteralArguments): ReturnType<typeof cac> {
   const cli = cac("kv");
-  for (const command of commands.values()) {
+  for (const [commandName, command] of commands) {
+    // `cac` parses the arguments once for each command that it knows.
+    if (commandName !== "" && !literal.argv.includes(commandName)) continue;
     const parser = cli.command(command.usage, command.help);
     for (const [name, flag] of Object.entries(command.flags))
       parser.option(flagUsage(name, flag), flag.help);

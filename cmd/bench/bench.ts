@@ -15,9 +15,9 @@ import { write } from "../../node/process/output.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { Load, type LoadOptions } from "./load.ts";
 import { benchReport, renderProgress, renderReport } from "./report.ts";
-import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
-import { subcommand } from "../command-line/subcommand.ts";
-import type { FlagDeclaration, FlagValues } from "../../node/config/flag.ts";
+import { endpointsOf, parseMode } from "../../node/config/endpoints.ts";
+import { benchFlags, type BenchFlags } from "./bench-command.ts";
+import type { FlagDeclaration } from "../../node/config/flag.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { addressOfUrl } from "../../client/sockets/origin.ts";
 
@@ -27,44 +27,6 @@ const secondsMax = 86_400;
 const perSecondMax = 1_000_000;
 /** Time between two updates of the progress line. */
 const progressMs = 500;
-
-const benchFlags = {
-  clients: {
-    value: "N",
-    help: "Number of clients; each sends one request at a time",
-    default: 64,
-  },
-  size: { value: "BYTES", help: "Size of each value", default: 100 },
-  keys: { value: "N", help: "Number of different keys, chosen at random", default: 100000 },
-  prefix: {
-    value: "TEXT",
-    help: "Prefix of the keys, which are overwritten and not deleted",
-    default: "bench-",
-  },
-  reads: {
-    value: "PERCENT",
-    help: "Percentage of reads; the other requests are writes",
-    default: 50,
-  },
-  local: { help: "Read from the local state of each node (level=local)" },
-  fill: { help: "Write every key once before measuring" },
-  rate: {
-    value: "N",
-    help: "Requests per second, even if earlier ones are still pending (default: no fixed rate)",
-  },
-  duration: { value: "SECONDS", help: "Duration of the measurement", default: 10 },
-} as const;
-
-type BenchFlags = FlagValues<typeof benchFlags & typeof clientFlags>;
-
-export const benchCommand = subcommand({
-  usage: "bench",
-  help: "Measure the latency and throughput of a running cluster",
-  group: "tools",
-  flags: { ...benchFlags, ...clientFlags },
-  example: "kv bench --clients 64 --reads 90 --duration 30",
-  run: ({ flags }) => runBench(flags),
-});
 
 function numberOf(
   flags: BenchFlags,

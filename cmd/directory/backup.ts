@@ -18,7 +18,7 @@ import { BackupReader } from "../../storage/snapshots/backup-file.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError } from "../../storage/sqlite/port.ts";
 import { syncDirectory } from "../../storage/disk/directory-sync.ts";
-import { StateDamaged } from "../../storage/tables/schema.ts";
+import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { UsageError, exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { failureOf } from "../../node/outbound/answers.ts";
 import { standardInputName } from "../../node/process/input.ts";

@@ -8,20 +8,13 @@
  *     group-0/             the log, the state and snapshots
  */
 
-import { createWriteStream } from "node:fs";
-import { pipeline } from "node:stream/promises";
-import { UsageError, StartError, type Report } from "../../node/process/exit.ts";
-import { backup } from "./backup.ts";
-import { check } from "./check.ts";
+import { UsageError } from "../../node/process/exit.ts";
 import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
 import { standardInputName } from "../../node/process/input.ts";
 import type { Setting } from "../../node/config/flag.ts";
 import { nodeFlags, type NodeFlagValues } from "../../node/config/node-flags.ts";
 import { NodeSettings } from "../../node/config/node-settings.ts";
 import { report } from "../../node/process/output.ts";
-import { recover } from "./recover.ts";
-import { restore, type RestoreOptions } from "./restore.ts";
-import { withTemporaryFile } from "../process/temporary-file.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 
 const backupCommand = subcommand({
@@ -30,9 +23,10 @@ const backupCommand = subcommand({
   group: "data",
   flags: { ...connectionFlags, force: { help: "Replace the file if it exists" } },
   example: "kv backup monday.sqlite",
-  run: ({ words, flags: { endpoints, force } }) => {
+  async run({ words, flags: { endpoints, force } }) {
     settingsOf({});
     const file = backupName(words);
+    const { backup } = await import("./backup.ts");
     return backup({ file, endpoints: endpointsOf(endpoints), replaces: force === true }).then(
       report,
     );
@@ -49,13 +43,14 @@ const restoreCommand = subcommand({
     "no-tokens": { help: "Leave out the access tokens of the backup" },
   },
   example: "kv restore monday.sqlite --data-dir new-data",
-  run: ({ words, flags }) => {
+  async run({ words, flags }) {
     const options = {
       dataDir: dataDirOf(flags),
       file: backupName(words),
       plan: settingsOf(flags).value("cluster"),
       keepsTokens: flags["no-tokens"] !== true,
     };
+    const { restore, restoreInput } = await import("./restore.ts");
     return (options.file === standardInputName ? restoreInput : restore)(options).then(report);
   },
 });
@@ -66,7 +61,10 @@ const checkCommand = subcommand({
   group: "data",
   flags: { "data-dir": nodeFlags["data-dir"] },
   example: "kv check --data-dir kv-data",
-  run: ({ flags }) => check(dataDirOf(flags)).then(report),
+  async run({ flags }) {
+    const { check } = await import("./check.ts");
+    return check(dataDirOf(flags)).then(report);
+  },
 });
 
 const recoverCommand = subcommand({
@@ -79,12 +77,14 @@ const recoverCommand = subcommand({
     force: { help: "Execute the recovery; without this flag, only print what would be lost" },
   },
   example: "kv recover --nodeid 2",
-  run: ({ flags }) =>
-    recover({
+  async run({ flags }) {
+    const { recover } = await import("./recover.ts");
+    return recover({
       dataDir: dataDirOf(flags),
       nodeId: survivorOf(settingsOf(flags).given("nodeid")),
       isForced: flags.force === true,
-    }).then(report),
+    }).then(report);
+  },
 });
 
 export const operatorCommands = [backupCommand, restoreCommand, checkCommand, recoverCommand];
@@ -101,17 +101,6 @@ const dataDirOf = (flags: NodeFlagValues): string => settingsOf(flags).value("da
 function backupName([file = ""]: readonly string[]): string {
   if (file === "") throw new UsageError("the name of the backup is empty; name a file");
   return file;
-}
-
-/** Restores the backup from standard input. */
-function restoreInput(options: RestoreOptions): Promise<Report> {
-  return withTemporaryFile(async (path) => {
-    await pipeline(process.stdin, createWriteStream(path));
-    return restore({ ...options, file: path }).catch((error: unknown) => {
-      if (!(error instanceof StartError)) throw error;
-      throw new StartError(error.message.replaceAll(path, "standard input"), error.exitCode);
-    });
-  });
 }
 
 function survivorOf(given: Setting | null): number {

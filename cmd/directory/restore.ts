@@ -1,7 +1,9 @@
 /** `kv restore`: creates the data directories of a new cluster. All nodes get the data of the backup. */
 
 import { counted } from "../../server/store/format/counted.ts";
+import { createWriteStream } from "node:fs";
 import { join, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { TokenTable, tokenQueue } from "../../server/api/access/token-table.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { clusterIdOf, type PlannedMember } from "../../server/replica/members/formation.ts";
@@ -12,7 +14,7 @@ import { BackupReader } from "../../storage/snapshots/backup-file.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreGroup } from "../../storage/directory/group-making.ts";
 import { writeIdentity, type Identity } from "../../storage/directory/identity.ts";
-import { StateDamaged } from "../../storage/tables/schema.ts";
+import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { isOnNetwork } from "../../node/config/node-config.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { whyNoDatabase } from "./file-access.ts";
@@ -24,6 +26,7 @@ import {
   type DiskPlace,
 } from "../../node/directory/node-directory.ts";
 import { pausesForSignals, cleanOnSignal } from "../process/interruption.ts";
+import { withTemporaryFile } from "../process/temporary-file.ts";
 import { systemClock } from "../../node/process/system.ts";
 
 export interface RestoreOptions {
@@ -195,4 +198,15 @@ function fromBackup<T>(file: string, read: () => T): T {
     if (!(error instanceof StateDamaged)) throw error;
     throw new StartError(`${file} cannot be restored: ${error.detail}`);
   }
+}
+
+/** Restores the backup from standard input. */
+export function restoreInput(options: RestoreOptions): Promise<Report> {
+  return withTemporaryFile(async (path) => {
+    await pipeline(process.stdin, createWriteStream(path));
+    return restore({ ...options, file: path }).catch((error: unknown) => {
+      if (!(error instanceof StartError)) throw error;
+      throw new StartError(error.message.replaceAll(path, "standard input"), error.exitCode);
+    });
+  });
 }

@@ -1,7 +1,8 @@
 /** The signals that end the process, and the meaning of SIGHUP. */
 
-import { spawnSync } from "node:child_process";
+import type * as childProcess from "node:child_process";
 import { closeSync, openSync } from "node:fs";
+import { createRequire } from "node:module";
 import { readSystemFile } from "../../node/process/system-file.ts";
 
 export type ShutdownSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
@@ -74,10 +75,12 @@ function isWriteOnly(descriptor: number): boolean {
 /** Systems without /proc, such as macOS, need `ps`. */
 function isIgnoredBy(pid: number): boolean {
   const status = readSystemFile(`/proc/${pid}/status`);
-  const mask =
-    status === null
-      ? spawnSync("ps", ["-o", "sigignore=", "-p", `${pid}`], { encoding: "utf8" }).stdout
-      : /^SigIgn:\s*(\w+)$/m.exec(status)?.[1];
+  const mask = status === null ? ignoredMaskOf(pid) : /^SigIgn:\s*(\w+)$/m.exec(status)?.[1];
   // SIGHUP is signal 1, the lowest bit.
   return /^[0-9a-f]*[13579bdf]$/i.test(String(mask).trim());
+}
+
+function ignoredMaskOf(pid: number): string {
+  const { spawnSync } = createRequire(import.meta.url)("node:child_process") as typeof childProcess;
+  return spawnSync("ps", ["-o", "sigignore=", "-p", `${pid}`], { encoding: "utf8" }).stdout;
 }

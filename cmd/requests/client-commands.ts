@@ -27,8 +27,7 @@ import { useAccessToken } from "../../node/outbound/access-token.ts";
 import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
 import type { CommandWords } from "./child-command.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
-import { runHolding } from "./hold.ts";
-import { runJob, type TakeValues } from "./job.ts";
+import type { TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { runStream } from "./watch.ts";
@@ -206,6 +205,7 @@ async function hold(
     family: { family: kind },
     values,
   } = question;
+  const [{ runHolding }, { runJob }] = await Promise.all([import("./hold.ts"), import("./job.ts")]);
   const ended =
     kind === "lock" || kind === "election"
       ? await runHolding({ ...(values as EnterValues), kind }, command, endpoints)

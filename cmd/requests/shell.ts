@@ -2,7 +2,6 @@
 
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { runPipe, runTerminal } from "../../repl/repl.ts";
 import { exitCodeOf, exitCodes, StartError } from "../../node/process/exit.ts";
 import { standardInput } from "../../node/process/input.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
@@ -29,6 +28,7 @@ const historyName = ".kv_history";
  * The exit code is then the highest one of the commands that have failed. Throws a `StartError` if no node answers.
  */
 async function runShell(endpoints: readonly string[]): Promise<never> {
+  const { runPipe, runTerminal } = await import("../../repl/repl.ts");
   const store = new RemoteStore(endpoints);
   const answer = await store.status();
   if (!answer.ok) throw new StartError(answer.detail, exitCodeOf(answer));

@@ -13,7 +13,7 @@ import type { NodeId } from "../../server/raft/entry.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { builtInCluster, parseCluster } from "../../node/config/cluster-plan.ts";
 import { nodeConfig } from "../../node/config/node-config.ts";
-import { nodeFlagList, type NodeFlagValues } from "../../node/config/node-flags.ts";
+import type { NodeFlagValues } from "../../node/config/node-flags.ts";
 import { NodeSettings } from "../../node/config/node-settings.ts";
 import { type LogFormat, type LogLevel, createLog, type Log } from "../../node/process/log.ts";
 import { unknownVariables } from "../../node/config/environment.ts";
@@ -22,19 +22,8 @@ import { lifelineVariable, localTokenVariable } from "../../node/process/input.t
 import { endsWithTerminal, signalled } from "../process/signals.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { requireRuntime } from "../../node/process/version.ts";
-import { subcommand } from "../command-line/subcommand.ts";
 import { ServingPrompt } from "./prompt.ts";
 import { delay } from "../../server/delay.ts";
-
-export const clusterCommand = subcommand({
-  usage: "cluster",
-  help: "Start all nodes of the cluster on this machine, with one prompt",
-  group: "cluster",
-  flags: Object.fromEntries(nodeFlagList.filter(([, { isPerNode }]) => !isPerNode)),
-  example: "kv cluster",
-  startsNodes: true,
-  run: ({ flags }) => runCluster(flags),
-});
 
 interface Child {
   readonly id: NodeId;
@@ -48,7 +37,7 @@ const endGraceMs = 4_000;
 const leaderWaitMs = 30_000;
 const leaderPollMs = 50;
 
-async function runCluster(flags: NodeFlagValues): Promise<void> {
+export async function runCluster(flags: NodeFlagValues): Promise<void> {
   requireRuntime();
   const settings = new NodeSettings(flags, process.env);
   const spec = settings.text("cluster") ?? builtInCluster;

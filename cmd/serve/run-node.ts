@@ -3,52 +3,22 @@
  * a process of its own: the prompt, the signals that stop the node, and the exit code.
  */
 
-import type { NodeServer } from "../../node/node-server.ts";
+import { NodeServer } from "../../node/node-server.ts";
 import { lineBytesMax } from "../../repl/parse/words.ts";
 import { nodePrompt } from "../../repl/repl.ts";
-import { misspellingWarnings, unknownVariables } from "../../node/config/environment.ts";
-import { nodeConfig, type NodeConfig } from "../../node/config/node-config.ts";
-import { nodeFlags } from "../../node/config/node-flags.ts";
+import { unknownVariables } from "../../node/config/environment.ts";
+import type { NodeConfig } from "../../node/config/node-config.ts";
 import { endAtOnce, exitCodes } from "../../node/process/exit.ts";
 import { reportFatal } from "../../node/process/fatal-error.ts";
 import { lifelineEnd } from "../../node/process/input.ts";
-import { endsWithTerminal, ignoresHangup, signalled } from "../process/signals.ts";
-import { requireRuntime } from "../../node/process/version.ts";
-import { subcommand } from "../command-line/subcommand.ts";
+import { endsWithTerminal, signalled } from "../process/signals.ts";
 import { ServingPrompt } from "./prompt.ts";
 
-export const nodeCommand = subcommand({
-  usage: "",
-  help: "Start a node of a replicated key-value store, or send a request to running nodes",
-  group: null,
-  flags: nodeFlags,
-  choices: "commands",
-  example: "kv --nodeid 1",
-  footer:
-    "Every flag with a value can also be set as an environment variable: --data-dir as KV_DATA_DIR.\n" +
-    "kv COMMAND --help shows the flags of a command.",
-  startsNodes: true,
-  run: ({ flags, warn }) => {
-    requireRuntime();
-    try {
-      return runNode(nodeConfig(flags, process.env));
-    } catch (error) {
-      // A misspelled variable may be the cause.
-      misspellingWarnings(process.env).forEach(warn);
-      throw error;
-    }
-  },
-});
-
-async function runNode(config: NodeConfig): Promise<void> {
-  // Deno soon hides whether SIGHUP was ignored, so this comes before the start.
-  ignoresHangup();
-  // All commands load this file, and only a node needs the server.
-  const { NodeServer: Server } = await import("../../node/node-server.ts");
+export async function runNode(config: NodeConfig): Promise<void> {
   const prompt = new ServingPrompt(config.prompt);
   // Released versions with a certificate read it again even if they were started in a terminal.
   const reloads = prompt.input !== "terminal" && (config.tls !== null || !endsWithTerminal());
-  const server = new Server({
+  const server = new NodeServer({
     config,
     hasHttp: true,
     print: prompt.print,

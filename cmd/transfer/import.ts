@@ -24,45 +24,7 @@ import { jsonRecords, type InputRecord } from "./json-records.ts";
 import { patientStore } from "./patient-store.ts";
 import { TransferProgress } from "./progress.ts";
 import { TextSource } from "./text-source.ts";
-import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
-import { subcommand } from "../command-line/subcommand.ts";
-import type { FlagValues } from "../../node/config/flag.ts";
-
-const importFlags = {
-  format: {
-    value: "FORMAT",
-    help: "json, csv, or plain-json for JSON that only looks like a dump (default: recognized)",
-  },
-  encoding: {
-    value: "NAME",
-    help: "Such as windows-1252 (default: UTF-8, or as the byte order mark says)",
-  },
-  separator: {
-    value: "CHARACTER",
-    help: "Separator between the cells of CSV, such as ';' or tab (default: detected)",
-  },
-  key: { value: "NAME", help: "Column or field with the key (default: key)" },
-  value: {
-    value: "NAME",
-    help: "Column or field with the value (default: value, or all others as JSON)",
-  },
-  columns: { value: "LIST", help: "Names of the columns if CSV has no header, such as key,value" },
-  prefix: { value: "TEXT", help: "Put this text before each key" },
-  "from-line": { value: "N", help: "Continue an import at this line" },
-  database: { value: "NAME", help: "Deno KV: import into this database (default: the one at /)" },
-  "dry-run": { help: "Print what would be stored, as lines of JSON" },
-} as const;
-
-export const importCommand = subcommand({
-  usage: "import [file]",
-  help: "Store the keys of a file: an export, other JSON or CSV, or Deno KV",
-  group: "data",
-  flags: { ...importFlags, ...connectionFlags },
-  example: "kv import users.csv --key email --prefix user/ --dry-run",
-  run: ({ words: [file], flags }) => runImport(file, flags, endpointsOf(flags.endpoints)),
-});
-
-type ImportFlags = FlagValues<typeof importFlags>;
+import { importFlags, type ImportFlags } from "./import-command.ts";
 
 export interface RecordOptions {
   readonly names: EntryNames;

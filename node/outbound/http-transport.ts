@@ -3,25 +3,31 @@
  * URLs, disconnects after a few minutes without an answer, and does not say whether a request was sent.
  */
 
-import { Agent, request as httpRequest, type IncomingMessage } from "node:http";
-import { Agent as SecureAgent, request as httpsRequest } from "node:https";
+import type * as http from "node:http";
+import type * as https from "node:https";
+import { createRequire } from "node:module";
 import type { FetchInit } from "../../client/client.ts";
 import { clientCertificates } from "./certificates.ts";
 import { addressOfUrl } from "../../client/sockets/origin.ts";
 
+/** The modules are slow to load, so the first request loads the one that it needs. */
+const load = createRequire(import.meta.url);
+const plainModule = () => load("node:http") as typeof http;
+const secureModule = () => load("node:https") as typeof https;
+
 export class HttpTransport {
-  /** Idle connections of the agent do not keep the process alive. */
-  readonly #agent = new Agent({ keepAlive: true });
+  /** Created for the first HTTP request. Idle connections of an agent do not keep the process alive. */
+  #agent: http.Agent | null = null;
   /** Created for the first HTTPS request. */
-  #secureAgent: SecureAgent | null = null;
+  #secureAgent: https.Agent | null = null;
 
   readonly fetch = (url: string, init: FetchInit): Promise<Response> =>
     new Promise((resolve, reject) => {
       const { host, port, isSecure } = addressOfUrl(url);
       const { method = "GET", headers, body, signal, connectMs } = init;
       const hasLength = method === "PUT" || method === "POST";
-      const request = (isSecure ? httpsRequest : httpRequest)({
-        agent: isSecure ? this.#secured() : this.#agent,
+      const request = (isSecure ? secureModule() : plainModule()).request({
+        agent: isSecure ? this.#secured() : this.#plain(),
         host,
         port,
         method,
@@ -68,13 +74,18 @@ export class HttpTransport {
 
   /** Closes the idle connections. Later requests open new ones. */
   close(): void {
-    this.#agent.destroy();
+    this.#agent?.destroy();
     this.#secureAgent?.destroy();
   }
 
-  #secured(): SecureAgent {
+  #plain(): http.Agent {
+    this.#agent ??= new (plainModule().Agent)({ keepAlive: true });
+    return this.#agent;
+  }
+
+  #secured(): https.Agent {
     const { ca, pair } = clientCertificates();
-    this.#secureAgent ??= new SecureAgent({
+    this.#secureAgent ??= new (secureModule().Agent)({
       keepAlive: true,
       ...(ca === undefined ? {} : { ca }),
       ...(pair === undefined ? {} : { cert: pair.certificate, key: pair.key }),
@@ -142,7 +153,7 @@ function codeOf(error: Error): string | undefined {
 const lengthOf = (body: FetchInit["body"]): number =>
   typeof body === "string" ? Buffer.byteLength(body) : ((body as Uint8Array | null)?.length ?? 0);
 
-function responseOf(answer: IncomingMessage): Response {
+function responseOf(answer: http.IncomingMessage): Response {
   const { statusCode: status = 0 } = answer;
   const headers = new Headers();
   for (const [name, value] of Object.entries(answer.headers)) {
@@ -153,7 +164,7 @@ function responseOf(answer: IncomingMessage): Response {
   return new Response(isEmpty ? null : bodyOf(answer), { status, headers });
 }
 
-function bodyOf(answer: IncomingMessage): ReadableStream<Uint8Array> {
+function bodyOf(answer: http.IncomingMessage): ReadableStream<Uint8Array> {
   const chunks = answer[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
   return new ReadableStream({
     async pull(controller) {

@@ -5,7 +5,7 @@ import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { UsageError, exitCodes, StartError, type ExitCode } from "./exit.ts";
 import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
 import { withoutTokens } from "../../server/store/failure.ts";
-import { StateDamaged } from "../../storage/state/key-value-store.ts";
+import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { StateMoved } from "../../storage/state/state-files.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
 import { SqliteMissing } from "../../storage/sqlite/open.ts";

@@ -77,8 +77,14 @@ function familyUsage(name: string, commands: readonly DeclaredCommand[]): string
   return [name, ...wordFields(only).map(wordOf)].join(" ");
 }
 
+const commandsByFamily = new Map<string, DeclaredCommand[]>();
+for (const command of declared.commands) {
+  const [family = ""] = command.name.split(" ");
+  commandsByFamily.set(family, [...(commandsByFamily.get(family) ?? []), command]);
+}
+
 function usageOfFamily(family: Family): PromptUsage {
-  const commands = declared.commands.filter(({ name }) => name.split(" ")[0] === family.family);
+  const commands = commandsByFamily.get(family.family) ?? [];
   const actions = commands
     .filter((command) => actionOf(command) !== "")
     .map(

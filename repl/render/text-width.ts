@@ -20,11 +20,16 @@ export function columnsOf(text: string): number {
 const joining = /[\p{M}\p{Cf}\p{Emoji_Modifier}\p{Regional_Indicator}\u1100-\u11ff]/u;
 let segmenter: Intl.Segmenter | undefined;
 
+/** The characters of `text` with their places. The first call creates the segmenter, which is slow. */
+export function segmentsOf(text: string): Intl.Segments {
+  segmenter ??= new Intl.Segmenter();
+  return segmenter.segment(text);
+}
+
 /** Splits `text` into characters. The segmenter is slow, and most texts have one code point for each. */
 export function charactersOf(text: string): Iterable<string> {
   if (!joining.test(text)) return text;
-  segmenter ??= new Intl.Segmenter();
-  return Array.from(segmenter.segment(text), ({ segment }) => segment);
+  return Array.from(segmentsOf(text), ({ segment }) => segment);
 }
 
 const cache = new Map<string, number>();

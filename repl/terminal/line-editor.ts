@@ -2,6 +2,7 @@
 
 import type { Key } from "./keys.ts";
 import { lineBytesMax } from "../parse/words.ts";
+import { segmentsOf } from "../render/text-width.ts";
 
 /** Keys that change the line or move the cursor. The terminal handles the other keys. */
 export type EditorKey = Exclude<
@@ -11,8 +12,6 @@ export type EditorKey = Exclude<
 
 /** Maximum length of one visible character with all its combining marks, in UTF-16 units. */
 const clusterLengthMax = 64;
-
-const segmenter = new Intl.Segmenter();
 
 export class LineEditor {
   /**
@@ -140,7 +139,7 @@ export class LineEditor {
   #characterStart(): number {
     const from = Math.max(0, this.cursor - clusterLengthMax);
     let start = from;
-    for (const { index } of segmenter.segment(this.text.slice(from, this.cursor))) {
+    for (const { index } of segmentsOf(this.text.slice(from, this.cursor))) {
       start = from + index;
     }
     return start;
@@ -148,7 +147,7 @@ export class LineEditor {
 
   #characterEnd(): number {
     const after = this.text.slice(this.cursor, this.cursor + clusterLengthMax);
-    for (const { segment } of segmenter.segment(after)) return this.cursor + segment.length;
+    for (const { segment } of segmentsOf(after)) return this.cursor + segment.length;
     return this.cursor;
   }
 

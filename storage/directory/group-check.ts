@@ -24,14 +24,8 @@ import { SyncedNote } from "../log/synced-note.ts";
 import { SqliteError, type SqliteDriver } from "../sqlite/port.ts";
 import { appliedState } from "../state/current-state.ts";
 import { verifyRows } from "../tables/row-check.ts";
-import {
-  isTruncated,
-  openSchema,
-  ownerIn,
-  StateDamaged,
-  walBytes,
-  type StateMeta,
-} from "../tables/schema.ts";
+import { isTruncated, openSchema, ownerIn, walBytes, type StateMeta } from "../tables/schema.ts";
+import { StateDamaged } from "../tables/state-damaged.ts";
 import { hex32 } from "../tables/state-hash.ts";
 import { syncedPath } from "./group-files.ts";
 import { HardStateFile, olderDetail } from "./hard-state.ts";

@@ -3,7 +3,7 @@
 import { compareKeys } from "../../server/state/commands/key-range.ts";
 import type { Deadline } from "../../server/state/keys/deadlines.ts";
 import type { SqliteDatabase, SqliteStatement } from "../sqlite/port.ts";
-import { StateDamaged } from "../tables/schema.ts";
+import { StateDamaged } from "../tables/state-damaged.ts";
 
 /** The order of the index: by time, and then by the UTF-8 bytes of the key. */
 export const compareInIndex = (a: Deadline, b: Deadline): number =>

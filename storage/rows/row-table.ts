@@ -38,7 +38,7 @@ import {
   type SqliteRow,
 } from "../sqlite/port.ts";
 import { BackgroundCheck } from "../tables/background-check.ts";
-import { StateDamaged } from "../tables/schema.ts";
+import { StateDamaged } from "../tables/state-damaged.ts";
 import { rowChecksum, type RowVersion, type StateHash } from "../tables/state-hash.ts";
 import type { Statements } from "../tables/statements.ts";
 import { ExpiryIndex } from "./expiry-index.ts";

@@ -23,14 +23,8 @@ import {
 } from "../sqlite/port.ts";
 import { sizeOf } from "../state/state-replacement.ts";
 import { rowBatches, verifyRows } from "../tables/row-check.ts";
-import {
-  asDamage,
-  isTruncated,
-  StateDamaged,
-  stateTables,
-  stateTablesSql,
-  insertSql,
-} from "../tables/schema.ts";
+import { asDamage, isTruncated, stateTables, stateTablesSql, insertSql } from "../tables/schema.ts";
+import { StateDamaged } from "../tables/state-damaged.ts";
 
 /** Increase this number if the meaning of the tables changes. */
 const format = 3;

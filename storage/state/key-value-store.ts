@@ -44,7 +44,8 @@ import type { FileDamage } from "../disk/disk.ts";
 import { replaceLarge } from "../disk/large-file.ts";
 import { unowned, type Owner, type Ownership } from "../disk/owner.ts";
 import type { SqliteDriver } from "../sqlite/port.ts";
-import { asDamage, StateDamaged, type StateMeta } from "../tables/schema.ts";
+import { asDamage, type StateMeta } from "../tables/schema.ts";
+import { StateDamaged } from "../tables/state-damaged.ts";
 import { StateHash } from "../tables/state-hash.ts";
 import { configure } from "../tables/statements.ts";
 import { systemSyncs, type FileSyncs } from "./checkpoint.ts";
@@ -53,7 +54,7 @@ import { openStateFile, type Found, type StateFile } from "./state-file.ts";
 import { incomingPath, SqliteStateRecovery } from "./state-replacement.ts";
 import { migratedAtOnceBytesMax, unmigratedWarning } from "./twin-migration.ts";
 
-export { StateDamaged } from "../tables/schema.ts";
+export { StateDamaged } from "../tables/state-damaged.ts";
 
 interface Engine {
   readonly driver: SqliteDriver;

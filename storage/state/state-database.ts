@@ -14,14 +14,8 @@ import { isActive } from "../../server/state/keys/known-features.ts";
 import type { StateView } from "../../server/state/keys/port.ts";
 import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { damageInRow } from "../tables/row-check.ts";
-import {
-  asDamage,
-  pageBytes,
-  saveMeta,
-  StateDamaged,
-  stateTables,
-  type StateMeta,
-} from "../tables/schema.ts";
+import { asDamage, pageBytes, saveMeta, stateTables, type StateMeta } from "../tables/schema.ts";
+import { StateDamaged } from "../tables/state-damaged.ts";
 import { prepareStatements, type Statements } from "../tables/statements.ts";
 import { StateCheckpoint, type FileSyncs } from "./checkpoint.ts";
 import { CurrentState } from "./current-state.ts";

@@ -9,9 +9,9 @@ import {
   openSchema,
   ownerIn,
   saveOwner,
-  StateDamaged,
   type StateMeta,
 } from "../tables/schema.ts";
+import { StateDamaged } from "../tables/state-damaged.ts";
 import { configure } from "../tables/statements.ts";
 import { removeIncoming } from "./state-replacement.ts";
 import { scratchPath } from "./state-view.ts";

@@ -3,7 +3,8 @@
 import { crc32 } from "node:zlib";
 import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
-import { insertSql, requestTable, StateDamaged } from "./schema.ts";
+import { insertSql, requestTable } from "./schema.ts";
+import { StateDamaged } from "./state-damaged.ts";
 import type { StateHash } from "./state-hash.ts";
 
 export interface RequestRow extends RequestRecord {

@@ -6,7 +6,8 @@ import type { RowBatch, StateDigest } from "../../server/state/keys/port.ts";
 import { rowOf } from "../../server/state/keys/rows.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
 import { addRequest, requestDamage } from "./request-row.ts";
-import { StateDamaged, stateTables, userTable, type StateTable } from "./schema.ts";
+import { stateTables, userTable, type StateTable } from "./schema.ts";
+import { StateDamaged } from "./state-damaged.ts";
 import { rowChecksum, StateHash } from "./state-hash.ts";
 
 /**

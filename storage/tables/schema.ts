@@ -24,6 +24,7 @@ import {
   type SqliteStatement,
 } from "../sqlite/port.ts";
 import { StateHash } from "./state-hash.ts";
+import { StateDamaged } from "./state-damaged.ts";
 
 /** Increase this number if the meaning of the tables changes. */
 const formatVersion = 5;
@@ -229,22 +230,6 @@ const emptyMeta: StateMeta = {
 function formatOf({ needsFeatures, isTwinned }: StateMeta): number {
   if (isTwinned) return twinnedFormat;
   return needsFeatures ? featuredFormat : formatVersion;
-}
-
-/** The file has other content than the node wrote, or belongs to another node. */
-export class StateDamaged extends Error {
-  override name = "StateDamaged";
-  readonly path: string;
-  readonly detail: string;
-  /** False if the file may be intact and only this version cannot read it. */
-  readonly isRepairable: boolean;
-
-  constructor(path: string, detail: string, isRepairable = true) {
-    super(`${path}: ${detail}`);
-    this.path = path;
-    this.detail = detail;
-    this.isRepairable = isRepairable;
-  }
 }
 
 /** Converts damage that SQLite has found to `StateDamaged`. Returns other errors unchanged. */

@@ -17,7 +17,7 @@ import {
 } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteRow } from "../sqlite/port.ts";
 import { checkedRequest, type RequestRow, type RequestStatements } from "./request-row.ts";
-import { StateDamaged } from "./schema.ts";
+import { StateDamaged } from "./state-damaged.ts";
 
 /** A row without its result, which may be long. */
 export interface QueueEnd extends RequestMark {

@@ -19,7 +19,8 @@
  */
 
 import type { SqliteDatabase, SqliteRow, SqliteStatement, SqliteValue } from "../sqlite/port.ts";
-import { hasTwins, requestTable, StateDamaged, twinNames, type TwinnedIndex } from "./schema.ts";
+import { hasTwins, requestTable, twinNames, type TwinnedIndex } from "./schema.ts";
+import { StateDamaged } from "./state-damaged.ts";
 
 /** Returns the SQL of a query. `indexed` is an INDEXED BY clause, which belongs after the name of the table. */
 export type IndexedSql = (indexed: string) => string;

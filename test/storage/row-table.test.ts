@@ -9,7 +9,8 @@ import { index } from "../../server/raft/entry.ts";
 import { RowTable } from "../../storage/rows/row-table.ts";
 import type { SqliteDatabase } from "../../storage/sqlite/port.ts";
 import { StateHash } from "../../storage/tables/state-hash.ts";
-import { openSchema, StateDamaged } from "../../storage/tables/schema.ts";
+import { openSchema } from "../../storage/tables/schema.ts";
+import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { prepareStatements } from "../../storage/tables/statements.ts";
 import { driver, utf8Bytes } from "./store-scene.ts";
 

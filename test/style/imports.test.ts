@@ -10,6 +10,8 @@ interface Import {
   specifier: string;
   /** Nothing of it is left at run time. */
   typesOnly: boolean;
+  /** It is an `import()` or a `require`. */
+  isCall: boolean;
   line: number;
 }
 
@@ -29,12 +31,13 @@ function importsOf(text: string): Import[] {
     found.push({
       specifier: match[2] ?? "",
       typesOnly: match[1] !== undefined || eachIsType,
+      isCall: false,
       line: lineAt(code, match.index),
     });
   }
   for (const match of code.matchAll(call)) {
     const specifier = match[1] ?? "(computed)";
-    found.push({ specifier, typesOnly: false, line: lineAt(code, match.index) });
+    found.push({ specifier, typesOnly: false, isCall: true, line: lineAt(code, match.index) });
   }
   return found;
 }
@@ -358,6 +361,29 @@ test("no circle of imports joins two folders", () => {
   assert.equal(circularFolders(files), []);
   const upwards = { path: "server/raft/planted.ts", text: `import type { A } from "../ports.ts";` };
   assert.ok(circularFolders([...files, upwards]).includes("server/raft"));
+});
+
+/** The files and packages that `path` loads before it runs. Its `import()` and `require` come later. */
+function loadedBy(path: string): string[] {
+  const texts = new Map(codeFiles().map((file) => [file.path, file.text]));
+  const loaded = new Set([path]);
+  // The loop also visits the files that it adds.
+  for (const from of loaded) {
+    for (const { specifier, typesOnly, isCall } of importsOf(texts.get(from) ?? "")) {
+      if (!typesOnly && !isCall) loaded.add(target(from, specifier));
+    }
+  }
+  return [...loaded];
+}
+
+test("the start of the program, and of a node, loads nothing slow that it may not need", () => {
+  const optional = /^(?:node:(?:http[s2]?|child_process|readline)$|@bufbuild|csv-parse|string-w)/;
+  const ofNodes = /^(?:node:(?:zlib|tls)|hono|@msgpack\/msgpack|repl\/repl\.ts)$/;
+  const among = (path: string, slow: RegExp) => loadedBy(path).filter((name) => slow.test(name));
+  assert.equal(among("cmd/program.ts", optional), []);
+  assert.equal(among("cmd/program.ts", ofNodes), []);
+  assert.equal(among("cmd/serve/run-node.ts", optional), []);
+  assert.ok(among("cmd/serve/run-node.ts", ofNodes).includes("hono"));
 });
 
 test("relative imports carry their extension", () => {

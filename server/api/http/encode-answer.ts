@@ -1,8 +1,8 @@
 /** Encodes answers as HTTP/1.1 (RFC 9112 §4, §7.1). */
 
 import { Buffer } from "node:buffer";
-import { STATUS_CODES } from "node:http";
 import type { HttpAnswer } from "./answer.ts";
+import { reasonPhrase } from "./reason-phrase.ts";
 
 export interface AnswerForm {
   /** The text of the `Date` header. */
@@ -15,16 +15,6 @@ export interface AnswerForm {
 }
 
 const hasNoBody = (status: number): boolean => status === 204 || status === 304;
-
-/** RFC 9110 has renamed these. The runtimes still know them by their old names. */
-const renamedPhrases: Readonly<Record<number, string>> = {
-  413: "Content Too Large",
-  422: "Unprocessable Content",
-};
-
-/** The standard phrase of a status code. */
-export const reasonPhrase = (status: number): string =>
-  renamedPhrases[status] ?? STATUS_CODES[status] ?? "Unknown";
 
 const statusLine = (status: number): string => `HTTP/1.1 ${status} ${reasonPhrase(status)}\r\n`;
 

@@ -4,7 +4,7 @@
  */
 
 import { type HttpAnswer, responseOf } from "./answer.ts";
-import { reasonPhrase } from "./encode-answer.ts";
+import { reasonPhrase } from "./reason-phrase.ts";
 import { withoutTokens, httpStatusOf, type Failure } from "../../store/failure.ts";
 
 /** `Retry-After` for failures that do not name a time. */

@@ -1,7 +1,6 @@
 /** Answers requests for a web page that is part of the program. */
 
 import { Buffer } from "node:buffer";
-import { brotliDecompressSync } from "node:zlib";
 import type { HttpAnswer, RequestHead } from "./answer.ts";
 import { parseEntityTags } from "./entity-tags.ts";
 
@@ -19,6 +18,8 @@ let unpacked: { readonly page: WebPage; readonly html: Uint8Array } | null = nul
 
 function htmlOf(page: WebPage): Uint8Array {
   if (unpacked?.page !== page) {
+    // Every command of kv loads this file, and most need nothing else of the module.
+    const { brotliDecompressSync } = process.getBuiltinModule("node:zlib");
     unpacked = { page, html: brotliDecompressSync(Buffer.from(page.packed, "base64")) };
   }
   return unpacked.html;

@@ -1,68 +1,8 @@
-/**
- * The messages of KV Connect, the protocol of Deno KV's clients. They are encoded with Protocol Buffers. Fields that this
- * version does not use are left out, because readers ignore unknown fields. Enums are declared as integers, which have
- * the same encoding.
- */
+/** The messages of KV Connect, the protocol of Deno KV's clients. `protobuf.ts` encodes them. */
 
-import {
-  create,
-  createFileRegistry,
-  fromBinary,
-  toBinary,
-  type DescMessage,
-  type FileRegistry,
-} from "@bufbuild/protobuf";
-import {
-  FieldDescriptorProto_Label as Label,
-  FieldDescriptorProto_Type as Type,
-  FileDescriptorProtoSchema,
-} from "@bufbuild/protobuf/wkt";
+import { createRequire } from "node:module";
 import type { AtomicWrite, ReadRange } from "../../store/deno.ts";
-
-/** A field: its type, or the name of its message, and its number. `list`: there may be many. */
-type Field = readonly [type: Type | string, number: number, list?: "list"];
-
-const { BYTES, INT32, INT64, BOOL, UINT32 } = Type;
-
-const schema: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
-  SnapshotRead: { ranges: ["ReadRange", 1, "list"] },
-  ReadRange: { start: [BYTES, 1], end: [BYTES, 2], limit: [INT32, 3], reverse: [BOOL, 4] },
-  SnapshotReadOutput: {
-    ranges: ["ReadRangeOutput", 1, "list"],
-    read_disabled: [BOOL, 2],
-    read_is_strongly_consistent: [BOOL, 4],
-    status: [INT32, 8],
-  },
-  ReadRangeOutput: { values: ["KvEntry", 1, "list"] },
-  KvEntry: { key: [BYTES, 1], value: [BYTES, 2], encoding: [INT32, 3], versionstamp: [BYTES, 4] },
-  AtomicWrite: {
-    checks: ["Check", 1, "list"],
-    mutations: ["Mutation", 2, "list"],
-    // A listener gets the message as it came.
-    enqueues: [BYTES, 3, "list"],
-  },
-  Check: { key: [BYTES, 1], versionstamp: [BYTES, 2] },
-  Mutation: {
-    key: [BYTES, 1],
-    value: ["KvValue", 2],
-    mutation_type: [INT32, 3],
-    expire_at_ms: [INT64, 4],
-    sum_min: [BYTES, 5],
-    sum_max: [BYTES, 6],
-    sum_clamp: [BOOL, 7],
-  },
-  KvValue: { data: [BYTES, 1], encoding: [INT32, 2] },
-  Enqueue: { payload: [BYTES, 1], deadline_ms: [INT64, 2] },
-  AtomicWriteOutput: {
-    status: [INT32, 1],
-    versionstamp: [BYTES, 2],
-    failed_checks: [UINT32, 4, "list"],
-  },
-  Watch: { keys: ["WatchKey", 1, "list"] },
-  WatchKey: { key: [BYTES, 1] },
-  WatchOutput: { status: [INT32, 1], keys: ["WatchKeyOutput", 2, "list"] },
-  WatchKeyOutput: { changed: [BOOL, 1], entry_if_changed: ["KvEntry", 2] },
-};
+import type * as protobuf from "./protobuf.ts";
 
 /** The messages that a client sends. */
 interface Asked {
@@ -97,32 +37,19 @@ interface Answered {
   };
 }
 
-const packageName = "kv";
+let loaded: typeof protobuf | undefined;
 
-function makeRegistry(): FileRegistry {
-  const messageType = Object.entries(schema).map(([name, fields]) => ({
-    name,
-    field: Object.entries(fields).map(([fieldName, [type, number, list]]) => ({
-      name: fieldName,
-      number,
-      label: list === undefined ? Label.OPTIONAL : Label.REPEATED,
-      ...(typeof type === "string"
-        ? { type: Type.MESSAGE, typeName: `.${packageName}.${type}` }
-        : { type }),
-    })),
-  }));
-  const file = { name: "kv.proto", package: packageName, syntax: "proto3", messageType };
-  return createFileRegistry(create(FileDescriptorProtoSchema, file), () => undefined);
-}
-
-/** Made for the first message, because most nodes never get one. */
-let registry: FileRegistry | null = null;
-
-function describe(name: string): DescMessage {
-  registry ??= makeRegistry();
-  const found = registry.getMessage(`${packageName}.${name}`);
-  if (found === undefined) throw new Error(`the schema has no message ${name}`);
-  return found;
+/**
+ * The first message loads the encoding, because that is slow and most nodes never get one. `import()` would take real time
+ * in a simulation. The bundler follows only a plain `require`, which Node.js and Deno lack when they run the source.
+ */
+function encoding(): typeof protobuf {
+  loaded ??= (
+    typeof require === "function"
+      ? require("./protobuf.ts")
+      : createRequire(import.meta.url)("./protobuf.ts")
+  ) as typeof protobuf;
+  return loaded;
 }
 
 /** Null if the bytes are not such a message. */
@@ -130,17 +57,12 @@ export function readMessage<Name extends keyof Asked>(
   name: Name,
   bytes: Uint8Array,
 ): Asked[Name] | null {
-  try {
-    return fromBinary(describe(name), bytes) as unknown as Asked[Name];
-  } catch {
-    return null;
-  }
+  return encoding().decodeProtobuf(name, bytes) as Asked[Name] | null;
 }
 
 export function writeMessage<Name extends keyof Answered>(
   name: Name,
   message: Answered[Name],
 ): Uint8Array {
-  const description = describe(name);
-  return toBinary(description, create(description, message as Record<string, unknown>));
+  return encoding().encodeProtobuf(name, message);
 }

@@ -9,7 +9,7 @@ import { BackupReader, BackupWriter } from "../../../storage/snapshots/backup-fi
 import { BackupFiles } from "../../../storage/snapshots/backup-files.ts";
 import { NodeDisk } from "../../../storage/disk/node-disk.ts";
 import { SqliteError } from "../../../storage/sqlite/port.ts";
-import { StateDamaged } from "../../../storage/tables/schema.ts";
+import { StateDamaged } from "../../../storage/tables/state-damaged.ts";
 import { sharedPlaces } from "../../harness/share.ts";
 import {
   driver,
