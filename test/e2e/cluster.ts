@@ -1,6 +1,7 @@
 /** A cluster of real processes: started, asked, killed, stopped and started again. */
 
 import { rmSync } from "node:fs";
+import { Agent } from "node:http";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { commandLineOf, type ProgramForm } from "./executable.ts";
@@ -154,10 +155,10 @@ export class ClusterNode {
   }
 
   ask(method: string, path: string, question: HttpQuestion = {}): Promise<ReceivedAnswer> {
-    const { token } = this.#cluster;
+    const { token, agent } = this.#cluster;
     const authorization = token === null ? {} : { authorization: `Bearer ${token}` };
     const headers = { ...authorization, ...question.headers };
-    return askPort(this.httpPort, method, path, { ...question, headers });
+    return askPort(this.httpPort, method, path, { ...(agent && { agent }), ...question, headers });
   }
 
   put(
@@ -203,6 +204,8 @@ export class Cluster {
   readonly flags: readonly string[];
   /** Sent with every request that has no token of its own. */
   token: string | null = null;
+  /** Null: each request has a connection of its own. */
+  agent: Agent | null = null;
   readonly #scope: Scope;
 
   private constructor(scope: Scope, ports: readonly number[], options: ClusterOptions) {
@@ -242,6 +245,13 @@ export class Cluster {
     cluster.startAll();
     await cluster.whole();
     return cluster;
+  }
+
+  /** From now on requests share connections, which costs less. For nodes that are not started again. */
+  keepConnections(): void {
+    const agent = new Agent({ keepAlive: true });
+    this.#scope.onEnd(() => agent.destroy());
+    this.agent = agent;
   }
 
   startAll(): void {

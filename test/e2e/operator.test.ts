@@ -45,6 +45,12 @@ async function assertForgotten(node: ClusterNode, { revision, token }: Remembere
   assert.equal([watch.status, watch.json()["code"]], [410, "compacted"]);
 }
 
+/** Requests that arrive together share their round of the cluster. */
+async function inGroups<T>(items: readonly T[], ask: (item: T) => Promise<void>): Promise<void> {
+  for (let at = 0; at < items.length; at += 20)
+    await Promise.all(items.slice(at, at + 20).map(ask));
+}
+
 /** Every file below `path` and what is in it. */
 function contents(path: string): string[] {
   const names = readdirSync(path, { recursive: true, encoding: "utf8" }).sort();
@@ -62,12 +68,16 @@ scenario(
   "a backup taken under load becomes a new cluster, and the old one a stranger",
   async (scope) => {
     const old = await Cluster.start(scope);
+    old.keepConnections();
     const leader = await old.leader();
     const values = new Map<string, { value: string; revision: number }>();
-    for (let i = 0; i < 300; i++) {
-      const value = `value ${i} `.repeat(1 + (i % 50));
-      values.set(`k${i}`, { value, revision: await leader.mustPut(`k${i}`, value) });
-    }
+    await inGroups(
+      Array.from({ length: 300 }, (_, i) => i),
+      async (i) => {
+        const value = `value ${i} `.repeat(1 + (i % 50));
+        values.set(`k${i}`, { value, revision: await leader.mustPut(`k${i}`, value) });
+      },
+    );
     const load = CheckedLoad.start(old);
     await load.progresses(50, commandMs);
     const file = join(scope.temporaryDirectory(), "kv backup.sqlite");
@@ -91,13 +101,14 @@ scenario(
     );
     assert.is(asked.code, 2, asked.stderr);
     assert.match(asked.stdout, /Node 1 of cluster .*, and \d+ rows/);
+    fresh.keepConnections();
     fresh.startAll();
     await fresh.whole(formationMs);
     for (const node of fresh.nodes) {
-      for (const [key, { value, revision }] of values) {
+      await inGroups([...values], async ([key, { value, revision }]) => {
         const found = await node.get(key);
         assert.equal([found.text, found.headers.etag], [value, `"${revision}"`], key);
-      }
+      });
     }
     await fresh.assertSameState();
     const [{ clusterId }, before] = [await fresh.node(1).status(), await leader.status()];
@@ -116,6 +127,7 @@ scenario(
   "check finds killed nodes whole and damaged ones not, and changes neither",
   async (scope) => {
     const cluster = await Cluster.start(scope);
+    cluster.keepConnections();
     const running = await kvElsewhere(scope, "check", "--data-dir", cluster.dataDirectory);
     assert.is(running.code, 1);
     assert.match(running.stdout, /node-1: in use by a running node/);

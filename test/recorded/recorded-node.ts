@@ -88,6 +88,7 @@ export class RecordedNode {
   private constructor(cluster: Cluster) {
     this.#cluster = cluster;
     this.node = cluster.node(1);
+    cluster.keepConnections();
   }
 
   static async start(scope: Scope, input: Input = "none"): Promise<RecordedNode> {
