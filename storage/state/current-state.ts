@@ -44,7 +44,7 @@ export class CurrentState {
     this.#path = database.path;
     this.#twins = statements.twins;
     this.rows = new RowTable(database, statements, meta.rowsHash.copy());
-    this.requests = new RequestTable(database, meta.requestsHash.copy());
+    this.requests = new RequestTable(database, statements.twins, meta.requestsHash.copy());
     this.#watched = this.rows;
     this.#applied = appliedState(meta);
     this.#configuration = meta.configuration;

@@ -3,9 +3,10 @@
 import { crc32 } from "node:zlib";
 import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
-import { insertSql, requestTable } from "./schema.ts";
+import { insertSql, requestTable, type TwinnedIndex } from "./schema.ts";
 import { StateDamaged } from "./state-damaged.ts";
 import type { StateHash } from "./state-hash.ts";
+import type { TwinIndexes } from "./twin-indexes.ts";
 
 export interface RequestRow extends RequestRecord {
   readonly checksum: number;
@@ -56,16 +57,20 @@ function requestChecksum(columns: readonly SqliteValue[]): number {
   return crc32(bytes, crc32(fingerprint as Uint8Array, crc32(head + String(key))));
 }
 
-export function prepareRequestStatements(database: SqliteDatabase) {
+export function prepareRequestStatements(database: SqliteDatabase, twins: TwinIndexes) {
   const { name, columns } = requestTable;
-  const select = (where: string) =>
-    database.prepare(`SELECT ${columns.join(", ")} FROM ${name} ${where} LIMIT 1`);
+  const select = (selected: string, where: string) => (indexed: string) =>
+    `SELECT ${selected} FROM ${name} ${indexed} ${where} LIMIT 1`;
+  const whole = columns.join(", ");
+  const proven = (index: TwinnedIndex, where: string) =>
+    twins.prepare(index, select(whole, where), select("number", where));
   return {
-    find: select("WHERE key = ? ORDER BY number DESC"),
-    at: select("WHERE number = ?"),
+    find: proven("request_key", "WHERE key = ? ORDER BY number DESC"),
+    /** For a row that must exist, so its absence needs no proof. */
+    at: database.prepare(select(whole, "WHERE number = ?")("NOT INDEXED")),
     /** The first row after a number, and the last row before a number. */
-    after: select("WHERE number > ? ORDER BY number"),
-    before: select("WHERE number < ? ORDER BY number DESC"),
+    after: proven("request", "WHERE number > ? ORDER BY number"),
+    before: proven("request", "WHERE number < ? ORDER BY number DESC"),
     add: database.prepare(insertSql(requestTable)),
     drop: database.prepare(`DELETE FROM ${name} WHERE number >= ? AND number < ?`),
   };

@@ -25,6 +25,7 @@ import {
 } from "./request-row.ts";
 import type { StateHash } from "./state-hash.ts";
 import { StoredQueue } from "./stored-queue.ts";
+import type { TwinIndexes } from "./twin-indexes.ts";
 
 /** A deleted row counts as this many written bytes, because a flush has to remove it. */
 const droppedBytes = 256;
@@ -52,9 +53,9 @@ export class RequestTable implements RequestStore {
   /** Bytes of all records that were ever added or deleted. */
   writtenBytes = 0;
 
-  constructor(database: SqliteDatabase, hash: StateHash) {
+  constructor(database: SqliteDatabase, twins: TwinIndexes, hash: StateHash) {
     this.#path = database.path;
-    this.#statements = prepareRequestStatements(database);
+    this.#statements = prepareRequestStatements(database, twins);
     this.#held = this.#read(hash);
   }
 

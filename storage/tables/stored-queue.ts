@@ -128,7 +128,12 @@ export class StoredQueue {
     const from = this.#flushedCount;
     const to = Math.min(from + rowsMax, droppedCount + added.length);
     if (from < droppedCount) {
-      this.#statements.drop.run(dropped.first + from, dropped.first + Math.min(to, droppedCount));
+      const count = Math.min(to, droppedCount) - from;
+      const first = dropped.first + from;
+      // A hidden row would stay, and could be the oldest one after the next start.
+      if (this.#statements.drop.run(first, first + count).changes < count) {
+        throw new StateDamaged(this.#path, `a stored request after ${first - 1} is missing`);
+      }
     }
     for (let at = Math.max(from, droppedCount); at < to; at++) {
       const row = must(added[at - droppedCount], "a row is left");

@@ -13,6 +13,7 @@ import { KnownKeys } from "../../storage/tables/known-keys.ts";
 import { RequestTable } from "../../storage/tables/request-table.ts";
 import { stateTablesSql } from "../../storage/tables/schema.ts";
 import { StateHash } from "../../storage/tables/state-hash.ts";
+import { TwinIndexes } from "../../storage/tables/twin-indexes.ts";
 import { driver, none } from "./store-scene.ts";
 
 test("the newest keys, as many as are stored, are never taken for new", () => {
@@ -50,7 +51,7 @@ function scene(database: SqliteDatabase) {
       return { ...statement, get };
     },
   };
-  const table = new RequestTable(counting, new StateHash(0, 0));
+  const table = new RequestTable(counting, new TwinIndexes(counting), new StateHash(0, 0));
   const add = (key: string): void => {
     const number = (table.newest(dayLife.keys)?.number ?? 0) + 1;
     const fingerprint = new Uint8Array(fingerprintBytes);
