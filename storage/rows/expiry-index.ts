@@ -2,8 +2,9 @@
 
 import { compareKeys } from "../../server/state/commands/key-range.ts";
 import type { Deadline } from "../../server/state/keys/deadlines.ts";
-import type { SqliteDatabase, SqliteStatement } from "../sqlite/port.ts";
+import type { SqliteDatabase } from "../sqlite/port.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
+import type { ProvenQuery, TwinIndexes } from "../tables/twin-indexes.ts";
 
 /** The order of the index: by time, and then by the UTF-8 bytes of the key. */
 export const compareInIndex = (a: Deadline, b: Deadline): number =>
@@ -14,16 +15,21 @@ export const afterDeadline = ({ timeMs, key }: Deadline): Deadline => ({ timeMs,
 
 export class ExpiryIndex {
   readonly #path: string;
-  readonly #page: SqliteStatement;
-  readonly #count: SqliteStatement;
+  readonly #page: ProvenQuery;
+  readonly #count: ProvenQuery;
 
-  constructor(database: SqliteDatabase) {
+  constructor(database: SqliteDatabase, twins: TwinIndexes) {
     this.#path = database.path;
-    this.#page = database.prepare(
-      `SELECT key, expires_ms FROM kv WHERE expires_ms IS NOT NULL
+    this.#page = twins.prepare(
+      "kv_expires",
+      (indexed) =>
+        `SELECT key, expires_ms FROM kv ${indexed} WHERE expires_ms IS NOT NULL
          AND (expires_ms, key) >= (?, ?) ORDER BY expires_ms, key LIMIT ?`,
     );
-    this.#count = database.prepare("SELECT count(*) AS count FROM kv WHERE expires_ms IS NOT NULL");
+    this.#count = twins.prepare(
+      "kv_expires",
+      (indexed) => `SELECT count(*) AS count FROM kv ${indexed} WHERE expires_ms IS NOT NULL`,
+    );
   }
 
   /** The first `limit` rows at or after the position `from`. Throws `StateDamaged`. */

@@ -1,15 +1,21 @@
 /** Reads the index `kv_lease`, which has the rows that are attached to a lease, ordered by lease and key. */
 
 import { afterEveryKey } from "../../server/state/commands/key-range.ts";
-import type { SqliteDatabase, SqliteStatement } from "../sqlite/port.ts";
+import type { ProvenQuery, TwinIndexes } from "../tables/twin-indexes.ts";
 
 export class LeaseIndex {
-  readonly #keys: SqliteStatement;
-  readonly #count: SqliteStatement;
+  readonly #keys: ProvenQuery;
+  readonly #count: ProvenQuery;
 
-  constructor(database: SqliteDatabase) {
-    this.#keys = database.prepare("SELECT key FROM kv WHERE lease = ? AND key < ? ORDER BY key");
-    this.#count = database.prepare("SELECT count(*) AS count FROM kv WHERE lease IS NOT NULL");
+  constructor(twins: TwinIndexes) {
+    this.#keys = twins.prepare(
+      "kv_lease",
+      (indexed) => `SELECT key FROM kv ${indexed} WHERE lease = ? AND key < ? ORDER BY key`,
+    );
+    this.#count = twins.prepare(
+      "kv_lease",
+      (indexed) => `SELECT count(*) AS count FROM kv ${indexed} WHERE lease IS NOT NULL`,
+    );
   }
 
   /** The keys of a lease that are less than `end`. A lease has at most `leaseKeysMax` keys. */

@@ -93,8 +93,8 @@ export class RowTable implements MachineRows {
     this.#stored = new StoredRows(database.path, statements);
     const check = (found: SqliteRow): number => this.#stored.verifiedBytes(found);
     this.#backgroundCheck = new BackgroundCheck({ statements, check });
-    this.#expiryIndex = new ExpiryIndex(database);
-    this.#leaseIndex = new LeaseIndex(database);
+    this.#expiryIndex = new ExpiryIndex(database, statements.twins);
+    this.#leaseIndex = new LeaseIndex(statements.twins);
     this.#deadlines = new TableDeadlines(this.#expiryIndex, this.#indexed);
     this.#leased = new TableLeases(this.#leaseIndex, this.#indexed);
   }

@@ -6,6 +6,7 @@ import { Deadlines, type Deadline } from "../../server/state/keys/deadlines.ts";
 import { ExpiryCursor } from "../../storage/rows/expiry-cursor.ts";
 import { ExpiryIndex } from "../../storage/rows/expiry-index.ts";
 import { stateTablesSql } from "../../storage/tables/schema.ts";
+import { TwinIndexes } from "../../storage/tables/twin-indexes.ts";
 import { sharedNumbers } from "../harness/share.ts";
 import { Random } from "../raft/random.ts";
 import { drawnKey } from "./drawn-keys.ts";
@@ -23,7 +24,7 @@ function withIndex(sql: string, rows: readonly Deadline[], run: (index: ExpiryIn
     const insert = database.prepare("REPLACE INTO kv VALUES (?, x'', NULL, 1, 1, 0, ?, NULL)");
     for (const { key, timeMs } of rows) insert.run(key, timeMs);
     try {
-      run(new ExpiryIndex(database));
+      run(new ExpiryIndex(database, new TwinIndexes(database)));
     } finally {
       database.close();
     }

@@ -100,6 +100,19 @@ function scriptsFor(count: number): Record<string, Step[]> {
   };
 }
 
+/** Returns the number of a bit. Few bytes of a page are its header and its pointers, so half of the bits are from those. */
+export function drawBit(random: Random, fileBytes: number): number {
+  const page = random.below(fileBytes / pageBytes);
+  const bytes = random.pick([12, 120, pageBytes, pageBytes]);
+  return 8 * page * pageBytes + random.below(8 * bytes);
+}
+
+export function flipBit(intact: Buffer, bit: number): Buffer {
+  const bytes = Buffer.from(intact);
+  bytes.writeUInt8(bytes.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
+  return bytes;
+}
+
 export type FlipOutcome = "harmless" | "refused";
 
 export class FlippedBits {
@@ -120,17 +133,24 @@ export class FlippedBits {
     }));
   }
 
-  /** Returns the number of a bit. Few bytes of a file are headers and pointers, so half of the bits are from those. */
-  draw(random: Random): number {
-    const page = random.below(this.#intact.length / pageBytes);
-    const bytes = random.pick([12, 120, pageBytes, pageBytes]);
-    return 8 * page * pageBytes + random.below(8 * bytes);
+  get fileBytes(): number {
+    return this.#intact.length;
+  }
+
+  /** For each page of a table or an index, the bit that makes its number of cells a little smaller. */
+  cellCountBits(): number[] {
+    const bits: number[] = [];
+    for (let start = pageBytes; start < this.fileBytes; start += pageBytes) {
+      const count = this.#intact.readUInt8(start + 4);
+      const isTreePage = [2, 5, 10, 13].includes(this.#intact.readUInt8(start));
+      if (isTreePage && count > 0) bits.push(8 * (start + 4) + Math.log2(count & -count));
+    }
+    return bits;
   }
 
   /** Throws if the damaged file gives a wrong answer. */
   check(bit: number): FlipOutcome {
-    const bytes = Buffer.from(this.#intact);
-    bytes.writeUInt8(bytes.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
+    const bytes = flipBit(this.#intact, bit);
     const place = `bit ${bit & 7} of byte ${(bit >> 3) % pageBytes} of page ${1 + Math.floor(bit / 8 / pageBytes)}`;
     let outcome: FlipOutcome = "harmless";
     for (const { name, steps, expected } of this.#scripts) {
