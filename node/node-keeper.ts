@@ -92,7 +92,20 @@ export class NodeKeeper {
     };
   }
 
+  /** A node reads some rows before it runs, such as its tokens. If they are damaged, the files are repaired. */
   start(formed: Formed, suspect?: Suspect): void {
+    try {
+      this.#run(formed, suspect);
+    } catch (error) {
+      const found = suspectOf(error);
+      if (!found || this.#repairs >= repairsMax) throw error;
+      this.#beginRepair(error as Error);
+      this.#leave();
+      this.start(formed, found);
+    }
+  }
+
+  #run(formed: Formed, suspect?: Suspect): void {
     const { clock, config, hooks, log, opened, replace, retired } = this.#options;
     const { following, http, offer, peers, store } = this.#options.parts();
     const { nodeId: self, limits } = config;
@@ -147,7 +160,7 @@ export class NodeKeeper {
 
   /** Handles an error of the running node. Damaged files are repaired, unless that happens again and again. */
   failed(error: unknown): void {
-    const { clock, failed, hooks, log } = this.#options;
+    const { clock, failed } = this.#options;
     const suspect = suspectOf(error);
     const running = this.#running;
     // Several requests may find one damage.
@@ -156,11 +169,8 @@ export class NodeKeeper {
       failed(error);
       return;
     }
-    this.#repairs++;
     this.#isReplacing = true;
-    const { message } = error as Error;
-    hooks?.call("damaged", message);
-    log.warn(`${message}; the node stops serving until the damage is repaired`);
+    this.#beginRepair(error as Error);
     running.stop();
     clock.soon(() => {
       try {
@@ -171,6 +181,13 @@ export class NodeKeeper {
         failed(next);
       }
     });
+  }
+
+  #beginRepair({ message }: Error): void {
+    const { hooks, log } = this.#options;
+    this.#repairs++;
+    hooks?.call("damaged", message);
+    log.warn(`${message}; the node stops serving until the damage is repaired`);
   }
 
   /** Calls `failed` and returns true if the error says that files are damaged. */

@@ -4,6 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { test } from "uvu";
 import { startNode } from "../../node/start-node.ts";
+import { flipInFile, offsetsOf } from "../e2e/node-files.ts";
 import { scenario } from "../e2e/scope.ts";
 import { startNodes } from "./embedded-nodes.ts";
 
@@ -43,6 +44,27 @@ scenario("a node whose state was lost shows nothing without a token", async (sco
   await ask("/metrics");
   assert.equal([...statuses], [401]);
 });
+
+scenario(
+  "damage in a row that a start reads is repaired, and does not end the start",
+  async (scope) => {
+    const { nodes, options } = await startNodes(scope);
+    const [, , damaged] = options;
+    const body = JSON.stringify({ name: "prometheus", rights: { monitor: true } });
+    await nodes[2].fetch(
+      new Request("http://localhost/v1/tokens", { method: "POST", headers: json, body }),
+    );
+    await nodes[2].kv.put("k", "v");
+    await nodes[2].stop();
+    const state = `${damaged.dataDir}/node-3/group-0/state.sqlite`;
+    flipInFile(state, ...offsetsOf(state, "prometheus"));
+    const found: string[] = [];
+    const node = await startNode({ ...damaged, observe: { damaged: (text) => found.push(text) } });
+    scope.onEnd(() => node.stop());
+    assert.match(found.join(), /does not match its checksum/);
+    assert.is(await node.kv.count(), 1);
+  },
+);
 
 scenario("a node that waits for the others alone shows its status at once", async (scope) => {
   const { nodes, options } = await startNodes(scope);
