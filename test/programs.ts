@@ -111,6 +111,10 @@ const soak: Record<string, Program> = {
     summary: "one of three data directories is deleted every 20 s for five minutes, under load",
     command: ["node", "test/soak/wipes.ts"],
   },
+  bits: {
+    summary: "2,000 bits are flipped in the database of one node, one at a time; no wrong answer",
+    command: ["bun", "test/soak/bits.ts"],
+  },
   watchers: {
     summary: "100 watchers see every acknowledged change once while leaders are killed",
     command: ["node", "test/soak/watchers.ts"],
