@@ -211,3 +211,14 @@ export interface SnapshotStore {
   /** Deletes the snapshot that is being received. */
   drop(): void;
 }
+
+export interface CommittedEntry {
+  readonly index: Index;
+  readonly term: Term;
+}
+
+/** Remembers a committed entry over a crash of the process. A power loss may leave an older one, or none. */
+export interface CommitStore {
+  read(): CommittedEntry | null;
+  save(entry: CommittedEntry): void;
+}

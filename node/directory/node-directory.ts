@@ -27,6 +27,7 @@ import {
 import { HistoryFiles, type HistoryFilesOptions } from "../../storage/history/history-files.ts";
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";
 import { KeyValueStore } from "../../storage/state/key-value-store.ts";
+import { CommitNote } from "../../storage/directory/commit-note.ts";
 import { MemberNote } from "../../storage/directory/member-note.ts";
 import { ownerOf } from "../../storage/disk/owner.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
@@ -45,6 +46,7 @@ const group = 0;
 
 export interface OpenedGroup extends GroupFiles<KeyValueStore> {
   readonly space: DiskSpace;
+  readonly commits: CommitNote;
   readonly snapshots: SnapshotFiles;
   /** Snapshots for standbys. */
   readonly copies: SnapshotFiles;
@@ -194,7 +196,8 @@ export class NodeDirectory {
     });
     const space = new ReservedSpace(disk, path);
     const watchHistory = new HistoryFile({ disk, directory, clusterId });
-    return { ...opened.files, snapshots, copies, backups, watchHistory, space };
+    const commits = new CommitNote(disk, directory);
+    return { ...opened.files, commits, snapshots, copies, backups, watchHistory, space };
   }
 
   /** Opens the history of the open group. It is closed with the group, after the last flush of the state. */
@@ -227,17 +230,23 @@ export class NodeDirectory {
     this.#history?.close();
   }
 
+  /** Throws if the last flush fails. The files are closed then too. */
   close(): void {
-    if (this.#group) {
-      this.#group.snapshots.close();
-      this.#group.copies.close();
-      this.#group.machine.sync();
-      this.#group.machine.close();
+    const open = this.#group;
+    try {
+      open?.snapshots.close();
+      open?.copies.close();
+      open?.machine.sync();
+      open?.machine.close();
       this.#history?.close();
-      this.#group.log.close();
-      this.#group.hardState.close();
+      open?.log.close();
+      open?.hardState.close();
+    } catch (error) {
+      this.leaveGroup();
+      throw error;
+    } finally {
+      this.#parts.lock.release();
     }
-    this.#parts.lock.release();
   }
 }
 

@@ -1,6 +1,7 @@
 /** The last line and the exit code of a process that cannot continue. */
 
 import { renderLine } from "../../server/store/format/terminal-text.ts";
+import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { UsageError, exitCodes, StartError, type ExitCode } from "./exit.ts";
 import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
@@ -51,6 +52,12 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
   if (error instanceof LogDamaged || error instanceof StateDamaged) {
     const line = `kv: ${oneLine(error.message)}; the node stops, so that it does not serve wrong data`;
     return { line, code: exitCodes.damaged };
+  }
+  if (error instanceof CommitLost) {
+    const advice =
+      "the node stops and keeps its files, which may have the only copy; read them with `kv recover` " +
+      "on a copy of the directory, then delete the directory and start the node";
+    return { line: `kv: ${error.message}; ${advice}`, code: exitCodes.damaged };
   }
   if (error instanceof NewerEntry) {
     const line = `kv: ${error.message}; start it with the version that the other nodes run`;

@@ -68,6 +68,7 @@ export class RunningNode {
     this.node = new Node({
       ...given,
       ...{ random: systemRandom, hardState, machine, space, snapshots, repairs: note },
+      commits: group.commits,
       formed: formedConfiguration(formed),
       log: logStore?.(group.log) ?? group.log,
       configurationChanged: (now) => {

@@ -142,6 +142,8 @@ export interface RaftOptions {
   readonly appliedTimeMs?: () => number;
   /** Called for a message that cannot be true, with the rule that it breaks. The message was ignored. */
   readonly onImpossibleMessage?: (from: NodeId, message: Message, rule: string) => void;
+  /** An entry of the log that was known to be committed before this start. No leader may replace it. Default: none. */
+  readonly savedCommitIndex?: Index;
   /** A new number for each start of this node. It identifies answers to questions from before the start. */
   readonly startId: number;
   /**

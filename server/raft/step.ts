@@ -5,7 +5,7 @@
 
 import { assert, unreachable } from "./assert.ts";
 import { campaign, handleVote, handleVoteResponse, isInLease } from "./election.ts";
-import type { NodeId } from "./entry.ts";
+import { index, type Index, type NodeId, type Term } from "./entry.ts";
 import { answerStaleLeader, handleAppend, handleHeartbeat, handleSnapshot } from "./follower.ts";
 import { addRead, handleAnswer } from "./leader.ts";
 import type { Append, Message } from "./message.ts";
@@ -151,7 +151,10 @@ function brokenRuleOf(raft: Raft, from: NodeId, message: Message): string | null
     case "append":
       return rivalLeader(raft, from) ?? rewrittenCommit(raft, message);
     case "snapshot":
-      return rivalLeader(raft, from);
+      return (
+        rivalLeader(raft, from) ??
+        (replacesCommitted(raft, message.lastIndex, message.lastTerm) ? committedRule : null)
+      );
     case "heartbeat":
       return (
         rivalLeader(raft, from) ??
@@ -174,14 +177,28 @@ function rivalLeader({ leaderId }: Raft, from: NodeId): string | null {
   return leaderId === null || leaderId === from ? null : "a term has one leader";
 }
 
+/** A leader that breaks this rule lacks committed entries. */
+export const committedRule = "logs are equal up to the commit index";
+
+/** The highest index that this node knows to be committed, also from before its start. */
+export const knownCommitIndex = ({ log, options }: Raft): Index =>
+  index(Math.max(log.commitIndex, options.savedCommitIndex ?? 0));
+
+/** If two logs differ at one index, they differ at all later ones (Raft §5.3). So one entry decides. */
+function rewrittenCommit(raft: Raft, message: Append): string | null {
+  const { previousIndex, previousTerm, entries } = message;
+  const count = Math.min(entries.length, knownCommitIndex(raft) - previousIndex);
+  const last = count > 0 ? entries[count - 1] : undefined;
+  const isWrong = replacesCommitted(raft, last?.index ?? previousIndex, last?.term ?? previousTerm);
+  return isWrong ? committedRule : null;
+}
+
 /**
- * The terms in a log never decrease. So if the leader has an older term at or after the commit index, it
- * lacks committed entries.
+ * True if a leader with an entry of this index and term lacks committed entries. The terms in a log never
+ * decrease, so that also follows from an older term after the commit index.
  */
-function rewrittenCommit({ log }: Raft, { previousIndex, previousTerm }: Append): string | null {
-  const { commitIndex } = log;
-  const committedTerm = log.term(commitIndex) ?? 0;
-  if (previousIndex < commitIndex) return null;
-  const isWrong = previousIndex === commitIndex && previousTerm !== committedTerm;
-  return isWrong || previousTerm < committedTerm ? "logs are equal up to the commit index" : null;
+function replacesCommitted(raft: Raft, at: Index, term: Term): boolean {
+  const committed = knownCommitIndex(raft);
+  if (at > committed) return term < (raft.log.term(committed) ?? 0);
+  return (raft.log.term(at) ?? term) !== term;
 }

@@ -7,6 +7,7 @@
  * | `hard-state` | term and vote |
  * | `log/` | the Raft log |
  * | `synced` | where the log ended at its last sync |
+ * | `committed` | the last entry that was known to be committed |
  * | `state.sqlite` | the state machine |
  * | `members` | a copy of the newest members |
  * | `mending`, `damaged/` | only during a repair: what was damaged, and the damaged files |

@@ -11,7 +11,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { startNode } from "../../node/start-node.ts";
-import { StateDamaged } from "../../storage/tables/schema.ts";
+import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { freePorts } from "../e2e/ports.ts";
 import { until } from "../e2e/wait.ts";
 import { Random } from "../raft/random.ts";

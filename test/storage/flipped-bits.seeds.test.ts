@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { StateDamaged } from "../../storage/tables/schema.ts";
+import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { sharedNumbers } from "../harness/share.ts";
 import { Random } from "../raft/random.ts";
 import { drawBit, FlippedBits, useAllFeatures } from "./flipped-bits.ts";

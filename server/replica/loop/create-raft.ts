@@ -3,12 +3,15 @@
 import { raftLimits } from "../../limits.ts";
 import { featureSurvey, withAgreedFeatures } from "../members/features.ts";
 import { Raft, type RaftOptions } from "../../raft/raft.ts";
+import { committedRule, knownCommitIndex } from "../../raft/step.ts";
+import { CommitLost, savedCommitIndex } from "./lost-commit.ts";
 import type { NodeOptions } from "./node-options.ts";
 
 export function createRaft(options: NodeOptions): Raft {
   const { self, incarnation, limits, log, hardState, machine, random, repairs, warn } = options;
   const configuration = machine.applied.configuration ?? options.formed;
-  return new Raft({
+  const warnOfConflict = warnOfConflicts(warn);
+  const raft: Raft = new Raft({
     self,
     incarnation,
     configuration,
@@ -20,10 +23,15 @@ export function createRaft(options: NodeOptions): Raft {
     random: () => random.fraction(),
     ...raftLimits(limits),
     appliedTimeMs: () => machine.applied.appliedTimeMs,
-    onImpossibleMessage: warnOfConflicts(warn),
+    savedCommitIndex: savedCommitIndex(options.commits, log),
+    onImpossibleMessage: (from, message, rule) => {
+      if (rule === committedRule) throw new CommitLost(from, knownCommitIndex(raft));
+      warnOfConflict(from, message, rule);
+    },
     startId: Math.floor(random.fraction() * 2 ** 48),
     isRecovering: repairs.current.log !== null,
   });
+  return raft;
 }
 
 /** Warns when a message contradicts what this node knows to be true. Each warning is logged once. */

@@ -3,6 +3,7 @@
 import type { Limits } from "../../limits.ts";
 import type {
   Clock,
+  CommitStore,
   DiskSpace,
   HardStateStore,
   LogStore,
@@ -38,6 +39,8 @@ export interface NodeOptions {
   readonly history?: Pick<HistoryStore, "bytes" | "fit">;
   readonly snapshots: SnapshotStore;
   readonly repairs: RepairStore;
+  /** Default: after a crash, the node knows only that the entries of its database were committed. */
+  readonly commits?: CommitStore;
   /** The last entry that every standby of this node has. Null without standbys. Default: null. */
   readonly followedIndex?: () => Index | null;
   /** When the oldest call of an object that has no answer yet began, by the monotonic clock. Default: there is none. */

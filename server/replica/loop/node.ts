@@ -42,6 +42,7 @@ import { Dispatcher, Inbox } from "./inbox.ts";
 import { bestSuccessor, isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
 import { LogTime, newestLogTime } from "./log-time.ts";
 import { LogWriter } from "./log-writer.ts";
+import { CommitSaver } from "./lost-commit.ts";
 import { NodeInfo, NodeMeasures } from "./node-info.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
@@ -73,6 +74,7 @@ export class Node {
   readonly #expiry: Expiry;
   readonly #maintenance: Maintenance;
   readonly #damageMarker: DamageMarker;
+  readonly #commitSaver: CommitSaver;
   readonly #tracer: Tracer;
   readonly #membership: Membership;
   readonly #clusterRequests: ClusterRequests;
@@ -137,6 +139,7 @@ export class Node {
     };
     this.#logWriter = new LogWriter(parts);
     this.#router = new WriteRouter(parts);
+    this.#commitSaver = new CommitSaver(options, this.#raft);
     this.#damageMarker = new DamageMarker(parts);
     this.#comparison = new ReplicaComparison({
       ...parts,
@@ -414,6 +417,7 @@ export class Node {
       this.#apply();
       this.#barriers.settle();
       this.#damageMarker.update();
+      this.#commitSaver.update();
       if (this.#restTicks === 1) this.#ticker.wake();
     });
   }

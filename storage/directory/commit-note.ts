@@ -1,0 +1,52 @@
+/**
+ * The file `committed`: the last entry that this node knew to be committed. The database has such an entry too,
+ * but it may be many seconds older. With the note, a node notices after a crash that a leader lacks a committed
+ * entry (`server/replica/loop/lost-commit.ts`).
+ *
+ * Raft does not need the note. So it is never synced, and a missing or damaged one is ignored.
+ */
+
+import { crc32 } from "node:zlib";
+import type { CommitStore, CommittedEntry } from "../../server/ports.ts";
+import { index, term } from "../../server/raft/entry.ts";
+import { isFullDisk, readSmallFile, writeFully, type Disk } from "../disk/disk.ts";
+
+/** The note always has this length, so that a write replaces all of it. */
+const noteBytes = 64;
+
+export class CommitNote implements CommitStore {
+  readonly #disk: Disk;
+  readonly #path: string;
+
+  constructor(disk: Disk, directory: string) {
+    this.#disk = disk;
+    this.#path = `${directory}/committed`;
+  }
+
+  read(): CommittedEntry | null {
+    const bytes = readSmallFile(this.#disk, this.#path, noteBytes);
+    const [text = "", checksum] = bytes?.toString().split("\n") ?? [];
+    if (text === "" || checksum !== String(crc32(text))) return null;
+    const [at = 0, of = 0] = text.split(" ").map(Number);
+    return { index: index(at), term: term(of) };
+  }
+
+  save(entry: CommittedEntry): void {
+    const text = `${entry.index} ${entry.term}`;
+    const bytes = Buffer.from(`${text}\n${crc32(text)}\n`.padEnd(noteBytes));
+    try {
+      const file = this.#disk.open(
+        this.#path,
+        this.#disk.exists(this.#path) ? "readWrite" : "create",
+      );
+      try {
+        writeFully(file, 0, bytes);
+      } finally {
+        file.close();
+      }
+    } catch (error) {
+      // The older note is still true.
+      if (!isFullDisk(error)) throw error;
+    }
+  }
+}
