@@ -22,13 +22,13 @@ import { HistoryUnreadable, type HistoryStore } from "../../server/state/history
 import type { RowChanged } from "../../server/state/keys/changes.ts";
 import type { StateMachine } from "../../server/state/keys/port.ts";
 import { DiskError } from "../disk/disk.ts";
-import { HistoryDamaged } from "./record-file.ts";
+import { HistoryDamaged, type HistoryPlace } from "./record-file.ts";
 import { floorFileName, recoverHistory } from "./recovery.ts";
 import { SegmentReader, type ReadHistory } from "./segment-reader.ts";
-import { HistorySegment, type HistoryMark, type HistoryPlace } from "./segment.ts";
+import { HistorySegment, type HistoryMark } from "./segment.ts";
 import { TouchedKeys } from "./touched-keys.ts";
 
-export interface HistoryFilesOptions extends HistoryPlace {
+export interface HistoryFilesOptions extends Pick<HistoryPlace, "disk" | "directory"> {
   readonly machine: Pick<StateMachine, "applied" | "entryChainMark">;
   /** `server/limits.ts` explains them. */
   readonly limits: {
@@ -60,6 +60,7 @@ interface Generation {
 export class HistoryFiles implements HistoryStore, ReadHistory {
   readonly reader: SegmentReader = new SegmentReader(this);
   readonly #options: HistoryFilesOptions;
+  readonly #place: HistoryPlace;
   #segments: HistorySegment[];
   /** Bytes of the sealed segments. */
   #sealedBytes: number;
@@ -88,9 +89,10 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   constructor(options: HistoryFilesOptions) {
     const { disk, directory, limits } = options;
     this.#options = options;
+    this.#place = { disk, directory, readFiles: new Map() };
     this.#bytesMax = limits.historyBytesMax;
     const { segments, compacted } = disk.exists(directory)
-      ? recoverHistory(options, this.#mark())
+      ? recoverHistory(this.#place, this.#mark())
       : { segments: [], compacted: null };
     this.#segments = segments;
     this.#sealedBytes = bytesOf(segments);
@@ -182,7 +184,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     const after = this.#end;
     if (this.#segments.length === 0) disk.makeDirectory(directory);
     this.#generation ??= { after, beganMs: wallMs(), touched: new TouchedKeys(), sealedBytes: 0 };
-    this.#open = new HistorySegment(this.#options, { generation: this.#generation.after, after });
+    this.#open = new HistorySegment(this.#place, { generation: this.#generation.after, after });
     this.#segments.push(this.#open);
     return this.#open;
   }
@@ -353,7 +355,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
 
   /** Call it after the last flush of the state machine. */
   close(): void {
-    this.#open?.file.close();
+    for (const { file } of this.#segments) file.close();
   }
 }
 

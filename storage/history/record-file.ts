@@ -37,13 +37,23 @@ const scanBytes = 256 << 10;
 /** A longer record is damaged. */
 const recordBytesMax = 8 << 20;
 
+/** Maximum files that stay open after a read. Opening a file costs more than reading a record, but there are hundreds. */
+const readFilesMax = 32;
+
+export interface HistoryPlace {
+  readonly disk: Disk;
+  readonly directory: string;
+  /** The files that are open for reading, by path. `rest` closes them. */
+  readonly readFiles: Map<string, DiskFile>;
+}
+
 const noBuffer = Buffer.alloc(0);
 
 export class RecordFile {
   readonly path: string;
-  readonly #disk: Disk;
+  readonly #place: HistoryPlace;
   readonly #salt: number;
-  /** Open while records are appended. A file that is only read is opened for each read, because there are hundreds. */
+  /** Open while records are appended. */
   #file: DiskFile | null = null;
   #writtenBytes: number;
   /** The first `#bufferedBytes` are whole records that follow those in the file. */
@@ -51,10 +61,10 @@ export class RecordFile {
   #bufferedBytes = 0;
 
   /** With `bytes` of 0 the file does not exist, and the first write creates it. */
-  constructor(disk: Disk, place: { directory: string; name: string }, bytes = 0) {
-    this.path = `${place.directory}/${place.name}`;
-    this.#disk = disk;
-    this.#salt = crc32(place.name);
+  constructor(place: HistoryPlace, name: string, bytes = 0) {
+    this.path = `${place.directory}/${name}`;
+    this.#place = place;
+    this.#salt = crc32(name);
     this.#writtenBytes = bytes;
   }
 
@@ -98,7 +108,7 @@ export class RecordFile {
 
   #write(): void {
     if (this.#bufferedBytes === 0) return;
-    this.#file ??= this.#disk.open(this.path, "create");
+    this.#file ??= this.#place.disk.open(this.path, "create");
     writeFully(this.#file, this.#writtenBytes, this.#buffer.subarray(0, this.#bufferedBytes));
     this.#writtenBytes += this.#bufferedBytes;
     this.#bufferedBytes = 0;
@@ -112,7 +122,7 @@ export class RecordFile {
 
   /** Deletes the records from `offset` on, so that others can be appended. */
   truncate(offset: number): void {
-    this.#file ??= this.#disk.open(this.path, "readWrite");
+    this.#file ??= this.#place.disk.open(this.path, "readWrite");
     this.#file.truncate(offset);
     this.#writtenBytes = offset;
   }
@@ -123,6 +133,15 @@ export class RecordFile {
     this.#file = null;
     this.#buffer = noBuffer;
     this.#bufferedBytes = 0;
+    file?.close();
+    this.rest();
+  }
+
+  /** Closes the file if it is open only for reading. */
+  rest(): void {
+    const { readFiles } = this.#place;
+    const file = readFiles.get(this.path);
+    readFiles.delete(this.path);
     file?.close();
   }
 
@@ -168,14 +187,22 @@ export class RecordFile {
       const rest = this.#buffer.subarray(offset - this.#writtenBytes, this.#bufferedBytes);
       return Buffer.from(rest.subarray(0, claimedLength(rest)));
     }
-    const file = this.#file ?? this.#disk.open(this.path, "read");
-    try {
-      const first = readAt(file, offset, bytesMin);
-      const length = claimedLength(first);
-      return length > bytesMin && length <= recordBytesMax ? readAt(file, offset, length) : first;
-    } finally {
-      if (file !== this.#file) file.close();
+    const file = this.#file ?? this.#place.readFiles.get(this.path) ?? this.#openToRead();
+    const first = readAt(file, offset, bytesMin);
+    const length = claimedLength(first);
+    return length > bytesMin && length <= recordBytesMax ? readAt(file, offset, length) : first;
+  }
+
+  #openToRead(): DiskFile {
+    const { disk, readFiles } = this.#place;
+    for (const [path, oldest] of readFiles) {
+      if (readFiles.size < readFilesMax) break;
+      readFiles.delete(path);
+      oldest.close();
     }
+    const file = disk.open(this.path, "read");
+    readFiles.set(this.path, file);
+    return file;
   }
 
   #seedAt(offset: number): number {

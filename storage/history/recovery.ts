@@ -8,14 +8,8 @@
 
 import { index, type Index } from "../../server/raft/entry.ts";
 import { DiskError } from "../disk/disk.ts";
-import { HistoryDamaged } from "./record-file.ts";
-import {
-  HistorySegment,
-  parseSegmentName,
-  type HistoryPlace,
-  type SegmentName,
-  type StatePoint,
-} from "./segment.ts";
+import { HistoryDamaged, type HistoryPlace } from "./record-file.ts";
+import { HistorySegment, parseSegmentName, type SegmentName, type StatePoint } from "./segment.ts";
 
 /** The name of an empty file. It says that the changes up to `revision` were compacted, although segments have them. */
 export const floorFileName = (revision: Index): string => `${revision}.floor`;
@@ -38,6 +32,8 @@ export function recoverHistory(place: HistoryPlace, point: StatePoint): Recovere
   const compacted = floor >= 0 && segments.length > 0 ? index(floor) : null;
   const kept = new Set(segments.map(({ file }) => file.path));
   if (compacted !== null) kept.add(`${directory}/${floorFileName(compacted)}`);
+  for (const file of place.readFiles.values()) file.close();
+  place.readFiles.clear();
   const others = files.map((file) => `${directory}/${file}`).filter((path) => !kept.has(path));
   for (const path of others) disk.removeLarge(path);
   if (others.length > 0) disk.syncDirectory(directory);

@@ -12,9 +12,8 @@
 
 import { assert } from "../../server/raft/assert.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import type { Disk } from "../disk/disk.ts";
 import { GrowingIndex, StoredIndex, type IndexBlocks, type KeyIndex } from "./key-index.ts";
-import { RecordFile } from "./record-file.ts";
+import { RecordFile, type HistoryPlace } from "./record-file.ts";
 import { historyHeadBytes, isRowKind, readRowBody, type RowRecord } from "./record.ts";
 
 export interface SegmentName {
@@ -22,11 +21,6 @@ export interface SegmentName {
   readonly generation: Index;
   /** The segment has the changes after this revision. */
   readonly after: Index;
-}
-
-export interface HistoryPlace {
-  readonly disk: Disk;
-  readonly directory: string;
 }
 
 /** Identifies a state of the state machine. */
@@ -70,10 +64,10 @@ export class HistorySegment implements SegmentName {
   #end: HistoryMark | null = null;
 
   /** A new segment, or with `bytes` an existing one that is not read yet. */
-  constructor({ disk, directory }: HistoryPlace, name: SegmentName, bytes = 0) {
+  constructor(place: HistoryPlace, name: SegmentName, bytes = 0) {
     this.generation = name.generation;
     this.after = name.after;
-    this.file = new RecordFile(disk, { directory, name: fileName(name) }, bytes);
+    this.file = new RecordFile(place, fileName(name), bytes);
   }
 
   static #existing(place: HistoryPlace, name: SegmentName): HistorySegment {
@@ -157,8 +151,9 @@ export class HistorySegment implements SegmentName {
     this.#end = mark;
   }
 
-  /** Frees the memory that reads have used. */
+  /** Frees the memory and the descriptor that reads have used. */
   rest(): void {
+    this.file.rest();
     if (this.#index instanceof StoredIndex) this.#index.forget();
   }
 

@@ -68,7 +68,7 @@ await run(async (scope) => {
   const node = await cluster.leader();
   const oldest = await fill(node);
   const ask = async (path: string): Promise<string> => {
-    const answer = await node.ask("GET", path, { agent });
+    const answer = await node.ask("GET", path, { agent, timeoutMs: 120_000 });
     if (answer.status !== 200 && answer.status !== 404) throw new Error(answer.text);
     return `${answer.status}, ${answer.text.length} characters`;
   };
