@@ -52,8 +52,6 @@ const result = spawnSync(
   [
     ...["compile", "--allow-all", "--no-check", "--no-lock", "--node-modules-dir=manual"],
     ...excluded.flatMap((path) => ["--exclude", path]),
-    // Deno does not follow the `require` that loads this file.
-    ...["--include", "server/features/deno/protobuf.ts"],
     ...["--output", "kv-deno", "cmd/kv.ts"],
   ],
   { stdio: "inherit" },

@@ -1,6 +1,5 @@
 /** The messages of KV Connect, the protocol of Deno KV's clients. `protobuf.ts` encodes them. */
 
-import { createRequire } from "node:module";
 import type { AtomicWrite, ReadRange } from "../../store/deno.ts";
 import type * as protobuf from "./protobuf.ts";
 
@@ -37,18 +36,15 @@ interface Answered {
   };
 }
 
-let loaded: typeof protobuf | undefined;
+/** Node.js and Deno have no `require` when they run the source, and load the encoding at once. */
+let loaded = typeof require === "function" ? undefined : await import("./protobuf.ts");
 
 /**
  * The first message loads the encoding, because that is slow and most nodes never get one. `import()` would take real time
- * in a simulation. The bundler follows only a plain `require`, which Node.js and Deno lack when they run the source.
+ * in a simulation.
  */
 function encoding(): typeof protobuf {
-  loaded ??= (
-    typeof require === "function"
-      ? require("./protobuf.ts")
-      : createRequire(import.meta.url)("./protobuf.ts")
-  ) as typeof protobuf;
+  loaded ??= require("./protobuf.ts") as typeof protobuf;
   return loaded;
 }
 
