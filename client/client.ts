@@ -345,7 +345,7 @@ export class Client {
     return this.#keys.count(optionsAtCall(selection));
   }
 
-  /** Lists the versions of a key, the newest first, as far back as the history of the node that answers reaches. */
+  /** Lists the versions of a key, the newest first, as far back as the history of any node that answers reaches. */
   history(key: string, options: HistoryOptions = {}): EntryVersions {
     checkOptions("history", options, this.#warn);
     return this.#keys.history(key, optionsAtCall(options));

@@ -17,7 +17,7 @@ export type EntryVersion<E = Entry> = { readonly revision: number } & (
 
 export interface EntryVersions<E = Entry> extends AsyncGenerator<EntryVersion<E>, void> {
   /**
-   * The node that has answered last has every change after this revision. Known as soon as the loop has begun, and throws
+   * The node with the longest history has every change after this revision. Known as soon as the loop has begun, and throws
    * `bad_request` before that.
    */
   readonly oldestRevision: number;

@@ -103,6 +103,16 @@ export class Endpoints {
     return left;
   }
 
+  /** The addresses that are no candidates until they answer again: named ones, and those that have belonged to the cluster. */
+  absent(): string[] {
+    return this.#all().filter((url) => {
+      const proof = this.#proofs.get(url);
+      const isOurs =
+        proof === undefined ? this.isNamed(url) : proof.node?.clusterId === this.#clusterId;
+      return isOurs && !this.#isUsable(url);
+    });
+  }
+
   /** The order of the addresses. It is kept for a moment, because every call needs it. */
   get #order(): Order {
     const nowMs = this.#options.nowMs();

@@ -28,15 +28,17 @@
  *   node-probes.ts     notices that a node which holds a request has gone silent
  *   cluster-pin.ts     notices that another cluster has taken the addresses
  *   history-gaps.ts    finds a node that has the past which a call reads
+ *   longest-history.ts finds the node that has the most versions of a key
  *   misses.ts          makes one error of all tries that have failed
  */
 
 import type { Call, Reply, Timing } from "./call.ts";
-import { isPassing, KvError, type ErrorAnswer } from "../values/error.ts";
+import { KvError, type ErrorAnswer } from "../values/error.ts";
 import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
 import { sendingMsOf } from "./idempotency-key.ts";
-import { historyGapIn, withMoreHistory } from "./history-gaps.ts";
+import { HistoryGaps, withMoreHistory } from "./history-gaps.ts";
 import { Limit } from "./limit.ts";
+import { LongestHistory } from "./longest-history.ts";
 import { Misses, type Miss } from "./misses.ts";
 import { NodeProbes } from "./node-probes.ts";
 import { checkRequest, requestHeaders, requestInit } from "./request-parts.ts";
@@ -74,6 +76,7 @@ interface Effort {
 interface Progress extends Effort {
   readonly limit: Limit;
   readonly misses: Misses;
+  readonly gaps: HistoryGaps;
 }
 
 interface OpenedStream {
@@ -130,17 +133,20 @@ export class RequestLoop {
     const limit = new Limit(timeoutMs + (call.waitMs ?? 0), call.signal, closing);
     limit.lastWallMs = lastWallMs;
     const misses = new Misses(call);
-    const progress = { limit, misses, timeoutMs, eachNodeOnce };
+    const gaps = new HistoryGaps(call, this.#options.endpoints);
+    const progress = { limit, misses, gaps, timeoutMs, eachNodeOnce };
     try {
       if (call.isExclusive === true) await this.#findNode(call);
       for (let round = 0; round < roundsMax; round++) {
         const reply = await this.#askEach(call, progress);
         if (reply !== null) return reply;
+        if (gaps.isFinal) break;
         if (eachNodeOnce || misses.isHopeless || misses.isTooLate(limit.leftMs)) break;
         await pauseAfter(round, limit.signal);
         if (limit.isOver) break;
       }
-      throw misses.errorAfter(limit);
+      const gap = gaps.error;
+      throw gap === null ? misses.errorAfter(limit) : (limit.abortion ?? gap);
     } finally {
       limit.end();
     }
@@ -202,16 +208,14 @@ export class RequestLoop {
 
   /** Null if no node has given a result, and another round may help. */
   async #askEach(call: Call, progress: Progress): Promise<Reply | null> {
-    const { limit, misses, eachNodeOnce, timeoutMs } = progress;
+    const { limit, misses, gaps, eachNodeOnce, timeoutMs } = progress;
     const { endpoints } = this.#options;
     const isParallel = eachNodeOnce && mayOverlap(call);
     const staleMs = Math.max(shareMsLeastOf(call), timeoutMs / connectionsTriedMax);
     const turnMs = Math.min(turnMsMax, Math.ceil(timeoutMs / endpoints.count));
     const asked = new Set<string>();
     const running = new Set<Exchange>();
-    let gap: KvError | null = null;
-    /** A node that is busy may have the history that the others lack. */
-    let isAnyBusy = false;
+    const longest = new LongestHistory(call);
     try {
       let newest: Exchange | null = null;
       for (let asksNext = true; ;) {
@@ -225,9 +229,12 @@ export class RequestLoop {
         const isDoubted: boolean =
           !hasMore && mayOverlap(call) && !isHeld(call) && newest.mayBeStale;
         const patienceMs = isDoubted ? staleMs : hasMore && isParallel ? turnMs : null;
-        const exchange = await firstEnded(running, patienceMs);
+        // If there is a result already, a silent node has only one turn to give a better one.
+        const hasResult = longest.reply !== null;
+        const exchange = await firstEnded(running, hasResult ? turnMsMax : patienceMs);
         if (exchange === null) {
           asksNext = [...running].every(({ isAnswering }) => !isAnswering);
+          if (hasResult && asksNext && !hasMore) break;
           // A write whose last try has no time for its answer would end with the outcome `unknown`.
           const hasTime = !limit.isOver && (!call.write || limit.leftMs >= writeShareMsMin);
           if (isDoubted && asksNext && running.has(newest) && hasTime) {
@@ -242,16 +249,14 @@ export class RequestLoop {
           ended: await exchange.ended,
           limit,
         });
-        if (!("error" in got)) return got;
-        const lack = historyGapIn(got.error, call);
-        if (lack !== null) {
-          gap = withMoreHistory(lack, gap);
+        const result = "error" in got ? null : longest.add(got);
+        if (result !== null) return result;
+        if (!("error" in got) || hasResult || gaps.add(got)) {
           // If one endpoint was given, the client may not know the other nodes yet.
           if (asked.size === 1) await this.#options.discovery?.finish();
           continue;
         }
         misses.add(got);
-        isAnyBusy ||= got.silence === null && isPassing(got.error);
         if (got.passing) continue;
         if (got.silence !== null) throw misses.errorAfter(limit);
         await this.#giveUp(running, call, misses);
@@ -260,8 +265,7 @@ export class RequestLoop {
     } finally {
       for (const exchange of running) exchange.giveUp();
     }
-    if (gap !== null && !isAnyBusy) throw limit.abortion ?? gap;
-    return null;
+    return limit.abortion === null ? longest.reply : null;
   }
 
   /** Ends the running requests. The way each of them ends tells whether the node may have executed it. */

@@ -114,7 +114,9 @@ async function stopped(
   const done = `${counted(count, "key was", "keys were")} exported`;
   if (failure.code === "compacted" && count > 0) {
     await write(process.stdout, incompleteLine);
-    const gone = `the export is incomplete, because no node has revision ${revision} in its history any more`;
+    // The client says so if a node has not answered.
+    const nodes = message.startsWith("no node that answered") ? "no node that answered" : "no node";
+    const gone = `the export is incomplete, because ${nodes} has revision ${revision} in its history any more`;
     const advice = "export again with a faster reader, or give the nodes a longer --history";
     return new StartError(`${gone}; ${done}; ${advice}`, code);
   }

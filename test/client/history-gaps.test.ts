@@ -2,13 +2,15 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Client } from "../../client/client.ts";
+import { connect, type Client, type ConnectOptions } from "../../client/client.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem, type Handler } from "./fake-server.ts";
 
 const compacted = (oldestRevision: number) => () => problem(410, "compacted", { oldestRevision });
 const busy = () => problem(503, "no_leader");
 const down = () => "refused" as const;
+const frozen = () => new Promise<never>(() => {});
+const statusOf = (host: string) => Response.json({ nodeId: Number(host.at(-1)), clusterId: "c" });
 
 /** The answers of the versions without a history. */
 const older: Handler = ({ path }) =>
@@ -26,8 +28,8 @@ const knowing: Handler = ({ path }) => {
   return Response.json({ rows, versions: rows, count: 1, oldestRevision: 0, revision: 7 });
 };
 
-const clientOf = (one: Handler, two: Handler) =>
-  fakeClient((asked, turn) => (asked.origin === "http://one:1" ? one : two)(asked, turn));
+const clientOf = (one: Handler, two: Handler, options: ConnectOptions = {}) =>
+  fakeClient((asked, turn) => (asked.origin === "http://one:1" ? one : two)(asked, turn), options);
 
 const at = { revision: 7 };
 const reads: Record<string, (kv: Client) => Promise<unknown>> = {
@@ -57,12 +59,18 @@ for (const [name, read] of Object.entries(reads)) {
       [compacted(20), compacted(9)],
       [older, compacted(9)],
       [compacted(9), older],
-      [compacted(9), down],
     ] as const) {
       const { kv, asked } = clientOf(one, two);
       const { code, oldestRevision } = await kvErrorOf(read(kv));
       assert.equal([code, oldestRevision, asked.length], ["compacted", 9, 2]);
     }
+  });
+
+  test(`${name} with \`eachNodeOnce\` does not wait for a node that is down`, async () => {
+    const { kv, asked } = clientOf(compacted(9), down, { eachNodeOnce: true });
+    const { code, oldestRevision, message } = await kvErrorOf(read(kv));
+    assert.equal([code, oldestRevision, asked.length], ["compacted", 9, 2]);
+    assert.match(message, "no node that answered");
   });
 
   test(`${name} says so if all nodes are older`, async () => {
@@ -77,6 +85,99 @@ test("a node that is busy is asked again, because it may have the history", asyn
     turn < 3 ? busy() : knowing(asked, turn),
   );
   assert.is((await kv.get("k", at))?.text(), "old");
+});
+
+test("a node that is down is asked again, because it may have the history", async () => {
+  for (const first of [compacted(9), older]) {
+    const { kv } = clientOf(first, (asked, turn) => (turn < 3 ? down() : knowing(asked, turn)));
+    assert.is((await kv.get("k", at))?.text(), "old");
+  }
+});
+
+test("a node that was down before the read is waited for", async () => {
+  let gaps = 0;
+  using kv = connect(["one:1", "two:2"], {
+    fetch: async (url) => {
+      const { host, pathname } = new URL(url);
+      if (host === "two:2" && gaps < 2) throw new TypeError("fetch failed");
+      if (pathname === "/v1/status") return statusOf(host);
+      if (host === "two:2") return new Response("old", { headers: { "X-KV-Revision": "5" } });
+      gaps++;
+      return compacted(9)();
+    },
+  });
+  assert.is((await kv.get("k", at))?.text(), "old");
+});
+
+test("if a node stays down or silent, the read fails with `compacted` at its time-out", async () => {
+  const stopping: Handler = (_, turn) => (turn < 3 ? busy() : down());
+  for (const second of [down, frozen, stopping]) {
+    const { kv } = clientOf(compacted(9), second, { timeout: 120 });
+    const startMs = performance.now();
+    const { code, oldestRevision, message } = await kvErrorOf(kv.get("k", at));
+    assert.ok(performance.now() - startMs > 100);
+    assert.equal([code, oldestRevision], ["compacted", 9]);
+    assert.match(message, "no node that answered");
+  }
+});
+
+/** The key was created at revision 2, deleted at 6, and created again at 8. */
+const changes = [10, 8, 6, 4, 2].map((revision) => ({
+  key: "k",
+  revision,
+  ...(revision === 6 ? { type: "delete" } : { type: "put", value: "v" }),
+}));
+
+/** A node whose history begins at `floor`, with pages of two versions. */
+const keeping =
+  (floor: number, applied = 12): Handler =>
+  ({ path }) => {
+    const revision = Number(/revision=(\d+)/.exec(path)?.[1] ?? applied);
+    if (revision < floor) return compacted(floor)();
+    const atFloor = changes.find((each) => each.revision <= floor);
+    const kept = changes.filter((each) =>
+      each === atFloor ? each.type === "put" : each.revision > floor && each.revision <= revision,
+    );
+    const page = { versions: kept.slice(0, 2), more: kept.length > 2 };
+    return Response.json({ ...page, oldestRevision: floor, revision });
+  };
+
+/** The revisions of all versions, and where the history begins. */
+async function historyOf(kv: Client) {
+  const versions = kv.history("k");
+  const revisions = [];
+  for await (const { revision } of versions) revisions.push(revision);
+  return [revisions, versions.oldestRevision];
+}
+
+test("the versions of a key are those of the node with the longest history", async () => {
+  for (let one = 0; one <= 12; one++) {
+    for (const two of [0, 3, 7, 11]) {
+      const longest = keeping(Math.min(one, two));
+      assert.equal(
+        await historyOf(clientOf(keeping(one), keeping(two)).kv),
+        await historyOf(clientOf(longest, longest).kv),
+      );
+    }
+  }
+  const all = await historyOf(clientOf(keeping(11), keeping(0)).kv);
+  assert.equal(all, [[10, 8, 6, 4, 2], 0]);
+});
+
+test("`kv history` gets the longer history with its one request", async () => {
+  const { kv } = clientOf(keeping(11), keeping(7), { eachNodeOnce: true });
+  const { bytes } = await kv.request({ method: "GET", path: "/v1/history?key=k" });
+  const { versions, oldestRevision } = JSON.parse(new TextDecoder().decode(bytes));
+  assert.equal([versions, oldestRevision], [changes.slice(0, 2), 7]);
+});
+
+test("a short history is the result if the other node fails, or lacks the newest version", async () => {
+  for (const second of [down, busy, older, () => problem(403, "forbidden"), keeping(0, 9)]) {
+    const { kv, asked } = clientOf(keeping(11), second);
+    assert.equal([await historyOf(kv), asked.length], [[[10], 11], 2]);
+  }
+  const { kv } = clientOf(keeping(11), frozen, { timeout: 50 });
+  assert.equal(await historyOf(kv), [[10], 11]);
 });
 
 test("other errors of a read of the past end the call at the first node", async () => {
