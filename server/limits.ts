@@ -143,6 +143,8 @@ const defaults = {
   historyDiskPercent: 10,
   /** Changes after which a file of the history is complete. Its index is in memory until then. */
   historySegmentChanges: 16_384,
+  /** Bytes of replaced rows that are copied into the history before other work gets a turn. */
+  historyTurnBytes: 4 << 20,
 
   // ---------------------------------------------------------------- replication
 

@@ -92,7 +92,7 @@ export class Watching {
     const { watches } = this;
     return {
       wantsRowBefore: (key, revisions) => watches.wantsRowBefore(key, revisions),
-      touched: (key) => watches.touched(key),
+      touched: (row) => watches.touched(row),
       flushing: () => watches.flushing(),
       changed: (change) => watches.changed(change),
       applied: (at) => watches.applied(at),

@@ -201,6 +201,8 @@ export class SimMachine implements StateMachine {
   #lasting: Lasting;
   /** Changes of rows since the last flush began. */
   #changes: RowChange[] = [];
+  /** The rows that those changes have replaced. */
+  readonly #replaced = new Map<string, Row | null>();
   /** An entry was applied since the last flush began. */
   #isAhead = false;
   /** The transaction of the flush that is under way. Null if there is none. */
@@ -284,6 +286,7 @@ export class SimMachine implements StateMachine {
     this.#flushingBytes = this.unflushedBytes;
     this.#writtenRows = 0;
     this.#changes = [];
+    this.#replaced.clear();
     this.#isAhead = false;
   }
 
@@ -297,6 +300,11 @@ export class SimMachine implements StateMachine {
 
   get requests(): RequestEnds {
     return this.#requests;
+  }
+
+  flushedRow(key: string): Row | null {
+    const before = this.#replaced.get(key);
+    return before === undefined ? (this.#rows.get(key) ?? null) : before;
   }
 
   readRows<T>(read: (rows: RowReader) => T): T {
@@ -405,6 +413,7 @@ export class SimMachine implements StateMachine {
         this.#hash = hash;
         this.#entryChain = entryChain;
         this.#changes = [];
+        this.#replaced.clear();
         this.#isAhead = false;
         this.#flushing = null;
         this.#syncCallsLeft = null;
@@ -489,6 +498,7 @@ export class SimMachine implements StateMachine {
       if (before) this.#hash.remove(checksumOf(before), before.revision, before.createRevision);
       if (row) this.#hash.add(checksumOf(row), row.revision, row.createRevision);
       this.#changes.push({ key, row });
+      if (!this.#replaced.has(key)) this.#replaced.set(key, before);
       this.#told?.changed(key, before, row);
     };
     const rows = new MapRows(this.#rows, changed, this.#lasting);

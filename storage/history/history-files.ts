@@ -12,16 +12,22 @@
  * change, the record of that write has it. Otherwise the row is read from the state and stored beside the change. So each
  * generation is complete in itself, and the oldest one is deleted when the history is too old or too large.
  *
+ * One entry can delete thousands of large rows. Copying them at once would block the node, so most of them are copied in
+ * later turns, from the state of the last flush. Meanwhile that entry and the later ones wait in the *backlog*.
+ *
  * No write waits for a sync of the history. Each flush of the state machine first writes a mark to the history, and a
  * start continues from the mark of its state (`recovery.ts`).
  */
 
+import { assert } from "../../server/raft/assert.ts";
 import { index, type Index } from "../../server/raft/entry.ts";
 import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
 import { HistoryUnreadable, type HistoryStore } from "../../server/state/history/port.ts";
 import type { RowChanged } from "../../server/state/keys/changes.ts";
+import { isHidden } from "../../server/state/keys/hidden-rows.ts";
 import type { StateMachine } from "../../server/state/keys/port.ts";
 import { DiskError } from "../disk/disk.ts";
+import { EntryRecords } from "./entry-records.ts";
 import { HistoryDamaged, type HistoryPlace } from "./record-file.ts";
 import { floorFileName, recoverHistory } from "./recovery.ts";
 import { SegmentReader, type ReadHistory } from "./segment-reader.ts";
@@ -29,13 +35,14 @@ import { HistorySegment, type HistoryMark } from "./segment.ts";
 import { TouchedKeys } from "./touched-keys.ts";
 
 export interface HistoryFilesOptions extends Pick<HistoryPlace, "disk" | "directory"> {
-  readonly machine: Pick<StateMachine, "applied" | "entryChainMark">;
+  readonly machine: Pick<StateMachine, "applied" | "entryChainMark" | "flushedRow">;
   /** `server/limits.ts` explains them. */
   readonly limits: {
     readonly historyMs: number;
     readonly historyBytesMax: number;
     readonly historyDiskPercent: number;
     readonly historySegmentChanges: number;
+    readonly historyTurnBytes: number;
   };
   readonly wallMs: () => number;
   readonly warn: (text: string) => void;
@@ -46,6 +53,15 @@ const segmentBytes = 4 << 20;
 /** A generation ends when it has these parts of the maximum size or of the maximum age. */
 const generationSizePart = 1 / 8;
 const generationAgePart = 1 / 24;
+
+/** Copying a row costs as much as this many bytes of its value. */
+const copyBytes = 2_048;
+
+interface AppliedEntry {
+  readonly revision: Index;
+  readonly changes: readonly RowChanged[];
+  readonly records: EntryRecords;
+}
 
 /** The generation that is written. */
 interface Generation {
@@ -80,8 +96,12 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   #lastChange: Index;
   /** Maximum size. 0: nothing is stored, and the floor follows the changes. */
   #bytesMax: number;
-  /** The offsets of the old rows of the entry that is being applied. */
-  readonly #kept = new Map<string, number>();
+  /** The entry that is being applied. */
+  #entry = new EntryRecords();
+  #backlog: AppliedEntry[] = [];
+  /** The applied index when the last flush began, and the keys that got a new deadline since. */
+  #flushedIndex: Index;
+  readonly #touchedUnflushed = new Set<string>();
   /** The disk has no space for the size that the limits allow. */
   #isShortOfSpace = false;
 
@@ -97,7 +117,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     this.#segments = segments;
     this.#sealedBytes = bytesOf(segments);
     this.#compacted = compacted;
-    this.#end = this.#lastApplied = this.#lastChange = this.appliedIndex;
+    this.#end = this.#lastApplied = this.#lastChange = this.#flushedIndex = this.appliedIndex;
     this.#floor = index(Math.max(segments[0]?.after ?? this.#end, compacted ?? 0));
     this.#trim(this.#lastChange);
   }
@@ -121,53 +141,109 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   // ------------------------------------------------------------------ writing
 
   wantsRow(key: string, { revision }: RowRevisions): boolean {
+    if (!this.#isRecording || revision > this.#lastApplied) return false;
     const generation = this.#generation;
-    if (this.#bytesMax === 0 || this.#floor > this.#lastApplied) return false;
-    if (revision > this.#lastApplied) return false;
-    return generation === null || revision <= generation.after || generation.touched.mayHave(key);
+    if (generation !== null && revision > generation.after && !generation.touched.mayHave(key)) {
+      return false;
+    }
+    const isLarge = this.#entry.keptBytes >= this.#options.limits.historyTurnBytes;
+    if (!isLarge || revision > this.#flushedIndex || this.#touchedUnflushed.has(key)) return true;
+    this.#entry.owed.set(key, revision);
+    return false;
+  }
+
+  get #isRecording(): boolean {
+    return this.#bytesMax > 0 && this.#floor <= this.#lastApplied;
   }
 
   keepRow(row: Row): void {
-    const { key, revision } = row;
-    const entry = index(this.#lastApplied + 1);
-    try {
-      const record = { key, revision, row, revisionsBefore: null, offsetBefore: null };
-      this.#kept.set(key, this.#writable().add({ type: "row", ...record }));
-    } catch (error) {
-      this.#writeFailed(error, entry);
-    }
-    if (this.bytes > this.#bytesMax) this.#trim(entry);
+    this.#keep(this.#entry, row, index(this.#lastApplied + 1));
   }
 
-  touched(key: string): void {
+  /** `newest` is the revision of the newest change. */
+  #keep(entry: EntryRecords, row: Row, newest: Index): void {
+    try {
+      entry.keep(this.#writable(), row);
+    } catch (error) {
+      this.#writeFailed(error, newest);
+    }
+    if (this.bytes > this.#bytesMax) this.#trimAfterWrite(newest);
+  }
+
+  touched(row: Row): void {
+    const { key, revision } = row;
+    // Hidden rows are not read at a revision, and leases are renewed all the time.
+    if (isHidden(key)) return;
+    // A row that the entry has written has the old row beside its change.
+    if (revision <= this.#lastApplied) {
+      this.#entry.touched.set(key, row);
+      if (this.#isRecording) this.keepRow(row);
+    }
+    if (this.#bytesMax > 0) this.#touchedUnflushed.add(key);
     this.#generation?.touched.add(key);
   }
 
-  applied(changes: Iterable<RowChanged> | null): void {
+  applied(changes: readonly RowChanged[]): void {
     const revision = this.appliedIndex;
+    const records = this.#entry;
+    const isRecording = this.#isRecording;
     this.#lastApplied = revision;
-    if (changes === null) return;
+    if (changes.length === 0 && records.isEmpty) return;
     this.#lastChange = revision;
-    if (this.#bytesMax === 0) this.#deleteAll(revision);
-    else if (revision > this.#floor) this.#add(changes, revision);
-    if (this.#kept.size > 0) this.#kept.clear();
+    if (!isRecording) this.#deleteAll(revision);
+    else if (records.owed.size === 0 && !this.isBehind) this.#add({ revision, changes, records });
+    else {
+      this.#backlog.push({ revision, changes: [...changes], records });
+      this.#entry = new EntryRecords();
+    }
+    if (!this.#entry.isEmpty) this.#entry = new EntryRecords();
   }
 
-  #add(changes: Iterable<RowChanged>, revision: Index): void {
+  get isBehind(): boolean {
+    return this.#backlog.length > 0;
+  }
+
+  catchUp(): void {
+    const { machine, limits } = this.#options;
+    let bytes = 0;
+    for (let next = this.#backlog[0]; next !== undefined; next = this.#backlog[0]) {
+      for (const [key, revision] of next.records.owed) {
+        if (bytes >= limits.historyTurnBytes || !this.isBehind) return;
+        const row = machine.flushedRow(key);
+        assert(row?.revision === revision, "no flush has begun since the row was replaced");
+        next.records.owed.delete(key);
+        this.#keep(next.records, row, this.#lastChange);
+        bytes += row.value.byteLength + copyBytes;
+      }
+      if (this.#backlog.shift() === next) this.#add(next);
+    }
+  }
+
+  #add({ revision, changes, records }: AppliedEntry): void {
     try {
       const segment = this.#writable();
-      for (const { type, key, row, revisionsBefore } of changes) {
-        const offsetBefore = this.#kept.size === 0 ? null : (this.#kept.get(key) ?? null);
-        segment.add({ type, key, revision, row, revisionsBefore, offsetBefore });
-      }
-      this.#sealIfFull(segment);
+      records.addTo(segment, changes, revision);
+      // The old rows of the backlog are in this segment, so their changes must be there too.
+      if (!this.isBehind) this.#sealIfFull(segment);
     } catch (error) {
-      this.#writeFailed(error, revision);
+      this.#writeFailed(error, this.#lastChange);
     }
-    if (this.bytes > this.#bytesMax) this.#trim(revision);
+    if (this.bytes > this.#bytesMax) this.#trimAfterWrite(this.#lastChange);
+  }
+
+  #trimAfterWrite(newest: Index): void {
+    this.#trim(newest);
+    if (this.bytes > 0 || this.#isShortOfSpace) return;
+    this.#options.warn(
+      `the changes up to revision ${newest} do not fit into the history, so it begins again there; ` +
+        "give it more space with --history",
+    );
   }
 
   flushing(): void {
+    while (this.isBehind) this.catchUp();
+    this.#flushedIndex = this.appliedIndex;
+    this.#touchedUnflushed.clear();
     // A segment that was sealed at this state has its mark already.
     if (this.#bytesMax === 0 || this.#end === this.appliedIndex) return;
     try {
@@ -243,7 +319,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     // The system clock may have been set back.
     const ageMs = Math.abs(wallMs() - (this.#generation?.beganMs ?? NaN));
     try {
-      if (ageMs >= limits.historyMs * generationAgePart) this.#endGeneration();
+      if (ageMs >= limits.historyMs * generationAgePart && !this.isBehind) this.#endGeneration();
     } catch (error) {
       this.#writeFailed(error, this.appliedIndex);
     }
@@ -264,7 +340,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   }
 
   restart(): void {
-    this.#lastApplied = this.#lastChange = this.appliedIndex;
+    this.#lastApplied = this.#lastChange = this.#flushedIndex = this.appliedIndex;
     this.#deleteAll(this.appliedIndex);
   }
 
@@ -322,6 +398,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   #deleteAll(floor: Index): void {
     this.#floor = index(Math.max(this.#floor, floor));
     this.#end = this.#floor;
+    if (this.isBehind) this.#backlog = [];
     if (this.#segments.length === 0) return;
     const deleted = this.#segments;
     this.#segments = [];

@@ -9,7 +9,7 @@ import type { RecordFile } from "./record-file.ts";
 
 /**
  * Two numbers for each change of a key, the oldest first: its revision, counted from the start of the segment, and the
- * offset of its record.
+ * offset of its record. For a new deadline the offset is negative.
  */
 export type Places = readonly number[];
 

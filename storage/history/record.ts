@@ -22,10 +22,19 @@ import type { Index } from "../../server/raft/entry.ts";
 import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
 import type { ChangeType, KeyVersion } from "../../server/state/keys/changes.ts";
 
-/** `row` is a row that a later change replaces. `segment.ts` and `key-index.ts` describe the kinds after it. */
-export const recordKinds = ["put", "delete", "expire", "row", "mark", "index", "end"] as const;
+/** `touch` is a new deadline, and `row` is a row that a later record replaces. `segment.ts` and `key-index.ts` describe the kinds after it. */
+export const recordKinds = [
+  "put",
+  "delete",
+  "expire",
+  "touch",
+  "row",
+  "mark",
+  "index",
+  "end",
+] as const;
 export type RecordKind = (typeof recordKinds)[number];
-export type RowKind = ChangeType | "row";
+export type RowKind = ChangeType | "touch" | "row";
 
 export const historyHeadBytes = 9;
 
@@ -117,7 +126,7 @@ export function readRowBody(type: RowKind, body: Buffer): RowRecord {
 }
 
 export const isRowKind = (kind: RecordKind): kind is RowKind =>
-  kind === "put" || kind === "delete" || kind === "expire" || kind === "row";
+  kind !== "mark" && kind !== "index" && kind !== "end";
 
 /** Writes the head of `record`, whose body is complete. `seed` is the first value of the checksum. */
 export function writeRecordHead(record: Buffer, kind: RecordKind, seed: number): void {

@@ -120,7 +120,8 @@ export class SegmentReader implements HistoryReader {
         const places = segment.after < revision ? placesIn(segment, key) : [];
         const first = countUpTo(places, floor - segment.after);
         for (let at = countUpTo(places, revision - segment.after) - 1; at >= first; at--) {
-          yield segment.file.readRow(places[2 * at + 1] as number) as KeyVersion;
+          const offset = places[2 * at + 1] as number;
+          if (offset >= 0) yield segment.file.readRow(offset) as KeyVersion;
         }
       }
     } catch (error) {
@@ -200,7 +201,7 @@ export class SegmentReader implements HistoryReader {
     const offset = places[2 * at + 1];
     return offset === undefined
       ? undefined
-      : this.#rowBefore(segment, segment.file.readRow(offset));
+      : this.#rowBefore(segment, segment.file.readRow(Math.abs(offset)));
   }
 
   #rowBefore(segment: HistorySegment, change: RowRecord): Row | null {
@@ -248,7 +249,8 @@ function search(segment: HistorySegment, { ranges, has }: ChangeSelection): Sear
       const places = has(indexed[0]) ? segment.index.placesOf(indexed) : [];
       for (let at = 0; at < places.length; at += 2) {
         const revision = index(segment.after + (places[at] as number));
-        found.push({ revision, offset: places[at + 1] as number });
+        const offset = places[at + 1] as number;
+        if (offset >= 0) found.push({ revision, offset });
       }
     }
   }

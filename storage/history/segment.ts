@@ -128,7 +128,8 @@ export class HistorySegment implements SegmentName {
   }
 
   #note({ type, key, revision }: RowRecord, offset: number): void {
-    if (type !== "row") this.#growing.add(key, revision - this.after, offset);
+    if (type === "row") return;
+    this.#growing.add(key, revision - this.after, type === "touch" ? -offset : offset);
   }
 
   mark(mark: HistoryMark): void {

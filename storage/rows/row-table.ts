@@ -191,6 +191,12 @@ export class RowTable implements MachineRows {
     return row && withTtl(row, this.timeMs);
   }
 
+  /** The row without the changes in the buffer. */
+  flushedRow(key: string): Row | null {
+    const frozen = this.#frozen?.get(key);
+    return frozen === undefined ? this.#stored.get(key) : frozen.row;
+  }
+
   #storedRow(key: string): Row | null {
     const row = this.#stored.get(key);
     if (row !== null) this.#cache.add(row);

@@ -24,6 +24,7 @@
 import { renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import type { CommandResult, Query, QueryResult } from "../../server/state/commands/command.ts";
+import type { Row } from "../../server/state/commands/row.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import { encodeConfiguration } from "../../server/raft/configuration.ts";
 import type { LogEntry, Index } from "../../server/raft/entry.ts";
@@ -145,6 +146,11 @@ export class KeyValueStore implements StateMachine {
 
   lookup(query: Query): QueryResult {
     return this.#state.current.lookup(query);
+  }
+
+  flushedRow(key: string): Row | null {
+    const { current } = this.#state;
+    return current.readRows(() => current.rows.flushedRow(key));
   }
 
   readRows<T>(read: (rows: RowReader) => T): T {

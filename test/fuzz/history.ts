@@ -26,7 +26,10 @@ function operation(tape: Tape): TransactionOperation {
 export function checkStoredHistory(tape: Tape): void {
   const historyBytesMax = tape.pick([1e9, 1e9, 30_000, 5_000]);
   const historySegmentChanges = tape.pick([2, 30, 1_000]);
-  const scene = new HistoryScene({ historyBytesMax, historySegmentChanges }, tape.seed());
+  const historyTurnBytes = tape.pick([1e6, 1]);
+  const limits = { historyBytesMax, historySegmentChanges, historyTurnBytes };
+  const scene = new HistoryScene(limits, tape.seed());
+  const startMs = scene.wallMs;
   /** Damage stays unnoticed until a read finds it. */
   let mayBeDamaged = false;
   while (!tape.isAtEnd) {
@@ -43,9 +46,11 @@ export function checkStoredHistory(tape: Tape): void {
       scene.kill();
       // A crash alone loses no change.
       for (let at = floor + 1; at <= scene.history.floor; at++) {
-        assert.ok(mayBeDamaged || historyBytesMax < 1e9 || scene.model.of(at).length === 0);
+        const mayBeGone = historyBytesMax < 1e9 || scene.wallMs - startMs >= scene.limits.historyMs;
+        assert.ok(mayBeDamaged || mayBeGone || scene.model.of(at).length === 0);
       }
     } else if (step < 33) mayBeDamaged = disturb(scene, tape) || mayBeDamaged;
+    else if (step < 35) scene.history.catchUp();
     else read(scene, tape, mayBeDamaged);
     assert.ok(scene.history.bytes <= historyBytesMax + 2_000);
   }
@@ -70,6 +75,7 @@ function disturb(scene: HistoryScene, tape: Tape): boolean {
 }
 
 function read(scene: HistoryScene, tape: Tape, mayBeDamaged: boolean): void {
+  scene.catchUp();
   const { floor } = scene.history;
   const revision = floor + tape.below(scene.revision - floor + 1);
   const prefix = tape.pick(prefixes);

@@ -21,6 +21,7 @@ export function memoryHistory(rows: RowReader, now: () => { revision: number; ti
       return { appliedIndex, appliedTerm: term(1), appliedTimeMs, configuration: null };
     },
     entryChainMark: 0,
+    flushedRow: () => null,
     readRows: <T>(read: (reader: RowReader) => T) => read(rows),
   };
   const limits = defaultLimits;

@@ -75,6 +75,10 @@ export class MemoryMachine implements StateMachine {
     return { type: "get", row };
   }
 
+  flushedRow(): null {
+    return null;
+  }
+
   readRows<T>(_read: (rows: RowReader) => T): T {
     throw new Error("nobody reads at a revision here");
   }

@@ -94,7 +94,7 @@ export class RowsClient implements DenoBase {
       this.#history.recorder.changed(change);
       this.#watches?.changed(change);
     },
-    touched: (key) => this.#history.recorder.touched(key),
+    touched: (row) => this.#history.recorder.touched(row),
     flushing() {},
     applied() {},
     replaced() {},

@@ -192,6 +192,7 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     historyMs: electionTimeoutMs * remembering.pick([12, 100_000]),
     historyBytesMax: remembering.pick([0, 20_000, 200_000, 1e9, 1e9]),
     historySegmentChanges: remembering.pick([3, 50, defaultLimits.historySegmentChanges]),
+    historyTurnBytes: remembering.pick([1, 1, defaultLimits.historyTurnBytes]),
     compareMs: areCompared ? electionTimeoutMs : Infinity,
     ...(callers > 0 && { listBytesMax, countRowsMax }),
     // The callers expect every result again.

@@ -18,11 +18,10 @@ import type { SimWorld } from "./world.ts";
 const keys = ["key-0", "key-1", "twin", "net-1", "mortal-1", "counter"];
 const selections = [{}, { prefix: "key-" }, { prefix: "mortal-" }, { start: "key-1", end: "u" }];
 
-/** A row without its deadline, which has no versions. */
 const shown = (row: Row | null): string =>
   row === null
     ? "none"
-    : `${row.key} ${row.revision} ${row.createRevision} ${row.contentType} ${row.lease} ${row.value.join()}`;
+    : `${row.key} ${row.revision} ${row.createRevision} ${row.contentType} ${row.lease} ${row.expiresMs} ${row.value.join()}`;
 
 export class PastReaders {
   readonly #world: SimWorld;
@@ -69,8 +68,11 @@ export class PastReaders {
     const { coverage } = this.#world;
     if (failure !== null) {
       const isGone = failure.code === "compacted" && revision < history.floor;
-      const isDamage = failure.code === "stale";
-      claim(isGone || isDamage, () => `node ${id} at revision ${revision}: ${failure.detail}`);
+      const isDamageOrBusy = failure.code === "stale";
+      claim(
+        isGone || isDamageOrBusy,
+        () => `node ${id} at revision ${revision}: ${failure.detail}`,
+      );
       return coverage.add(`a read at a revision was refused: ${failure.code}`);
     }
     coverage.add("a read at a revision was answered");

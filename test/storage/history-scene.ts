@@ -38,9 +38,9 @@ export const textPut = (key: string, text: string, ttlMs?: number) =>
 export const valueText = (row: Row | null | undefined): string | null =>
   row ? new TextDecoder().decode(row.value) : null;
 
-/** A row without its deadline, which has no versions. */
 const shown = (row: Row | null): string | null =>
-  row && `${row.key} ${row.revision} ${row.createRevision} ${row.contentType} ${valueText(row)}`;
+  row &&
+  `${row.key} ${row.revision} ${row.createRevision} ${row.contentType} ${row.expiresMs} ${valueText(row)}`;
 
 export class HistoryScene {
   readonly disk: SimDisk;
@@ -106,6 +106,10 @@ export class HistoryScene {
     this.disk.losePower(keep);
     this.file.losePower(this.#random, keep);
     this.start();
+  }
+
+  catchUp(): void {
+    while (this.history.isBehind) this.history.catchUp();
   }
 
   fit(spareBytes = Infinity, totalBytes = Infinity): void {
@@ -254,7 +258,11 @@ export class HistoryScene {
     assert.equal(found, expected);
     for (const { key, revision, before } of events) {
       if (before === null && revision <= this.history.floor) continue;
-      assert.is(shown(before), shown(this.model.rowAt(key, revision - 1)));
+      const expectedBefore = this.model.rowAt(key, revision - 1);
+      assert.equal(
+        [before?.revision, valueText(before)],
+        [expectedBefore?.revision, valueText(expectedBefore)],
+      );
     }
   }
 }

@@ -83,13 +83,55 @@ test("a key that changes all the time is found at each revision", () => {
   assert.is(versionsOf(scene, "hot").lines.length, 350);
 });
 
-test("a past row has the last deadline that it had, counted from now", () => {
+test("a past row has the deadline that it had then, counted from now", () => {
   const scene = new HistoryScene();
-  const written = scene.apply(textPut("k", "old", 10));
-  scene.transact({ op: "touch", key: "k", ttlMs: 1_000 });
+  scene.put("k", "old");
+  for (const ttlMs of [1_000, 2_000]) scene.transact({ op: "touch", key: "k", ttlMs });
   scene.logTimeMs = 400;
+  const timesToLive = () => [1, 2, 3].map((revision) => (scene.get("k", revision) as Row).ttlMs);
+  scene.put("other", "1");
+  assert.equal(timesToLive(), [undefined, 600, 1_600]);
   scene.put("k", "new");
-  assert.is((scene.get("k", written) as Row).ttlMs, 600);
+  assert.equal(timesToLive(), [undefined, 600, 1_600]);
+  assert.equal(versionsOf(scene, "k").lines, ["5 put new", "1 put old"]);
+});
+
+/** 50 rows of 1,000 bytes that only the state has, and an entry that deletes them. */
+function deleteMany(scene: HistoryScene): number {
+  fill(scene, 50, "x".repeat(1_000));
+  scene.machine.flush();
+  scene.watches.compact(index(scene.revision));
+  return scene.transact({ op: "deleteRange", range: { start: "", end: "z" }, limit: null });
+}
+
+test("the rows of a large deletion are copied in steps, while later entries are applied", () => {
+  const scene = new HistoryScene({ historyTurnBytes: 5_000 });
+  const deleted = deleteMany(scene);
+  assert.ok(scene.history.bytes < 6_000);
+  assert.is(scene.text("other/7", deleted - 1), "stale");
+  let steps = 0;
+  for (; scene.history.isBehind; steps++) {
+    scene.put("other/49", `${steps}`);
+    scene.history.catchUp();
+  }
+  assert.ok(steps > 9);
+  for (let at = deleted - 1; at <= scene.revision; at++) assert.ok(scene.checkList(at));
+});
+
+test("a flush copies the rest of a large deletion first", () => {
+  const scene = new HistoryScene({ historyTurnBytes: 5_000 });
+  const deleted = deleteMany(scene);
+  scene.machine.flush();
+  scene.kill();
+  assert.ok(scene.checkList(deleted - 1));
+});
+
+test("old rows from the disk count towards the size of a batch", () => {
+  const scene = new HistoryScene({ watchChangesMax: 1_000 });
+  fill(scene, 6, "x".repeat(200_000));
+  scene.watches.compact(index(6));
+  scene.transact({ op: "deleteRange", range: { start: "", end: "z" }, limit: null });
+  assert.is(watcherOf(scene, all, 6).take()?.length, 2);
 });
 
 test("lists at a revision go in steps, and have each group once", () => {
@@ -164,6 +206,7 @@ test("an entry that deletes more than fits leaves an empty history, and the next
     limit: null,
   });
   assert.equal([scene.files, scene.history.floor], [[], deleted]);
+  assert.match(scene.warnings.join(), `up to revision ${deleted} do not fit`);
   scene.put("k", "1");
   assert.ok(scene.checkList(deleted));
 });

@@ -95,7 +95,7 @@ export const listRange = operation({
   errors: beyondHistory,
   isData: true,
   mayStream: true,
-  async run({ store }, values, { head }) {
+  async run({ store }, values, { head, requester }) {
     const { limit, keys = false, reverse = false, delimiter } = values;
     const selected = selectionIn(values);
     if (!selected.ok) return selected;
@@ -109,6 +109,8 @@ export const listRange = operation({
       keysOnly: keys,
       reverse,
       ...definedIn({ delimiter }),
+      // A read at a revision may take long, so it ends with its client.
+      ...(values.revision !== undefined && { signal: requester.disconnectSignal() }),
     };
     if (values.count === true) return count(store, options, definedIn(values));
     // A stream has no default limit: the client reads as many rows as it wants.

@@ -17,6 +17,7 @@ import { must } from "../../raft/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { CommandResult } from "../../state/commands/command.ts";
+import type { HistoryStore } from "../../state/history/port.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 
 export interface ApplierOptions {
@@ -25,6 +26,7 @@ export interface ApplierOptions {
   readonly limits: Limits;
   readonly disk: DiskMonitor;
   readonly marks: AppliedMarks;
+  readonly history?: Pick<HistoryStore, "isBehind" | "catchUp">;
   readonly answer: (
     entries: readonly LogEntry[],
     results: readonly (CommandResult | null)[],
@@ -100,10 +102,22 @@ export class Applier {
 
   /** Applies committed entries. Returns "more" if some are left for the next turn. */
   run(): "more" | "done" {
-    const { raft, limits } = this.#options;
+    const { history } = this.#options;
+    if (history?.isBehind === true) history.catchUp();
+    return this.#applyBatches() === "more" || history?.isBehind === true ? "more" : "done";
+  }
+
+  /** The history copies old rows from the state of the last flush, so the next flush waits for it. */
+  get #awaitsHistory(): boolean {
+    return this.#options.history?.isBehind === true && !this.#options.machine.isFlushing;
+  }
+
+  #applyBatches(): "more" | "done" {
+    const { raft, limits, machine } = this.#options;
     let rows = 0;
     for (let batch = 0; batch < batchesMax && rows < turnRowsMax && !this.#isHeldUp; batch++) {
       if (this.#isFarAhead) return "done";
+      if (this.#awaitsHistory && machine.unflushedBytes >= limits.flushBytes) return "done";
       const entries = this.#nextEntries();
       if (entries.length === 0) break;
       const applied = this.#apply(entries, turnRowsMax - rows);
@@ -170,7 +184,7 @@ export class Applier {
   /** Continues the flush that is under way, or starts one if it is due. */
   #flush(rowsMax: number): void {
     const { machine, disk, limits } = this.#options;
-    if (this.#isPaused || this.#isSyncing) return;
+    if (this.#isPaused || this.#isSyncing || this.#awaitsHistory) return;
     if (!machine.isFlushing) {
       // Scattered rows share no pages, so one checkpoint for several flushes would save nothing.
       const isScattered = machine.scatteredPages(limits.flushBytes) >= limits.flushPages;

@@ -35,8 +35,8 @@ export interface NodeOptions {
   readonly hardState: HardStateStore;
   readonly machine: StateMachine;
   readonly space: DiskSpace;
-  /** The node tells it how much of the disk it may use. Default: there is none. */
-  readonly history?: Pick<HistoryStore, "bytes" | "fit">;
+  /** The node tells it how much of the disk it may use, and gives it turns. Default: there is none. */
+  readonly history?: Pick<HistoryStore, "bytes" | "fit" | "isBehind" | "catchUp">;
   readonly snapshots: SnapshotStore;
   readonly repairs: RepairStore;
   /** Default: after a crash, the node knows only that the entries of its database were committed. */

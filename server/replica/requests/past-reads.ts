@@ -8,7 +8,7 @@ import { HistoryUnreadable } from "../../state/history/port.ts";
 import type { KeyVersion } from "../../state/keys/changes.ts";
 import { count, list } from "../../state/keys/listing.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
-import type { Failure, Result } from "../../store/failure.ts";
+import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { KeyHistoryAnswer } from "../../store/store.ts";
 import type { ReadMeta } from "../../store/options.ts";
 import { notYet, unreadableHistory } from "./failures.ts";
@@ -32,9 +32,13 @@ export type VersionsAnswer = Result<
   Omit<Extract<KeyHistoryAnswer, { ok: true }>, "ok" | keyof ReadMeta>
 >;
 
+/** The answer while the history copies the rows of a large deletion. That ends by itself. */
+export const historyBehind: Failure = staleFailure("this node is writing its history; try again");
+
 /** The history of a node that stores none: nothing has changed after the floor. */
 export const noHistoryBefore = (floor: Index): PastNode["history"] => ({
   floor,
+  isBehind: false,
   reader: { rowAt: () => undefined, rowsAt: () => [], versions: () => [] },
 });
 
@@ -79,6 +83,7 @@ function readAt<T extends object>(
   const { appliedIndex, appliedTimeMs: timeMs } = machine.applied;
   if (revision > appliedIndex) return notYet(revision, appliedIndex);
   if (revision < history.floor) return compacted(revision, history.floor);
+  if (history.isBehind) return historyBehind;
   try {
     return { ok: true, ...machine.readRows((newest) => read({ newest, history, timeMs })) };
   } catch (error) {

@@ -23,7 +23,7 @@ import {
 } from "../../store/options.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../../store/store.ts";
-import { lookUpAt, lookUpVersions, type PastNode } from "./past-reads.ts";
+import { historyBehind, lookUpAt, lookUpVersions, type PastNode } from "./past-reads.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
 import { delay } from "../../delay.ts";
@@ -45,6 +45,8 @@ export interface RangeReadsOptions {
 }
 
 const runningMax = 2;
+const behindPauseMs = 10;
+const abortedRead: Failure = { ok: false, code: "timeout", detail: "the client has disconnected" };
 /** A query that reads nothing: no key has a NUL. */
 const nothing: Query = { type: "get", key: "\0" };
 
@@ -60,14 +62,16 @@ export class RangeReads {
   async list(options: ListRowsOptions): Promise<ListAnswer> {
     const { limits } = this.#options;
     const { after = null, limit = limits.listRowsDefault, delimiter, prefix = "" } = options;
-    const { keysOnly = false, reverse = false } = options;
+    const { keysOnly = false, reverse = false, signal } = options;
     const invalid = this.#invalidLimit(limit);
     if (invalid !== null) return invalid;
     const bytesMax = limits.listBytesMax;
     const groups = delimiter === undefined ? null : { prefix, delimiter };
     const shape = { after, reverse, limit, keysOnly, bytesMax, groups };
     const query = { type: "list", range: rangeOf(options), ...shape } as const;
-    return this.#inSlot(options, (local) => this.#list(query, local));
+    return this.#inSlot(options, (local) =>
+      this.#list(query, { ...local, ...(signal && { signal }) }),
+    );
   }
 
   #invalidLimit(limit: number): Failure | null {
@@ -87,13 +91,13 @@ export class RangeReads {
   }
 
   async history(key: string, options: KeyHistoryOptions): Promise<KeyHistoryAnswer> {
-    const { limits, read, readPast } = this.#options;
+    const { limits, read } = this.#options;
     const { limit = limits.listRowsDefault } = options;
     const query = { key, limit, bytesMax: limits.listBytesMax };
     const run = async ({ revision, ...local }: ReadOptions): Promise<KeyHistoryAnswer> => {
       const ready = await read(nothing, local);
       if (!ready.ok) return ready;
-      const found = readPast((past) => lookUpVersions(past, { ...query, revision }));
+      const found = await this.#readPast((past) => lookUpVersions(past, { ...query, revision }));
       return found.ok ? { ...found, ...ready.meta } : found;
     };
     return this.#invalidLimit(limit) ?? this.#inSlot(options, run);
@@ -101,12 +105,26 @@ export class RangeReads {
 
   /** Answers one query, from the newest rows or at `revision`. */
   async #step(query: Query, { revision, ...options }: ReadOptions): Promise<QueryAnswer> {
-    const { read, readPast } = this.#options;
+    const { read } = this.#options;
     if (revision === undefined) return read(query, options);
     const ready = await read(nothing, options);
     if (!ready.ok) return ready;
-    const found = readPast((past) => lookUpAt(past, query, revision));
+    const found = await this.#readPast((past) => lookUpAt(past, query, revision));
     return found.ok ? { ...found, meta: ready.meta, revision: index(revision) } : found;
+  }
+
+  async #readPast<T>(read: (past: PastNode) => Result<T>): Promise<Result<T>> {
+    for (;;) {
+      const found = this.#options.readPast(read);
+      if (found !== historyBehind) return found;
+      await this.#giveWay(behindPauseMs);
+    }
+  }
+
+  /** Lets other work and other reads run. The caller must hold no rows. */
+  async #giveWay(pauseMs = 0): Promise<void> {
+    await delay(this.#options.clock, pauseMs);
+    await this.#slots.giveWay();
   }
 
   /** Calls `run` when the state is as new as `options` require, and a slot is free. */
@@ -137,6 +155,9 @@ export class RangeReads {
   /**
    * A listing shows the state at one revision. It usually takes one step. If the state machine passes over very many
    * deleted rows, it takes several steps. If an entry was applied between two steps, the listing is repeated in one.
+   *
+   * A listing at a revision may have to pass over millions of newer keys. It gives way to other reads until it has found
+   * a row, and then ends with the first step that finds none.
    */
   async #list(
     query: ListQuery,
@@ -149,10 +170,12 @@ export class RangeReads {
     const { rows, prefixes } = first.answer;
     let { more, last, rest } = first.answer;
     let bytesLeft = query.bytesMax - bytesOf(rows);
+    const isPast = options.revision !== undefined;
     while (rest !== null && bytesLeft > 0) {
       const limit = query.limit - rows.length - prefixes.length;
       if (limit === 0) break;
-      await delay(this.#options.clock, 0);
+      if (isPast && options.signal?.aborted) return abortedRead;
+      await (isPast && last === null ? this.#giveWay() : delay(this.#options.clock, 0));
       const asked = { ...query, range: rest, after: null, limit, bytesMax: bytesLeft, goneMax };
       const next = await this.#step(asked, stepOf(options));
       if (!next.ok) return next;
@@ -162,6 +185,7 @@ export class RangeReads {
       prefixes.push(...next.answer.prefixes);
       bytesLeft -= bytesOf(next.answer.rows);
       ({ more, rest } = next.answer);
+      if (isPast && last !== null && next.answer.last === null) break;
       last = next.answer.last ?? last;
     }
     return { ok: true, ...first.meta, rows, prefixes, more, last, revision: first.revision };
@@ -185,9 +209,10 @@ export class RangeReads {
       first ??= { ...answer.meta, revision: answer.revision };
       count += answer.answer.count;
       range = answer.answer.rest;
-      if (range !== null) await delay(this.#options.clock, 0);
+      if (range !== null) await this.#giveWay();
     }
     assert(first !== null, "a range was counted");
+    if (range !== null && options.revision !== undefined) return abortedRead;
     return { ok: true, ...first, count };
   }
 }

@@ -22,6 +22,15 @@ export class Semaphore {
     return true;
   }
 
+  /** Lets the tasks that wait go first, and then has a slot again. */
+  async giveWay(): Promise<void> {
+    const next = this.#waiting.shift();
+    if (next === undefined) return;
+    const again = new Promise<void>((resolve) => this.#waiting.push(resolve));
+    next();
+    await again;
+  }
+
   leave(): void {
     const next = this.#waiting.shift();
     if (next) next();

@@ -9,7 +9,7 @@ import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { Clock, Timer } from "../../ports.ts";
 import { unreachable } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
-import type { RowRevisions } from "../../state/commands/row.ts";
+import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
 import { rangeOf } from "../../store/options.ts";
@@ -70,8 +70,8 @@ class TokenSink implements ChangeSink {
     return this.#watches.wantsRowBefore(key, revisions);
   }
 
-  touched(key: string): void {
-    this.#watches.touched(key);
+  touched(row: Row): void {
+    this.#watches.touched(row);
   }
 
   flushing(): void {

@@ -203,7 +203,8 @@ export class Watcher {
   #takeStored(selection: ChangeSelection, hasTurn: boolean): WatchEvent[] {
     const { stored, awaitTurn } = this.#options;
     const place: ChangePlace = { revision: this.#toldRevision, count: this.#toldCount };
-    const found = hasTurn ? stored?.reader.changesAfter(place, selection) : undefined;
+    const mayRead = hasTurn && stored?.isBehind === false;
+    const found = mayRead ? stored.reader.changesAfter(place, selection) : undefined;
     if (found === undefined || found.changes.length === 0) awaitTurn(this);
     if (found === undefined) return [];
     this.#toldRevision = found.next.revision;
@@ -215,15 +216,26 @@ export class Watcher {
 
   #take(): WatchEvent[] {
     const { history, limits, appliedIndex, continueLater } = this.#options;
+    // The old rows of the newest changes may not be on the disk yet.
+    if (this.wantsBefore && this.#options.stored?.isBehind === true) {
+      continueLater(this);
+      return [];
+    }
     const events: WatchEvent[] = [];
     let bytes = 0;
+    const add = (change: RetainedChange, hasMore: boolean): void => {
+      const event = this.#eventOf(change, hasMore);
+      events.push(event);
+      // The size of a change includes its old row only if that was read with it.
+      bytes +=
+        change.bytes + (change.rowBefore === null ? (event.before?.value.byteLength ?? 0) : 0);
+    };
     const isFull = (): boolean => events.length >= batchEventsMax || bytes >= limits.batchBytesMax;
     let taken = 0;
     while (taken < this.#queue.length && !isFull()) {
       const change = history.at(this.#queue[taken] as number);
       taken++;
-      events.push(this.#eventOf(change, this.#hasMoreInQueue(taken, change)));
-      bytes += change.bytes;
+      add(change, this.#hasMoreInQueue(taken, change));
     }
     this.#queue.splice(0, taken);
     for (
@@ -242,8 +254,7 @@ export class Watcher {
       const change = history.at(this.#scanPlace);
       this.#scanPlace++;
       if (!isWatched(this.watched, change.key)) continue;
-      events.push(this.#eventOf(change, this.#hasMoreFrom(this.#scanPlace, change)));
-      bytes += change.bytes;
+      add(change, this.#hasMoreFrom(this.#scanPlace, change));
     }
     if (this.#queue.length > 0 || this.#scanPlace !== null) return events;
     this.#toldRevision = appliedIndex();

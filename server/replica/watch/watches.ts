@@ -22,7 +22,7 @@ import type { Clock, Timer } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Limits } from "../../limits.ts";
 import { index, type Index } from "../../raft/entry.ts";
-import type { RowRevisions } from "../../state/commands/row.ts";
+import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
 import { ChangeHistory } from "./change-history.ts";
@@ -228,8 +228,8 @@ export class Watches implements ChangeSink {
     this.keys.changed(change);
   }
 
-  touched(key: string): void {
-    this.stored?.touched(key);
+  touched(row: Row): void {
+    this.stored?.touched(row);
   }
 
   flushing(): void {
@@ -238,9 +238,9 @@ export class Watches implements ChangeSink {
 
   applied(appliedIndex: Index): void {
     this.#appliedIndex = appliedIndex;
-    const changes = this.#entry.length > 0 ? netChanges(this.#entry) : null;
+    const changes = this.#entry.length > 0 ? netChanges(this.#entry) : this.#entry;
     this.stored?.applied(changes);
-    if (changes !== null) {
+    if (this.#entry.length > 0) {
       const isWatched = this.#all.size > 0;
       for (const change of changes) {
         this.#history.add(change, appliedIndex);

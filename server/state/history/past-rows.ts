@@ -9,7 +9,11 @@ import type { HistoryReader } from "./port.ts";
 
 export interface PastSources {
   readonly newest: RowReader;
-  readonly history: { readonly floor: Index; readonly reader: Omit<HistoryReader, "changesAfter"> };
+  readonly history: {
+    readonly floor: Index;
+    readonly isBehind: boolean;
+    readonly reader: Omit<HistoryReader, "changesAfter">;
+  };
   /** Log time of the last applied entry. The time to live of a past row counts from it. */
   readonly timeMs: number;
 }
@@ -34,7 +38,8 @@ export class PastRows implements RowReader {
   get(key: string): Row | null {
     const { newest, history, timeMs } = this.#sources;
     const row = newest.get(key);
-    if (row !== null && row.revision <= this.#revision) return row;
+    // A row can get its deadline later than its value.
+    if (row !== null && row.revision <= this.#revision && row.expiresMs === undefined) return row;
     const past = history.reader.rowAt(this.#revision, key);
     return past === undefined ? row : past && withTtl(past, timeMs);
   }

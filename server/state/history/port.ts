@@ -10,7 +10,8 @@
  * it likes. The *floor* is the revision after which the history has every change. So the rows can be read at the floor
  * and at each later revision, however old their values are.
  *
- * A new deadline is no change, because it keeps the revision of its row. A past row has the last deadline that it had.
+ * A new deadline keeps the revision of its row, so it is no version and no watcher gets it. But a past row has the
+ * deadline that it had then.
  *
  * `storage/history/` implements this interface.
  */
@@ -71,13 +72,17 @@ export interface HistoryStore {
   /** Size of the files. */
   readonly bytes: number;
   readonly reader: HistoryReader;
-  /** Whether `keepRow` must get this row, which the current entry replaces or deletes. */
+  /** The current entry replaces or deletes this row. Returns whether `keepRow` must get it now. */
   wantsRow(key: string, revisions: RowRevisions): boolean;
   keepRow(row: Row): void;
-  /** The row of `key` got a new deadline. */
-  touched(key: string): void;
-  /** Called after each entry, with at most one change for each key. Null if the entry changed no row. */
-  applied(changes: Iterable<RowChanged> | null): void;
+  /** The current entry gives this row a new deadline. */
+  touched(row: Row): void;
+  /** Called after each entry, with at most one change for each key. */
+  applied(changes: readonly RowChanged[]): void;
+  /** Applied entries are missing, because many old rows are still to be copied. The reader must not be used then. */
+  readonly isBehind: boolean;
+  /** Copies some of those rows. A flush would copy all of them at once. */
+  catchUp(): void;
   /** The state machine begins to flush the applied entries. After a crash it may start with this state. */
   flushing(): void;
   /** Deletes the changes up to `revision`, which must be applied. */

@@ -33,8 +33,8 @@ export interface ChangeSink {
   wantsRowBefore(key: string, revisions: RowRevisions): boolean;
   /** A row was changed by the entry that is being applied. A later change of the key replaces this one. */
   changed(change: RowChanged): void;
-  /** A row got a new deadline. That is no change, because its value and its revision stay. */
-  touched(key: string): void;
+  /** This row gets a new deadline. That is no change, because its value and its revision stay. */
+  touched(row: Row): void;
   /** The entry is applied completely. Also called for entries that changed no row. */
   applied(index: Index): void;
   /** A flush of the applied entries begins. After a crash, the node may start with this state. */
@@ -96,8 +96,10 @@ export class WatchedRows implements Rows {
   }
 
   touch(key: string, expiresMs: number): void {
+    const row = this.#rows.get(key);
+    if (row === null) return;
+    this.#sink.touched(row);
     this.#rows.touch(key, expiresMs);
-    this.#sink.touched(key);
   }
 
   get leased(): Rows["leased"] {

@@ -27,6 +27,7 @@
  */
 
 import type { CommandResult, Query, QueryResult } from "../commands/command.ts";
+import type { Row } from "../commands/row.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { LogEntry, Index, Term } from "../../raft/entry.ts";
 import type { ChangeSink } from "./changes.ts";
@@ -141,6 +142,8 @@ export interface StateMachine {
   readonly requests: RequestEnds;
   /** Answers a query from the applied state. */
   lookup(query: Query): QueryResult;
+  /** The row as it was when the last flush began, or when the state was opened or installed. */
+  flushedRow(key: string): Row | null;
   /** Calls `read` with the applied rows, for reads that are no `Query`. */
   readRows<T>(read: (rows: RowReader) => T): T;
   /** Describes the rows that are attached to a lease. */

@@ -40,4 +40,36 @@ test("a count whose client has disconnected ends after its first step", async ()
   assert.is(steps(), 1);
 });
 
+test("long reads at a revision let other reads pass, and end with their clients", async () => {
+  const later = (run: () => void) => (setImmediate(run), { cancel() {} });
+  const meta = { level: "local", ageMs: 0 } as const;
+  const nothingYet = {
+    rows: [],
+    prefixes: [],
+    more: true,
+    last: null,
+    count: 0,
+    rest: rangeOf({}),
+  };
+  let type = "list";
+  const reads = new RangeReads({
+    clock: { soon: later, after: (_ms, run) => later(run) },
+    limits: defaultLimits,
+    read: async () => {
+      const answer = { type: "count", count: 7, rest: null } as const;
+      return { ok: true, answer, meta, revision: index(1) };
+    },
+    readPast: () => ({ ok: true, answer: { type, ...nothingYet } }) as never,
+  });
+  for (const method of ["list", "count"] as const) {
+    type = method;
+    const client = new AbortController();
+    const long = [1, 2, 3].map(() => reads[method]({ revision: 1, signal: client.signal }));
+    const other = await reads.count({});
+    assert.is(other.ok && other.count, 7);
+    client.abort();
+    for (const answer of await Promise.all(long)) assert.is(answer.ok, false);
+  }
+});
+
 test.run();
