@@ -156,9 +156,12 @@ const questionsFor = (nodes: Nodes, { lease, remembered }: Filled, model: Model)
     await assertKeys(nodes, 1, model);
   },
   async () => {
-    nodes.aheadMs += 110_000;
     for (const at of keys.keys()) if (hasTtl(at) && model[at] !== "new") model[at] = null;
-    await until("the keys expire", waitMs, () => assertKeys(nodes, 2, model).then(() => true));
+    // Time without a leader does not count in the log. So a jump of the clocks during a repair has to be repeated.
+    await until("a leader sees the clocks jump", waitMs, () => {
+      nodes.aheadMs += 110_000;
+      return until("the keys expire", 1_000, () => assertKeys(nodes, 2, model).then(() => true));
+    });
     await assertKeys(nodes, 1, model);
   },
 ];
