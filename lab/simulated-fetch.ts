@@ -11,6 +11,7 @@ import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
 import { DenoDatabases } from "../server/features/deno/databases.ts";
 import type { Failure } from "../server/store/failure.ts";
 import { localData } from "../node/service/local-data.ts";
+import { limitedDeadlinesOf } from "../server/state/keys/limited-deadlines.ts";
 import { objectPort } from "../node/service/object-port.ts";
 import { ObjectRegistry } from "../node/service/object-registry.ts";
 import type { LabCluster } from "./lab-cluster.ts";
@@ -153,6 +154,7 @@ export class SimulatedFetch {
     const kv = this.clientIn(process, life);
     const data = localData(kv, () => ({
       lookup: (query) => machine.lookup(query),
+      limitedDeadlines: () => limitedDeadlinesOf(machine),
       appliedTimeMs: machine.applied.appliedTimeMs,
       wallMs: epochMs + Math.floor(time.nowMs),
     }));

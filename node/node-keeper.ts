@@ -15,6 +15,7 @@ import type { Node } from "../server/replica/loop/node.ts";
 import { ReplicaDiffers } from "../server/replica/loop/replica-comparison.ts";
 import { must } from "../server/raft/assert.ts";
 import type { Offer, OfferedNode } from "../server/features/standby/offer.ts";
+import { limitedDeadlinesOf } from "../server/state/keys/limited-deadlines.ts";
 import type { Suspect } from "../storage/directory/group-files.ts";
 import { LogDamaged } from "../storage/log/damage.ts";
 import { StateDamaged } from "../storage/state/key-value-store.ts";
@@ -79,17 +80,21 @@ export class NodeKeeper {
     const { node } = this;
     if (!node || node.info.isDoubted || node.info.repairs?.state) return null;
     return {
-      lookup: (query) => {
-        try {
-          return node.machine.lookup(query);
-        } catch (error) {
-          this.failed(error);
-          throw error;
-        }
-      },
+      lookup: (query) => this.#reporting(() => node.machine.lookup(query)),
+      limitedDeadlines: () => this.#reporting(() => limitedDeadlinesOf(node.machine)),
       appliedTimeMs: node.machine.applied.appliedTimeMs,
       wallMs: this.#options.clock.wallMs(),
     };
+  }
+
+  /** If `read` throws, the node handles the failure too, for example with a repair. */
+  #reporting<Result>(read: () => Result): Result {
+    try {
+      return read();
+    } catch (error) {
+      this.failed(error);
+      throw error;
+    }
   }
 
   /** A node reads some rows before it runs, such as its tokens. If they are damaged, the files are repaired. */

@@ -184,6 +184,11 @@ function measuredMetrics({ measures, machine, info }: NonNullable<NodeFigures["n
     ),
     gauge("kv_state_bytes", "Size of the data on disk, without the log.", machine.stateBytes),
     gauge(
+      "kv_index_copies_missing",
+      "1 if the database still needs the second copies of its indexes.",
+      Number(machine.lacksTwins),
+    ),
+    gauge(
       "kv_disk_needed_bytes",
       "Free space below which writes are rejected.",
       Math.round(info.disk.neededBytes),

@@ -49,4 +49,6 @@ export interface LocalReader {
   /** Log time of the newest entry that this node has applied. */
   readonly appliedTimeMs: number;
   readonly wallMs: number;
+  /** The number of rows that count against `deadlinesMax`. Throws if the data is damaged. */
+  readonly limitedDeadlines: () => number;
 }

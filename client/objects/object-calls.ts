@@ -282,7 +282,8 @@ export class ObjectCalls {
         settlings.push((revision) => settled.resolve({ result: called.result, revision }));
       } else settlings.push(() => settled.reject(ended.error));
       if (call.once !== undefined && remembered !== undefined) {
-        results.set(this.#resultKey(call.once), { value: remembered, ttl: call.once.lifeMs });
+        const ttl = Math.min(call.once.lifeMs, data.resultTtlMsMax ?? Infinity);
+        results.set(this.#resultKey(call.once), { value: remembered, ttl });
       }
     }
     return { run, data, settlings, results };

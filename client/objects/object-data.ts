@@ -3,6 +3,8 @@
 export interface ObjectData {
   /** Milliseconds since 1970. */
   readonly nowMs: number;
+  /** Maximum time for which the result of a call with an idempotency key is kept. Default: no maximum. */
+  readonly resultTtlMsMax?: number;
   get(key: string): StoredRow | null;
   /** The first rows, in the order of their keys. */
   list(range: RowRange): readonly StoredRow[];

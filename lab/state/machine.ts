@@ -489,6 +489,14 @@ export class SimMachine implements StateMachine {
     return result;
   }
 
+  get deadlineCount(): number {
+    return this.#lasting.deadlines.count;
+  }
+
+  get lacksTwins(): boolean {
+    return false;
+  }
+
   get nextDeadlineMs(): number | null {
     return this.#lasting.deadlines.next?.timeMs ?? null;
   }

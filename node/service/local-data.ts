@@ -4,11 +4,13 @@ import { Buffer } from "node:buffer";
 import type { Client } from "../../client/client.ts";
 import { callError } from "../../client/objects/call-error.ts";
 import type { ObjectData, RowRange, StoredRow } from "../../client/objects/object-data.ts";
+import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { LocalReader } from "../server-options.ts";
 
 const listBytesMax = 32 << 20;
+const minuteMs = 60_000;
 
 /** `reader` returns null while this node has no data that it can vouch for. */
 export const localData =
@@ -36,6 +38,17 @@ class LocalData implements ObjectData {
   constructor(reader: LocalReader) {
     this.nowMs = Math.max(reader.wallMs, reader.appliedTimeMs);
     this.#reader = reader;
+  }
+
+  /**
+   * Until the feature `unlimited-expiry` is in force, the cluster has room for a limited number of keys that expire.
+   * Leases, locks and programs need that room too. So with very many calls, the results expire earlier.
+   */
+  get resultTtlMsMax(): number {
+    const used = this.#reader.limitedDeadlines() / deadlinesMax;
+    if (used < 0.3) return Infinity;
+    if (used < 0.6) return 60 * minuteMs;
+    return used < 0.8 ? 5 * minuteMs : minuteMs;
   }
 
   get(key: string): StoredRow | null {

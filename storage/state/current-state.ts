@@ -11,6 +11,7 @@ import { assert, unreachable } from "../../server/raft/assert.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
+import { isActive } from "../../server/state/keys/known-features.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import type { AppliedState, StateDigest } from "../../server/state/keys/port.ts";
 import type { Rows } from "../../server/state/keys/rows.ts";
@@ -55,6 +56,11 @@ export class CurrentState {
 
   get applied(): AppliedState {
     return this.#applied;
+  }
+
+  /** See `StateMachine`. */
+  get lacksTwins(): boolean {
+    return !this.#twins.exist && isActive(this.#applied.configuration, "twin-indexes");
   }
 
   get entryChainMark(): number {

@@ -53,7 +53,13 @@ import { systemSyncs, type FileSyncs } from "./checkpoint.ts";
 import { StateDatabase } from "./state-database.ts";
 import { openStateFile, type Found, type StateFile } from "./state-file.ts";
 import { incomingPath, SqliteStateRecovery } from "./state-replacement.ts";
-import { migratedAtOnceBytesMax, unmigratedWarning } from "./twin-migration.ts";
+import {
+  migrateAtStart,
+  migratedAtOnceBytesMax,
+  removeMigrationMarker,
+  unmigratedWarning,
+  type MigrationObstacle,
+} from "./twin-migration.ts";
 
 export { StateDamaged } from "../tables/state-damaged.ts";
 
@@ -100,7 +106,7 @@ export class KeyValueStore implements StateMachine {
       const { database, meta, found } = file;
       const state = new StateDatabase(database, meta, syncs);
       const store = new KeyValueStore({ driver, syncs, owner: ownership.owner, warn }, state);
-      store.#migrate(Infinity);
+      store.#migrateAtStart();
       return { ok: true, store, ...found };
     } catch (error) {
       file?.database.close();
@@ -111,8 +117,22 @@ export class KeyValueStore implements StateMachine {
     }
   }
 
-  #migrate(bytesMax: number): void {
-    const obstacle = this.#state.addTwins(bytesMax);
+  #migrateAtStart(): void {
+    const { path, stateBytes: bytes } = this.#state;
+    const { warn } = this.#engine;
+    const addTwins = (): MigrationObstacle | null => this.#state.addTwins(Infinity);
+    try {
+      if (this.lacksTwins) this.#warnOf(migrateAtStart({ path, bytes, warn, addTwins }));
+    } finally {
+      removeMigrationMarker(path);
+    }
+  }
+
+  get lacksTwins(): boolean {
+    return this.#state.current.lacksTwins;
+  }
+
+  #warnOf(obstacle: MigrationObstacle | null): void {
     if (obstacle !== null) this.#engine.warn(unmigratedWarning(this.#state.path, obstacle));
   }
 
@@ -130,7 +150,7 @@ export class KeyValueStore implements StateMachine {
   /** If this throws (`SqliteError`, `StateDamaged`), the state returns to that of the last flush. */
   apply(entry: LogEntry): CommandResult | null {
     const result = this.#state.apply(entry);
-    if (entry.kind === "configuration") this.#migrate(migratedAtOnceBytesMax);
+    if (entry.kind === "configuration") this.#warnOf(this.#state.addTwins(migratedAtOnceBytesMax));
     return result;
   }
 
@@ -163,6 +183,10 @@ export class KeyValueStore implements StateMachine {
 
   get nextDeadlineMs(): number | null {
     return this.#state.current.read((rows) => rows.deadlines.next?.timeMs ?? null);
+  }
+
+  get deadlineCount(): number {
+    return this.#state.current.read((rows) => rows.deadlines.count);
   }
 
   get requests(): RequestEnds {

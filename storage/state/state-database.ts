@@ -10,7 +10,6 @@
 import type { CommandResult } from "../../server/state/commands/command.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import { index, type LogEntry, type Index } from "../../server/raft/entry.ts";
-import { isActive } from "../../server/state/keys/known-features.ts";
 import type { StateView } from "../../server/state/keys/port.ts";
 import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { damageInRow } from "../tables/row-check.ts";
@@ -220,7 +219,7 @@ export class StateDatabase {
    */
   addTwins(bytesMax: number): MigrationObstacle | null {
     const { twins } = this.#statements;
-    if (twins.exist || !isActive(this.current.applied.configuration, "twin-indexes")) return null;
+    if (!this.current.lacksTwins) return null;
     if (this.#stateBytes + this.#walBytes > bytesMax) return "large";
     try {
       const format = { needsFeatures: true, isTwinned: true };

@@ -7,9 +7,12 @@
  *
  * The migration is one transaction. After a crash or on a full disk, the database has its earlier format.
  * SQLite builds the twins from the tables, so a twin does not inherit the damage of an index.
+ *
+ * A supervisor may kill a node whose start takes long. If every start began the migration again, the node
+ * would never serve. So a marker file exists during the migration, and a start that finds it skips one attempt.
  */
 
-import { statfsSync } from "node:fs";
+import { existsSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { fileBytes, pageBytes, twinsSql } from "../tables/schema.ts";
 
@@ -31,7 +34,44 @@ export function createTwins(database: SqliteDatabase): void {
 export const lacksTemporaryFiles = (error: unknown): boolean =>
   error instanceof SqliteError && /^SQLITE_(?:CANTOPEN|IOERR_GETTEMPPATH)/.test(error.code);
 
+export interface StartMigration {
+  /** The path of the database. */
+  readonly path: string;
+  readonly bytes: number;
+  readonly warn: (message: string) => void;
+  readonly addTwins: () => MigrationObstacle | null;
+}
+
+/** Announces the migration and runs it, unless the last attempt was interrupted. Null if it is done. */
+export function migrateAtStart(migration: StartMigration): MigrationObstacle | null {
+  const { path, bytes, warn, addTwins } = migration;
+  const marker = markerPath(path);
+  if (existsSync(marker)) return "interrupted";
+  try {
+    // The marker needs no sync: if a power loss removes it, the next start only tries again.
+    writeFileSync(marker, "", { mode: 0o600 });
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOSPC" || code === "EDQUOT") return "full";
+    throw error;
+  }
+  warn(
+    `adding second copies of the indexes to ${path} (${Math.ceil(bytes / 1e6)} MB); ` +
+      "this takes about 20 s for each GB, and the node does not answer until it is done",
+  );
+  return addTwins();
+}
+
+/** Every start calls this last, so that the next start may migrate. */
+export const removeMigrationMarker = (path: string): void =>
+  rmSync(markerPath(path), { force: true });
+
+const markerPath = (path: string): string => `${path}-migrating`;
+
 const remedies = {
+  interrupted:
+    "the last attempt was interrupted, so this start skips it: allow a start about 20 s for each GB " +
+    "(in Kubernetes with a startupProbe), and restart this node",
   large: "restart this node to add them, one node at a time",
   full: "free some space on its disk and in the temporary directory, and restart this node",
   unsorted: "set SQLITE_TMPDIR to a writable directory, and restart this node",

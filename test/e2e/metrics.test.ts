@@ -183,6 +183,7 @@ scenario("idempotency keys are counted by their life", async () => {
     await leader.ask("PUT", "/v1/kv/k", { headers: { "Idempotency-Key": key }, body: "v" });
   }
   const metrics = await metricsOf(leader);
+  assert.is(metrics.get("kv_index_copies_missing"), 0);
   assert.is(metrics.get('kv_idempotency_keys{life="day"}'), 1);
   assert.is(metrics.get('kv_idempotency_keys{life="short"}'), 2);
   assert.ok((metrics.get('kv_idempotency_oldest_key_seconds{life="day"}') ?? Infinity) < 60);

@@ -60,6 +60,9 @@ export class MemoryMachine implements StateMachine {
   applied: AppliedState = nothing;
 
   /** Nothing expires here. */
+  readonly deadlineCount = 0;
+  readonly lacksTwins = false;
+
   get nextDeadlineMs(): number | null {
     return null;
   }

@@ -1,6 +1,8 @@
 /** A database gets the twins of its indexes when their feature is in force, and never a part of them. */
 
-import { copyFileSync, statSync, truncateSync } from "node:fs";
+import { copyFileSync, cpSync, mkdtempSync, rmSync, statSync, truncateSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeConfiguration } from "../../server/raft/configuration.ts";
@@ -117,6 +119,55 @@ test("a crash during the migration leaves the earlier format, whole", () => {
     }
     other.store = openedStore(other.path);
     assert.equal(other.keys(), ["a", "b", "c"]);
+  });
+});
+
+/** Leaves a closed database that waits for its migration. */
+function closeUnmigrated(scene: Scene): void {
+  fill(scene);
+  failing.sql = "CREATE INDEX";
+  useAllFeatures(scene);
+  failing.sql = null;
+  scene.store.close();
+}
+
+test("a start announces the migration, skips one that was interrupted, and the next start tries again", () => {
+  withScene((scene) => {
+    closeUnmigrated(scene);
+    const killed = mkdtempSync(join(tmpdir(), "kv-killed-"));
+    const lines: string[] = [];
+    const start = (path: string, whenMigrating = () => {}) => {
+      const open = (file: string) => {
+        const database = driver.open(file);
+        const exec = (sql: string) => {
+          if (sql.startsWith("CREATE INDEX")) whenMigrating();
+          database.exec(sql);
+        };
+        return { ...database, exec };
+      };
+      lines.length = 0;
+      const warn = (line: string) => lines.push(line);
+      const opened = KeyValueStore.open({ driver: { ...driver, open }, path, warn });
+      assert.ok(opened.ok);
+      const { lacksTwins } = opened.store;
+      opened.store.close();
+      return { lacksTwins, said: lines.join("\n") };
+    };
+    try {
+      start(scene.path, () => {
+        assert.match(lines.join(), /adding second copies of the indexes to .* \(\d+ MB\)/);
+        cpSync(dirname(scene.path), killed, { recursive: true });
+      });
+      const path = join(killed, basename(scene.path));
+      const skipped = start(path);
+      assert.match(skipped.said, /the last attempt was interrupted.*restart this node/);
+      assert.equal([skipped.lacksTwins, formatOf(path)], [true, earlier]);
+      assert.equal([start(path).lacksTwins, formatOf(path)], [false, twinned]);
+      assert.is(start(path).said, "");
+    } finally {
+      rmSync(killed, { recursive: true });
+      scene.store = openedStore(scene.path);
+    }
   });
 });
 

@@ -138,6 +138,10 @@ export interface StateMachine {
   readonly unflushedBytes: number;
   /** Log time at which the next row expires. Null if no row expires. */
   readonly nextDeadlineMs: number | null;
+  /** The number of rows that expire. The first use reads their whole index, and later uses read nothing. */
+  readonly deadlineCount: number;
+  /** The feature `twin-indexes` is in force, but the database has no second copies of its indexes yet. */
+  readonly lacksTwins: boolean;
   /** The oldest and the newest stored requests. Valid until the next entry is applied. */
   readonly requests: RequestEnds;
   /** Answers a query from the applied state. */
