@@ -6,6 +6,9 @@
  *   - low    less is free than the watermark: only commands that free space are accepted, such as deletes
  *   - full   something could not be written: every command is rejected
  *
+ * A delete with an idempotency key stores that key. If the leader itself has less than half of the watermark, it
+ * also rejects deletes whose key has a day's life, because their keys would fill the disk.
+ *
  * A part of the disk is reserved. It is released when the disk is full, so that the node can still write what
  * frees space: a delete, a checkpoint. The history uses only space that is well above the watermark, and gives it back
  * before the disk is low.
@@ -17,7 +20,9 @@ import type { DiskSpace } from "../../ports.ts";
 import { assert, unreachable } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
+import { isActive } from "../../state/keys/known-features.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
+import { hasDayKey } from "../../state/commands/command-codec.ts";
 import type { MachineNumber } from "../../state/commands/command-header.ts";
 import { machines } from "../../state/machines.ts";
 
@@ -25,7 +30,10 @@ export interface DiskMonitorOptions {
   readonly self: NodeId;
   readonly space: DiskSpace;
   readonly limits: Limits;
-  readonly machine: Pick<StateMachine, "stateBytes" | "unsyncedBytes" | "reusableBytes">;
+  readonly machine: Pick<
+    StateMachine,
+    "stateBytes" | "unsyncedBytes" | "reusableBytes" | "applied"
+  >;
   readonly history?: Pick<HistoryStore, "bytes" | "fit">;
   readonly warn: (text: string) => void;
 }
@@ -41,6 +49,8 @@ const watermarkPart = 1 / 8;
 const reservePart = 1 / 32;
 /** To end `low`, this many times the watermark must be free. Otherwise the node would switch back and forth. */
 const easedFactor = 1.25;
+/** Below this part of the watermark, no key with a day's life is stored. */
+const scarcePart = 1 / 2;
 /** The history leaves this many times the watermark free. */
 const historyFactor = 1.5;
 
@@ -71,6 +81,8 @@ export class DiskMonitor {
   /** Bytes written since the last measurement. */
   #wroteBytes = 0;
   #isLow = false;
+  /** Less is free than `scarcePart` of the watermark. */
+  #isScarce = false;
   /** The kinds that found the disk full and have not been written since. */
   readonly #full = new Set<DiskUse>();
   #checkedMs = -Infinity;
@@ -149,12 +161,19 @@ export class DiskMonitor {
       case "ok":
         return null;
       case "low":
-        return (command, machine) => machines[machine].takesRoom(command);
+        return (command, machine) =>
+          machines[machine].takesRoom(command) || (hasDayKey(command) && this.#rejectsDayKeys);
       case "full":
         return () => true;
       default:
         return unreachable(room);
     }
+  }
+
+  /** Before the feature, no key can state a short life, and the size of all stored requests is limited. */
+  get #rejectsDayKeys(): boolean {
+    const { configuration } = this.#options.machine.applied;
+    return this.#isScarce && isActive(configuration, "lasting-requests");
   }
 
   /** The least space that this node or one of `voters` has reported. Old reports do not count. */
@@ -183,7 +202,10 @@ export class DiskMonitor {
     // The next checkpoint writes `unsyncedBytes` to the state's file. That file reuses the space of deleted
     // rows, but the Raft log and the checkpoint need free space outside of it.
     const left = freeBytes - machine.unsyncedBytes;
-    this.#isLow = left + machine.reusableBytes < needed || left < needed / 2;
+    const lacks = (bytes: number): boolean =>
+      left + machine.reusableBytes < bytes || left < bytes / 2;
+    this.#isLow = lacks(needed);
+    this.#isScarce = lacks(watermark * scarcePart);
     const reserve = Math.min(limits.diskReserveBytes, totalBytes * reservePart);
     if (this.#full.size === 0 && freeBytes >= 2 * reserve) space.reserve(Math.floor(reserve));
   }

@@ -30,7 +30,7 @@ import {
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./row.ts";
 import { denoCode, encodeDenoWrite, readDenoWrite } from "./deno-codec.ts";
 import { fieldBytes, int64Bytes, isKey, Reader, Writer } from "./msgpack.ts";
-import type { TransactionOperation } from "./transaction.ts";
+import { isReadOperation, type TransactionOperation } from "./transaction.ts";
 import { encodeTransaction, readTransaction, transactionCode } from "./transaction-codec.ts";
 
 const putCode = 1;
@@ -89,17 +89,29 @@ const roomless: ReadonlySet<TransactionOperation["op"]> = new Set([
   ...(["get", "range", "revision"] as const),
 ]);
 
-/** Whether the command can make the data larger. Such a command is rejected while disk space is low. */
+/**
+ * Whether the command can make the data larger. Such a command is rejected while disk space is low. An idempotency
+ * key is stored with its result, so a command with a key takes room unless it can delete something.
+ */
 export function takesRoom(data: Uint8Array): boolean {
-  const start = isOnce(data, 0) ? readOnce(data, 0).commandStart : 0;
+  const hasKey = isOnce(data, 0);
+  const start = hasKey ? readOnce(data, 0).commandStart : 0;
   const code = data[start + 1];
   if (data[start] === 0x92) return code !== deleteCode && code !== expireCode;
   if (code !== transactionCode && code !== denoCode) return true;
   const command = decodePlain(data, start);
-  if (command.op === "deno") return command.mutations.some(({ op }) => op !== "delete");
+  if (command.op === "deno") {
+    const { mutations } = command;
+    return (hasKey && mutations.length === 0) || mutations.some(({ op }) => op !== "delete");
+  }
   if (command.op !== "transaction") return true;
-  return [...command.then, ...command.otherwise].some(({ op }) => !roomless.has(op));
+  const operations = [...command.then, ...command.otherwise];
+  if (hasKey && operations.every(isReadOperation)) return true;
+  return operations.some(({ op }) => !roomless.has(op));
 }
+
+/** Whether the command of any machine has an idempotency key that does not state a short life. */
+export const hasDayKey = (data: Uint8Array): boolean => isOnce(data, 0) && data[1] === onceCode;
 
 /** Whether the command at `start`, or an operation in it, has a code that only a later version knows. */
 export function isNewerCommand(data: Uint8Array, start = 0): boolean {

@@ -1,0 +1,63 @@
+/** Which commands with an idempotency key a leader rejects while its disk has little space. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { defaultLimits } from "../../../../server/limits.ts";
+import { configuration } from "../../../../server/raft/configuration.ts";
+import { nodeId } from "../../../../server/raft/entry.ts";
+import { DiskMonitor } from "../../../../server/replica/loop/disk-monitor.ts";
+import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
+import { machineNumbers } from "../../../../server/state/commands/command-header.ts";
+import type { Command, PlainCommand } from "../../../../server/state/commands/command.ts";
+import { transactionOf } from "../../../../server/state/commands/transaction.ts";
+import type { AppliedState } from "../../../../server/state/keys/port.ts";
+
+const self = nodeId(1);
+const remove = { op: "delete", key: "k" } as const;
+const get = { op: "get", key: "k" } as const;
+const read = transactionOf([], get);
+
+const forDay = (command: PlainCommand) =>
+  ({ op: "once", requestKey: "r", fingerprint: new Uint8Array(32), command }) as const;
+const forMinutes = (command: PlainCommand) => ({ ...forDay(command), isShortLived: true }) as const;
+
+/** `freePart` is the free space as a part of the watermark. */
+function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Command) => boolean {
+  const freeBytes = freePart * defaultLimits.diskFreeBytesMin;
+  const members = [
+    { id: self, role: "voter", raft: "a:1", http: "a:2", incarnation: "0" },
+  ] as const;
+  const applied = { configuration: configuration(members, { features }) } as AppliedState;
+  const disk = new DiskMonitor({
+    self,
+    limits: defaultLimits,
+    machine: { stateBytes: 0, unsyncedBytes: 0, reusableBytes: 0, applied },
+    space: {
+      measure: () => ({ freeBytes, totalBytes: 2 ** 40 }),
+      reserve: () => "reserved",
+      release: () => false,
+    },
+    warn: () => {},
+  });
+  const rule = disk.rejectionRule([self], 0);
+  return (command) => rule?.(encodeCommand(command), machineNumbers.keys) ?? false;
+}
+
+test("on a low disk, a transaction that only reads is rejected if its result would be stored", () => {
+  const commands = [read, forDay(read), forMinutes(read)];
+  assert.equal(commands.map(ruleAt(2)), [false, false, false]);
+  assert.equal(commands.map(ruleAt(0.9)), [false, true, true]);
+  assert.not.ok(ruleAt(0.9)(forDay(transactionOf([], get, remove))));
+});
+
+test("below half of the watermark, a delete is rejected if its key would be stored for a day", () => {
+  const commands = [remove, forMinutes(remove), forDay(remove), { op: "expire" } as const];
+  assert.equal(commands.map(ruleAt(0.6)), [false, false, false, false]);
+  assert.equal(commands.map(ruleAt(0.4)), [false, false, true, false]);
+});
+
+test("before keys can state a short life, every delete is accepted on a low disk", () => {
+  assert.not.ok(ruleAt(0.1, ["result-codes"])(forDay(remove)));
+});
+
+test.run();
