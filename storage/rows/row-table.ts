@@ -38,6 +38,7 @@ import {
   type SqliteRow,
 } from "../sqlite/port.ts";
 import { BackgroundCheck } from "../tables/background-check.ts";
+import { KeyScatter } from "../tables/key-scatter.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { rowChecksum, type RowVersion, type StateHash } from "../tables/state-hash.ts";
 import type { Statements } from "../tables/statements.ts";
@@ -81,6 +82,9 @@ export class RowTable implements MachineRows {
   };
   #deadlines: TableDeadlines;
   #leased: TableLeases;
+  /** The keys of new and deleted rows. An overwritten row does not change the index of keys. */
+  #keyScatter = new KeyScatter();
+  #deadlineScatter = new KeyScatter<number>();
   /** Log time of the last applied entry in milliseconds. It determines the remaining time to live of rows. */
   timeMs = 0;
   /** Bytes of all values that were ever written, and of the memory for rows that were deleted. */
@@ -148,6 +152,8 @@ export class RowTable implements MachineRows {
       else if (before?.hasDeadline === true) {
         this.writtenBytes += Math.max(0, outdatedDeadlineBytes - after.value.byteLength);
       }
+      if (before === null || after === null) this.#keyScatter.add(key);
+      if (after?.expiresMs !== undefined) this.#deadlineScatter.add(after.expiresMs);
       this.#buffer.add(key, { stored: before, rowid, row: after, checksum });
     } else {
       waiting.row = after;
@@ -231,6 +237,16 @@ export class RowTable implements MachineRows {
     return this.#buffer.replacing;
   }
 
+  /** Number of distant places in the index of keys whose changes are not flushed. */
+  get scatteredKeyCount(): number {
+    return this.#keyScatter.count;
+  }
+
+  /** Number of distant places in the index of deadlines that get a new deadline with the next flush. */
+  get scatteredDeadlineCount(): number {
+    return this.#deadlineScatter.count;
+  }
+
   /** Begins a flush. It writes the current rows. Later changes wait for the next flush. */
   freeze(): void {
     assert(this.#frozen === null, "only one flush runs at a time");
@@ -238,6 +254,8 @@ export class RowTable implements MachineRows {
     this.#buffer = new RowBuffer();
     this.#deadlines.freeze();
     this.#leased.freeze();
+    this.#keyScatter.freeze();
+    this.#deadlineScatter.freeze();
   }
 
   /** Continues the flush. The caller has begun a transaction. */
@@ -301,6 +319,8 @@ export class RowTable implements MachineRows {
     this.#left = null;
     this.#deadlines.flushed();
     this.#leased.flushed();
+    this.#keyScatter.flushed();
+    this.#deadlineScatter.flushed();
   }
 
   /** The transaction of the flush was rolled back. `writeSome` starts again with the first row. */
@@ -319,6 +339,8 @@ export class RowTable implements MachineRows {
     this.flushed();
     this.#hash = hash;
     this.#buffer = new RowBuffer();
+    this.#keyScatter = new KeyScatter();
+    this.#deadlineScatter = new KeyScatter();
     this.#deadlines = new TableDeadlines(this.#expiryIndex, this.#indexed);
     this.#leased = new TableLeases(this.#leaseIndex, this.#indexed);
   }

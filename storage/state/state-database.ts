@@ -35,6 +35,10 @@ const viewedBytesMax = 256 << 10;
 /** Maximum bytes of values in one part of a flush. */
 const partBytesMax = 256 << 10;
 
+/** Expected number of different pages that `changes` random changes of `pages` pages hit. */
+const pagesHit = (changes: number, pages: number): number =>
+  pages === 0 ? 0 : pages * (1 - Math.exp(-changes / pages));
+
 export class StateDatabase {
   readonly #database: SqliteDatabase;
   readonly #statements: Statements;
@@ -93,24 +97,49 @@ export class StateDatabase {
   // ------------------------------------------------------------------ sizes
 
   /**
-   * Size of the write-ahead log after the next flush. Each replaced row is assumed to change a random page.
+   * Size of the write-ahead log after the next flush. Each changed row is assumed to change a random page.
+   * A scattered key of a row changes a page of the twin index too. A scattered deadline or key of a request changes
+   * a page of its index and of the twin.
    * New rows count twice, because they make both the write-ahead log and the database larger.
    */
   get unsyncedBytes(): number {
     const { unflushedBytes } = this;
     if (unflushedBytes === 0) return this.#walBytes;
     const pages = Math.max(1, (this.#stateBytes + 2 * unflushedBytes) / pageBytes);
-    const changed = pages * (1 - Math.exp(-(this.current.rows.waitingCount + 1) / pages));
+    const { rows, requests } = this.current;
+    const copies = this.#indexCopies;
+    const inIndexes = (copies - 1) * rows.scatteredKeyCount + copies * rows.scatteredDeadlineCount;
+    const ofRows = pagesHit(rows.waitingCount + inIndexes + 1, pages);
+    const ofRequests = copies * pagesHit(requests.scatteredCount, requests.indexBytes / pageBytes);
+    const changed = Math.min(pages, ofRows + ofRequests);
     return this.#walBytes + Math.ceil(changed) * walPageBytes + 2 * unflushedBytes;
   }
 
   scatteredPages(bytes: number): number {
+    return this.#scatteredRowPages(bytes) + this.#scatteredRequestPages(bytes);
+  }
+
+  #scatteredRowPages(bytes: number): number {
     const { rows, appliedBytes } = this.current;
     // New rows are added next to each other, so they share pages.
     if (rows.replacingCount === 0) return 0;
     const pages = this.#stateBytes / pageBytes;
     const rowsThen = (rows.replacingCount * bytes) / appliedBytes;
     return 2 * rowsThen > pages ? 0 : rows.replacingCount + Math.floor(appliedBytes / pageBytes);
+  }
+
+  #scatteredRequestPages(bytes: number): number {
+    const { requests, appliedBytes } = this.current;
+    const { scatteredCount } = requests;
+    if (scatteredCount === 0) return 0;
+    const pages = Math.min(requests.indexBytes, this.#stateBytes) / pageBytes;
+    const countThen = (scatteredCount * bytes) / appliedBytes;
+    return 2 * countThen > pages ? 0 : this.#indexCopies * scatteredCount;
+  }
+
+  /** An index and its twin, if the database has twins. */
+  get #indexCopies(): number {
+    return this.#statements.twins.exist ? 2 : 1;
   }
 
   get stateBytes(): number {

@@ -109,6 +109,16 @@ export class RequestTable implements RequestStore {
 
   // ------------------------------------------------------------------ flushing
 
+  /** Number of distant places in the index of keys whose changes are not flushed. */
+  get scatteredCount(): number {
+    return this.#held.queues.reduce((count, queue) => count + queue.scatteredCount, 0);
+  }
+
+  /** Approximate size of the index of keys, without its twin. */
+  get indexBytes(): number {
+    return this.#held.queues.reduce((bytes, queue) => bytes + queue.indexBytes, 0);
+  }
+
   /** Begins a flush. It writes the current requests. Later changes wait for the next flush. */
   freeze(): void {
     for (const queue of this.#held.queues) queue.freeze();

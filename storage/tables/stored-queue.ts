@@ -16,13 +16,20 @@ import {
   type RequestQueue,
 } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteRow } from "../sqlite/port.ts";
+import { KeyScatter } from "./key-scatter.ts";
 import { checkedRequest, type RequestRow, type RequestStatements } from "./request-row.ts";
 import { StateDamaged } from "./state-damaged.ts";
 
 /** A row without its result, which may be long. */
 export interface QueueEnd extends RequestMark {
+  readonly key: string;
   readonly checksum: number;
 }
+
+/** Bytes of an entry of an index without its key. */
+const indexEntryBytes = 12;
+/** Random keys fill this part of the pages of an index. */
+const filledPart = 0.8;
 
 /** The numbers from `first` up to `end`, without `end`. */
 interface Numbers {
@@ -51,6 +58,8 @@ export class StoredQueue {
   #flushedCount = 0;
   #oldest: QueueEnd | null;
   #newest: QueueEnd | null;
+  readonly #addedKeys = new KeyScatter();
+  readonly #droppedKeys = new KeyScatter();
 
   constructor(path: string, statements: RequestStatements, { id, base }: RequestQueue) {
     this.#path = path;
@@ -76,6 +85,17 @@ export class StoredQueue {
     return this.#newest;
   }
 
+  /** Number of distant places in the index of keys whose changes are not flushed. */
+  get scatteredCount(): number {
+    return this.#addedKeys.count + this.#droppedKeys.count;
+  }
+
+  /** Approximate bytes that the rows in the table have in the index of keys. */
+  get indexBytes(): number {
+    const { first, end } = this.#stored;
+    return ((end - first) * ((this.#newest?.key.length ?? 0) + indexEntryBytes)) / filledPart;
+  }
+
   /** The numbers of the rows that are not deleted. */
   get #numbers(): Numbers {
     return { first: this.#oldest?.number ?? 0, end: (this.#newest?.number ?? -1) + 1 };
@@ -97,12 +117,14 @@ export class StoredQueue {
 
   add(row: RequestRow): void {
     this.#added.set(row.number, row);
+    this.#addedKeys.add(row.key);
     this.#newest = row;
     this.#oldest ??= row;
   }
 
   dropOldest(): void {
-    const { number } = must(this.#oldest, "the queue has a row");
+    const { number, key } = must(this.#oldest, "the queue has a row");
+    this.#droppedKeys.add(key);
     if (this.#newest?.number === number) this.#newest = null;
     this.#oldest = this.#newest && endOf(this.at(number + 1));
   }
@@ -118,6 +140,8 @@ export class StoredQueue {
       this.#added.delete(number);
     }
     this.#flush = { dropped, added: [...this.#added.values()], stored: this.#numbers };
+    this.#addedKeys.freeze();
+    this.#droppedKeys.freeze();
     this.#flushedCount = 0;
   }
 
@@ -150,6 +174,8 @@ export class StoredQueue {
     for (const { number } of added) this.#added.delete(number);
     this.#stored = stored;
     this.#flush = null;
+    this.#addedKeys.flushed();
+    this.#droppedKeys.flushed();
   }
 
   /** The transaction of the flush was rolled back. `writeSome` starts again with the first row. */
@@ -163,8 +189,9 @@ export class StoredQueue {
   }
 }
 
-const endOf = ({ number, timeMs, bytesEver, checksum }: RequestRow): QueueEnd => ({
+const endOf = ({ number, key, timeMs, bytesEver, checksum }: RequestRow): QueueEnd => ({
   number,
+  key,
   timeMs,
   bytesEver,
   checksum,
