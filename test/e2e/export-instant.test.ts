@@ -72,15 +72,18 @@ for (const words of ["export bank/", "list bank/ --one-instant -o json"]) {
 }
 
 scenario(
-  "a key that expires during an export is in it, with the shortest time to live",
+  "a key that expires after the instant of an export is in it, with the deadline of that instant",
   async () => {
-    const { kv, slowly } = bank();
+    const { kv, slowly, run } = bank();
     await kv.put("bank/z", "short", { ttl: "1h" });
     const { out } = await slowly("export bank/", async () => {
       await kv.touch("bank/z", 1);
       await until("the key expires", commandMs, async () => (await kv.get("bank/z")) === undefined);
     });
-    assert.match(out, /\{"key":"bank\/z","value":"short",.*"ttlMs":1\}\n$/);
+    assert.match(out, /\{"key":"bank\/z","value":"short",.*"ttlMs":3\d{6}\}\n$/);
+    const { revision } = await kv.put("brief", "gone", { ttl: 1 });
+    await until("the key expires", commandMs, async () => (await kv.get("brief")) === undefined);
+    assert.match((await run(`$kv export brief --revision ${revision}`)).out, /"ttlMs":1\}\n$/);
   },
 );
 
