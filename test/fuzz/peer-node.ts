@@ -20,6 +20,7 @@ import {
 } from "../../server/raft/entry.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { frameCommand } from "../../server/state/commands/command-header.ts";
+import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { SimulatedNodes } from "../server/simulated-nodes.ts";
 import { mutate } from "./mutation.ts";
@@ -223,7 +224,8 @@ class Scene {
   #verify(): boolean {
     for (const id of this.nodes.ids) {
       const { died } = this.nodes.host(id);
-      if (died instanceof NewerEntry) return false;
+      // A node stops on purpose if its leader has an unknown entry, or lacks a committed one.
+      if (died instanceof NewerEntry || died instanceof CommitLost) return false;
       if (died !== null) throw new Error(`node ${id} died of a message`, { cause: died });
     }
     const { leadership, info } = this.nodes.node(victim);

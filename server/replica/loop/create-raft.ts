@@ -25,7 +25,8 @@ export function createRaft(options: NodeOptions): Raft {
     appliedTimeMs: () => machine.applied.appliedTimeMs,
     savedCommitIndex: savedCommitIndex(options.commits, log),
     onImpossibleMessage: (from, message, rule) => {
-      if (rule === committedRule) throw new CommitLost(from, knownCommitIndex(raft));
+      const committed = knownCommitIndex(raft);
+      if (rule === committedRule && committed > 0) throw new CommitLost(from, committed);
       warnOfConflict(from, message, rule);
     },
     startId: Math.floor(random.fraction() * 2 ** 48),
