@@ -147,7 +147,8 @@ function runSeed(pair: Pair, seed: number): number {
 
 test("the same keys expire, and the counts are equal, over flushes, rollbacks and crashes", () => {
   let fullCount = 0;
-  for (const seed of sharedNumbers(6, 1)) {
+  // Seed 1 has more due keys than one entry deletes, so every runtime takes it.
+  for (const seed of [1, ...sharedNumbers(5, 2)]) {
     withScene(({ path }) => {
       const database = driver.open(`${path}-table`);
       try {
