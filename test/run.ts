@@ -1,9 +1,10 @@
 /**
  * Runs the npm script that the argument names. `harness/selection.ts` says which files each has.
  *
- *   check      types, lint, format, unit tests
- *   test       the same, the build and the end-to-end tests
- *   test:long  the build, the other runtimes, the long tests
+ *   check         types, lint, format, unit tests
+ *   test          the same, the build and the end-to-end tests
+ *   test:long     the build, the other runtimes, the long tests
+ *   test:release  the build, and the tests for which continuous integration has no time
  *
  * The build comes first. `harness/schedule.ts` says what runs at the same time after it.
  * The last line is `N passed, N failed`. Each check and the build count as one.
@@ -54,8 +55,13 @@ function runCommand(name: CommandName): Promise<void> {
 
 async function main(): Promise<void> {
   const script = process.argv[2];
-  if (script !== "check" && script !== "test" && script !== "test:long") {
-    console.error("use: test/run.ts check|test|test:long");
+  if (
+    script !== "check" &&
+    script !== "test" &&
+    script !== "test:long" &&
+    script !== "test:release"
+  ) {
+    console.error("use: test/run.ts check|test|test:long|test:release");
     process.exit(2);
   }
   process.chdir(fileURLToPath(new URL("..", import.meta.url)));
@@ -64,7 +70,7 @@ async function main(): Promise<void> {
   process.env["GOGC"] ??= "300";
   if (script !== "check") await runCommand("build");
   const tests = testTasks(testGroups(findTests("test"))[script], tally);
-  const checkTasks = script === "test:long" ? [] : checks.map((name) => () => runCommand(name));
+  const checkTasks = script.startsWith("test:") ? [] : checks.map((name) => () => runCommand(name));
   await runTasks({ ...tests, computing: [...checkTasks, ...tests.computing] }, jobs);
   console.log(`--- slowest files:\n${slowestFiles(10)}`);
   console.log(`--- time: ${seconds(performance.now())}`);

@@ -1,4 +1,4 @@
-/** `npm test` and `npm run test:long` together leave out no file and no seed. */
+/** `npm test`, `npm run test:long` and `npm run test:release` together leave out no file and no seed. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -8,7 +8,7 @@ import { testGroups } from "./selection.ts";
 /** Each run of a file, as its script, its runtime and its share of the seeds. */
 function runsOf(path: string): string[] {
   const groups = testGroups([path]);
-  return (["test", "test:long"] as const).flatMap((script) =>
+  return (["test", "test:long", "test:release"] as const).flatMap((script) =>
     groups[script]
       .filter(({ paths }) => paths.includes(path))
       .map(({ runtime, environmentOf }) => {
@@ -22,6 +22,7 @@ test("the name of a file says which script runs it", () => {
   assert.equal(runsOf("test/raft/a.long.test.ts"), ["test:long bun all"]);
   assert.equal(runsOf("test/e2e/a.test.ts"), ["test node all"]);
   assert.equal(runsOf("test/e2e/a.long.test.ts"), ["test:long node all"]);
+  assert.equal(runsOf("test/e2e/a.release.test.ts"), ["test:release node all"]);
 });
 
 test("test/runtime is repeated on the other runtimes", () => {

@@ -7,6 +7,8 @@
  *   NAME.seeds.test.ts  a third of its seeds         the other thirds, on Node.js and on Deno
  *   test/runtime/       as its name says             repeats it on Node.js and on Deno
  *
+ * `npm run test:release` runs the files `NAME.release.test.ts`, for which continuous integration has no time.
+ *
  * End-to-end tests run on Node.js and start the executable. All others are unit tests, and run on Bun, because the
  * executable does.
  */
@@ -28,7 +30,8 @@ const unitRuntimes = ["bun", "node", "deno"] as const;
 
 export const isEndToEnd = (path: string): boolean =>
   endToEndFolders.some((folder) => path.startsWith(folder));
-const isLong = (path: string): boolean => path.endsWith(".long.test.ts");
+const isForRelease = (path: string): boolean => path.endsWith(".release.test.ts");
+const isLong = (path: string): boolean => path.endsWith(".long.test.ts") || isForRelease(path);
 const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
 
 /**
@@ -56,9 +59,10 @@ function endToEndGroup(paths: readonly string[]): TestGroup {
 /** The groups that each npm script runs, given all test files. */
 export function testGroups(
   all: readonly string[],
-): Record<"check" | "test" | "test:long", TestGroup[]> {
+): Record<"check" | "test" | "test:long" | "test:release", TestGroup[]> {
   const short = all.filter((path) => !isLong(path));
-  const long = all.filter(isLong);
+  const long = all.filter((path) => isLong(path) && !isForRelease(path));
+  const release = all.filter(isForRelease);
   const repeated = all.filter((path) => path.startsWith("test/runtime/") || sharesSeeds(path));
   return {
     check: [unitGroup("bun", short)],
@@ -69,5 +73,6 @@ export function testGroups(
       unitGroup("bun", long),
       endToEndGroup(long),
     ],
+    "test:release": [unitGroup("bun", release), endToEndGroup(release)],
   };
 }
