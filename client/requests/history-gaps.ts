@@ -16,7 +16,7 @@ const pastPath = /^\/v1\/(?:history\?|kv\b[^?]*\?(?:.*&)?revision=)/;
 const olderNode =
   "the nodes that answered have an older version of kv, which keeps no history; upgrade them";
 
-/** What the nodes have said about the past that one call reads. */
+/** Collects the nodes that lack the revision of one read. */
 export class HistoryGaps {
   readonly #call: Call;
   readonly #endpoints: Endpoints;

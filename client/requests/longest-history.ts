@@ -10,7 +10,7 @@ import type { Call, Reply } from "./call.ts";
 interface VersionPage {
   readonly reply: Reply;
   readonly oldestRevision: number;
-  /** The revision of the first version, or 0 if there is none. */
+  /** The revision of the newest version in the page. 0 if the page is empty. */
   readonly newest: number;
   /** Whether the versions end at the start of a history that does not reach revision 0. */
   readonly isShort: boolean;

@@ -82,7 +82,7 @@ const namesIn = (table: Readonly<Record<string, readonly string[]>>): string[] =
 
 /**
  * Calls about keys are stricter: `list({ from: "a" })` must not list all keys because series have that option.
- * And `put(key, value, { revision })` must not write without a condition because reads have that option.
+ * `put(key, value, { revision })` must not ignore `revision`, which is an option of reads.
  */
 const keyNames = [...namesIn(ofKeyWrites), ...namesIn(ofKeyReads), "since", "prev"].filter(
   (name) => name !== "revision",

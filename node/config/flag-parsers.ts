@@ -25,7 +25,7 @@ export function wholeNumber(min: number): Parser<number> {
 
 const byteUnits: Readonly<Record<string, number>> = { "": 1, kb: 1e3, mb: 1e6, gb: 1e9, tb: 1e12 };
 
-/** Reads a number of bytes such as `10MB`. Null if `text` is none. */
+/** Reads a number of bytes such as `10MB`. Returns null for any other text. */
 export function parseBytes(text: string): number | null {
   const [, digits, unit = ""] = /^(\d{1,12})\s*([kmgt]b)?$/i.exec(text) ?? [];
   const bytes = Number(digits) * (byteUnits[unit.toLowerCase()] ?? NaN);

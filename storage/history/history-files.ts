@@ -86,7 +86,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   #generation: Generation | null = null;
   /** While an entry is applied whose changes cannot be stored, this is the revision of that entry. */
   #floor: Index;
-  /** The revision of the floor file. Null if there is none. */
+  /** The revision of the floor file. Null if that file does not exist. */
   #compacted: Index | null;
   /** The next segment has the changes after this revision. */
   #end: Index;
@@ -253,7 +253,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     }
   }
 
-  /** The open segment. It is made if there is none. */
+  /** Returns the open segment. Begins a new one if no segment is open. */
   #writable(): HistorySegment {
     if (this.#open !== null) return this.#open;
     const { disk, directory, wallMs } = this.#options;

@@ -137,7 +137,7 @@ export class StoredIndex implements KeyIndex {
     this.#recent = null;
   }
 
-  /** The last block that begins with `key` or before it. -1 if there is none. */
+  /** The last block that begins with `key` or before it. -1 if all blocks begin after `key`. */
   #blockOf(key: string): number {
     const at = countBefore(this.#blocks, key, keyOf);
     return this.#blocks[at]?.[0] === key ? at : at - 1;
@@ -163,7 +163,7 @@ const countBefore = <Item>(
   read: (item: Item) => string,
 ): number => firstWhere(items.length, (at) => compareKeys(read(items[at] as Item), key) >= 0);
 
-/** Binary search: the first position below `count` from which `holds` is true. `count` if there is none. */
+/** Binary search: the first position below `count` from which `holds` is true, or else `count`. */
 export function firstWhere(count: number, holds: (at: number) => boolean): number {
   let [low, high] = [0, count];
   while (low < high) {

@@ -17,7 +17,7 @@ export const floorFileName = (revision: Index): string => `${revision}.floor`;
 export interface RecoveredHistory {
   /** Sealed segments without a gap. The first one begins a generation, and the last one ends at the state. */
   readonly segments: HistorySegment[];
-  /** The revision of the newest floor file. Null if there is none. */
+  /** The revision of the newest floor file. Null if no floor file applies. */
   readonly compacted: Index | null;
 }
 

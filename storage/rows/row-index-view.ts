@@ -3,7 +3,7 @@
 import type { Row } from "../../server/state/commands/row.ts";
 import type { StoredVersion } from "./row-versions.ts";
 
-/** What a view can ask about the rows. */
+/** The methods through which a view of an index reads the rows. */
 export interface IndexedRows {
   /** Whether the buffer or the frozen buffer has a change of this key. If so, the index is outdated for it. */
   isWaiting(key: string): boolean;

@@ -35,7 +35,7 @@ export interface NodeOptions {
   readonly hardState: HardStateStore;
   readonly machine: StateMachine;
   readonly space: DiskSpace;
-  /** The node tells it how much of the disk it may use, and gives it turns. Default: there is none. */
+  /** The history on disk. The node limits its size, and lets it copy old rows. Default: no history. */
   readonly history?: Pick<HistoryStore, "bytes" | "fit" | "isBehind" | "catchUp">;
   readonly snapshots: SnapshotStore;
   readonly repairs: RepairStore;

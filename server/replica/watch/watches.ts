@@ -58,7 +58,7 @@ export interface WatchesOptions {
   readonly hasLeader?: () => boolean;
   /** The history from before a restart. Without it, or if it belongs to another state, the history starts empty. */
   readonly savedHistory?: SavedHistory | null;
-  /** The history on disk. It ends at `appliedIndex`. Default: there is none. */
+  /** The history on disk. It ends at `appliedIndex`. Default: no history on disk. */
   readonly stored?: HistoryStore;
 }
 

@@ -10,7 +10,7 @@ export interface LeasedKeysReader {
   keysOf(lease: number): readonly string[];
 }
 
-/** What a list of leases shows of the rows that are attached to one. */
+/** A summary of the rows that are attached to a lease, for the list of leases. */
 export interface LeaseContent {
   /** Number of all rows. */
   readonly count: number;
