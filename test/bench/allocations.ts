@@ -7,7 +7,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isInstalled, measure } from "./h2load.ts";
+import { measure } from "./h2load.ts";
+import { isInstalled } from "./peers.ts";
 import { HttpWords } from "./http-words.ts";
 
 const warmUpSeconds = 8;

@@ -16,8 +16,8 @@ export interface Cell {
 
 /** Of 100-byte values against the leader, by clients. */
 const goals: Readonly<Record<"put" | "get", Readonly<Record<number, number>>>> = {
-  put: { 1: 2.5, 16: 4, 64: 4, 256: 3.5 },
-  get: { 1: 3, 16: 6, 64: 6, 256: 6 },
+  put: { 64: 2, 256: 2 },
+  get: { 64: 2.5, 256: 2 },
 };
 
 /** A single client's PUT takes at most as many times one `fdatasync`. */

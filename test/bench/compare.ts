@@ -1,7 +1,8 @@
 /**
  * `npm run bench -- etcd`: three nodes of ours, and where `etcd` and `h2load` are installed three of etcd
  * beside them on the same disk, asked in turns; and three bare nodes, which show what
- * the messages and syncs alone take. `--beside FILE` measures another build of kv in place of etcd. Prints a table and writes all figures as JSON.
+ * the messages and syncs alone take. `--etcd FILE` names the executable of etcd. `--beside FILE` measures another build
+ * of kv in place of etcd. Prints a table and writes all figures as JSON.
  */
 
 import { spawnSync } from "node:child_process";
@@ -15,9 +16,10 @@ import { cellName, isForBareNodes, plannedCells, syncsPerPutGoal, type Cell } fr
 import { kvExecutable } from "./cluster.ts";
 import { percentile, syncTimes } from "./disk-sync.ts";
 import { BodyFiles, EtcdCluster } from "./etcd.ts";
-import { isInstalled, measure, type Generator, type Measured } from "./h2load.ts";
+import { measure, type Generator, type Measured } from "./h2load.ts";
 import { HttpWords } from "./http-words.ts";
 import { OwnCluster } from "./own.ts";
+import { isInstalled, versionOf } from "./peers.ts";
 import { cpuUs } from "./processor-time.ts";
 import { keyPrefix, type BenchOperation, type Subject } from "./subject.ts";
 import { figureOf, comparisonTable, type CellResult, type Round } from "./table.ts";
@@ -32,6 +34,8 @@ const { values: flags } = parseArgs({
     only: { type: "string", default: "" },
     /** How many clients a process of h2load has at the most, where there are 16 processes already. */
     clients: { type: "string", default: "4" },
+    /** The executable of etcd. Default: `etcd` on the PATH, if it is there. */
+    etcd: { type: "string" },
     /** The executable of another build of kv, which takes the place of etcd. */
     beside: { type: "string" },
     output: { type: "string", default: "bench.json" },
@@ -206,7 +210,13 @@ function tellSync(results: readonly CellResult[], syncsMs: readonly number[]): s
 }
 
 const isGeneratorThere = isInstalled("h2load");
-const isOtherThere = isInstalled("etcd");
+const otherExecutable = flags.beside === undefined ? (flags.etcd ?? "etcd") : resolve(flags.beside);
+const otherVersion = versionOf(otherExecutable);
+const isOtherThere = otherVersion !== null;
+if (!isOtherThere && (flags.beside ?? flags.etcd) !== undefined) {
+  console.error(`${otherExecutable} cannot be run; name the path of an executable`);
+  process.exit(2);
+}
 const scratch = scratchDirectory();
 process.once("exit", () => rmSync(scratch, { recursive: true, force: true }));
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
@@ -217,11 +227,11 @@ process.once("exit", () => own.end());
 const bodies = new BodyFiles(scratch);
 const subjects: Subject[] = [own];
 if (flags.beside !== undefined) {
-  const other = await OwnCluster.start(words, resolve(flags.beside));
+  const other = await OwnCluster.start(words, otherExecutable);
   process.once("exit", () => other.end());
   subjects.push(other);
 } else if (isGeneratorThere && isOtherThere) {
-  const other = await EtcdCluster.start(`${own.directory}-etcd`, bodies);
+  const other = await EtcdCluster.start(`${own.directory}-etcd`, bodies, otherExecutable);
   process.once("exit", () => other.end());
   subjects.push(other, new BareSubject(await BareCluster.start(own.directory), words));
 } else {
@@ -234,12 +244,21 @@ const results = await measureAll(subjects, scratch);
 syncsMs.push(...syncTimes(own.directory));
 syncsMs.sort((a, b) => a - b);
 const machine = `${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`;
-console.log(`${machine}, ${rounds} rounds of ${seconds} s, medians (least-most)\n`);
+console.log(`${machine}, ${rounds} rounds of ${seconds} s, medians (least-most)`);
+console.log(`${versionOf(kvExecutable)}${isOtherThere ? ` beside ${otherVersion}` : ""}\n`);
 console.log(comparisonTable(results, flags.beside === undefined ? "etcd" : "other"));
 console.log(`\n${tellSync(results, syncsMs)}`);
 if (isGeneratorThere) console.log(notes);
 const fdatasyncMs = percentile(syncsMs, 0.5);
-const record = { machine, rounds, seconds, fdatasyncMs, notes: notes.trim(), results };
+const record = {
+  machine,
+  otherVersion,
+  rounds,
+  seconds,
+  fdatasyncMs,
+  notes: notes.trim(),
+  results,
+};
 writeFileSync(flags.output, `${JSON.stringify(record, null, 2)}\n`);
 console.log(`\nall figures: ${flags.output}`);
 process.exit(0);

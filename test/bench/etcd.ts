@@ -100,7 +100,11 @@ export class EtcdCluster implements Subject {
   }
 
   /** `directory`: for its data; removed at the end. */
-  static async start(directory: string, bodies: BodyFiles): Promise<EtcdCluster> {
+  static async start(
+    directory: string,
+    bodies: BodyFiles,
+    executable: string,
+  ): Promise<EtcdCluster> {
     const cluster = new EtcdCluster(directory, bodies);
     mkdirSync(directory);
     const ports: { client: string; peer: string; port: number }[] = [];
@@ -118,7 +122,7 @@ export class EtcdCluster implements Subject {
         ...["--initial-cluster", members, "--initial-cluster-token", directory],
         ...["--quota-backend-bytes", String(32 * 2 ** 30)],
       ];
-      const process = spawn("etcd", words, { stdio: "ignore" });
+      const process = spawn(executable, words, { stdio: "ignore" });
       cluster.#nodes.push({ port, process });
     }
     process.once("exit", () => cluster.#kill());

@@ -3,7 +3,7 @@
  * together. Only what ended while all of them ran is counted.
  */
 
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { percentile } from "./disk-sync.ts";
@@ -33,10 +33,6 @@ export interface Measured {
   readonly total: number;
   /** Bytes of the bodies of all answers of the whole run. */
   readonly answerBytes: number;
-}
-
-export function isInstalled(program: string, flag = "--version"): boolean {
-  return spawnSync(program, [flag], { stdio: "ignore" }).status === 0;
 }
 
 interface Finished {

@@ -18,7 +18,7 @@ import { runtimes } from "../../harness/run-file.ts";
 import { bulkFill } from "../bulk-fill.ts";
 import { BenchCluster, freePort } from "../cluster.ts";
 import { BodyFiles, EtcdCluster } from "../etcd.ts";
-import { isInstalled } from "../h2load.ts";
+import { isInstalled } from "../peers.ts";
 import { summarize } from "../table.ts";
 import type { Figures, LoadArguments } from "./load.ts";
 import { load, packageOf, storeNames, type StoreName } from "./stores.ts";
@@ -99,7 +99,7 @@ async function startRedis(directory: string): Promise<Store> {
 async function startEtcd(directory: string): Promise<Store> {
   const bodies = new BodyFiles(directory);
   bodies.end();
-  const cluster = await EtcdCluster.start(directory, bodies);
+  const cluster = await EtcdCluster.start(directory, bodies, "etcd");
   process.once("exit", () => cluster.end());
   await cluster.fill(keyCount, valueBytes);
   const { processIds, ports } = cluster;
