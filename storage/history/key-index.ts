@@ -4,6 +4,7 @@
  * in memory.
  */
 
+import { firstWhere } from "../../server/state/first-where.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { RecordFile } from "./record-file.ts";
 
@@ -162,14 +163,3 @@ const countBefore = <Item>(
   key: string,
   read: (item: Item) => string,
 ): number => firstWhere(items.length, (at) => compareKeys(read(items[at] as Item), key) >= 0);
-
-/** Binary search: the first position below `count` from which `holds` is true, or else `count`. */
-export function firstWhere(count: number, holds: (at: number) => boolean): number {
-  let [low, high] = [0, count];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}

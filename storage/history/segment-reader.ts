@@ -12,7 +12,9 @@ import type {
 } from "../../server/state/history/port.ts";
 import type { ChangeType, KeyVersion } from "../../server/state/keys/changes.ts";
 import type { RowChange, ScanOptions } from "../../server/state/keys/rows.ts";
-import { firstWhere, type IndexedKey, type Places } from "./key-index.ts";
+import { firstWhere } from "../../server/state/first-where.ts";
+import { noBytes } from "../rows/stored-rows.ts";
+import type { IndexedKey, Places } from "./key-index.ts";
 import { HistoryDamaged } from "./record-file.ts";
 import type { RowRecord } from "./record.ts";
 import type { HistorySegment } from "./segment.ts";
@@ -53,8 +55,6 @@ interface Search {
   /** The number of keys that the search has looked at. */
   readonly keyCount: number;
 }
-
-const noBytes = new Uint8Array();
 
 export class SegmentReader implements HistoryReader {
   readonly #history: ReadHistory;

@@ -3,6 +3,7 @@
  * row is written to the database. After a crash, the changes are applied again from the Raft log.
  */
 
+import { firstWhere } from "../../server/state/first-where.ts";
 import {
   afterEveryKey,
   compareKeys,
@@ -114,14 +115,7 @@ const headOf = (cursor: Cursor | undefined, reverse: boolean): string =>
 
 /** Number of keys in `run` that are before `key`. */
 function positionOf(key: string, run: readonly string[]): number {
-  let from = 0;
-  let to = run.length;
-  while (from < to) {
-    const middle = (from + to) >>> 1;
-    if (compareKeys(run[middle] as string, key) < 0) from = middle + 1;
-    else to = middle;
-  }
-  return from;
+  return firstWhere(run.length, (at) => compareKeys(run[at] as string, key) >= 0);
 }
 
 /**

@@ -6,6 +6,7 @@
  * can remember one while the history moves on.
  */
 
+import { firstWhere } from "../../state/first-where.ts";
 import { must } from "../../raft/assert.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { ChangeType, RowChanged } from "../../state/keys/changes.ts";
@@ -92,14 +93,9 @@ export class ChangeHistory {
 
   /** Place of the first change after `revision`, which must not be below the floor. */
   placeAfter(revision: number): number {
-    let low = this.firstPlace;
-    let high = this.nextPlace;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.at(middle).revision > revision) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    const first = this.firstPlace;
+    const isLater = (at: number): boolean => this.at(first + at).revision > revision;
+    return first + firstWhere(this.nextPlace - first, isLater);
   }
 
   /** The row before `change`; null if there was none or if it is unknown. */
