@@ -5,27 +5,40 @@
  *   --keys N       keys that live for a day
  *   --batch N      1: each of them is a put with an idempotency key. More, such as 125: they are written in
  *                  transactions without idempotency keys, which is much faster
+ *   --sent N       the last N of these puts are sent over HTTP. The others are written into the databases of the stopped
+ *                  nodes (`prefill.ts`)
  *   --nodes N      the size of the cluster
  *   --together N   more keys, which expire in the same second
  *   --places N     new keys are added at this many places of the key order. Many places are like random keys,
  *                  which take several times as long
  */
 
+import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { Agent } from "node:http";
+import type { OnceCommand } from "../../server/state/commands/command.ts";
 import { sendPuts } from "../bench/pipelined-puts.ts";
 import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { pauseFor, until } from "../e2e/wait.ts";
+import { prefill } from "./prefill.ts";
 import { numbers, run, secondsSince } from "./run.ts";
 
 const {
   keys,
   batch,
+  sent,
   nodes: size,
   together,
   places,
-} = numbers({ keys: 5_000_000, batch: 1, nodes: 3, together: 1_000_000, places: 100 });
+} = numbers({
+  keys: 5_000_000,
+  batch: 1,
+  sent: 100_000,
+  nodes: 3,
+  together: 1_000_000,
+  places: 100,
+});
 
 const memoryBytesMax = 300e6;
 const restartMsMax = 2_000;
@@ -80,28 +93,65 @@ async function fill(cluster: Cluster, { prefix, count, ttl }: Filling): Promise<
   return (performance.now() - startMs) / count;
 }
 
-/** Sends a put with a random idempotency key for each of the first keys, `step` apart. A second execution fails with 200. */
-async function putKeyed(cluster: Cluster, step: number): Promise<void> {
+/** Idempotency keys are random, as those of clients are. */
+const requestKeyOf = (at: number): string => hash("md5", String(at));
+
+/** Sends a put with an idempotency key for the keys from `first` on, `step` apart. A second execution fails with 200. */
+async function putKeyed(cluster: Cluster, first: number, step: number): Promise<void> {
   const { httpPort: port } = await cluster.leader(patienceMs);
   await sendPuts({
-    ...{ port, count: Math.ceil(keys / step), connections: 8, requests: 32 },
+    ...{ port, count: Math.ceil((keys - first) / step), connections: 8, requests: 32 },
     put: (at) => ({
-      key: keyOf("login/", at * step),
-      headers: `X-TTL: 1d\r\nIdempotency-Key: ${hash("md5", String(at * step))}\r\n`,
+      key: keyOf("login/", first + at * step),
+      headers: `X-TTL: 1d\r\nIdempotency-Key: ${requestKeyOf(first + at * step)}\r\n`,
     }),
     value,
     retried: ["429", "503", "504"],
   });
 }
 
-async function fillKeyed(cluster: Cluster): Promise<void> {
+/** The command that a node makes of a request of `putKeyed`. */
+function keyedCommand(at: number): OnceCommand {
+  const key = keyOf("login/", at);
+  const put = {
+    op: "put",
+    key,
+    value: Buffer.from(value),
+    contentType: null,
+    ttlMs: 864e5,
+  } as const;
+  const fingerprint = hash("sha256", `PUT /v1/kv/${key}\n${value}`, "buffer");
+  return { op: "once", requestKey: requestKeyOf(at), fingerprint, command: put };
+}
+
+async function fillStopped(cluster: Cluster, count: number): Promise<void> {
+  await until("the features are in force", patienceMs, async () => {
+    const answers = await Promise.all(cluster.nodes.map((node) => node.ask("GET", "/v1/status")));
+    return answers.every((answer) => JSON.parse(answer.text).features.includes("unlimited-expiry"));
+  });
+  await cluster.assertSameState(patienceMs);
+  await cluster.stopAll();
   const startMs = performance.now();
-  await putKeyed(cluster, 1);
-  console.log(`${keys} keys and idempotency keys were written in ${secondsSince(startMs)}`);
+  prefill(
+    cluster.nodes.map(({ directory }) => directory),
+    count,
+    keyedCommand,
+  );
+  console.log(`${count} keys and idempotency keys were prefilled in ${secondsSince(startMs)}`);
+  cluster.startAll();
+  await cluster.whole(patienceMs);
+}
+
+async function fillKeyed(cluster: Cluster): Promise<void> {
+  const first = Math.max(0, keys - sent);
+  if (first > 0) await fillStopped(cluster, first);
+  const startMs = performance.now();
+  await putKeyed(cluster, first, 1);
+  console.log(`${keys - first} keys and idempotency keys were sent in ${secondsSince(startMs)}`);
 }
 
 async function reportRepetitions(cluster: Cluster): Promise<void> {
-  await putKeyed(cluster, 100);
+  await putKeyed(cluster, 0, 100);
   console.log("every hundredth put was sent again, and none was executed again");
   const { text } = await (await cluster.leader(patienceMs)).ask("GET", "/metrics", { agent });
   const stored = Number(/^kv_idempotency_keys\{life="day"\} (\d+)/m.exec(text)?.[1]);
@@ -168,11 +218,15 @@ await run(async (scope) => {
   const cluster = await Cluster.start(scope, { size });
   scope.onEnd(() => agent.destroy());
 
-  if (isKeyed) await fillKeyed(cluster);
+  if (isKeyed) {
+    await fillKeyed(cluster);
+    reportMemory(cluster, "after the puts");
+    await reportRestarts(cluster, keyOf("login/", keys - 1));
+  }
   // After the puts, some more keys tell how fast transactions are.
   const [prefix, count] = isKeyed ? ["more/", Math.ceil(together / 10)] : ["login/", keys];
   const keyMs = await fill(cluster, { prefix, count, ttl: () => "1d" });
-  reportMemory(cluster, "while the keys were written");
+  reportMemory(cluster, "after the transactions");
   await reportRestarts(cluster, keyOf("login/", keys - 1));
   if (isKeyed) await reportRepetitions(cluster);
 
