@@ -3,6 +3,7 @@
  * requests over HTTP and for those of the node's prompt.
  *
  *     write   command-answers.ts   options -> command     node.write   result -> answer
+ *     batch   batch-chain.ts       independent transactions -> a few commands
  *     read    linearizable         node.read, then the state machine answers the query
  *             local                the state machine answers at once, or when the state is recent enough
  *                                  (`read-bounds.ts`)
@@ -43,9 +44,8 @@ import type { Node } from "../replica/loop/node.ts";
 import type { ReadAnswer } from "../replica/loop/pending-reads.ts";
 import type { Random } from "../ports.ts";
 import { assert } from "../raft/assert.ts";
-import { index, type NodeId } from "../raft/entry.ts";
+import type { NodeId } from "../raft/entry.ts";
 import {
-  hasShortLife,
   isConditional,
   rangeOf,
   type AtomicOperation,
@@ -72,6 +72,7 @@ import type {
   PutAnswer,
   Status,
   Store,
+  TransactEachAnswer,
   TransactionAnswer,
 } from "../store/store.ts";
 import type { TraceAnswer } from "../store/trace.ts";
@@ -88,15 +89,20 @@ import {
   deleteRangeAnswer,
   putAnswer,
   seriesCommandForLog,
-  tooLarge,
   transactionAnswer,
 } from "../replica/requests/command-answers.ts";
-import { noLeader, notYet, readFailure, stoppingFailure } from "../replica/requests/failures.ts";
+import { noLeader, readFailure, stoppingFailure } from "../replica/requests/failures.ts";
+import { writeChain } from "../replica/requests/batch-chain.ts";
 import { compactNode } from "../replica/requests/compacting.ts";
 import { KeyCounting } from "../replica/requests/key-counting.ts";
 import { getAnswer } from "../replica/requests/get-answer.ts";
 import { readRows } from "../replica/requests/many-rows.ts";
-import { whenCurrent, whenWritten, type ExecutedWrite } from "../replica/requests/node-calls.ts";
+import {
+  traceAt,
+  whenCurrent,
+  writeAt,
+  type ExecutedWrite,
+} from "../replica/requests/node-calls.ts";
 import { QueueWaits } from "../features/leases/queue-waits.ts";
 import { noHistoryBefore, type PastNode } from "../replica/requests/past-reads.ts";
 import { RangeReads } from "../replica/requests/range-reads.ts";
@@ -128,17 +134,6 @@ export interface NodeStoreOptions extends StatusOptions {
 const unformedRequestsMax = 64;
 
 const newest: ReadMeta = { level: "linearizable" };
-
-/** Another node may have executed the request during the pause, and the life of its key may have ended since. */
-const afterPause: Failure = notApplied(
-  staleFailure("this node was paused, and cannot tell how old the request is; send it again"),
-);
-
-interface EncodedWrite {
-  readonly encode: () => Uint8Array;
-  readonly options: OnceOptions;
-  readonly machine: MachineNumber | undefined;
-}
 
 const answerOfPut = (written: ExecutedWrite): PutAnswer =>
   written.ok ? putAnswer(written.result) : written;
@@ -243,6 +238,23 @@ export class NodeStore implements Store, DenoBase {
     }
     const answer = await this.#write(transaction, options);
     return answer.ok ? transactionAnswer(answer.result) : answer;
+  }
+
+  async transactEach(
+    transactions: readonly TransactionCommand[],
+    options: OnceOptions = {},
+  ): Promise<TransactEachAnswer> {
+    if (!this.#isActive("batches")) {
+      // Another node may have executed this request already, so the answer must not come from an old state.
+      const failure = await this.refresh();
+      if (failure !== null) return notApplied(failure);
+      const obstacle = this.#obstacleOf("batches", "know batches of calls");
+      if (obstacle !== null) return notApplied({ ...obstacle, code: "not_implemented" });
+    }
+    return writeChain(transactions, options, {
+      write: (command, once) => this.#write(command, once),
+      random: this.#options.random,
+    });
   }
 
   async deleteRange(
@@ -363,14 +375,7 @@ export class NodeStore implements Store, DenoBase {
 
   async trace(revision: number): Promise<TraceAnswer> {
     const node = await this.#node();
-    if (!node) return this.#noLeader();
-    if (revision > node.appliedIndex) {
-      // Another node may have answered the write already. Then a linearizable read waits for it here.
-      const answer = await whenCurrent(node);
-      if (!answer.ok) return readFailure(answer, node);
-      if (revision > node.appliedIndex) return notYet(revision, node.appliedIndex);
-    }
-    return new Promise((resolve) => node.trace(index(revision), resolve));
+    return node ? traceAt(node, revision) : this.#noLeader();
   }
 
   async members(): Promise<MembersAnswer> {
@@ -442,9 +447,12 @@ export class NodeStore implements Store, DenoBase {
 
   // ------------------------------------------------------------------ inside
 
+  #isActive(feature: Feature): boolean {
+    return isActive(this.#formed?.node.configurations.committed ?? null, feature);
+  }
+
   #obstacleOf(feature: Feature, what: string): Failure | null {
-    const configuration = this.#formed?.node.configurations.committed ?? null;
-    if (isActive(configuration, feature)) return null;
+    if (this.#isActive(feature)) return null;
     return featureObstacle(statusOf(this.#formed, this.#options, this.#startMs), feature, what);
   }
 
@@ -479,8 +487,7 @@ export class NodeStore implements Store, DenoBase {
 
   /** Whether the write has an idempotency key, and all members know that a key may have a short life. */
   #knowsLives({ idempotencyKey }: OnceOptions): boolean {
-    if (idempotencyKey === undefined) return false;
-    return isActive(this.#formed?.node.configurations.committed ?? null, "lasting-requests");
+    return idempotencyKey !== undefined && this.#isActive("lasting-requests");
   }
 
   async #writeSeries(
@@ -502,21 +509,13 @@ export class NodeStore implements Store, DenoBase {
     machine?: MachineNumber,
   ): Promise<ExecutedWrite> {
     const waiting = this.#node();
-    const write = (node: Node | null): Promise<ExecutedWrite> =>
-      this.#writeAt(node, { encode, options, machine });
+    const write = (node: Node | null): Promise<ExecutedWrite> => {
+      // If the client has disconnected before its write was sent, the write is dropped.
+      if (!node || options.signal?.aborted) return Promise.resolve(notApplied(this.#noLeader()));
+      if (this.#standbyFailure !== null) return Promise.resolve(notApplied(this.#standbyFailure));
+      return writeAt(node, { encode, options, machine }, this.#options.limits.commandBytesMax);
+    };
     return waiting instanceof Promise ? waiting.then(write) : write(waiting);
-  }
-
-  #writeAt(node: Node | null, { encode, options, machine }: EncodedWrite): Promise<ExecutedWrite> {
-    // If the client has disconnected before its write was sent, the write is dropped.
-    if (!node || options.signal?.aborted) return Promise.resolve(notApplied(this.#noLeader()));
-    if (this.#standbyFailure !== null) return Promise.resolve(notApplied(this.#standbyFailure));
-    if (hasShortLife(options) && node.isAfterPause) return Promise.resolve(afterPause);
-    const bytes = encode();
-    const { commandBytesMax } = this.#options.limits;
-    if (bytes.byteLength <= commandBytesMax) return whenWritten(node, bytes, machine);
-    const detail = `the transaction has ${bytes.byteLength} bytes; the maximum is ${commandBytesMax}`;
-    return Promise.resolve(tooLarge(detail));
   }
 
   #read(query: Query, options: ReadOptions): Promise<QueryAnswer> {

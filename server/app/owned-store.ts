@@ -17,12 +17,13 @@ import type {
   DeleteRowsOptions,
   KeyHistoryOptions,
   ListRowsOptions,
+  OnceOptions,
   ReadMeta,
   ReadOptions,
   RowSelection,
   WriteOptions,
 } from "../store/options.ts";
-import type { PutAnswer, Store, TransactionAnswer } from "../store/store.ts";
+import type { PutAnswer, Store, TransactEachAnswer, TransactionAnswer } from "../store/store.ts";
 import type { SeriesPort } from "../store/series.ts";
 import type { TokenInfo, TokenPort } from "../store/tokens.ts";
 import type { WatchAnswer, WatchOptions, WatchOver } from "../store/watching.ts";
@@ -148,12 +149,22 @@ export class OwnedStore implements Store {
     transaction: TransactionCommand,
     options?: WriteOptions,
   ): Promise<TransactionAnswer> {
-    for (const operation of [...transaction.then, ...transaction.otherwise]) {
-      const lease = operation.op === "put" ? operation.lease : undefined;
-      const refused = lease === undefined ? null : await this.sessions.refused(lease);
+    for (const lease of leasesIn([transaction])) {
+      const refused = await this.sessions.refused(lease);
       if (refused !== null) return refused;
     }
     return this.#store.transact(transaction, this.#owner.scoped(options));
+  }
+
+  async transactEach(
+    transactions: readonly TransactionCommand[],
+    options?: OnceOptions,
+  ): Promise<TransactEachAnswer> {
+    for (const lease of leasesIn(transactions)) {
+      const refused = await this.sessions.refused(lease);
+      if (refused !== null) return refused;
+    }
+    return this.#store.transactEach(transactions, this.#owner.scoped(options));
   }
 
   delete(key: string, options?: WriteOptions) {
@@ -221,6 +232,17 @@ export class OwnedStore implements Store {
   compact(revision?: number) {
     return this.#store.compact(revision);
   }
+}
+
+/** The leases to which the transactions attach keys. */
+function leasesIn(transactions: readonly TransactionCommand[]): Set<number> {
+  const leases = new Set<number>();
+  for (const { then, otherwise } of transactions) {
+    for (const each of [...then, ...otherwise]) {
+      if (each.op === "put" && each.lease !== undefined) leases.add(each.lease);
+    }
+  }
+  return leases;
 }
 
 /** The answer to a read. It fails if the node cannot tell any more whether the token is valid. */

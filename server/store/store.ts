@@ -35,6 +35,7 @@ import type {
   DeleteRowsOptions,
   KeyHistoryOptions,
   ListRowsOptions,
+  OnceOptions,
   ReadMeta,
   ReadOptions,
   RowSelection,
@@ -46,6 +47,7 @@ import type { TokenPort } from "./tokens.ts";
 import type { TraceAnswer } from "./trace.ts";
 import type { WatchAnswer, WatchOptions } from "./watching.ts";
 import type { Index } from "../raft/entry.ts";
+import type { BatchedResult } from "../state/commands/batch.ts";
 import type { Row } from "../state/commands/row.ts";
 import type { KeyVersion } from "../state/keys/changes.ts";
 import type {
@@ -74,6 +76,15 @@ export interface Store extends ClusterPort {
   history(key: string, options?: KeyHistoryOptions): Promise<KeyHistoryAnswer>;
   atomic(operation: AtomicOperation, options?: WriteOptions): Promise<AtomicAnswer>;
   transact(transaction: TransactionCommand, options?: WriteOptions): Promise<TransactionAnswer>;
+  /**
+   * Executes small transactions that are independent of each other, in as few log entries as possible. Transactions on one key are
+   * executed in their order, each with a revision of its own. At most `batchTransactionsMax`, of which `fitsInBatch` is true.
+   * A failure concerns all of them. It is `not_implemented` until the feature `batches` is in force, also for an empty list.
+   */
+  transactEach(
+    transactions: readonly TransactionCommand[],
+    options?: OnceOptions,
+  ): Promise<TransactEachAnswer>;
   deleteRange(selection: RowSelection, options?: DeleteRowsOptions): Promise<DeleteRangeAnswer>;
   /** A watch that has ended can be continued after the last revision of which all changes were received. */
   watch(options: WatchOptions): Promise<WatchAnswer>;
@@ -135,6 +146,8 @@ export type TransactionAnswer = Result<{
   readonly results: readonly TransactionOperationResult[];
   readonly revision: Index;
 }>;
+/** One result for each transaction. */
+export type TransactEachAnswer = Result<{ readonly results: readonly BatchedResult[] }>;
 export type AtomicAnswer = Result<{
   readonly result: TransactionOperationResult;
   readonly revision: Index;

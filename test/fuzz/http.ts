@@ -14,6 +14,7 @@ const paths = [
   "/v1/kv",
   "/v1/txn",
   "/v1/batch",
+  "/v1/batch/calls",
   "/v1/batch/read",
   "/v1/leases",
   "/v1/objects/",

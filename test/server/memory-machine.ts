@@ -200,7 +200,7 @@ export class MemoryMachine implements StateMachine {
       const results = command.then.map((operation) => this.#write(operation, appliedIndex));
       return { op: "transaction", succeeded: true, results, revision: appliedIndex };
     }
-    assert(command.op !== "expire" && command.op !== "deno", "nobody sends others here");
+    assert(command.op === "put" || command.op === "delete", "nobody sends others here");
     return this.#write(command, appliedIndex);
   }
 

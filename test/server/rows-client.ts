@@ -63,6 +63,7 @@ import type { DenoBase } from "../../server/features/deno/databases.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Rows } from "../../server/state/keys/rows.ts";
 import { QueueWaits } from "../../server/features/leases/queue-waits.ts";
+import { writeChain } from "../../server/replica/requests/batch-chain.ts";
 import { openWatch } from "../../server/replica/requests/watching.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
 import { lookUpAt, lookUpVersions } from "../../server/replica/requests/past-reads.ts";
@@ -172,6 +173,14 @@ export class RowsClient implements DenoBase {
     options: WriteOptions = {},
   ): Promise<TransactionAnswer> {
     return this.#write(transaction, options, transactionAnswer);
+  }
+
+  async transactEach(transactions: readonly TransactionCommand[], options: WriteOptions = {}) {
+    return writeChain(transactions, options, {
+      write: async (command, once) =>
+        this.#write(command, once, (result) => ({ ok: true, result })),
+      random: this.random,
+    });
   }
 
   async deleteRange(

@@ -2,7 +2,10 @@
 
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { fingerprintBytes, type CommandResult } from "../../server/state/commands/command.ts";
-import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../server/state/commands/transaction.ts";
 import type { CompareAndSetInput, CompareAndSetOutput } from "../linearizability/models.ts";
 import { claim } from "../../lab/world/trace.ts";
 import { rowIn, type WorkloadCall, type Registers } from "./workloads.ts";
@@ -18,6 +21,8 @@ interface Batch {
   /** At least one. All are reads, or none is. */
   readonly parts: readonly BatchPart[];
   readonly isOnce: boolean;
+  /** Whether each write is a transaction of its own. That needs the feature `batches`. */
+  readonly isEach: boolean;
 }
 
 const encoder = new TextEncoder();
@@ -31,14 +36,17 @@ function operationOf({ key, input }: BatchPart): TransactionOperation | null {
 
 export function askBatch(
   registers: Registers,
-  { client, parts, isOnce }: Batch,
+  { client, parts, isOnce, isEach }: Batch,
   nowMs: number,
 ): WorkloadCall & { readonly id: number } {
   const { history } = registers;
   const ids = parts.map(({ key, input }) => history.begin(client, key, input, nowMs));
   const [id = 0] = ids;
   const then = parts.flatMap((part) => operationOf(part) ?? []);
-  const writes = { op: "transaction", conditions: [], then, otherwise: [] } as const;
+  const transactions = then.map((operation) => transactionOf([], operation));
+  const writes = isEach
+    ? ({ op: "batch", transactions, after: null, hasNext: false } as const)
+    : ({ op: "transaction", conditions: [], then, otherwise: [] } as const);
   const once = { op: "once", requestKey: `batch/${client}/${id}`, fingerprint } as const;
   const isRead = then.length === 0;
   let outputs: readonly CompareAndSetOutput[] = [];
@@ -54,7 +62,8 @@ export function askBatch(
     isOnce: isOnce && !isRead,
     answered: (result) => {
       outputs = outputsOf(registers, result);
-      revision = "revision" in result ? result.revision : 0;
+      const [first = result] = result.op === "batch" ? result.results : [];
+      revision = "revision" in first ? first.revision : 0;
     },
     read: (machine) => {
       outputs = parts.map(({ key }) => registers.read(machine, key));
@@ -74,6 +83,7 @@ export function askBatch(
 }
 
 function outputsOf(registers: Registers, result: CommandResult): CompareAndSetOutput[] {
+  if (result.op === "batch") return result.results.flatMap((each) => outputsOf(registers, each));
   if (result.op !== "transaction") throw new Error(`a batch is answered as ${result.op}`);
   const { results, revision } = result;
   return results.map((each) => {

@@ -1,6 +1,7 @@
 /** Clients that put, get and delete a few keys through random nodes, and write down what they were told. */
 
 import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
+import { isActive } from "../../server/state/keys/known-features.ts";
 import type { CompareAndSetInput } from "../linearizability/models.ts";
 import { Random } from "../raft/random.ts";
 import { askBatch, type BatchPart } from "./batches.ts";
@@ -182,7 +183,15 @@ export class SimClients {
       return { key, input: { kind: "put", value: this.newValue() } };
     });
     const isOnce = this.#isOnce(0.6);
-    return (client, nowMs) => askBatch(this.registers, { client, parts, isOnce }, nowMs);
+    const isKnown = this.#world.processes.some(({ life }) =>
+      isActive(life?.node.configurations.committed ?? null, "batches"),
+    );
+    return (client, nowMs) =>
+      askBatch(
+        this.registers,
+        { client, parts, isOnce, isEach: isKnown && client % 2 === 0 },
+        nowMs,
+      );
   }
 
   /** Where a key may be forgotten before its request comes again, it may be done again. */

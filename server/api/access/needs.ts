@@ -86,6 +86,11 @@ export const storeNeeds: NeedsOf<Store> = {
   history: reads(onKey("read")),
   atomic: writes(({ key }) => onKey("write")(key)),
   transact: { effect: "readOrWrite", needs: needsOfTransaction },
+  // Also if they only read, they are an entry in the log.
+  transactEach: writes((transactions) => [
+    { kind: "anyWrite" },
+    ...transactions.flatMap(needsOfTransaction),
+  ]),
   deleteRange: writes(onRange("write")),
   watch: streams((options) =>
     options.key === undefined ? onRange("watch")(options) : onKey("watch")(options.key),

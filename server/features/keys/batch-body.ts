@@ -18,19 +18,18 @@
  * - In an answer, `createRevision` is 0 if it is equal to `revision`. A missing row is `null`. A row that has
  *   no room in the answer is `0`: the client has to read it again.
  *
- * `batches.ts` answers the requests.
+ * `batch-calls.ts` has a third form, for writes that can fail by themselves. `batches.ts` answers the requests.
  */
 
 import { Buffer } from "node:buffer";
-import { isKey } from "../../state/commands/msgpack.ts";
-import { keyBytesMax, type Row } from "../../state/commands/row.ts";
+import type { Row } from "../../state/commands/row.ts";
 import type {
   TransactionOperation,
   TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
-import { Fields, parseJson, reading } from "../../store/format/json-fields.ts";
+import { Fields, isShortKey, parseJson, reading } from "../../store/format/json-fields.ts";
 import { defaultLimits } from "../../limits.ts";
-import { badRequest, invalidValue, type Result } from "../../store/failure.ts";
+import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
 
 const lineFeed = "\n".charCodeAt(0);
 const { batchOperationsMax } = defaultLimits;
@@ -42,14 +41,17 @@ function isWriteItem(item: unknown): item is PutItem | DeleteItem {
   if (!Array.isArray(item)) return false;
   const [op, , bytes] = item as readonly unknown[];
   if (op === "delete") return item.length === 2;
-  return op === "put" && item.length === 3 && Number.isSafeInteger(bytes) && Number(bytes) >= 0;
+  return op === "put" && item.length === 3 && isByteCount(bytes);
 }
+
+export const isByteCount = (bytes: unknown): bytes is number =>
+  Number.isSafeInteger(bytes) && Number(bytes) >= 0;
 
 /** Reads a batch of writes. The values are views of `body`. */
 export function operationsIn(
   body: Uint8Array,
 ): Result<{ readonly operations: readonly TransactionOperation[] }> {
-  const line = lineOf(body);
+  const line = batchLineOf(body);
   if (!line.ok) return line;
   const keys = new Set<string>();
   const operations: TransactionOperation[] = [];
@@ -67,14 +69,18 @@ export function operationsIn(
     end += bytes;
     operations.push(op === "delete" ? { op, key } : { op, key, value, contentType: null });
   }
-  if (end === body.byteLength) return { ok: true, operations };
-  const [named, sent] = [end - line.end, body.byteLength - line.end];
+  return end === body.byteLength ? { ok: true, operations } : wrongLength(body, line.end, end);
+}
+
+/** The failure if the values that the first line names would be from `start` to `end`, and the body ends elsewhere. */
+export function wrongLength(body: Uint8Array, start: number, end: number): Failure {
+  const [named, sent] = [end - start, body.byteLength - start];
   return badRequest(`the first line names ${named} bytes of values, but ${sent} follow it`, "body");
 }
 
 /** Reads a batch of reads. */
 export function keysIn(body: Uint8Array): Result<{ readonly keys: readonly string[] }> {
-  const line = lineOf(body);
+  const line = batchLineOf(body);
   if (!line.ok) return line;
   if (line.end < body.byteLength) {
     return badRequest("there are bytes after the first line; a read has no values", "body");
@@ -88,8 +94,9 @@ export function keysIn(body: Uint8Array): Result<{ readonly keys: readonly strin
 }
 
 /** The first line of a body, and the offset after it. */
-function lineOf(
+export function batchLineOf(
   body: Uint8Array,
+  { mayBeEmpty = false } = {},
 ): Result<{ readonly items: readonly unknown[]; readonly end: number }> {
   const end = body.indexOf(lineFeed);
   if (end < 0) {
@@ -101,7 +108,7 @@ function lineOf(
   const json = parseJson(body.subarray(0, end));
   if (!json.ok) return json;
   const items = json.value;
-  if (!Array.isArray(items) || items.length === 0) {
+  if (!Array.isArray(items) || (items.length === 0 && !mayBeEmpty)) {
     return badRequest("the first line is not a JSON array with at least one item", "body");
   }
   if (items.length <= batchOperationsMax) return { ok: true, items, end: end + 1 };
@@ -112,26 +119,22 @@ function lineOf(
 /** Checks the key of the item at `at`, and adds it to `keys`, which has those of the items before. */
 function keyOf(given: unknown, at: number, keys: Set<string>): Result<{ readonly key: string }> {
   const name = `[${at}]`;
-  // A UTF-16 code unit takes at most three bytes in UTF-8. So most keys need no exact count.
-  const isPlain =
-    typeof given === "string" &&
-    3 * given.length <= keyBytesMax &&
-    isKey(given) &&
-    given.isWellFormed();
-  let key = "";
-  if (isPlain) {
-    key = given;
-  } else {
-    const read = reading(() => new Fields({ [name]: given }, "").key(name));
-    if (!read.ok) return read;
-    key = read.value;
-  }
+  const found = keyOfItem(given, name);
+  if (!found.ok) return found;
+  const { key } = found;
   if (keys.has(key)) {
     const detail = `\`${name}\` has the key of an earlier item; send it in a batch of its own`;
     return badRequest(detail, name);
   }
   keys.add(key);
-  return { ok: true, key };
+  return found;
+}
+
+/** Checks the key of the item that has this name. */
+export function keyOfItem(given: unknown, name: string): Result<{ readonly key: string }> {
+  if (isShortKey(given)) return { ok: true, key: given };
+  const read = reading(() => new Fields({ [name]: given }, "").key(name));
+  return read.ok ? { ok: true, key: read.value } : read;
 }
 
 /** The answer to a batch of writes. */

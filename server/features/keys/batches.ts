@@ -1,4 +1,4 @@
-/** Answers batches of writes and reads. `batch-body.ts` describes their form. */
+/** Answers batches of writes and reads. `batch-body.ts` and `batch-calls.ts` describe their form. */
 
 import { guardedHeaders, type HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
@@ -10,6 +10,7 @@ import { parseQuery } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import { queryOf } from "../../store/format/key-path.ts";
 import { keysIn, operationsIn, rowsBody, writtenBody } from "./batch-body.ts";
+import { callForms, callsBody, callsIn } from "./batch-calls.ts";
 
 const { batchOperationsMax, batchBytesMax, batchReadBytesMax } = defaultLimits;
 
@@ -43,6 +44,32 @@ export const writeBatch = operation({
   isData: true,
   bodyBytesMax: batchBytesMax,
   handle: answerWrites,
+});
+
+export const callBatch = operation({
+  id: "callBatch",
+  summary: "Executes many small writes, each with its own result or failure",
+  description:
+    "For client libraries. Items on different keys share a log entry. Items on one key are executed in their order, " +
+    "each with its own revision. An empty batch only asks whether the cluster takes such batches.",
+  route: "POST /v1/batch/calls",
+  ownBody: { description: `${lineAndValues}${callForms}.`, types: anyBytesTypes, isRequired: true },
+  ownAnswers: {
+    200: {
+      description:
+        "A line of JSON: `[REVISION]` for a put, `[REVISION, DELETED]` for a delete, `[REVISION, VALUE]` for `incr`, " +
+        "`[REVISION, SUCCEEDED, RESULTS]` for a transaction, and a problem document for an item that has failed.",
+      types,
+    },
+  },
+  errors: {
+    ...tooLarge,
+    501: "The cluster has a node of an older version.",
+    507: "A disk is full.",
+  },
+  isData: true,
+  bodyBytesMax: batchBytesMax,
+  handle: answerCalls,
 });
 
 export const readBatch = operation({
@@ -93,6 +120,17 @@ async function answerWrites(call: Admitted): Promise<HttpAnswer> {
   const answer = await call.port.store.transact(transaction, read.once);
   if (!answer.ok) return problemAnswer(answer, { write: true });
   return batchAnswer(writtenBody(answer.results, answer.revision));
+}
+
+async function answerCalls(call: Admitted): Promise<HttpAnswer> {
+  const read = batchIn(call);
+  if (!read.ok) return problemAnswer(read, { write: true });
+  const batch = callsIn(read.body);
+  if (!batch.ok) return problemAnswer(batch, { write: true });
+  const transactions = batch.calls.map(({ transaction }) => transaction);
+  const answer = await call.port.store.transactEach(transactions, read.once);
+  if (!answer.ok) return problemAnswer(answer, { write: true });
+  return batchAnswer(callsBody(batch.calls, answer.results));
 }
 
 /** Reads all rows, linearizably. */

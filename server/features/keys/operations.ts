@@ -2,7 +2,7 @@
 
 import type { Declaration } from "../../api/operations/command.ts";
 import { inPlaceOperations } from "./atomic.ts";
-import { readBatch, writeBatch } from "./batches.ts";
+import { callBatch, readBatch, writeBatch } from "./batches.ts";
 import { deleteBelow, keysBelow } from "./folder.ts";
 import { changeInPlace, inPlaceCommand } from "./in-place.ts";
 import { delCommand, getCommand, putCommand } from "./key-commands.ts";
@@ -18,7 +18,8 @@ import { watchKeys } from "./watch.ts";
 export const keyDeclarations: readonly Declaration[] = [
   ...[getOperation, putOperation, deleteOperation, changeInPlace(inPlaceOperations)],
   ...[keysBelow, deleteBelow, ...unstorageOperations],
-  ...[listRange, deleteRange, transactOperation, writeBatch, readBatch, watchKeys, keyHistory],
+  ...[listRange, deleteRange, transactOperation, writeBatch, callBatch, readBatch],
+  ...[watchKeys, keyHistory],
   ...[putCommand, getCommand, delCommand, listCommand, countCommand].flat(),
   ...inPlaceOperations.flatMap(inPlaceCommand),
   ...[delrangeCommand, watchCommand, historyCommand, txnCommand].flat(),

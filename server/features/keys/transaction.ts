@@ -136,7 +136,7 @@ export function sendTransaction(
  * The path to the operation that failed, such as `then[2].by`. The store reports only the number of the
  * operation. If both sides have an operation with that number, the path is unknown.
  */
-function pathIn(failure: Failure, sent: TransactionCommand): { readonly field?: string } {
+export function pathIn(failure: Failure, sent: TransactionCommand): { readonly field?: string } {
   const number = /^operation (\d+): /.exec(failure.detail)?.[1];
   if (number === undefined) return {};
   const at = Number(number) - 1;

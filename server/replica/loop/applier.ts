@@ -245,6 +245,7 @@ export class Applier {
 
 function rowsOf(result: CommandResult | null): number {
   if (result?.op === "expired") return 1 + result.keys.length + (result.requests ?? 0);
+  if (result?.op === "batch") return result.results.reduce((sum, each) => sum + rowsOf(each), 0);
   if (result?.op !== "transaction") return 1;
   let rows = 1 + result.results.length;
   for (const each of result.results) if ("deleted" in each) rows += each.deleted;

@@ -14,7 +14,7 @@ import type {
   PutAnswer,
   TransactionAnswer,
 } from "../../store/store.ts";
-import type { Failure, Result } from "../../store/failure.ts";
+import { notApplied, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import {
   hasShortLife,
   type Match,
@@ -117,6 +117,9 @@ const mismatches: Readonly<Record<MismatchResult["why"], Failure>> = {
   expired: mismatch(
     "the request with this idempotency key was executed too long ago, and its answer is gone; " +
       "nothing was done now",
+  ),
+  "out of order": notApplied(
+    staleFailure("the leader has taken the parts of the batch in another order; send it again"),
   ),
 };
 

@@ -4,9 +4,12 @@ import type { MachineNumber } from "../../state/commands/command-header.ts";
 import type { Node } from "../loop/node.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
-import type { Result } from "../../store/failure.ts";
-import { executedIn, type Executed } from "./command-answers.ts";
-import { writeFailure } from "./failures.ts";
+import { index } from "../../raft/entry.ts";
+import { notApplied, staleFailure, type Failure, type Result } from "../../store/failure.ts";
+import { hasShortLife, type OnceOptions } from "../../store/options.ts";
+import type { TraceAnswer } from "../../store/trace.ts";
+import { executedIn, tooLarge, type Executed } from "./command-answers.ts";
+import { notYet, readFailure, writeFailure } from "./failures.ts";
 
 export type ExecutedWrite = Result<{ readonly result: Executed }>;
 
@@ -14,7 +17,41 @@ export type ExecutedWrite = Result<{ readonly result: Executed }>;
 export const whenCurrent = (node: Node): Promise<ReadAnswer> =>
   new Promise((resolve) => node.read(resolve));
 
-export function whenWritten(
+export async function traceAt(node: Node, revision: number): Promise<TraceAnswer> {
+  if (revision > node.appliedIndex) {
+    // Another node may have answered the write already. Then a linearizable read waits for it here.
+    const answer = await whenCurrent(node);
+    if (!answer.ok) return readFailure(answer, node);
+    if (revision > node.appliedIndex) return notYet(revision, node.appliedIndex);
+  }
+  return new Promise((resolve) => node.trace(index(revision), resolve));
+}
+
+/** Another node may have executed the request during the pause, and the life of its key may have ended since. */
+const afterPause: Failure = notApplied(
+  staleFailure("this node was paused, and cannot tell how old the request is; send it again"),
+);
+
+interface EncodedWrite {
+  readonly encode: () => Uint8Array;
+  readonly options: OnceOptions;
+  readonly machine: MachineNumber | undefined;
+}
+
+/** Rejects a command with more than `bytesMax`. */
+export function writeAt(
+  node: Node,
+  { encode, options, machine }: EncodedWrite,
+  bytesMax: number,
+): Promise<ExecutedWrite> {
+  if (hasShortLife(options) && node.isAfterPause) return Promise.resolve(afterPause);
+  const bytes = encode();
+  if (bytes.byteLength <= bytesMax) return whenWritten(node, bytes, machine);
+  const detail = `the transaction has ${bytes.byteLength} bytes; the maximum is ${bytesMax}`;
+  return Promise.resolve(tooLarge(detail));
+}
+
+function whenWritten(
   node: Node,
   command: Uint8Array,
   machine: MachineNumber | undefined,

@@ -47,6 +47,10 @@ function nameOf(command: Command): TracedOperation {
     case "expire":
     case "deno":
       return { operation: command.op, keys: [] };
+    case "batch": {
+      const keys = command.transactions.flatMap((each) => nameOf(each).keys);
+      return { operation: command.op, keys: [...new Set(keys)].slice(0, tracedKeysMax) };
+    }
     case "transaction": {
       const { then, otherwise } = command;
       const operations = [...then, ...otherwise];

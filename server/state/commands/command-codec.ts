@@ -6,17 +6,19 @@
  * | `[1, key, value, contentType or nil]` | put |
  * | `[2, key]` | delete |
  * | `[3, …]` | transaction (`transaction-codec.ts`) |
- * | `[4, request key, fingerprint, command]` | one of the commands above, executed at most once |
+ * | `[4, request key, fingerprint, command]` | a command other than `expire`, executed at most once |
  * | `[5, key, value, contentType or nil, ttlMs]` | put with a time to live |
  * | `[6, nil]` | expire |
  * | `[7, …]` | write to a database of Deno KV (`deno-codec.ts`) |
  * | `[8, request key, fingerprint, command]` | like 4, and the key has a short life |
+ * | `[9, …]` | batch (`batch-codec.ts`) |
  *
  * A later version that adds a command must use the next code, in an array of at most 15 fields. Then this
  * version can tell two cases apart. At an unknown code the node stops, because a later version may know the
  * command. A known code with invalid fields is rejected by every node.
  */
 
+import { batchCode, encodeBatch, readBatchCommand } from "./batch-codec.ts";
 import {
   fingerprintBytes,
   requestKeyBytesMax,
@@ -39,7 +41,7 @@ const onceCode = 4;
 const putWithTtlCode = 5;
 const expireCode = 6;
 const shortOnceCode = 8;
-const lastCode = shortOnceCode;
+const lastCode = batchCode;
 /** Maximum code: the greatest number that MessagePack writes in one byte. */
 const codeMax = 0x7f;
 
@@ -49,6 +51,7 @@ export function encodeCommand(command: Command): Uint8Array {
   if (command.op === "once") return encodeOnce(command, encodeCommand(command.command));
   if (command.op === "expire") return Uint8Array.of(0x92, expireCode, 0xc0);
   if (command.op === "transaction") return encodeTransaction(command);
+  if (command.op === "batch") return encodeBatch(command);
   if (command.op === "deno") return encodeDenoWrite(command);
   const key = encoder.encode(command.key);
   if (command.op === "delete") {
@@ -83,6 +86,9 @@ export function encodeOnce(
   return writer.encoded(command).done();
 }
 
+const hasOperations = (code: number | undefined): boolean =>
+  code === transactionCode || code === batchCode || code === denoCode;
+
 /** Operations that cannot make the data larger. */
 const roomless: ReadonlySet<TransactionOperation["op"]> = new Set([
   ...(["delete", "deleteRange", "getdel"] as const),
@@ -98,14 +104,17 @@ export function takesRoom(data: Uint8Array): boolean {
   const start = hasKey ? readOnce(data, 0).commandStart : 0;
   const code = data[start + 1];
   if (data[start] === 0x92) return code !== deleteCode && code !== expireCode;
-  if (code !== transactionCode && code !== denoCode) return true;
+  if (!hasOperations(code)) return true;
   const command = decodePlain(data, start);
   if (command.op === "deno") {
     const { mutations } = command;
     return (hasKey && mutations.length === 0) || mutations.some(({ op }) => op !== "delete");
   }
-  if (command.op !== "transaction") return true;
-  const operations = [...command.then, ...command.otherwise];
+  // A later entry of the chain may take room. If only that one were rejected, the request would be half executed.
+  if (command.op === "batch" && command.hasNext) return true;
+  if (command.op !== "transaction" && command.op !== "batch") return true;
+  const transactions = command.op === "batch" ? command.transactions : [command];
+  const operations = transactions.flatMap(({ then, otherwise }) => [...then, ...otherwise]);
   if (hasKey && operations.every(isReadOperation)) return true;
   return operations.some(({ op }) => !roomless.has(op));
 }
@@ -117,7 +126,7 @@ export const hasDayKey = (data: Uint8Array): boolean => isOnce(data, 0) && data[
 export function isNewerCommand(data: Uint8Array, start = 0): boolean {
   const at = isOnce(data, start) ? readOnce(data, start).commandStart : start;
   const code = data[at + 1];
-  if (code !== transactionCode && code !== denoCode) return hasNewerCode(data, at);
+  if (!hasOperations(code)) return hasNewerCode(data, at);
   return decodeCommand(data, start).op === "newer";
 }
 
@@ -193,6 +202,9 @@ function decodePlain(data: Uint8Array, start: number): PlainCommand | RefusedRes
   }
   if (count === 0x94 && code === transactionCode) {
     return readTransaction(reader) ?? (reader.isNewer ? newer : refused("transaction"));
+  }
+  if (count === 0x94 && code === batchCode) {
+    return readBatchCommand(reader) ?? (reader.isNewer ? newer : refused("batch"));
   }
   if (count === 0x94 && code === denoCode) {
     return readDenoWrite(reader) ?? (reader.isNewer ? newer : refused("write to a database"));

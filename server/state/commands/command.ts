@@ -12,10 +12,11 @@
  * 3. Every node decodes the entry and executes the command (`server/state/keys/`). All nodes get equal
  *    rows and an equal result.
  *
- * There are five kinds of command:
+ * There are six kinds of command:
  *
  * - `put` and `delete` of one key have short forms of their own, because most writes are one of them.
  * - `transaction` does everything else: conditions, counters, ranges, leases, locks (`transaction.ts`).
+ * - `batch` has small transactions that are independent of each other (`batch.ts`).
  * - `deno` writes to a database of Deno KV (`deno-write.ts`).
  * - `once` wraps one of these. It is executed at most once, even if the client sends it again.
  * - `expire` deletes rows and stored requests that have expired. The leader proposes it.
@@ -25,6 +26,7 @@
  */
 
 import type { Index } from "../../raft/entry.ts";
+import type { BatchCommand, BatchResult } from "./batch.ts";
 import type { DenoWriteCommand, DenoWriteResult } from "./deno-write.ts";
 import type { KeyRange } from "./key-range.ts";
 import type { Row } from "./row.ts";
@@ -57,7 +59,12 @@ export interface DeleteCommand {
 }
 
 /** A command that is executed as often as it is in the log. */
-export type PlainCommand = PutCommand | DeleteCommand | TransactionCommand | DenoWriteCommand;
+export type PlainCommand =
+  | PutCommand
+  | DeleteCommand
+  | TransactionCommand
+  | BatchCommand
+  | DenoWriteCommand;
 
 /** A command that is executed at most once, even if it is in the log more often (`once.ts`). */
 export interface OnceCommand<Inner = PlainCommand> {
@@ -134,14 +141,16 @@ export interface MismatchResult {
   /**
    * - `other request`: the key belongs to another request.
    * - `expired`: the key belongs to this request, but its result is no longer stored.
+   * - `out of order`: the command is a batch, and the entry before it in its chain was not executed.
    */
-  readonly why: "other request" | "expired";
+  readonly why: "other request" | "expired" | "out of order";
 }
 
 export type CommandResult =
   | PutResult
   | DeleteResult
   | TransactionCommandResult
+  | BatchResult
   | DenoWriteResult
   | FailedResult
   | ExpiredResult

@@ -5,6 +5,7 @@
 
 import { unreachable } from "../../raft/assert.ts";
 import { index } from "../../raft/entry.ts";
+import { batchTransactionsMax, type BatchedResult } from "./batch.ts";
 import { ttlMsMax } from "./command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
 import type { CommandResult } from "./command.ts";
@@ -35,6 +36,7 @@ const resultCodes = [
   "series",
   "deno",
   "large",
+  "batch",
 ] as const;
 /** The position of a name is its code. Position 0 is not used. */
 const operationCodes = [
@@ -70,6 +72,11 @@ const detailBytesMax = 1 << 16;
 /** Throws for results of commands that were not executed, because these are not stored. */
 export function encodeResult(result: CommandResult): Uint8Array {
   const writer = new Writer(resultBytes(result));
+  writeCommandResult(writer, result);
+  return writer.done();
+}
+
+function writeCommandResult(writer: Writer, result: CommandResult): void {
   switch (result.op) {
     case "put":
       writer.byte(codeOf(result.op)).boolean(result.created).count(result.revision);
@@ -89,6 +96,10 @@ export function encodeResult(result: CommandResult): Uint8Array {
       for (const one of results) writeResult(writer, one);
       break;
     }
+    case "batch":
+      writer.byte(codeOf(result.op)).array(result.results.length);
+      for (const one of result.results) writeCommandResult(writer, one);
+      break;
     case "series":
       writer.byte(codeOf(result.op)).count(result.deleted).boolean(result.more);
       writer.count(result.revision);
@@ -107,7 +118,6 @@ export function encodeResult(result: CommandResult): Uint8Array {
     default:
       unreachable(result);
   }
-  return writer.done();
 }
 
 const codeOf = (op: (typeof resultCodes)[number]): number => resultCodes.indexOf(op);
@@ -144,6 +154,9 @@ function resultBytes(result: CommandResult): number {
     return overheadBytes + text.length * bytesPerUnit;
   }
   if (result.op === "deno") return overheadBytes * (1 + result.failedChecks.length);
+  if (result.op === "batch") {
+    return result.results.reduce((sum, one) => sum + resultBytes(one), overheadBytes);
+  }
   if (result.op !== "transaction") return overheadBytes;
   let bytes = overheadBytes;
   for (const one of result.results) {
@@ -225,12 +238,14 @@ function writeRow(writer: Writer, row: Row): void {
 /** Null if the bytes are not a valid result. */
 export function decodeResult(bytes: Uint8Array): CommandResult | null {
   const reader = new Reader(bytes);
-  const result = readCommandResult(reader);
+  const result = readCommandResult(reader, resultCodes[reader.byte()]);
   return reader.isAtEnd ? result : null;
 }
 
-function readCommandResult(reader: Reader): CommandResult | null {
-  const op = resultCodes[reader.byte()];
+function readCommandResult(
+  reader: Reader,
+  op: (typeof resultCodes)[number] | undefined,
+): CommandResult | null {
   switch (op) {
     case undefined:
     case "":
@@ -247,6 +262,8 @@ function readCommandResult(reader: Reader): CommandResult | null {
       return readSentence(reader);
     case "rejected":
       return readRejection(reader);
+    case "batch":
+      return { op, results: reader.list(batchTransactionsMax, readBatchedResult) };
     case "deno":
       return readDenoResult(reader);
     case "large": {
@@ -262,6 +279,12 @@ function readCommandResult(reader: Reader): CommandResult | null {
     default:
       return unreachable(op);
   }
+}
+
+function readBatchedResult(reader: Reader): BatchedResult | null {
+  const op = resultCodes[reader.byte()];
+  const result = op === "batch" ? null : readCommandResult(reader, op);
+  return result?.op === "transaction" || result?.op === "failed" ? result : null;
 }
 
 function readDenoResult(reader: Reader): DenoWriteResult | null {

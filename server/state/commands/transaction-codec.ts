@@ -59,7 +59,14 @@ const operationCodes = [
 
 // ------------------------------------------------------------------ writing
 
-export function encodeTransaction({ conditions, then, otherwise }: TransactionCommand): Uint8Array {
+export function encodeTransaction(transaction: TransactionCommand): Uint8Array {
+  const writer = new Writer(transactionBytes(transaction));
+  writeTransactionLists(writer.byte(0x94).byte(transactionCode), transaction);
+  return writer.done();
+}
+
+/** Maximum bytes of the encoded transaction. */
+export function transactionBytes({ conditions, then, otherwise }: TransactionCommand): number {
   let bytes = overheadBytes;
   for (const condition of conditions) {
     bytes += overheadBytes + condition.key.length * bytesPerUnit;
@@ -67,14 +74,19 @@ export function encodeTransaction({ conditions, then, otherwise }: TransactionCo
   }
   for (const operation of then) bytes += operationBytes(operation);
   for (const operation of otherwise) bytes += operationBytes(operation);
-  const writer = new Writer(bytes);
-  writer.byte(0x94).byte(transactionCode).array(conditions.length);
+  return bytes;
+}
+
+export function writeTransactionLists(
+  writer: Writer,
+  { conditions, then, otherwise }: TransactionCommand,
+): void {
+  writer.array(conditions.length);
   for (const condition of conditions) writeCondition(writer, condition);
   for (const side of [then, otherwise]) {
     writer.array(side.length);
     for (const operation of side) writeOperation(writer, operation);
   }
-  return writer.done();
 }
 
 function operationBytes(operation: TransactionOperation): number {
@@ -200,10 +212,16 @@ function writeRange(writer: Writer, { start, end }: KeyRange): void {
 
 /** Reads a transaction after its code. Null if the bytes are not valid. */
 export function readTransaction(reader: Reader): TransactionCommand | null {
+  const transaction = readTransactionLists(reader);
+  return reader.isAtEnd ? transaction : null;
+}
+
+/** The result is valid unless the reader has failed. */
+export function readTransactionLists(reader: Reader): TransactionCommand {
   const conditions = reader.list(conditionsMax, readCondition);
   const then = reader.list(operationsMax, readOperation);
   const otherwise = reader.list(operationsMax, readOperation);
-  return reader.isAtEnd ? { op: "transaction", conditions, then, otherwise } : null;
+  return { op: "transaction", conditions, then, otherwise };
 }
 
 /** Fails the reader if there is no valid key. */

@@ -2,6 +2,7 @@
 
 import { assert, unreachable } from "../../raft/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
+import { batchResultBytesMax } from "../commands/batch.ts";
 import type {
   Command,
   CommandResult,
@@ -46,7 +47,8 @@ export function execute(
     const result = executePlain(rows, plain, { revision, isOnce: true });
     return remembersCodes ? result : withSentence(result);
   };
-  return executeOnce(requests, command, { index: revision, timeMs, keepsKeys, run });
+  const after = command.command.op === "batch" ? command.command.after : null;
+  return executeOnce(requests, command, { index: revision, timeMs, keepsKeys, run, after });
 }
 
 /** Converts a rejection to the form that is stored, so that a repeated request gets an equal answer. */
@@ -105,6 +107,11 @@ function executePlain(
         resultBytesMax: isOnce ? onceResultBytesMax : resultBytesMax,
         countsKeys: isOnce,
       });
+    case "batch": {
+      const options = { revision, resultBytesMax: batchResultBytesMax, countsKeys: true };
+      const results = command.transactions.map((each) => transact(rows, each, options));
+      return { op: "batch", results };
+    }
     case "deno":
       return writeDeno(rows, command, revision);
     default:

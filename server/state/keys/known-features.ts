@@ -22,6 +22,8 @@ export const knownFeatures = [
   "twin-indexes",
   /** The number of keys with a time to live is no longer limited to `deadlinesMax`. */
   "unlimited-expiry",
+  /** The log may have batches: independent transactions that share an entry. */
+  "batches",
 ] as const satisfies readonly string[];
 
 export type Feature = (typeof knownFeatures)[number];

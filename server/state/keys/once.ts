@@ -13,7 +13,8 @@
  * Keys and results are part of the replicated state (`stored-requests.ts`), so they are equal on all nodes and
  * survive what the rows survive. Only time deletes a key. A small result is stored with its key. Large results are
  * stored apart, and the oldest are deleted early if they have too many bytes. The key then still tells the
- * revision at which the request was executed.
+ * revision at which the request was executed. The results of a batch are always stored with its key, because each of
+ * them is small.
  *
  * Until the feature `lasting-requests` is in force, a node must do what older versions do: it stores each result
  * with its key, and deletes the oldest keys early if there are too many.
@@ -43,7 +44,7 @@ import {
 export const requestsMax = 250_000;
 /** Maximum bytes of the large results of one life. Before the feature, maximum bytes of all stored requests. */
 export const requestsBytesMax: number = 64 << 20;
-/** Maximum bytes of a result that is stored with its key. Only the result of a transaction can have more. */
+/** Maximum bytes of a result that is stored with its key. A larger result of a transaction is stored apart. */
 export const smallResultBytesMax: number = 4 << 10;
 export const resultLimits: ResultLimits = { smallResultBytesMax, requestsBytesMax };
 /** Maximum bytes of keys and values in the results of an idempotent transaction, because they are stored. */
@@ -66,6 +67,8 @@ export interface OnceExecution<Inner> {
   readonly keepsKeys: boolean;
   /** Executes the inner command. */
   readonly run: (command: Inner) => CommandResult;
+  /** The key of an earlier part of this request. The command is executed only after that part. Default: none. */
+  readonly after?: string | null;
 }
 
 type NewRecord = Pick<RequestRecord, "key" | "fingerprint" | "timeMs" | "answer">;
@@ -73,7 +76,7 @@ type NewRecord = Pick<RequestRecord, "key" | "fingerprint" | "timeMs" | "answer"
 export function executeOnce<Inner>(
   requests: RequestStore,
   { requestKey: key, fingerprint, command, isShortLived }: OnceCommand<Inner>,
-  { index, timeMs, keepsKeys, run }: OnceExecution<Inner>,
+  { index, timeMs, keepsKeys, run, after = null }: OnceExecution<Inner>,
 ): CommandResult {
   const known = requests.find(key);
   const ageMs = timeMs - (known?.timeMs ?? -Infinity);
@@ -82,12 +85,26 @@ export function executeOnce<Inner>(
     if (ageMs >= requestKeptMs) return { op: "mismatch", why: "expired" };
     return storedResult(requests, known);
   }
+  if (after !== null && !isResultKept(requests.find(after), fingerprint, timeMs)) {
+    // Nothing is stored, so that a repeated request executes this part.
+    return { op: "mismatch", why: "out of order" };
+  }
   const result = run(command);
   const request = { key, fingerprint, timeMs, answer: encodeResult(result) };
   if (keepsKeys) remember(requests, request, { index, result, isShortLived });
   else rememberAsBefore(requests, request);
   return result;
 }
+
+/** Whether `record` belongs to the request with this fingerprint, and still gives its result. */
+const isResultKept = (
+  record: RequestRecord | null,
+  fingerprint: Uint8Array,
+  timeMs: number,
+): boolean =>
+  record !== null &&
+  areEqual(record.fingerprint, fingerprint) &&
+  timeMs - record.timeMs < requestKeptMs;
 
 /** Returns a `LargeResult` if the result itself was deleted. */
 function storedResult(requests: RequestStore, { answer }: RequestRecord): CommandResult {

@@ -2,7 +2,7 @@
  * Runs transactions. The operations change an overlay of the rows. If one of them fails, the overlay is
  * dropped, and no row has changed.
  *
- * Plain puts and deletes cannot fail. If a transaction has nothing else, as every batch
+ * Plain puts and deletes cannot fail. If a transaction has nothing else, as that of `/v1/batch`
  * (`server/features/keys/batch-body.ts`), it changes the rows directly. The result must be equal in every respect,
  * because other versions use the overlay.
  */
@@ -73,6 +73,7 @@ function areInfallible(
   operations: readonly TransactionOperation[],
 ): operations is readonly PlainOperation[] {
   if (!operations.every(isInfallible)) return false;
+  if (operations.length === 1) return true;
   return new Set(operations.map(({ key }) => key)).size === operations.length;
 }
 

@@ -15,6 +15,7 @@ import { durationForm, durationOfJson } from "./duration.ts";
 import { Buffer } from "node:buffer";
 import { type Failure, type Result, badRequest, invalidValue, shownName } from "../failure.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "../../state/commands/row.ts";
+import { isKey } from "../../state/commands/msgpack.ts";
 import { textIfUtf8 } from "./json-row.ts";
 import { isInteger, parseInteger } from "../../state/commands/integer.ts";
 
@@ -51,6 +52,13 @@ export function parseJson(body: Uint8Array): Result<{ readonly value: unknown }>
     return badRequest(`the body is not valid JSON: ${why}`, "body");
   }
 }
+
+/** Whether `given` is certainly a valid key. A UTF-16 code unit takes at most three bytes in UTF-8, so most keys need no exact count. */
+export const isShortKey = (given: unknown): given is string =>
+  typeof given === "string" &&
+  3 * given.length <= keyBytesMax &&
+  isKey(given) &&
+  given.isWellFormed();
 
 interface CountBounds {
   readonly min?: number;
@@ -193,6 +201,8 @@ export class Fields {
 
   /** A key. With `mayBeEmpty`, a prefix or a bound of a range. */
   key(name = "key", mayBeEmpty = false): string {
+    const given = this.has(name) && !this.has(`${name}Base64`) ? this.get(name) : null;
+    if (isShortKey(given)) return given;
     const bytes = this.bytes(name);
     if (bytes.byteLength > keyBytesMax) {
       this.fail(name, `is longer than ${keyBytesMax} bytes`, "key_too_long");

@@ -30,16 +30,20 @@ const rangeRowsDefault = 1_000;
 
 // ------------------------------------------------------------------ requests
 
-export function transactionOfJson(json: unknown): Result<{ readonly value: TransactionCommand }> {
+/** `path` leads to the transaction within the body. */
+export function transactionOfJson(
+  json: unknown,
+  path = "",
+): Result<{ readonly value: TransactionCommand }> {
   return reading(() => {
-    const fields = new Fields(json, "");
+    const fields = new Fields(json, path);
     const side = (name: string): TransactionOperation[] =>
       fields
         .list(name, operationsMax)
-        .map((part, at) => readOperation(new Fields(part, `${name}[${at}]`)));
+        .map((part, at) => readOperation(new Fields(part, fields.path(`${name}[${at}]`))));
     const conditions = fields
       .list("if", conditionsMax)
-      .map((part, at) => readCondition(new Fields(part, `if[${at}]`)));
+      .map((part, at) => readCondition(new Fields(part, fields.path(`if[${at}]`))));
     const then = side("then");
     const otherwise = side("else");
     fields.end();
@@ -134,13 +138,8 @@ function operationIn(fields: Fields): TransactionOperation {
         limit: fields.count("limit", { ...limits, otherwise: rangeRowsDefault }),
       };
     }
-    case "incr": {
-      const bound = (name: string): bigint | null =>
-        fields.has(name) ? fields.integer(name) : null;
-      const by = fields.integer("by", 1n);
-      const incr = { op, key: fields.key(), by, min: bound("min"), max: bound("max") } as const;
-      return withTtl(incr, fields);
-    }
+    case "incr":
+      return readIncrement(fields);
     case "touch": {
       const key = fields.key();
       return { op, key, ttlMs: fields.duration("ttl") ?? fields.wrong("ttl", durationForm) };
@@ -157,9 +156,29 @@ function operationIn(fields: Fields): TransactionOperation {
 
 const limits = { min: 1, max: rangeRowsMax };
 
+type OperationOf<Op> = Extract<TransactionOperation, { readonly op: Op }>;
+
+/** Without `key`, the key is a field. */
+export function readIncrement(fields: Fields, key?: string): OperationOf<"incr"> {
+  const bound = (name: string): bigint | null => (fields.has(name) ? fields.integer(name) : null);
+  const by = fields.integer("by", 1n);
+  const incr = {
+    op: "incr",
+    key: key ?? fields.key(),
+    by,
+    min: bound("min"),
+    max: bound("max"),
+  } as const;
+  return withTtl(incr, fields);
+}
+
 function readPut(fields: Fields): TransactionOperation {
   const contentType = fields.contentType();
-  const put = { op: "put", key: fields.key(), value: fields.value(), contentType } as const;
+  return readLifetime(fields, { op: "put", key: fields.key(), value: fields.value(), contentType });
+}
+
+/** Adds `ttl` or `lease` to a put. */
+export function readLifetime(fields: Fields, put: OperationOf<"put">): OperationOf<"put"> {
   if (!fields.has("lease")) return withTtl(put, fields);
   if (fields.has("ttl")) fields.fail("lease", "and `ttl` are both given; give one of them");
   return { ...put, lease: fields.count("lease", { min: 1, max: Number.MAX_SAFE_INTEGER }) };

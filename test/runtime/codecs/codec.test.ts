@@ -217,7 +217,7 @@ test("whatever bytes come, decoding does not throw", () => {
     if (decoded.op === "refused" || decoded.op === "newer") continue;
     if (decoded.op === "once") assert.match(decoded.requestKey, /^[ -~]+$/);
     const plain = decoded.op === "once" ? decoded.command : decoded;
-    if (plain.op === "transaction" || plain.op === "expire" || plain.op === "deno") continue;
+    if (plain.op !== "put" && plain.op !== "delete") continue;
     assert.ok(plain.key !== "" && !plain.key.includes("\0"));
   }
 });

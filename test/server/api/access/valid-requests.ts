@@ -38,6 +38,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   deleteRange: { right: writes, query: prefix },
   transact: { right: writes, body: { then: [{ op: "delete", key: own }] } },
   writeBatch: { right: writes, body: `[["delete","${own}"]]\n`, headers: batch },
+  callBatch: { right: writes, body: `[["delete","${own}"]]\n`, headers: batch },
   readBatch: { right: reads, body: `["${own}"]\n`, headers: batch },
   watch: { right: watches, query: prefix },
   history: { right: reads, query: `?key=${own}` },

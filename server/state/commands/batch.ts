@@ -1,0 +1,100 @@
+/**
+ * A batch: small transactions of independent callers in one log entry. Each has its own result, and one that fails does not
+ * concern the others.
+ *
+ * All transactions of an entry have its revision. So a key that one of them writes must not be named by another one:
+ * two writes would get one ETag, and a read would not be the state at its revision. `entriesOf` therefore divides the
+ * transactions of a request into a *chain* of entries:
+ *
+ *     incr a, put b, incr a, incr a   ─►   [incr a, put b]  [incr a]  [incr a]
+ *
+ * A node proposes all entries of a chain at once. A leader may lose or reject one of them and take the next. So each
+ * entry names the idempotency key of the entry before it, and is executed only after that one (`server/state/keys/once.ts`).
+ */
+
+import {
+  isReadOperation,
+  type FailedResult,
+  type TransactionCommand,
+  type TransactionCommandResult,
+  type TransactionOperation,
+} from "./transaction.ts";
+
+/** Maximum number of transactions in a batch. */
+export const batchTransactionsMax = 128;
+/** Maximum number of conditions and operations in each transaction of a batch. */
+export const batchPartsMax = 16;
+/** Maximum bytes of keys and values in the results of each transaction of a batch. They are stored with its idempotency key. */
+export const batchResultBytesMax: number = 4 << 10;
+
+/** It needs the feature `batches`. */
+export interface BatchCommand {
+  readonly op: "batch";
+  readonly transactions: readonly TransactionCommand[];
+  /** The idempotency key of the entry before this one in its chain. Null in the first entry. */
+  readonly after: string | null;
+  /** Whether the chain has a further entry. */
+  readonly hasNext: boolean;
+}
+
+export type BatchedResult = TransactionCommandResult | FailedResult;
+
+export interface BatchResult {
+  readonly op: "batch";
+  /** One for each transaction. */
+  readonly results: readonly BatchedResult[];
+}
+
+/** The operations that change no row but that of their key. */
+const onOneKey: ReadonlySet<TransactionOperation["op"]> = new Set([
+  ...(["put", "delete", "get", "getdel", "revision", "touch"] as const),
+  ...(["incr", "max", "min", "append"] as const),
+]);
+
+const isOnOneKey = ({ op }: TransactionOperation): boolean => onOneKey.has(op);
+
+/** Whether a batch may have this transaction. */
+export const fitsInBatch = ({ conditions, then, otherwise }: TransactionCommand): boolean =>
+  conditions.length + then.length + otherwise.length <= batchPartsMax &&
+  then.every(isOnOneKey) &&
+  otherwise.every(isOnOneKey);
+
+/** Calls `visit` for each key that the transaction names. */
+function visitKeys(
+  { conditions, then, otherwise }: TransactionCommand,
+  visit: (key: string, isWritten: boolean) => void,
+): void {
+  for (const { kind, key } of conditions) if (kind !== "holder") visit(key, false);
+  for (const side of [then, otherwise]) {
+    for (const each of side) if ("key" in each) visit(each.key, !isReadOperation(each));
+  }
+}
+
+/**
+ * The entry of each transaction in a chain, from 0: the first one that keeps the order on each key. A repeated request
+ * gets the stored results of its entries, so all versions must divide it in this way.
+ */
+export function entriesOf(transactions: readonly TransactionCommand[]): number[] {
+  /** For each key, the last entry that writes it, and the last one that names it. */
+  const last = new Map<string, { written: number; named: number }>();
+  let entry = 0;
+  const passEarlier = (key: string, isWritten: boolean): void => {
+    const uses = last.get(key);
+    if (uses !== undefined) entry = Math.max(entry, 1 + (isWritten ? uses.named : uses.written));
+  };
+  const note = (key: string, isWritten: boolean): void => {
+    const { written = -1, named = -1 } = last.get(key) ?? {};
+    last.set(key, { written: isWritten ? entry : written, named: Math.max(named, entry) });
+  };
+  return transactions.map((transaction) => {
+    entry = 0;
+    visitKeys(transaction, passEarlier);
+    visitKeys(transaction, note);
+    return entry;
+  });
+}
+
+/** Whether the transactions may be in one entry. */
+export const areIndependent = (transactions: readonly TransactionCommand[]): boolean =>
+  transactions.every(fitsInBatch) &&
+  (transactions.length === 1 || entriesOf(transactions).every((entry) => entry === 0));

@@ -1,0 +1,206 @@
+/** Independent transactions in one log entry, and chains of such entries on real nodes. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { MapRequests } from "../../../lab/state/map-requests.ts";
+import { MapRows } from "../../../lab/state/map-rows.ts";
+import { must } from "../../../server/raft/assert.ts";
+import { index } from "../../../server/raft/entry.ts";
+import { entriesOf, type BatchCommand } from "../../../server/state/commands/batch.ts";
+import {
+  decodeCommand,
+  encodeCommand,
+  takesRoom,
+} from "../../../server/state/commands/command-codec.ts";
+import type { Command } from "../../../server/state/commands/command.ts";
+import { prefixRange } from "../../../server/state/commands/key-range.ts";
+import {
+  transactionOf,
+  type TransactionCommand,
+} from "../../../server/state/commands/transaction.ts";
+import { execute } from "../../../server/state/keys/execute.ts";
+import { knownFeatures } from "../../../server/state/keys/known-features.ts";
+import { requestKeptMs } from "../../../server/state/keys/stored-requests.ts";
+import type { TransactEachAnswer } from "../../../server/store/store.ts";
+import { RowsMachine } from "../rows-machine.ts";
+import { SimulatedNodes } from "../simulated-nodes.ts";
+import { storeOf, untilSettled } from "../simulated-store.ts";
+
+const put = (key: string, bytes = 1) =>
+  transactionOf([], { op: "put", key, value: new Uint8Array(bytes), contentType: null });
+const get = (key: string) => transactionOf([], { op: "get", key });
+const remove = (key: string) => transactionOf([], { op: "delete", key });
+const incr = (key: string) => transactionOf([], { op: "incr", key, by: 1n, min: null, max: null });
+const ifExists = (key: string, then: TransactionCommand): TransactionCommand => ({
+  ...then,
+  conditions: [{ kind: "exists", key, not: false }],
+});
+
+const batch = (transactions: TransactionCommand[], chain: Partial<BatchCommand> = {}) =>
+  ({ op: "batch", transactions, after: null, hasNext: false, ...chain }) as const;
+
+const once = (requestKey: string, command: BatchCommand, mark = 0): Command => ({
+  ...{ op: "once", requestKey, command },
+  fingerprint: new Uint8Array(32).fill(mark),
+});
+
+function machine() {
+  const [rows, requests] = [new MapRows(new Map()), new MapRequests()];
+  let at = 0;
+  const run = (command: Command, timeMs = 0) =>
+    execute(rows, requests, {
+      ...{ command, entry: { index: index(++at), timeMs } },
+      ...{ remembersCodes: true, keepsKeys: true },
+    });
+  return { rows, requests, run };
+}
+
+test("a transaction goes into the first entry that keeps the order on its keys", () => {
+  assert.equal(entriesOf([incr("a"), put("b"), incr("a"), incr("a"), put("c")]), [0, 0, 1, 2, 0]);
+  assert.equal(entriesOf([get("a"), ifExists("a", put("b")), put("a"), get("a")]), [0, 0, 1, 2]);
+  const later = [put("a"), ifExists("a", get("b")), get("b"), put("b")];
+  assert.equal(entriesOf(later), [0, 1, 0, 2]);
+});
+
+test("the stored form of a batch and of its result never changes", () => {
+  const command = batch([remove("a")], { after: "r", hasNext: true });
+  const stored = "9409d90172c3dc0001dc0000dc000102d90161dc0000";
+  assert.is(Buffer.from(encodeCommand(command)).toString("hex"), stored);
+  assert.equal(decodeCommand(Buffer.from(stored, "hex")), command);
+  const { requests, run } = machine();
+  run(once("r", batch([remove("a")])));
+  const result = "09dc000103c3d30000000000000001dc000102d30000000000000000";
+  assert.is(Buffer.from(requests.find("r")?.answer ?? []).toString("hex"), result);
+});
+
+test("every node refuses a batch that could write a key twice, or read what it writes", () => {
+  const many = { ...put("a"), then: Array(17).fill(put("a").then[0]) };
+  const wrong = [
+    [put("a"), remove("a")],
+    [get("a"), put("a")],
+    [put("a"), ifExists("a", put("b"))],
+    [put("a"), { ...put("b"), otherwise: remove("a").then }],
+    [put("a"), transactionOf([], { op: "deleteRange", range: prefixRange("b"), limit: null })],
+    [transactionOf([], { op: "range", range: prefixRange("b"), limit: 1 })],
+    [transactionOf([], { op: "leaseRevoke", lease: 1 })],
+    [many],
+    Array.from({ length: 129 }, (_, at) => put(`${at}`)),
+  ];
+  for (const each of wrong) assert.is(decodeCommand(encodeCommand(batch(each))).op, "refused");
+});
+
+test("a transaction that fails does not concern the others", () => {
+  const { rows, run } = machine();
+  run(batch([put("text"), put("large", 5_000)]));
+  const result = run(batch([incr("text"), get("large"), ifExists("nobody", put("a")), put("b")]));
+  assert.ok(result.op === "batch");
+  assert.equal(
+    result.results.map((each) =>
+      each.op === "failed" ? Object.values(each.why)[0] : each.succeeded,
+    ),
+    ["notAnInteger", "resultsTooLarge", false, true],
+  );
+  assert.equal([rows.get("a"), rows.get("b")?.revision], [null, 2]);
+});
+
+test("the results of a batch stay with its key, however large they are together", () => {
+  const { requests, run } = machine();
+  const keys = Array.from({ length: 128 }, (_, at) => `${at}`);
+  run(batch(keys.map((key) => put(key, 4_000))));
+  const first = run(once("r", batch(keys.map(get))));
+  assert.ok(must(requests.find("r"), "it is stored").answer.byteLength > 128 * 4_000);
+  run(batch(keys.map(remove)));
+  assert.equal(run(once("r", batch(keys.map(get)))), first);
+});
+
+test("an entry of a chain is executed only after the one before it, and then once", () => {
+  const { rows, run } = machine();
+  const outOfOrder = { op: "mismatch", why: "out of order" };
+  const second = once("r 1", batch([incr("a")], { after: "r" }));
+  assert.equal([run(second), rows.get("a")], [outOfOrder, null]);
+  run(once("r", batch([incr("a")], { hasNext: true })));
+  assert.equal(run(once("s 1", batch([incr("a")], { after: "r" }), 1)), outOfOrder);
+  assert.equal(run(second), run(second));
+  assert.is(new TextDecoder().decode(rows.get("a")?.value), "2");
+  const late = once("r 2", batch([incr("a")], { after: "r 1" }));
+  assert.equal(run(late, requestKeptMs), outOfOrder);
+});
+
+test("a full disk lets a batch of deletes pass, but no chain", () => {
+  const deletes = [remove("a"), ifExists("b", remove("b"))];
+  const all = [batch(deletes), batch([...deletes, put("c")]), batch(deletes, { hasNext: true })];
+  assert.equal(
+    all.map((each) => takesRoom(encodeCommand(once("r", each)))),
+    [false, true, true],
+  );
+});
+
+function cluster(features: readonly string[] = knownFeatures, limits = {}) {
+  const nodes = new SimulatedNodes({
+    count: 3,
+    machine: () => new RowsMachine(),
+    features,
+    limits,
+  });
+  const leader = nodes.awaitLeader();
+  nodes.time.run(2_000);
+  const follower = must(
+    nodes.ids.find((id) => id !== leader),
+    "there are followers",
+  );
+  return { nodes, store: storeOf(nodes, follower) };
+}
+
+function counted(answer: TransactEachAnswer) {
+  assert.ok(answer.ok, JSON.stringify(answer.ok || answer));
+  const results = answer.results.flatMap((each) => (each.op === "failed" ? [] : each.results));
+  return results.flatMap((each) => (each.op === "incr" ? [each] : []));
+}
+
+test("calls on one key get successive revisions, with any idempotency key or none", async () => {
+  const { nodes, store } = cluster();
+  for (const options of [{}, { idempotencyKey: "r" }, { idempotencyKey: "r".repeat(255) }]) {
+    const calls = [incr("a"), incr("b"), incr("a"), incr("a")];
+    const all = counted(await untilSettled(nodes, store.transactEach(calls, options)));
+    const first = all[0]?.revision ?? 0;
+    assert.equal(
+      all.map(({ revision }) => revision - first),
+      [0, 0, 1, 2],
+    );
+  }
+});
+
+test("if the leader misses the first entry of a chain, no later one overtakes it", async () => {
+  const { nodes, store } = cluster(knownFeatures, { appendBytesMax: 1 });
+  let forwards = 0;
+  nodes.onMessage = (_from, _to, { type }) => (type === "forward" && forwards++ === 0 ? "lost" : 1);
+  const ask = () =>
+    untilSettled(nodes, store.transactEach([incr("a"), incr("a")], { idempotencyKey: "r" }));
+  const failed = await ask();
+  assert.equal([failed.ok, !failed.ok && failed.outcome, forwards], [false, "unknown", 2]);
+  const found = await untilSettled(nodes, store.get("a"));
+  assert.is(found.ok && found.row, null);
+  const all = counted(await ask());
+  assert.equal(
+    all.map(({ value }) => value),
+    [1n, 2n],
+  );
+  assert.equal(counted(await ask()), all);
+});
+
+test("a chain of which only a part is accepted has the outcome unknown", async () => {
+  const { nodes, store } = cluster(knownFeatures, { pendingWritesMax: 2 });
+  const calls = [incr("a"), incr("a"), incr("a")];
+  const failed = await untilSettled(nodes, store.transactEach(calls, { idempotencyKey: "r" }));
+  assert.equal(!failed.ok && [failed.code, failed.outcome], ["overloaded", "unknown"]);
+});
+
+test("no batch enters the log before all members know the feature", async () => {
+  const { nodes, store } = cluster(knownFeatures.filter((name) => name !== "batches"));
+  for (const calls of [[], [incr("a")]]) {
+    const answer = await untilSettled(nodes, store.transactEach(calls));
+    assert.equal(!answer.ok && [answer.code, answer.outcome], ["not_implemented", "not_applied"]);
+  }
+});
+
+test.run();
