@@ -3,7 +3,7 @@
 import { assert, must } from "../../server/raft/assert.ts";
 import { index, type Index } from "../../server/raft/entry.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
-import type { Row } from "../../server/state/commands/row.ts";
+import { noBytes, type Row } from "../../server/state/commands/row.ts";
 import type {
   ChangePlace,
   ChangeSelection,
@@ -13,7 +13,6 @@ import type {
 import type { ChangeType, KeyVersion } from "../../server/state/keys/changes.ts";
 import type { RowChange, ScanOptions } from "../../server/state/keys/rows.ts";
 import { firstWhere } from "../../server/state/first-where.ts";
-import { noBytes } from "../rows/stored-rows.ts";
 import type { IndexedKey, Places } from "./key-index.ts";
 import { HistoryDamaged } from "./record-file.ts";
 import type { RowRecord } from "./record.ts";

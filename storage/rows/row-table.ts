@@ -18,7 +18,7 @@
  */
 
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
-import type { Row } from "../../server/state/commands/row.ts";
+import { noBytes, type Row } from "../../server/state/commands/row.ts";
 import { assert, must } from "../../server/raft/assert.ts";
 import type { Index } from "../../server/raft/entry.ts";
 import {
@@ -48,7 +48,7 @@ import { RowBuffer, writeOrder, type WaitingRow } from "./row-buffer.ts";
 import { RowCache } from "./row-cache.ts";
 import type { IndexedRows } from "./row-index-view.ts";
 import { RowVersions, type StoredVersion } from "./row-versions.ts";
-import { noBytes, StoredRows } from "./stored-rows.ts";
+import { StoredRows } from "./stored-rows.ts";
 import { TableDeadlines } from "./table-deadlines.ts";
 import { TableLeases } from "./table-leases.ts";
 

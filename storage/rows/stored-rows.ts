@@ -11,7 +11,7 @@
 
 import { Buffer } from "node:buffer";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
-import type { Row } from "../../server/state/commands/row.ts";
+import { noBytes, type Row } from "../../server/state/commands/row.ts";
 import type { ScanOptions } from "../../server/state/keys/rows.ts";
 import type { SqliteRow } from "../sqlite/port.ts";
 import { readRow, rowDamage } from "../tables/row-check.ts";
@@ -25,8 +25,6 @@ import { usableRowid, type StoredVersion } from "./row-versions.ts";
 const firstScanRows = 16;
 /** A scan of keys doubles the number of rows that it reads at a time, up to this one. */
 const keysPerScanMax = 256;
-
-export const noBytes = new Uint8Array();
 
 export class StoredRows {
   readonly #path: string;

@@ -29,8 +29,8 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   {
     name: "watch: it goes on one revision early",
     file: history,
-    find: "if (this.at(middle).revision > revision) high = middle;",
-    replace: "if (this.at(middle).revision >= revision) high = middle;",
+    find: "this.at(first + at).revision > revision;",
+    replace: "this.at(first + at).revision >= revision;",
   },
   {
     name: "watch: what is not applied yet is told of as if it were",

@@ -32,7 +32,7 @@ export function encodeHello(version: number, nonce: Uint8Array): Uint8Array {
   return concat([magic, encodeUint16(version), nonce]);
 }
 
-export const versionOf = (hello: Uint8Array): number => uint16(hello, magic.byteLength);
+export const helloVersion = (hello: Uint8Array): number => uint16(hello, magic.byteLength);
 
 /** The end of the nonce of an acceptor that supports a newer version than the one that it answers in. */
 const mark = new TextEncoder().encode("kv newer");
@@ -120,7 +120,7 @@ export class Incoming {
 
   /** Version in the received hello; null while it is incomplete. */
   get version(): number | null {
-    return this.#filled < prefixBytes ? null : versionOf(this.#bytes);
+    return this.#filled < prefixBytes ? null : helloVersion(this.#bytes);
   }
 
   takeHello(): Uint8Array | null {

@@ -36,7 +36,7 @@ import {
   macBytes,
   markedNonce,
   Transcript,
-  versionOf,
+  helloVersion,
   wrongMac,
 } from "./handshake-bytes.ts";
 import { objectOf } from "../../peer-json.ts";
@@ -236,7 +236,7 @@ export class AcceptorHandshake {
     // The identity needs this node's nonce, so it cannot come with the hello.
     if (!this.#incoming.isEmpty) return rejected("malformed", "more bytes than a hello has");
     this.#isGreeted = true;
-    this.#version = versionOf(hello);
+    this.#version = helloVersion(hello);
     const ownNonce = this.#version < newest ? markedNonce(nonce) : nonce;
     const ownHello = encodeHello(this.#version, ownNonce);
     this.#transcript.add(hello);

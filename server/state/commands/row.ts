@@ -25,6 +25,9 @@ export interface Row {
   readonly lease?: number;
 }
 
+/** The value of a row that was read without its value. */
+export const noBytes = new Uint8Array();
+
 /** The revisions of a row, which can be read without its value. */
 export interface RowRevisions {
   readonly revision: number;

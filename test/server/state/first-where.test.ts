@@ -1,3 +1,5 @@
+/** The binary search that the histories and the row buffer share. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { firstWhere } from "../../../server/state/first-where.ts";
