@@ -167,6 +167,11 @@ function measuredMetrics({ measures, machine, info }: NonNullable<NodeFigures["n
       "Elections of another leader, or of the same leader again.",
       measures.leaderChanges,
     ),
+    counter(
+      "kv_raft_lease_reads_total",
+      "Reads with level=lease that this node has answered as the leader, without a message.",
+      measures.leaseReads,
+    ),
     histogram(
       "kv_raft_commit_duration_seconds",
       "Time from a client's write on this node until it is committed and applied.",

@@ -38,6 +38,8 @@ const defaults = {
   heartbeatMs: 100,
   /** Time between two heartbeats while the cluster is idle. */
   restHeartbeatMs: 200,
+  /** Time for which a leader's read lease holds after the leader has asked for it. Equal on all nodes. */
+  readLeaseMs: 200,
   /** Unit of time of the Raft core. */
   tickMs: 25,
   /** A write without a result after this time is answered with the outcome `unknown`. */

@@ -1,9 +1,10 @@
 /**
  * All messages between nodes: the messages of Raft, and those of the node itself. The node's own messages
- * pass writes on to the leader, transfer the files of snapshots, report full disks, and carry requests
- * about the cluster.
+ * pass writes on to the leader, transfer the files of snapshots, report full disks, renew the read lease,
+ * and carry requests about the cluster.
  */
 
+import type { Term } from "./raft/entry.ts";
 import type { Message, Snapshot } from "./raft/message.ts";
 
 /** A follower forwards commands of its clients to the leader. It gets the results by applying the log. */
@@ -100,6 +101,21 @@ export interface MemberReport {
   readonly body: Uint8Array;
 }
 
+/**
+ * The leader of `term` asks a voter to promise that it elects no leader for a time (`server/replica/loop/read-lease.ts`).
+ * Sent only if the feature `read-leases` is in force.
+ */
+export interface LeaseRequest {
+  readonly type: "leaseRequest";
+  readonly term: Term;
+  readonly round: number;
+}
+
+/** Answers `LeaseRequest`, and repeats its fields. The sender has made the promise. */
+export interface LeaseGrant extends Omit<LeaseRequest, "type"> {
+  readonly type: "leaseGrant";
+}
+
 export type SnapshotMessage = SnapshotOffer | SnapshotChunk | SnapshotProgress;
 
 /** Raft's own `snapshot` message is not sent. `SnapshotOffer` takes its place. */
@@ -112,4 +128,6 @@ export type PeerMessage =
   | Ask
   | Answer
   | AskReport
-  | MemberReport;
+  | MemberReport
+  | LeaseRequest
+  | LeaseGrant;

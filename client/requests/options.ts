@@ -82,7 +82,10 @@ export interface PutOptions extends DeleteOptions {
 
 /** How recent the answer to a read has to be. */
 export interface RecencyOptions extends CallOptions {
-  /** `local`: the state of the node that answers, which may be old. Default: `linearizable`. */
+  /**
+   * `lease`: the leader answers without a message to other nodes, and relies on their clocks. `local`: the state of
+   * the node that answers, which may be old. Default: `linearizable`.
+   */
   readonly level?: "linearizable" | "lease" | "local";
   /** The node that answers has applied at least this revision. */
   readonly minRevision?: number;

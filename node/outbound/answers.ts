@@ -42,7 +42,8 @@ function codeOf({ code, status, outcome }: KvError): FailureCode {
 
 /** How recent the answer to a read is. */
 export function recencyOf({ headers }: Reply): ReadMeta {
-  if (headers.get("x-kv-level") !== "local") return { level: "linearizable" };
+  const level = headers.get("x-kv-level");
+  if (level !== "local") return { level: level === "lease" ? level : "linearizable" };
   const age = headers.get("x-kv-age");
   return { level: "local", ageMs: age === null ? null : Number(age) };
 }

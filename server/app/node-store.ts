@@ -5,6 +5,7 @@
  *     write   command-answers.ts   options -> command     node.write   result -> answer
  *     batch   batch-chain.ts       independent transactions -> a few commands
  *     read    linearizable         node.read, then the state machine answers the query
+ *             lease                the state machine answers at once if the read lease holds; otherwise linearizable
  *             local                the state machine answers at once, or when the state is recent enough
  *                                  (`read-bounds.ts`)
  *     list    range-reads.ts       reads in steps
@@ -54,6 +55,7 @@ import {
   type ListRowsOptions,
   type OnceOptions,
   type QueryAnswer,
+  type ReadLevel,
   type ReadMeta,
   type ReadOptions,
   type RowSelection,
@@ -521,10 +523,9 @@ export class NodeStore implements Store, DenoBase {
   #read(query: Query, options: ReadOptions): Promise<QueryAnswer> {
     const waiting = this.#node();
     const { level = "linearizable", minRevision, maxStaleMs } = options;
-    const isPlain =
-      level === "linearizable" && minRevision === undefined && maxStaleMs === undefined;
+    const isPlain = level !== "local" && minRevision === undefined && maxStaleMs === undefined;
     if (isPlain && waiting !== null && !(waiting instanceof Promise)) {
-      return this.#readNewest(waiting, query);
+      return this.#readNewest(waiting, query, level);
     }
     return this.#readAsAsked(waiting, query, options);
   }
@@ -558,11 +559,13 @@ export class NodeStore implements Store, DenoBase {
     if (level === "local" && node.info.isDoubted)
       return readFailure({ ok: false, error: "doubted" }, node);
     if (level === "local") return this.#lookUp(node, query, { level, ageMs: node.info.ageMs });
-    return this.#readNewest(node, query);
+    return this.#readNewest(node, query, level);
   }
 
-  #readNewest(node: Node, query: Query): Promise<QueryAnswer> {
+  #readNewest(node: Node, query: Query, level: ReadLevel): Promise<QueryAnswer> {
     if (this.#standbyFailure !== null) return Promise.resolve(this.#standbyFailure);
+    const isLeased = level === "lease" && node.mayReadByLease();
+    if (isLeased) return Promise.resolve(this.#lookUp(node, query, { level }));
     return new Promise((resolve) => {
       node.read((answer) => {
         resolve(answer.ok ? this.#lookUp(node, query, newest) : readFailure(answer, node));

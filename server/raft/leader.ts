@@ -50,6 +50,7 @@ export function becomeLeader(raft: Raft): void {
     heartbeatElapsed: 0,
     quorumCheckElapsed: 0,
     transfer: null,
+    hasSentTimeoutNow: false,
     uncommitted: [],
     uncommittedBytes: 0,
     logTimeMs: last?.timeMs ?? raft.options.appliedTimeMs?.() ?? 0,
@@ -461,7 +462,7 @@ function forgetCommitted(leader: LeaderRole, commitIndex: Index): void {
 }
 
 /** Before an entry of its term is committed, a leader does not know what earlier leaders have committed. */
-const hasCommittedInTerm = (raft: Raft): boolean =>
+export const hasCommittedInTerm = (raft: Raft): boolean =>
   raft.log.term(raft.log.commitIndex) === raft.term;
 
 // ------------------------------------------------------------------ heartbeats, reads and transfer
@@ -521,5 +522,6 @@ function continueTransfer(raft: Raft, leader: LeaderRole): void {
   if (!transfer || transfer.asked) return;
   if (leader.progress.get(transfer.to)?.match !== raft.log.lastIndex) return;
   transfer.asked = true;
+  leader.hasSentTimeoutNow = true;
   raft.send(transfer.to, { type: "timeoutNow", term: raft.term });
 }

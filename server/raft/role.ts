@@ -65,6 +65,8 @@ export interface LeaderRole {
   heartbeatElapsed: number;
   quorumCheckElapsed: number;
   transfer: Transfer | null;
+  /** A voter was told to start an election in this term. Unlike `transfer`, it stays set if the transfer is aborted. */
+  hasSentTimeoutNow: boolean;
   /** Proposals of this term that are not committed yet, oldest first. */
   readonly uncommitted: { last: Index; bytes: number }[];
   /** Sum of the bytes in `uncommitted`. */

@@ -39,9 +39,11 @@ export interface ListedPart {
 
 /**
  * - `linearizable`: the read sees every write that was acknowledged before it began.
+ * - `lease`: like `linearizable` if the clocks keep to their limits. A leader whose read lease holds answers without a
+ *   message. Any other node answers with a linearizable read.
  * - `local`: the read sees the data of the asked node, which may be old.
  */
-export type ReadLevel = "linearizable" | "local";
+export type ReadLevel = "linearizable" | "lease" | "local";
 
 export interface ReadOptions extends Abortable {
   readonly level?: ReadLevel;

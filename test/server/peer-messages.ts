@@ -91,6 +91,8 @@ export const everyPeerMessage: readonly PeerMessage[] = [
   { type: "forwardRefused", reason: "overloaded", runId: 0, sequences: [] },
   { type: "forwardRefused", reason: "noSpace", runId: 1, sequences: [1] },
   { type: "diskReport", room: "full" },
+  { type: "leaseRequest", term: term(3), round: 7 },
+  { type: "leaseGrant", term: term(3), round: 7 },
   { type: "askReport" },
   { type: "report", body: Uint8Array.of(123, 125) },
 ];

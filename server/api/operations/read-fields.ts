@@ -17,10 +17,11 @@ import type { HttpAnswer } from "../http/answer.ts";
 import { jsonAnswer, jsonKind, revisionHeaders } from "./answer-kinds.ts";
 import { heldAtMost, timeParameter } from "./common-fields.ts";
 
-const levelField = withTraits(
-  v.picklist(["linearizable", "lease", "local"], "linearizable, lease or local"),
-  { label: "LEVEL" },
-);
+const readLevels: readonly ReadLevel[] = ["linearizable", "lease", "local"];
+
+const levelField = withTraits(v.picklist(readLevels, "linearizable, lease or local"), {
+  label: "LEVEL",
+});
 
 export const revisionField = withTraits(
   countField(0, Number.MAX_SAFE_INTEGER, "a revision, such as `X-KV-Revision` of an answer"),
@@ -30,7 +31,8 @@ export const revisionField = withTraits(
 export const recencyFields = {
   level: optionalField(
     levelField,
-    "`local` answers with the data of this node, which may be old. Default: `linearizable`.",
+    "`lease` lets the leader answer without a message to other nodes, and relies on their clocks. " +
+      "`local` answers with the data of this node, which may be old. Default: `linearizable`.",
   ),
   min_revision: optionalField(
     revisionField,
@@ -55,12 +57,11 @@ export type RecencyValues = Partial<ValuesOf<typeof recencyFields>> & {
   readonly revision?: number | undefined;
 };
 
-/** `max_stale` without a `level` asks for a local read. `lease` asks for less than a linearizable read, and gets one. */
+/** `max_stale` without a `level` asks for a local read. */
 export function readOptionsIn(values: RecencyValues): ReadOptions & { readonly level: ReadLevel } {
   const { level, min_revision: minRevision, max_stale: maxStaleMs, timeout: timeoutMs } = values;
-  const isLocal = level === undefined ? maxStaleMs !== undefined : level === "local";
   return {
-    level: isLocal ? "local" : "linearizable",
+    level: level ?? (maxStaleMs === undefined ? "linearizable" : "local"),
     ...(maxStaleMs !== undefined && { maxStaleMs }),
     ...(timeoutMs !== undefined && { timeoutMs }),
     ...(minRevision !== undefined && { minRevision }),
@@ -70,7 +71,10 @@ export function readOptionsIn(values: RecencyValues): ReadOptions & { readonly l
 
 export const recencyHeaders = {
   ...revisionHeaders,
-  "X-KV-Level": documented(v.picklist(["linearizable", "local"]), "The freshness of the read."),
+  "X-KV-Level": documented(
+    v.picklist(readLevels),
+    "The freshness of the read. `lease` only if the read lease of the leader held.",
+  ),
   "X-KV-Age": documented(
     natural,
     "In a local read: milliseconds since this node last knew that its data was current.",

@@ -15,6 +15,7 @@ import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import { must } from "../../raft/assert.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
+import { elapsedSince, readClocks, type ClockReading } from "./clock-reading.ts";
 
 /** Questions without an answer. If there are more, the oldest is forgotten: the state only looks older. */
 const questionsMax = 64;
@@ -24,12 +25,6 @@ const wantedForMs = 10_000;
 /** If the age is not read, the node asks this many times less often, because each question costs messages. */
 const unwantedFactor = 5;
 
-/** A time by both clocks. */
-interface Moment {
-  readonly ms: number;
-  readonly wallMs: number;
-}
-
 export class Freshness {
   readonly #caughtUpMs: number;
   readonly #behindMs: number;
@@ -37,14 +32,14 @@ export class Freshness {
   /** Time of the last answer of each member to this node as its leader. */
   readonly #answeredMs = new Map<NodeId, number>();
   /** Time of each question, by request id, oldest first. */
-  readonly #asked = new Map<number, Moment>();
+  readonly #asked = new Map<number, ClockReading>();
   /** Answers whose index is not applied yet. */
-  #ahead: { readonly asked: Moment; readonly readIndex: Index }[] = [];
+  #ahead: { readonly asked: ClockReading; readonly readIndex: Index }[] = [];
   #lastAskedMs = -Infinity;
   /** Time at which the age was last read. */
   #wantedMs = -Infinity;
   /** The last time at which the applied state was known to be the newest. */
-  #current: Moment | null = null;
+  #current: ClockReading | null = null;
   /** Whether the node had caught up when `#current` was set. */
   #wasCaughtUp = false;
   /** `isCaughtUp` was false since the last question, so the next one is asked soon. */
@@ -80,12 +75,9 @@ export class Freshness {
     return this.#current === null ? null : this.#since(this.#current);
   }
 
-  /**
-   * While the machine is suspended, only the wall clock goes on. If that clock is set forward, the state looks older until the
-   * next answer.
-   */
-  #since({ ms, wallMs }: Moment): number {
-    return Math.max(this.#nowMs() - ms, this.#clock.wallMs() - wallMs);
+  /** If the wall clock is set forward, the state looks older until the next answer. */
+  #since(reading: ClockReading): number {
+    return elapsedSince(reading, this.#clock);
   }
 
   /** Unlike `ageMs`, it does not make the node ask more often. */
@@ -114,8 +106,9 @@ export class Freshness {
   /** Call before the question is sent. */
   asked(requestId: number): void {
     this.#isAwaited = false;
-    this.#lastAskedMs = this.#nowMs();
-    this.#asked.set(requestId, { ms: this.#lastAskedMs, wallMs: this.#clock.wallMs() });
+    const now = readClocks(this.#clock);
+    this.#lastAskedMs = now.ms;
+    this.#asked.set(requestId, now);
     if (this.#asked.size <= questionsMax) return;
     this.#asked.delete(must(this.#asked.keys().next().value, "a question is pending"));
   }

@@ -10,6 +10,8 @@ import type { Maintenance } from "../snapshots/maintenance.ts";
 import type { Tracer } from "../trace/tracer.ts";
 import type { DiskMonitor } from "./disk-monitor.ts";
 import type { Freshness } from "./freshness.ts";
+import type { LeasePromise } from "./lease-promise.ts";
+import type { ReadLease } from "./read-lease.ts";
 import type { ReplicaComparison } from "./replica-comparison.ts";
 import type { WriteRouter } from "./write-router.ts";
 
@@ -61,6 +63,8 @@ export interface DispatcherOptions {
   readonly maintenance: Maintenance;
   readonly reports: NodeReports;
   readonly freshness: Freshness;
+  readonly lease: ReadLease;
+  readonly promise: LeasePromise;
   readonly tracer: Tracer;
   readonly nowMs: () => number;
 }
@@ -75,7 +79,8 @@ export class Dispatcher {
     this.#options = options;
   }
 
-  deliver({ from, message, incarnation }: Received): void {
+  deliver(received: Received): void {
+    const { from, message, incarnation } = received;
     const {
       raft,
       router,
@@ -85,6 +90,8 @@ export class Dispatcher {
       barriers,
       maintenance,
       freshness,
+      lease,
+      promise,
       tracer,
       reports,
     } = this.#options;
@@ -117,6 +124,12 @@ export class Dispatcher {
       case "report":
         if (raft.isMember(from, incarnation)) reports.receive(from, message);
         break;
+      case "leaseRequest":
+        promise.grant(from, message);
+        break;
+      case "leaseGrant":
+        if (raft.isMember(from, incarnation)) lease.granted(from, message);
+        break;
       case "snapshotOffer":
       case "snapshotChunk":
       case "snapshotProgress":
@@ -130,7 +143,7 @@ export class Dispatcher {
         if (message.type === "heartbeatResponse" || message.type === "appendAccepted") {
           if (raft.isMember(from, incarnation)) freshness.answered(from);
         }
-        raft.step(from, message, incarnation);
+        if (!promise.holdsBack(received)) raft.step(from, message, incarnation);
     }
   }
 }

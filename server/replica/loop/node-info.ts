@@ -117,6 +117,8 @@ export class NodeMeasures {
   readonly eventLoopLag = new Histogram();
   /** Elections that gave this node another leader, or the same leader in a new term. */
   leaderChanges = 0;
+  /** Reads that this node has answered by its read lease, without a message. */
+  leaseReads = 0;
   #leaderTerm: number | null = null;
 
   /** The first leader after the start is no change. Otherwise each restart would look like an election. */

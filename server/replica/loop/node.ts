@@ -40,6 +40,7 @@ import { Expiry } from "./expiry.ts";
 import { Freshness } from "./freshness.ts";
 import { Dispatcher, Inbox } from "./inbox.ts";
 import { bestSuccessor, isSameLeadership, leadershipOf, type RoleStatus } from "./leadership.ts";
+import { LeasePromise } from "./lease-promise.ts";
 import { LogTime, newestLogTime } from "./log-time.ts";
 import { LogWriter } from "./log-writer.ts";
 import { CommitSaver } from "./lost-commit.ts";
@@ -47,6 +48,7 @@ import { NodeInfo, NodeMeasures } from "./node-info.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
 import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
+import { ReadLease } from "./read-lease.ts";
 import { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
 import { Ticker } from "./ticker.ts";
 import { WriteRouter } from "./write-router.ts";
@@ -65,6 +67,8 @@ export class Node {
   readonly #router: WriteRouter;
   readonly #reads: PendingReads;
   readonly #freshness: Freshness;
+  readonly #lease: ReadLease;
+  readonly #promise: LeasePromise;
   readonly #disk: DiskMonitor;
   readonly #logTime: LogTime;
   readonly #logWriter: LogWriter;
@@ -137,6 +141,8 @@ export class Node {
       nowMs: () => this.#nowMs(),
       answeredMs: (id: NodeId) => this.#freshness.answeredMs(id),
     };
+    this.#lease = new ReadLease(parts);
+    this.#promise = new LeasePromise(parts);
     this.#logWriter = new LogWriter(parts);
     this.#router = new WriteRouter(parts);
     this.#commitSaver = new CommitSaver(options, this.#raft);
@@ -180,6 +186,8 @@ export class Node {
     this.reports = new NodeReports(parts);
     const others = {
       reports: this.reports,
+      lease: this.#lease,
+      promise: this.#promise,
       router: this.#router,
       comparison: this.#comparison,
       clusterRequests: this.#clusterRequests,
@@ -232,6 +240,17 @@ export class Node {
     else if (this.#comparison.isDoubted) reject("doubted");
     else if (this.#reads.add(this.#nowMs(), done)) this.#schedule();
     else reject("overloaded");
+  }
+
+  /**
+   * Returns true if this node leads and its read lease holds. Then the state machine includes every write that was
+   * acknowledged before this call: read it without `await`. Otherwise use `read`.
+   */
+  mayReadByLease(): boolean {
+    if (this.#isStopped || this.#isRejecting || this.#comparison.isDoubted) return false;
+    if (!this.#lease.allowsRead()) return false;
+    this.measures.leaseReads++;
+    return true;
   }
 
   /** Asks the leader to change the cluster. `done` is called once, never before this call returns. */
@@ -358,7 +377,9 @@ export class Node {
       !this.#reads.isEmpty ||
       this.#writes.count > 0 ||
       !this.#clusterRequests.isEmpty ||
-      !this.#barriers.isEmpty;
+      !this.#barriers.isEmpty ||
+      this.#lease.isWanted ||
+      this.#promise.isHolding;
     return isNeeded || !this.#maintenance.isAtRest ? 1 : this.#raft.restTicks;
   }
 
@@ -407,6 +428,7 @@ export class Node {
       this.#tickRaft(this.#ticker.takePassed());
       this.#stepInbox();
       this.#router.route();
+      this.#lease.renew();
       if (this.#raft.leaderId !== null) this.#askForReads();
       this.#handleReady();
       // Cluster requests are answered before the configuration changes: a node that asked for its own
@@ -436,6 +458,8 @@ export class Node {
 
   #stepInbox(): void {
     for (const received of this.#inbox.takeAll()) this.#dispatcher.deliver(received);
+    if (!this.#promise.isHolding) return;
+    for (const received of this.#promise.takeDue()) this.#dispatcher.deliver(received);
   }
 
   #handleReady(): void {

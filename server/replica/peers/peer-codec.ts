@@ -66,6 +66,8 @@ const typeNumbers = {
   answer: 23,
   askReport: 24,
   report: 25,
+  leaseRequest: 26,
+  leaseGrant: 27,
 } as const satisfies Record<PeerMessage["type"], number>;
 
 const typeNames = namesByNumber<PeerMessage["type"]>(typeNumbers);
@@ -146,6 +148,8 @@ const layouts: { readonly [M in Tabled as M["type"]]: Layout<M> } = {
   answer: { requestId: anInteger, body: someBytes },
   askReport: {},
   report: { body: someBytes },
+  leaseRequest: { term: aTerm, round: anInteger },
+  leaseGrant: { term: aTerm, round: anInteger },
 };
 
 /** The entries of each layout. They are listed once, and not for each message. */

@@ -24,6 +24,8 @@ export const knownFeatures = [
   "unlimited-expiry",
   /** The log may have batches: independent transactions that share an entry. */
   "batches",
+  /** Voters promise the leader a read lease, so that it can answer reads with `level=lease` without a message. */
+  "read-leases",
 ] as const satisfies readonly string[];
 
 export type Feature = (typeof knownFeatures)[number];

@@ -1,0 +1,43 @@
+/** Reads with `level=lease` from real processes. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Cluster, electionMs, type ClusterNode } from "./cluster.ts";
+import { ScopedConnection } from "./http.ts";
+import { scenario } from "./scope.ts";
+import { until } from "./wait.ts";
+
+const path = "/v1/kv/colour?level=lease";
+
+const whenLeased = (node: ClusterNode) =>
+  until("the lease holds", electionMs, async () => {
+    const answer = await node.ask("GET", path);
+    return answer.headers["x-kv-level"] === "lease" && answer;
+  });
+
+scenario(
+  "a frozen leader that thaws after a new leader has written gives no old value",
+  async (scope) => {
+    const cluster = await Cluster.start(scope);
+    const frozen = await cluster.leader();
+    const other = cluster.nodes.find((node) => node !== frozen) as ClusterNode;
+    await frozen.mustPut("colour", "old");
+    const atFollower = await other.ask("GET", path);
+    assert.equal([atFollower.text, atFollower.headers["x-kv-level"]], ["old", "linearizable"]);
+    const connection = await ScopedConnection.open(scope, frozen.httpPort);
+    assert.is((await whenLeased(frozen)).text, "old");
+    assert.match((await frozen.ask("GET", "/metrics")).text, /^kv_raft_lease_reads_total 1$/m);
+
+    frozen.process.signal("SIGSTOP");
+    // The end of this request follows the write. Its beginning wakes the node before the new leader's messages do.
+    connection.write(`GET ${path} HTTP/1.1\r\n`);
+    await other.mustPut("colour", "new", 3 * electionMs);
+    connection.write(`Host: 127.0.0.1:${frozen.httpPort}\r\nConnection: close\r\n\r\n`);
+    frozen.process.signal("SIGCONT");
+    await until("the thawed node has answered", 2 * electionMs, () => connection.isClosed);
+    assert.match(connection.received, /^HTTP\/1.1 200 [^]*\r\n\r\nnew$/);
+    assert.is((await whenLeased(await cluster.leader())).text, "new");
+  },
+);
+
+test.run();

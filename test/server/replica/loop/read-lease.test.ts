@@ -1,0 +1,140 @@
+/** The read lease of a leader, and the promise of its voters. `test/sim` checks them under random faults. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { defaultLimits } from "../../../../server/limits.ts";
+import type { NodeId } from "../../../../server/raft/entry.ts";
+import { knownFeatures } from "../../../../server/state/keys/known-features.ts";
+import { SimulatedNodes } from "../../simulated-nodes.ts";
+
+const { readLeaseMs, electionTimeoutMs, firstElectionTimeoutMs, tickMs } = defaultLimits;
+
+function scene({ count = 3, features = [...knownFeatures], limits = {} } = {}) {
+  const nodes = new SimulatedNodes({ count, features, limits });
+  const leader = nodes.awaitLeader();
+  nodes.time.run(electionTimeoutMs);
+  const followers = nodes.ids.filter((id) => id !== leader);
+  const holds = (id = leader): boolean => nodes.node(id).mayReadByLease();
+  return { nodes, leader, followers, holds };
+}
+
+function leasedScene(options?: Parameters<typeof scene>[0]) {
+  const made = scene(options);
+  made.nodes.time.until(() => made.holds(), electionTimeoutMs);
+  return made;
+}
+
+/** Runs the nodes for `ms`, and returns the number of requests for a lease in that time. */
+function requestsIn(nodes: SimulatedNodes, ms: number): number {
+  let count = 0;
+  nodes.onMessage = (_, __, { type }) => {
+    if (type === "leaseRequest") count++;
+    return 1;
+  };
+  nodes.time.run(ms);
+  return count;
+}
+
+const successorAmong = (nodes: SimulatedNodes, ids: readonly NodeId[]) =>
+  ids.find((id) => nodes.node(id).leadership.role === "leader");
+
+test("the lease is renewed without a gap while reads ask for it, and only then", () => {
+  const { nodes, leader, holds } = scene();
+  assert.is(requestsIn(nodes, 2_000), 0);
+  assert.not(holds(), "the first read finds no lease");
+  nodes.time.run(electionTimeoutMs);
+  for (let read = 0; read < 100; read++) {
+    assert.ok(holds());
+    nodes.time.run(7);
+  }
+  assert.is(nodes.node(leader).measures.leaseReads, 100);
+  nodes.time.run(10_000);
+  assert.is(requestsIn(nodes, 2_000), 0);
+});
+
+test("a follower has no lease, and asks for none", () => {
+  const { nodes, followers, holds } = scene();
+  assert.not(holds(followers[0]));
+  assert.is(requestsIn(nodes, electionTimeoutMs), 0);
+  assert.not(holds(followers[0]));
+});
+
+test("a single node grants the lease to itself", () => {
+  assert.ok(leasedScene({ count: 1 }).holds());
+});
+
+test("there is no lease until every member knows the feature", () => {
+  const features = knownFeatures.filter((name) => name !== "read-leases");
+  const { nodes, holds } = scene({ features });
+  assert.not(holds());
+  assert.is(requestsIn(nodes, electionTimeoutMs), 0);
+  assert.not(holds());
+});
+
+test("the grants of a minority renew no lease", () => {
+  const { nodes, followers, holds } = leasedScene({ count: 5 });
+  nodes.onMessage = (from, _, { type }) =>
+    type === "leaseGrant" && from !== followers[0] ? "lost" : 2;
+  nodes.time.run(readLeaseMs);
+  assert.not(holds());
+});
+
+test("either clock ends the lease, without a tick", () => {
+  for (const clock of ["nowMs", "wallOffsetMs"] as const) {
+    const { nodes, holds } = leasedScene();
+    nodes.time[clock] += readLeaseMs;
+    if (clock === "nowMs") nodes.time.wallOffsetMs -= readLeaseMs;
+    assert.not(holds(), clock);
+  }
+});
+
+test("a change of the members ends the lease until the new members grant one", () => {
+  const { nodes, leader, followers, holds } = leasedScene({ count: 5 });
+  const node = nodes.node(leader);
+  nodes.onMessage = (_, __, { type }) => (type === "leaseGrant" ? "lost" : 1);
+  const { revision } = node.configuration;
+  const change = { kind: "remove", id: followers[0] as NodeId } as const;
+  node.changeCluster({ kind: "change", change, revision }, () => {});
+  nodes.time.until(() => node.configurations.committed.revision > revision, readLeaseMs / 2);
+  assert.not(holds());
+  nodes.onMessage = () => 1;
+  nodes.time.until(() => holds(), readLeaseMs);
+});
+
+test("a transfer does not wait for promises, and the successor gets a lease", () => {
+  const { nodes, leader, holds } = leasedScene();
+  const successor = nodes.node(leader).transferLeadership() as NodeId;
+  assert.not(holds());
+  nodes.time.until(() => nodes.leader === successor, tickMs);
+  nodes.time.until(() => holds(successor), readLeaseMs);
+});
+
+test("after an aborted transfer the leader has no lease, because its message may still arrive", () => {
+  const { nodes, leader, holds } = leasedScene();
+  nodes.onMessage = (_, __, { type }) => (type === "timeoutNow" ? "lost" : 1);
+  nodes.node(leader).transferLeadership();
+  nodes.time.run(2 * electionTimeoutMs);
+  assert.is(nodes.leader, leader);
+  assert.not(holds());
+});
+
+test("an election waits for the promises, and ends soon after them", () => {
+  // The followers campaign long before their promises end.
+  const limits = { readLeaseMs: 3 * firstElectionTimeoutMs };
+  const { nodes, leader, followers } = leasedScene({ limits });
+  const promiseMs = 1.25 * limits.readLeaseMs;
+  nodes.time.run(2);
+  nodes.crash(leader);
+  for (const id of followers) nodes.node(id).unreachable(leader);
+  nodes.time.run(promiseMs - tickMs);
+  assert.is(successorAmong(nodes, followers), undefined);
+  nodes.time.until(() => successorAmong(nodes, followers) !== undefined, 4 * tickMs);
+});
+
+test("a node that stops answers no read by its lease", () => {
+  const { nodes, leader, holds } = leasedScene();
+  nodes.node(leader).rejectNewRequests();
+  assert.not(holds());
+});
+
+test.run();
