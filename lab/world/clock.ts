@@ -32,8 +32,20 @@ export class SimClock {
     this.#base = { simMs: this.#options.nowMs(), localMs: this.#localMs() + ms };
   }
 
+  /** Stops the monotonic time for `ms`, as if the machine were suspended. The time of day goes on. */
+  suspend(ms: number): void {
+    this.#base = { simMs: this.#options.nowMs() + ms, localMs: this.#localMs() };
+    this.wallOffsetMs += ms;
+  }
+
+  /** Time until the monotonic clock runs again. */
+  #suspendedMs(): number {
+    return Math.max(0, this.#base.simMs - this.#options.nowMs());
+  }
+
   #localMs(): number {
-    return this.#base.localMs + (this.#options.nowMs() - this.#base.simMs) * this.#rate;
+    const ranMs = Math.max(0, this.#options.nowMs() - this.#base.simMs);
+    return this.#base.localMs + ranMs * this.#rate;
   }
 
   /**
@@ -63,7 +75,8 @@ export class SimClock {
     };
     return {
       monotonicMs: () => this.#localMs(),
-      wallMs: () => Math.max(0, Math.floor(this.#localMs() + this.wallOffsetMs)),
+      wallMs: () =>
+        Math.max(0, Math.floor(this.#localMs() + this.wallOffsetMs - this.#suspendedMs())),
       after: at,
       every,
       soon: (run) => void at(0, run),

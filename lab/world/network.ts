@@ -85,6 +85,8 @@ export class SimNetwork {
    * of `send` applies this rate.
    */
   otherAppendRate = 0;
+  /** Extra delay of the message with which a leader tells its successor to campaign. Later messages overtake it. */
+  timeoutNowDelayMs = 0;
 
   constructor(options: NetworkOptions) {
     this.#options = options;
@@ -110,14 +112,16 @@ export class SimNetwork {
     this.#sent++;
     const message =
       this.#sent % codecEvery === 0 ? this.#throughCodec(sending.message) : sending.message;
-    const { sentAtMs } = sending;
+    const delayMs = message.type === "timeoutNow" ? this.timeoutNowDelayMs : 0;
+    const sentAtMs = sending.sentAtMs + delayMs;
     const ends = this.#ends(from, to);
-    this.#carry(from, to, { message, sentAtMs, ends });
+    const carried = { message, sentAtMs, ends, isAlone: delayMs > 0 };
+    this.#carry(from, to, carried);
     const last = this.#last.get(from) ?? [];
     this.#last.set(from, last);
     last.push({ to, message, ends });
     if (last.length > rememberedMax) last.shift();
-    if (random.float() < this.duplicateRate) this.#carry(from, to, { message, sentAtMs, ends });
+    if (random.float() < this.duplicateRate) this.#carry(from, to, carried);
   }
 
   /**
@@ -152,6 +156,7 @@ export class SimNetwork {
     this.duplicateRate = 0;
     this.reorderRate = 0;
     this.otherAppendRate = 0;
+    this.timeoutNowDelayMs = 0;
     for (const link of this.#links) {
       link.isCut = false;
       link.slowness = 1;

@@ -1,10 +1,12 @@
 /** Clients that put, get and delete a few keys through random nodes, and write down what they were told. */
 
+import type { ReadAnswer } from "../../server/replica/loop/pending-reads.ts";
 import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import { isActive } from "../../server/state/keys/known-features.ts";
 import type { CompareAndSetInput } from "../linearizability/models.ts";
 import { Random } from "../raft/random.ts";
 import { askBatch, type BatchPart } from "./batches.ts";
+import { LeaseReads } from "./lease-reads.ts";
 import type { LocalReads } from "./local-reads.ts";
 import type { Life, SimProcess } from "../../lab/process/process.ts";
 import { quietLeftMs } from "./quiet.ts";
@@ -62,6 +64,7 @@ export class SimClients {
   /** Each for one call, until it is answered. */
   readonly #askers = new Set<Client>();
   readonly #localReads: LocalReads;
+  readonly #leaseReads: LeaseReads;
   /** Its own, so that all else stays as the seed drew it before there were extremes. */
   readonly #extremesRandom: Random;
   /** Its own, as that of the extremes. */
@@ -78,6 +81,7 @@ export class SimClients {
     this.#extremesRandom = new Random(world.options.seed ^ 0x1b873593);
     this.#batchRandom = new Random(world.options.seed ^ 0x38b34ae5);
     this.#localReads = localReads;
+    this.#leaseReads = new LeaseReads(world);
     this.#clients = Array.from({ length: world.options.clients }, () => ({
       number: ++this.#lastNumber,
       call: null,
@@ -86,11 +90,13 @@ export class SimClients {
 
   start(): void {
     for (const client of this.#clients) this.#thinkThenCall(client);
+    this.#leaseReads.start();
   }
 
   /** No new calls; those under way go on. */
   stop(): void {
     this.#isOver = true;
+    this.#leaseReads.stop();
   }
 
   get underWay(): number {
@@ -313,10 +319,12 @@ export class SimClients {
     const { node } = life;
     if (asked.command === null) {
       this.#localReads.check(process, life, rowIn(node.machine, asked.key));
-      node.read((answer) => {
+      const done = (answer: ReadAnswer): void => {
         if (answer.ok) asked.read(node.machine);
         settle(answer.ok ? "answered" : "failed");
-      });
+      };
+      if (this.#leaseReads.answersGet(life)) done({ ok: true });
+      else node.read(done);
       return;
     }
     node.write(asked.command, (answer) => settle(this.#writeOutcome(process, asked, answer)));

@@ -4,6 +4,7 @@ import type { NodeId } from "../../server/raft/entry.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { Interference, DiskOperation } from "../../lab/world/disk.ts";
 import type { SimNetwork } from "../../lab/world/network.ts";
+import { leaseClockRates, LeaseFaults } from "./lease-faults.ts";
 import type { SimFault } from "./options.ts";
 import type { SimProcess } from "../../lab/process/process.ts";
 import { simulatedGroup } from "../../lab/process/watched.ts";
@@ -62,6 +63,9 @@ export interface FaultOptions extends SimWorld {
 /** How likely a crash follows the first change of a name of its kind; the tenth has a tenth of it. */
 const nameCrashRate = 0.4;
 
+const anyRates = [0.5, 0.9, 1, 1.1, 2];
+const leaseRates = [leaseClockRates.slowest, 1, leaseClockRates.fastest];
+
 export class Faults {
   readonly #world: FaultOptions;
   readonly #trouble = new Map<NodeId, DiskTrouble>();
@@ -87,7 +91,11 @@ export class Faults {
   }
 
   start(): void {
-    if (this.#world.options.faults.size > 0) this.#next();
+    const { faults, limits } = this.#world.options;
+    if (faults.size > 0) this.#next();
+    if (limits.readLeaseMs === 0) return;
+    const later = (ms: number, run: () => void): void => this.#later(ms, run);
+    new LeaseFaults({ ...this.#world, leader: () => this.#leader, later }).start();
   }
 
   /** The world is whole again, but for what cannot be mended. */
@@ -207,7 +215,7 @@ export class Faults {
           process.enter(process.life, () => process.life?.node.transferLeadership());
         break;
       case "clockDrift":
-        process.clock.rate = random.pick([0.5, 0.9, 1, 1.1, 2]);
+        process.clock.rate = random.pick(options.limits.readLeaseMs > 0 ? leaseRates : anyRates);
         break;
       case "wallClockJumps":
         process.clock.wallOffsetMs += random.pick([-7_200_000, -1_000, 1_000, 3_600_000]);

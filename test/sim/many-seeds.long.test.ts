@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { leaseFaults } from "./lease-faults.ts";
 import { describeFailure, describeTotals, emptyTotals, runSeed } from "./runs.ts";
 
 const seedCount = Number(process.env["KV_SIM_SEEDS"] ?? 100);
@@ -89,6 +90,9 @@ const places: readonly { readonly seeds: number; readonly names: readonly string
       "a listing: linearizable",
       "a count: exact",
       "a lease: leaseGrant",
+      "a lease read: without a message",
+      "a lease read: linearizable",
+      ...leaseFaults.map((fault) => `fault of a lease: ${fault}`),
     ],
   },
   {

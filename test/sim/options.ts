@@ -125,7 +125,11 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
   const upgrading = new Random(seed ^ 0x99164bf1);
   const upgradeTimeouts = upgrading.pick([0, 0, 0, 0, 1, 4]);
   const repeatsRequests = upgradeTimeouts > 0 && new Random(seed ^ 0x510e527f).below(3) > 0;
-  const firstVersion = upgradeTimeouts === 0 ? "older" : upgrading.pick(firstVersions);
+  // The seeds that have failed before draw no read lease. It needs a feature, which the older version lacks.
+  const leasing = new Random(seed ^ 0x1e765abd);
+  const hasReadLease = leasing.pick([false, false, false, false, true]);
+  const onlyVersion = hasReadLease ? "newer" : "older";
+  const firstVersion = upgradeTimeouts === 0 ? onlyVersion : upgrading.pick(firstVersions);
   // Nor do the clients have batches there.
   const batchShare = new Random(seed ^ 0x3814c731).pick([0, 0, 0, 0.3]);
   const remembering = new Random(seed ^ 0x5a827999);
@@ -149,6 +153,8 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     restHeartbeatMs: heartbeatMs * (electionTimeoutMs < 10 * heartbeatMs ? 1 : restFactor),
     electionTimeoutMs,
     firstElectionTimeoutMs: Math.max(heartbeatMs + tickMs, electionTimeoutMs / random.pick([1, 4])),
+    // A lease that is longer than in the product shows mistakes that the election timeout would hide.
+    readLeaseMs: hasReadLease ? electionTimeoutMs * leasing.pick([0.2, 0.8, 1.2]) : 0,
     leaderlessHoldMs: electionTimeoutMs * 2,
     requestDeadlineMs: electionTimeoutMs * random.pick([2, 5, 10]),
     pendingWritesMax: random.pick([4, 64, 16_384]),
@@ -204,7 +210,7 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     spareCount: members.pick([0, 0, 1, 2]),
     operatorEveryMs: electionTimeoutMs * members.pick([0, 0, 1, 5]),
     firstVersion,
-    historyVersions: upgradeTimeouts === 0 ? ["older"] : ["newer"],
+    historyVersions: upgradeTimeouts === 0 ? [onlyVersion] : ["newer"],
     upgradeEveryMs: electionTimeoutMs * upgradeTimeouts,
     faults,
     faultEveryMs: electionTimeoutMs * random.pick([0.5, 2, 5]),
@@ -234,8 +240,8 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     forgetEveryMs: electionTimeoutMs * watching.pick([0, 0, 10]),
     waitingReaders: watchers === 0 ? 0 : waiting.pick([0, 2, 5]),
     callers,
-    // Where clocks run apart, nobody's time is held against another's.
-    leaps: callers > 0 && mayLeap && faults.has("clockDrift"),
+    // Where clocks run apart, nobody's time is held against another's. A read lease allows no leap.
+    leaps: callers > 0 && mayLeap && !hasReadLease && faults.has("clockDrift"),
     batchShare,
     repeatsRequests,
   };

@@ -6,6 +6,7 @@
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
 import { plantedHistoryBugs } from "./planted-history-bugs.ts";
+import { plantedLeaseBugs } from "./planted-lease-bugs.ts";
 import { plantedMemberBugs } from "./planted-member-bugs.ts";
 import { plantedReadBugs } from "./planted-read-bugs.ts";
 import { plantedSessionBugs } from "./planted-session-bugs.ts";
@@ -355,6 +356,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedCaseBugs,
   ...plantedMemberBugs,
   ...plantedReadBugs,
+  ...plantedLeaseBugs,
   ...plantedSessionBugs,
   ...plantedWatchBugs,
   ...plantedHistoryBugs,
