@@ -43,6 +43,10 @@ const bench: Record<string, Program> = {
     summary: "gets with an access token and without one; fails if a token costs over 2 %",
     command: ["node", "test/bench/tokens.ts"],
   },
+  lease: {
+    summary: "one get at a time, linearizable and with level=lease; fails below 1.8 times as fast",
+    command: ["node", "test/bench/lease.ts"],
+  },
   deno: {
     summary: "gets and sets of Deno's own client, beside denokv if it is installed",
     command: ["node", "test/bench/deno-kv.ts"],

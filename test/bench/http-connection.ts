@@ -25,6 +25,14 @@ export class AwaitedConnection {
     });
   }
 
+  /** Sends a GET and resolves with the status of its answer. One at a time. */
+  get(path: string): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.#settle = { resolve, reject };
+      this.#connection.get(path);
+    });
+  }
+
   /** Sends a PUT and resolves with the status of its answer. One at a time. */
   put(key: string, value: string): Promise<number> {
     return new Promise((resolve, reject) => {
