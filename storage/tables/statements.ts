@@ -57,10 +57,10 @@ export function prepareStatements(database: SqliteDatabase) {
       (indexed) => `SELECT key FROM kv ${indexed} ${clauses}`,
     );
   // A forward scan continues after the key in the second parameter. A backward scan continues before the
-  // key in the last one.
+  // key in the last one. SQLite would compile the statement again for each value of a plain `LIMIT ?`.
   const scan = (value: string) => ({
-    forward: range(value, "WHERE key >= ? AND key <> ? AND key < ? ORDER BY key LIMIT ?"),
-    backward: range(value, "WHERE key >= ? AND key < ? ORDER BY key DESC LIMIT ?"),
+    forward: range(value, "WHERE key >= ? AND key <> ? AND key < ? ORDER BY key LIMIT +?"),
+    backward: range(value, "WHERE key >= ? AND key < ? ORDER BY key DESC LIMIT +?"),
   });
   return {
     hasRowids,
