@@ -71,8 +71,8 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   {
     name: "watch: a snapshot leaves the history of before",
     file: history,
-    find: "    this.#places.clear();\n    this.#floor = appliedIndex;",
-    replace: "    this.#places.clear();",
+    find: "    this.#bytes = 0;\n    this.#floor = appliedIndex;",
+    replace: "    this.#bytes = 0;",
   },
   {
     name: "watch: a snapshot does not end the watches",
@@ -119,8 +119,9 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   {
     name: "watch: what stood there before is looked up in the wrong place",
     file: history,
-    find: "return this.at(placeBefore).row;",
-    replace: "return this.at(Math.min(placeBefore + 1, this.nextPlace - 1)).row;",
+    find: "if (earlier.key === key) return earlier.row;",
+    replace:
+      "if (earlier.key === key) return this.at(Math.min(place + 1, this.nextPlace - 1)).row;",
   },
   {
     name: "watch: a browser gets the id of a revision with its first change",

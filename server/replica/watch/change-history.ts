@@ -23,8 +23,6 @@ export interface RetainedChange {
   readonly revisionsBefore: RowRevisions | null;
   /** The old row, if it was read when the change was made; otherwise null. */
   readonly rowBefore: Row | null;
-  /** Place of the previous change of this key; -1 if it was not in the history. */
-  readonly placeBefore: number;
   readonly bytes: number;
 }
 
@@ -47,7 +45,6 @@ const dropped: RetainedChange = {
   row: null,
   revisionsBefore: null,
   rowBefore: null,
-  placeBefore: -1,
   bytes: 0,
 };
 
@@ -59,8 +56,6 @@ export class ChangeHistory {
   /** The place of `#changes[0]`. */
   #base = 0;
   #bytes = 0;
-  /** The newest place of each key. */
-  readonly #places = new Map<string, number>();
   #floor: Index;
 
   constructor(appliedIndex: Index, bounds: HistoryBounds) {
@@ -91,7 +86,7 @@ export class ChangeHistory {
     return must(this.#changes[place - this.#base], "the place is in the history");
   }
 
-  /** Place of the first change after `revision`, which must not be below the floor. */
+  /** Place of the first change after `revision`. If `revision` is below the floor, earlier changes are missing. */
   placeAfter(revision: number): number {
     const first = this.firstPlace;
     const isLater = (at: number): boolean => this.at(first + at).revision > revision;
@@ -99,29 +94,23 @@ export class ChangeHistory {
   }
 
   /** The row before `change`; null if there was none or if it is unknown. */
-  rowBefore({ rowBefore, placeBefore }: RetainedChange): Row | null {
-    if (rowBefore !== null || placeBefore < this.firstPlace) return rowBefore;
-    return this.at(placeBefore).row;
+  rowBefore({ key, rowBefore, revisionsBefore }: RetainedChange): Row | null {
+    if (rowBefore !== null || revisionsBefore === null) return rowBefore;
+    const { revision } = revisionsBefore;
+    for (let place = this.placeAfter(revision - 1); place < this.nextPlace; place++) {
+      const earlier = this.at(place);
+      if (earlier.revision !== revision) break;
+      if (earlier.key === key) return earlier.row;
+    }
+    return null;
   }
 
   add(changed: RowChanged, revision: Index): void {
     const { type, key, row, revisionsBefore, rowBefore } = changed;
-    const placeBefore = this.#places.get(key) ?? -1;
     let bytes = changeBytes + 2 * key.length;
     if (row !== null) bytes += row.value.byteLength;
     if (rowBefore !== null) bytes += rowBefore.value.byteLength;
-    const place = this.nextPlace;
-    this.#places.set(key, place);
-    this.#changes.push({
-      type,
-      key,
-      revision,
-      row,
-      revisionsBefore,
-      rowBefore,
-      placeBefore,
-      bytes,
-    });
+    this.#changes.push({ type, key, revision, row, revisionsBefore, rowBefore, bytes });
     this.#bytes += bytes;
   }
 
@@ -156,12 +145,10 @@ export class ChangeHistory {
     this.#changes = [];
     this.#offset = 0;
     this.#bytes = 0;
-    this.#places.clear();
     this.#floor = appliedIndex;
   }
 
-  #drop({ key, revision, bytes }: RetainedChange): void {
-    if (this.#places.get(key) === this.firstPlace) this.#places.delete(key);
+  #drop({ revision, bytes }: RetainedChange): void {
     this.#floor = revision;
     this.#bytes -= bytes;
     this.#changes[this.#offset] = dropped;

@@ -47,7 +47,7 @@ export function restoreHistory(
   return history;
 }
 
-function changeOf(values: HistoryRow): Omit<RetainedChange, "placeBefore" | "bytes"> | null {
+function changeOf(values: HistoryRow): Omit<RetainedChange, "bytes"> | null {
   const [type, key, revision, before = null, createRevision = null, ...rest] = values;
   if (values.length !== columns || typeof key !== "string" || !isCount(revision)) return null;
   if (type !== "put" && type !== "delete" && type !== "expire") return null;
