@@ -34,7 +34,7 @@ import {
   type StreamFraming,
 } from "./encode-answer.ts";
 import { ChunkedReader, LengthReader, type BodyReader } from "./body.ts";
-import { hasBareLineFeed, parseHead, type Head } from "./head.ts";
+import { hasBareLineFeed, HeadParser, parseHead, type Head } from "./head.ts";
 
 /** The part of the server that a connection uses. */
 export interface ConnectionServices extends RequestServices {
@@ -78,12 +78,16 @@ const headEnd = "\r\n\r\n";
 /** The first bytes of every HTTP/2 client (RFC 9113 §3.4) look like the head of a request. */
 const http2Head = "PRI * HTTP/2.0";
 
+/** A connection remembers the headers of a request only up to this length of the input, which they keep in memory. */
+const rememberedBytesMax = 1 << 10;
+
 const bareLineFeed = "a line of its head ends in a line feed alone; end lines with CR LF";
 
 export class Http1Connection implements SocketEvents, HttpConnection, Channel, RestingClient {
   readonly isShared = false;
   readonly #socket: StreamSocket;
   readonly #services: ConnectionServices;
+  readonly #heads = new HeadParser();
   #phase: Phase = "head";
   /** No request has arrived yet. */
   #isNew = true;
@@ -252,25 +256,25 @@ export class Http1Connection implements SocketEvents, HttpConnection, Channel, R
       this.#services.speaksHttp2(this, input);
       return false;
     }
-    const parsed = parseHead(text.slice(start, end));
+    const head = text.slice(start, end);
+    const parsed = text.length <= rememberedBytesMax ? this.#heads.parse(head) : parseHead(head);
     if (!parsed.ok) {
       this.#reject(malformedRequest(parsed.detail, parsed.status));
       return true;
     }
-    this.#input = input.subarray(end + headEnd.length);
-    this.#beginRequest(parsed.head);
+    this.#beginRequest(parsed.head, end + headEnd.length);
     return true;
   }
 
-  #beginRequest(head: Head): void {
+  /** `start` is the position of the body in the input. */
+  #beginRequest(head: Head, start: number): void {
     const request = this.#newRequest(head);
     const input = this.#input;
-    if (head.body === 0 || head.body === "chunked" || head.body > input.byteLength) {
-      request.begin(null);
-      return;
-    }
-    this.#input = input.subarray(head.body);
-    request.begin(input.subarray(0, head.body));
+    const isWhole = head.body !== "chunked" && start + head.body <= input.byteLength;
+    const end = isWhole ? start + head.body : start;
+    // An empty view would cost time, and keep the memory of this request while the connection is idle.
+    this.#input = end === input.byteLength ? nothing : input.subarray(end);
+    request.begin(end === start ? null : input.subarray(start, end));
   }
 
   #newRequest(head: Head | null): HttpRequest {
@@ -403,8 +407,6 @@ export class Http1Connection implements SocketEvents, HttpConnection, Channel, R
   #readNext(): void {
     this.#phase = "head";
     this.#sweeps = 0;
-    // An empty view would keep the memory of the last request while the connection is idle.
-    if (this.#input.byteLength === 0) this.#input = nothing;
     this.#advance();
   }
 }

@@ -13,7 +13,7 @@ export interface Head {
   readonly method: string;
   /** The path and the query, as the client sent them, or `*`. */
   readonly target: string;
-  /** There is always a `Host`. It is empty if an HTTP/1.0 client did not send one. */
+  /** There is always a `Host`. It is empty if an HTTP/1.0 client did not send one. Successive requests may share them. */
   readonly headers: HeaderFields;
   /** The length of the body in bytes. */
   readonly body: number | "chunked";
@@ -131,6 +131,37 @@ export function parseHead(text: string): HeadResult {
     takesChunks: isCurrent,
   };
   return { ok: true, head };
+}
+
+/**
+ * Parses the heads of one connection, with the results of `parseHead`. Most clients send equal headers again and again,
+ * and then only the request line is parsed.
+ */
+export class HeadParser {
+  /** The last head, and its text after the request line. Null if the next head cannot share its headers. */
+  #last: { readonly head: Head; readonly fields: string } | null = null;
+
+  parse(text: string): HeadResult {
+    const repeated = this.#repeated(text);
+    if (repeated !== null) return { ok: true, head: repeated };
+    const parsed = parseHead(text);
+    const firstEnd = text.indexOf("\r\n");
+    // A host in the target has replaced the one in the headers.
+    const isShared = parsed.ok && firstEnd >= 0 && text[parsed.head.method.length + 1] === "/";
+    this.#last = isShared ? { head: parsed.head, fields: text.slice(firstEnd) } : null;
+    return parsed;
+  }
+
+  #repeated(text: string): Head | null {
+    const last = this.#last;
+    if (last === null || !text.endsWith(last.fields)) return null;
+    const line = requestLine.exec(text.slice(0, text.length - last.fields.length));
+    const { headers, body, isKeepAlive, awaitsContinue, takesChunks } = last.head;
+    if (line === null || (line[3] !== "0") !== takesChunks) return null;
+    const [method, target] = [line[1] ?? "", line[2] ?? ""];
+    if (!target.startsWith("/")) return null;
+    return { method, target, headers, body, isKeepAlive, awaitsContinue, takesChunks };
+  }
 }
 
 /** Other codings before a final `chunked`. The end of the body is clear, but the server cannot decode it. */

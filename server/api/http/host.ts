@@ -12,8 +12,16 @@ export interface Host {
 /** `uri-host [":" port]` of RFC 3986 §3.2, which allows an empty name and an empty port. */
 const form = /^(\[[^[\]]+\]|(?:[\w.~!$&'()*+,;=-]|%[0-9A-Fa-f]{2})*)(?::\d*)?$/;
 
+/** Each request is checked twice, and nearly all requests name one host. */
+let last = { text: "", host: hostIn("") };
+
 /** Null if `text` is not a valid `Host` value. */
 export function parseHost(text: string): Host | null {
+  if (text !== last.text) last = { text, host: hostIn(text) };
+  return last.host;
+}
+
+function hostIn(text: string): Host | null {
   const name = form.exec(text)?.[1]?.toLowerCase();
   if (name === undefined) return null;
   if (!name.startsWith("[")) return { name, isAddress: isIPv4(name) };

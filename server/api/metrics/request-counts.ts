@@ -8,19 +8,13 @@ import { laneOf } from "../http/admission.ts";
 import { bucketBounds, Histogram, type DataRequests } from "../../histogram.ts";
 import { histogramSamples, type Sample } from "./metrics.ts";
 
-const methods: ReadonlySet<string> = new Set([
-  "GET",
-  "HEAD",
-  "PUT",
-  "POST",
-  "PATCH",
-  "DELETE",
-  "OPTIONS",
-]);
+const methods = ["GET", "HEAD", "PUT", "POST", "PATCH", "DELETE", "OPTIONS"];
+/** Status codes are below this number. */
+const statusEnd = 1_000;
 
 interface Route {
-  /** By method and status, such as `GET 200`. */
-  readonly counts: Map<string, number>;
+  /** By a number for the method and the status. A text would be built for each request. */
+  readonly counts: Map<number, number>;
   readonly durations: Histogram;
 }
 
@@ -47,8 +41,7 @@ export class RequestCounts {
       route = { counts: new Map(), durations: new Histogram() };
       this.#routes.set(name, route);
     }
-    const method = methods.has(asked.method) ? asked.method : "other";
-    const label = `${method} ${status}`;
+    const label = (methods.indexOf(asked.method) + 1) * statusEnd + status;
     route.counts.set(label, (route.counts.get(label) ?? 0) + 1);
     route.durations.add(ms);
     const lane = laneOf(asked, isData);
@@ -66,8 +59,8 @@ export class RequestCounts {
   get totals(): Sample[] {
     return [...this.#routes].flatMap(([route, { counts }]) =>
       [...counts].map(([label, value]) => {
-        const [method = "", status = ""] = label.split(" ");
-        return { labels: { method, route, status }, value };
+        const method = methods[Math.floor(label / statusEnd) - 1] ?? "other";
+        return { labels: { method, route, status: String(label % statusEnd) }, value };
       }),
     );
   }

@@ -2,7 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Head, parseHead } from "../../../server/api/http/head.ts";
+import {
+  type Head,
+  HeadParser,
+  type HeadResult,
+  parseHead,
+} from "../../../server/api/http/head.ts";
 
 function headOf(text: string): Head {
   const parsed = parseHead(text);
@@ -171,6 +176,35 @@ test("100-continue is understood where a body follows, other expectations are no
   assert.is(expecting(), false);
   assert.is(expecting("Expect: 100-continue", "Content-Length: 5"), true);
   assertRefused(withFields("Expect: miracles"), /`miracles`/, 417);
+});
+
+test("a connection parses each head as if it were its first, whichever head came before", () => {
+  const lines = [
+    ...["GET /a HTTP/1.1", "PUT /b?c HTTP/1.1", "GET /a HTTP/1.0", "OPTIONS * HTTP/1.1"],
+    ...["GET http://other/a HTTP/1.1", "GET /\x01 HTTP/1.1", "GET /a HTTP/2.0", ""],
+    "GET /a HTTP/1.1\r\nAuthorization: Bearer t",
+  ];
+  const fields = [
+    ...["", "\r\nHost: x", "\r\nHost: y\r\nHost: x", "\r\nContent-Length: 5\r\nHost: x"],
+    ...[
+      "\r\nHost: x\r\nTransfer-Encoding: chunked\r\nExpect: 100-continue",
+      "\r\nConnection: keep-alive",
+    ],
+  ];
+  const texts = lines.flatMap((line) => fields.map((rest) => line + rest));
+  const shown = (parsed: HeadResult) =>
+    parsed.ok ? { ...parsed.head, headers: [...parsed.head.headers] } : parsed;
+  for (const before of texts) {
+    for (const text of texts) {
+      const parser = new HeadParser();
+      parser.parse(before);
+      assert.equal(
+        shown(parser.parse(text)),
+        shown(parseHead(text)),
+        JSON.stringify([before, text]),
+      );
+    }
+  }
 });
 
 test.run();
