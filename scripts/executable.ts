@@ -33,8 +33,16 @@ function renameVariables(file: string): void {
   writeFileSync(file, bytes);
 }
 
-/** `target` is the name of a platform in Bun. Default: this one. Returns what went wrong, or null. */
-export function buildExecutable(file: string, target?: string): string | null {
+interface BuildOptions {
+  /** The name of a platform in Bun. Default: this one. */
+  readonly target?: string | undefined;
+  /** Leaves out the bytecode, with which a profiler cannot name most functions. */
+  readonly isForProfile?: boolean;
+}
+
+/** Returns what went wrong, or null. */
+export function buildExecutable(file: string, options: BuildOptions = {}): string | null {
+  const { target, isForProfile = false } = options;
   const directory = mkdtempSync(".build-");
   try {
     const built = join(directory, "kv");
@@ -42,7 +50,8 @@ export function buildExecutable(file: string, target?: string): string | null {
       installedBun,
       [
         ...["build", "cmd/kv.ts", "--compile", "--external", "better-sqlite3"],
-        ...["--bytecode", "--format=esm", "--splitting", "--sourcemap=inline"],
+        ...(isForProfile ? [] : ["--bytecode"]),
+        ...["--format=esm", "--splitting", "--sourcemap=inline"],
         ...ignoredFiles.map((kind) => `--no-compile-autoload-${kind}`),
         ...["--compile-exec-argv=--smol", "--outfile", built],
         ...(target === undefined ? [] : [`--target=${target}`]),

@@ -36,7 +36,7 @@ function fail(problem: string, code: number): never {
 /** Returns the name of the file. */
 function build(platform: string, version: string): string {
   const name = `kv-${version}-${platform}${platform.startsWith("windows") ? ".exe" : ""}`;
-  const problem = buildExecutable(join(directory, name), platforms[platform]);
+  const problem = buildExecutable(join(directory, name), { target: platforms[platform] });
   if (problem !== null) {
     const why = problem.split("\n").at(-1) ?? "";
     fail(`${platform} was not built: ${why}; see that the package registry can be reached`, 1);

@@ -1,20 +1,20 @@
 /**
  * Where the processor time of a put goes on a leader and on a follower under 64 clients: by function, as
  * `perf` (Debian: `linux-perf`) samples them, with what they call of the runtime; by system call; and how
- * many system calls there are. `--size` is that of the values in bytes (100). With `--calls N`, the load is one
+ * many system calls there are. `--get` measures gets, and `--clients N` changes the number of
+ * clients. `--size` is that of the values in bytes (100). With `--calls N`, the load is one
  * JavaScript program with N calls under way, as in `npm run bench -- program`; with `--series N`, it adds values to N
- * series, as in `npm run bench -- series`. `KV_EXECUTABLE` names another build to be measured.
+ * series, as in `npm run bench -- series`.
  */
 
 import { execFile, spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
+import { buildExecutable } from "../../scripts/executable.ts";
 import { must } from "../../server/raft/assert.ts";
 import { keyCountFor } from "./cells.ts";
-import { kvExecutable } from "./cluster.ts";
 import { measure } from "./h2load.ts";
 import { isInstalled } from "./peers.ts";
 import { HttpWords } from "./http-words.ts";
@@ -29,17 +29,28 @@ const { values: flags } = parseArgs({
     size: { type: "string", default: "100" },
     calls: { type: "string" },
     series: { type: "string" },
+    get: { type: "boolean", default: false },
+    clients: { type: "string", default: String(profiledLoad.clients) },
+    "warm-up": { type: "string", default: "25" },
+    seconds: { type: "string", default: "5" },
+    /** Number of names in each list. */
+    names: { type: "string", default: "30" },
   },
 });
 const valueBytes = Number(flags.size);
-const profiled: ProfiledLoad = { ...profiledLoad, valueBytes, keyCount: keyCountFor(valueBytes) };
+const kind = flags.get ? "get" : "put";
+const profiled: ProfiledLoad = {
+  ...profiledLoad,
+  clients: Number(flags.clients),
+  valueBytes,
+  keyCount: keyCountFor(valueBytes),
+};
 
-const warmUpSeconds = 25;
-const seconds = 5;
-const samplesPerSecond = 5_000;
-const namesShown = 30;
-/** The kernel keeps fifteen characters of a name. */
-const mainThread = basename(kvExecutable).slice(0, 15);
+const seconds = Number(flags.seconds);
+const samplesPerSecond = 2_500;
+const namesShown = Number(flags.names);
+/** The main thread has the name of the executable. */
+const mainThread = "kv";
 
 const systemCalls = [
   ...["sendto", "recvfrom", "epoll_pwait2", "fdatasync", "pwrite64", "pread64"],
@@ -157,20 +168,19 @@ async function countCalls(processId: number): Promise<Map<string, number> | null
   return counts;
 }
 
-/** Sends puts, or values of series, for so long. Returns how many a second one program got, null for `h2load`. */
-async function putFor(loadSeconds: number): Promise<number | null> {
+/** Sends requests, or values of series, for so long. Returns how many were done in a second. */
+async function loadFor(loadSeconds: number): Promise<number> {
   if (flags.series !== undefined) {
     const port = await cluster.port("leader");
     const series = Number(flags.series);
     return (await addValues({ port, series, clients: 4, seconds: loadSeconds })).perSecond;
   }
   if (flags.calls === undefined) {
-    await measure(generators, { scratch, seconds: loadSeconds });
-    return null;
+    return (await measure(generators, { scratch, seconds: loadSeconds })).perSecond;
   }
   const ports = [await cluster.port("leader")];
   const words: LoadArguments = {
-    ...{ store: "kv", kind: "put", ports, processIds: [], packages: "", seconds: loadSeconds },
+    ...{ store: "kv", kind, ports, processIds: [], packages: "", seconds: loadSeconds },
     ...{ calls: Number(flags.calls), keyCount: profiled.keyCount, valueBytes },
   };
   const file = fileURLToPath(new URL("program/load.ts", import.meta.url));
@@ -178,36 +188,25 @@ async function putFor(loadSeconds: number): Promise<number | null> {
   return (JSON.parse(stdout) as Figures).perSecond;
 }
 
-async function showNode(place: AskedRole, load: Promise<number | null>): Promise<void> {
+/** Samples a node while `load` runs, and prints its profile afterwards. */
+async function showNode(place: AskedRole, load: Promise<number>): Promise<void> {
   const processId = await cluster.processId(place);
-  const samples = join(scratch, "samples");
+  const samples = join(scratch, `samples-${place}`);
   const sampled = ["-k", "CLOCK_MONOTONIC", "-F", `${samplesPerSecond}`, "-e", "cpu-clock", "-g"];
-  const before = await cluster.writeCount();
   const which = ["-p", `${processId}`, "-o", samples];
   await run("perf", ["record", ...sampled, ...which, "sleep", `${seconds}`]);
-  const between = await cluster.writeCount();
   const calls = await countCalls(processId);
-  const after = await cluster.writeCount();
-  const perSecond = await load;
-  // The writes of one program share entries of the log.
-  const putsEach = perSecond === null ? 1 : (perSecond * seconds) / (between - before);
-  const puts = Math.round(putsEach * (between - before));
-  console.log(
-    `a ${flags.series === undefined ? "put" : "value"} on the ${place} (${puts} in ${seconds} s)`,
-  );
+  const count = Math.round(seconds * (await load));
+  const what = flags.series === undefined ? kind : "value";
+  console.log(`a ${what} on the ${place} (${count} in ${seconds} s)`);
   // The executable starts itself once more in the same process, and writes another dump then: the last one counts.
   const dumps = readdirSync(scratch).filter((name) => name.endsWith(`-${processId}.dump`));
   const paths = dumps.map((name) => join(scratch, name));
   const newest = paths.toSorted((a, b) => statSync(a).mtimeMs - statSync(b).mtimeMs).at(-1);
   const path = must(newest, "the runtime names what it compiles");
-  printProfile(samplesIn(samples), new JitDump(path), 1e6 / samplesPerSecond / puts);
-  if (calls === null) console.log("  system calls: not counted here");
-  else {
-    const each = [...calls].map(
-      ([name, count]) => `${name} ${(count / (after - between) / putsEach).toFixed(2)}`,
-    );
-    console.log(`  system calls: ${each.join(", ")}`);
-  }
+  printProfile(samplesIn(samples), new JitDump(path), 1e6 / samplesPerSecond / count);
+  const each = [...(calls ?? [])].map(([name, made]) => `${name} ${(made / count).toFixed(2)}`);
+  console.log(`  system calls: ${calls === null ? "not counted here" : each.join(", ")}`);
 }
 
 const missing = ["perf", "h2load"].filter((program) => !isInstalled(program));
@@ -215,19 +214,21 @@ if (missing.length > 0) {
   console.error(`${missing.join(" and ")} not installed (Debian: linux-perf, nghttp2-client)`);
   process.exit(2);
 }
-const scratch = mkdtempSync(join(tmpdir(), "kv-functions-"));
+// In the current directory, because the build renames its result.
+const scratch = mkdtempSync(resolve("kv-data-bench-functions-"));
+const executable = join(scratch, mainThread);
+const problem = buildExecutable(executable, { isForProfile: true });
+if (problem !== null) throw new Error(problem);
 process.env["BUN_JSC_useJITDump"] = "1";
 process.env["BUN_JSC_jitDumpDirectory"] = scratch;
-const cluster = await OwnCluster.start(new HttpWords(scratch));
+const cluster = await OwnCluster.start(new HttpWords(scratch), executable);
 if (flags.series === undefined) await cluster.fill(profiled.keyCount, valueBytes);
-const generators = await cluster.generators("put", profiled);
-await putFor(warmUpSeconds);
-for (const place of ["leader", "follower"] as const) {
-  // A little longer than it is looked at.
-  const load = putFor(2 * seconds + 2);
-  await new Promise((resolve) => setTimeout(resolve, 1_000));
-  await showNode(place, load);
-}
+const generators = await cluster.generators(kind, profiled);
+await loadFor(Number(flags["warm-up"]));
+// A little longer than it is looked at.
+const load = loadFor(2 * seconds + 2);
+await new Promise((done) => setTimeout(done, 1_500));
+await Promise.all([showNode("leader", load), showNode("follower", load)]);
 cluster.end();
 rmSync(scratch, { recursive: true });
 process.exit(0);
