@@ -334,9 +334,11 @@ export class SimClients {
     const { time, checks } = this.#world;
     if (!answer.ok) return answer.outcome === "unknown" ? "unknown" : "failed";
     const { result } = answer;
-    if (!("revision" in result)) throw new Error(`our commands are done, and this is ${result.op}`);
     process.look();
-    checks.acknowledged(process.id, result.revision);
+    for (const each of result.op === "batch" ? result.results : [result]) {
+      if (!("revision" in each)) throw new Error(`our commands are done, and this is ${each.op}`);
+      checks.acknowledged(process.id, each.revision);
+    }
     asked.answered(result, time.nowMs);
     return "answered";
   }
