@@ -2,8 +2,8 @@
  * Runs the npm script that the argument names. `harness/selection.ts` says which files each has.
  *
  *   check         types, lint, format, unit tests
- *   test          the same, the build and the end-to-end tests
- *   test:long     the build, the other runtimes, the long tests
+ *   test          the build, unit tests, end-to-end tests
+ *   test:long     the build, types, lint, format, the other runtimes, the long tests
  *   test:release  the build, and the tests for which continuous integration has no time
  *
  * The build comes first. `harness/schedule.ts` says what runs at the same time after it.
@@ -70,7 +70,8 @@ async function main(): Promise<void> {
   process.env["GOGC"] ??= "300";
   if (script !== "check") await runCommand("build");
   const tests = testTasks(testGroups(findTests("test"))[script], tally);
-  const checkTasks = script.startsWith("test:") ? [] : checks.map((name) => () => runCommand(name));
+  const hasChecks = script === "check" || script === "test:long";
+  const checkTasks = hasChecks ? checks.map((name) => () => runCommand(name)) : [];
   await runTasks({ ...tests, computing: [...checkTasks, ...tests.computing] }, jobs);
   console.log(`--- slowest files:\n${slowestFiles(10)}`);
   console.log(`--- time: ${seconds(performance.now())}`);

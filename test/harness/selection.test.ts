@@ -45,6 +45,18 @@ test("only short unit tests run without the last compiler tier of Bun", () => {
   assert.equal(changed, ["test/raft/a.test.ts"]);
 });
 
+test("long end-to-end tests run the executable with its optimizing compilers", () => {
+  const groups = testGroups([
+    "test/e2e/a.test.ts",
+    "test/e2e/a.long.test.ts",
+    "test/faults/a.long.test.ts",
+  ]);
+  const changed = [...groups.test, ...groups["test:long"]].flatMap(({ paths, environmentOf }) =>
+    paths.filter((path) => environmentOf?.(path)["BUN_JSC_useDFGJIT"] === "0"),
+  );
+  assert.equal(changed, ["test/e2e/a.test.ts"]);
+});
+
 test("every test file of the project runs", () => {
   const all = findTests("test");
   assert.ok(all.length > 0);

@@ -36,9 +36,16 @@ const sharesSeeds = (path: string): boolean => path.endsWith(".seeds.test.ts");
 
 /**
  * In a process of a few seconds, the last compiler tier of Bun costs more processor time than it saves: a tenth to a
- * fifth of a unit test. The long tests and the executable keep it.
+ * fifth of a unit test. The long tests keep it.
  */
 const withoutLastTier = { BUN_JSC_useFTLJIT: "0" };
+
+/** A node that runs for seconds under little load needs a fifth less time without both optimizing tiers. */
+const withoutOptimizers = { BUN_JSC_useDFGJIT: "0", BUN_JSC_numberOfGCMarkers: "1" };
+
+/** Whether the processes of an end-to-end test do little work each. The other tests run the executable as users do. */
+const hasShortProcesses = (path: string): boolean =>
+  !isLong(path) || path.startsWith("test/recorded/");
 
 function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
   const share = shareOf(unitRuntimes.indexOf(runtime), unitRuntimes.length);
@@ -53,7 +60,11 @@ function unitGroup(runtime: Runtime, paths: readonly string[]): TestGroup {
 }
 
 function endToEndGroup(paths: readonly string[]): TestGroup {
-  return { runtime: "node", paths: paths.filter(isEndToEnd) };
+  return {
+    runtime: "node",
+    paths: paths.filter(isEndToEnd),
+    environmentOf: (path) => (hasShortProcesses(path) ? withoutOptimizers : {}),
+  };
 }
 
 /** The groups that each npm script runs, given all test files. */
