@@ -23,7 +23,7 @@ import { segmentFirstIndex } from "../log/segment.ts";
 import { SyncedNote } from "../log/synced-note.ts";
 import { SqliteError, type SqliteDriver } from "../sqlite/port.ts";
 import { appliedState } from "../state/current-state.ts";
-import { verifyRows } from "../tables/row-check.ts";
+import { hashesOf, verifyRows } from "../tables/row-check.ts";
 import { isTruncated, openSchema, ownerIn, walBytes, type StateMeta } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { hex32 } from "../tables/state-hash.ts";
@@ -126,11 +126,6 @@ function checkedState({ meta, rowCount }: FoundState): CheckedState {
   };
   return { rowCount, appliedIndex, appliedTerm, digest };
 }
-
-const hashesOf = (meta: StateMeta): Pick<StateDigest, "stateHash" | "bookHash"> => ({
-  stateHash: meta.rowsHash.toString(),
-  bookHash: meta.requestsHash.toString(),
-});
 
 type Note = (path: string, detail: string, isRepairedAtStart?: boolean) => void;
 

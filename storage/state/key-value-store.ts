@@ -96,13 +96,13 @@ export class KeyValueStore implements StateMachine {
 
   /**
    * Opens the database, or creates it in an existing directory. The time does not depend on the size of
-   * the data, unless the database is migrated. Throws `SqliteError` if the file cannot be accessed.
+   * the data, unless the database is migrated, or its write-ahead log is damaged. Throws `SqliteError` if the file cannot be accessed.
    */
   static open(options: OpenOptions): OpenResult {
     const { driver, path, syncs = systemSyncs, ownership = unowned, warn = () => {} } = options;
     let file: StateFile | null = null;
     try {
-      file = openStateFile(driver, path, ownership);
+      file = openStateFile({ driver, path, ownership, warn });
       const { database, meta, found } = file;
       const state = new StateDatabase(database, meta, syncs);
       const store = new KeyValueStore({ driver, syncs, owner: ownership.owner, warn }, state);

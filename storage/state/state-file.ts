@@ -3,6 +3,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { foreignDetail, type Owner, type Ownership } from "../disk/owner.ts";
 import { isFullDatabase, type SqliteDatabase, type SqliteDriver } from "../sqlite/port.ts";
+import { hashesOf, verifyRows } from "../tables/row-check.ts";
 import {
   hasUnknownVersion,
   isTruncated,
@@ -15,6 +16,7 @@ import { StateDamaged } from "../tables/state-damaged.ts";
 import { configure } from "../tables/statements.ts";
 import { removeIncoming } from "./state-replacement.ts";
 import { scratchPath } from "./state-view.ts";
+import { beginWalDoubt, endWalDoubt } from "./wal-damage.ts";
 
 export interface Found {
   /** The file did not exist. */
@@ -32,11 +34,18 @@ export interface StateFile {
   readonly found: Found;
 }
 
+interface StateFileOptions {
+  readonly driver: SqliteDriver;
+  readonly path: string;
+  readonly ownership: Ownership;
+  readonly warn: (message: string) => void;
+}
+
 /**
  * Creates the file if it does not exist. Throws `StateDamaged`, or `SqliteError` if the file cannot be
  * accessed.
  */
-export function openStateFile(driver: SqliteDriver, path: string, ownership: Ownership): StateFile {
+export function openStateFile({ driver, path, ownership, warn }: StateFileOptions): StateFile {
   // After a crash, the temporary files are useless.
   removeIncoming(path);
   rmSync(scratchPath(path), { force: true });
@@ -44,12 +53,19 @@ export function openStateFile(driver: SqliteDriver, path: string, ownership: Own
   if (isTruncated(path)) throw new StateDamaged(path, "its end is missing");
   if (hasUnknownVersion(path))
     throw new StateDamaged(path, "it is not a database, or its header is damaged");
+  const isDoubted = beginWalDoubt(path);
   const database = driver.open(path);
   try {
     configure(database);
     const meta = openSchema(database, ownership.owner);
     const foreign = foreignDetail(ownership, ownerIn(database));
     if (foreign !== null) throw new StateDamaged(path, foreign);
+    if (isDoubted) {
+      if (!isNew)
+        warn(`${path}-wal was damaged, so the node verifies all of ${path} before it starts`);
+      verifyRows(database, hashesOf(meta));
+      endWalDoubt(path);
+    }
     return { database, meta, found: { isNew, isOwned: adopt(database, ownership.owner) } };
   } catch (error) {
     database.close();

@@ -6,7 +6,7 @@ import type { RowBatch, StateDigest } from "../../server/state/keys/port.ts";
 import { rowOf } from "../../server/state/keys/rows.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
 import { addRequest, requestDamage } from "./request-row.ts";
-import { stateTables, userTable, type StateTable } from "./schema.ts";
+import { stateTables, userTable, type StateMeta, type StateTable } from "./schema.ts";
 import { StateDamaged } from "./state-damaged.ts";
 import { rowChecksum, StateHash } from "./state-hash.ts";
 
@@ -118,6 +118,11 @@ function* tableBatches(
     found = next.all(...end.slice(0, keyCount));
   }
 }
+
+export const hashesOf = (meta: StateMeta): Pick<StateDigest, "stateHash" | "bookHash"> => ({
+  stateHash: meta.rowsHash.toString(),
+  bookHash: meta.requestsHash.toString(),
+});
 
 /**
  * Verifies all pages, all rows, and the hashes of all rows. Returns the number of rows in `kv`. Throws
