@@ -1,10 +1,14 @@
 /**
  * `npm run bench -- program`: what one JavaScript program gets from three nodes of kv, with 1, 64 and 512 calls under
- * way. Beside it `ioredis` on one redis that syncs every write, and `etcd3` on three nodes, if the programs
- * `redis-server` and `etcd` are installed, and `--packages DIR` names a directory with these two npm packages:
+ * way. Beside it `ioredis` on one redis that syncs every write, and `etcd3` on three nodes, if `--redis` and `--etcd` name
+ * their executables or those are installed, and `--packages DIR` names a directory with these two npm packages:
  *
  *     mkdir /tmp/clients && npm install --prefix /tmp/clients ioredis etcd3
- *     npm run bench -- program --packages /tmp/clients
+ *     npm run bench -- program --packages /tmp/clients --etcd /opt/etcd/etcd
+ *
+ * The calls of `cases.ts` are measured on kv alone, with 64 calls, and compared with plain puts. A short run:
+ *
+ *     npm run bench -- program --runtimes node --cases put,incr --calls 64 --rounds 1
  */
 
 import { spawn } from "node:child_process";
@@ -18,8 +22,9 @@ import { runtimes } from "../../harness/run-file.ts";
 import { bulkFill } from "../bulk-fill.ts";
 import { BenchCluster, freePort } from "../cluster.ts";
 import { BodyFiles, EtcdCluster } from "../etcd.ts";
-import { isInstalled } from "../peers.ts";
+import { versionOf } from "../peers.ts";
 import { summarize } from "../table.ts";
+import { caseNames, isKvCase, type CaseName } from "./cases.ts";
 import type { Figures, LoadArguments } from "./load.ts";
 import { load, packageOf, storeNames, type StoreName } from "./stores.ts";
 
@@ -27,8 +32,13 @@ const { values: flags } = parseArgs({
   options: {
     /** The directory whose `node_modules` has `ioredis` and `etcd3`. */
     packages: { type: "string", default: process.cwd() },
+    etcd: { type: "string", default: "etcd" },
+    redis: { type: "string", default: "redis-server" },
+    cases: { type: "string", default: caseNames.join(",") },
+    /** The numbers of calls under way. Default: 1, 64 and 512 for plain puts and gets, otherwise 64. */
+    calls: { type: "string" },
     rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "2" },
+    seconds: { type: "string", default: "1.5" },
     /** All of them exist before the first measurement, because a missing one is found faster. */
     keys: { type: "string", default: "100000" },
     /** The others are measured on Node.js only. */
@@ -40,7 +50,9 @@ const { values: flags } = parseArgs({
 
 const keyCount = Number(flags.keys);
 const valueBytes = 100;
-const callCounts = [1, 64, 512] as const;
+
+const callCountsOf = (kind: CaseName): number[] =>
+  flags.calls?.split(",").map(Number) ?? (isKvCase(kind) ? [64] : [1, 64, 512]);
 
 interface Store {
   readonly name: StoreName;
@@ -50,7 +62,7 @@ interface Store {
 
 interface Cell {
   readonly runtime: string;
-  readonly kind: "put" | "get";
+  readonly kind: CaseName;
   readonly calls: number;
 }
 
@@ -89,7 +101,7 @@ async function startRedis(directory: string): Promise<Store> {
     ...["--port", String(port), "--bind", "127.0.0.1", "--dir", directory, "--save", ""],
     ...["--appendonly", "yes", "--appendfsync", "always"],
   ];
-  const server = spawn("redis-server", words, { stdio: "ignore" });
+  const server = spawn(flags.redis, words, { stdio: "ignore" });
   process.once("exit", () => server.kill("SIGKILL"));
   const store: Store = { name: "redis", ports: [port], processIds: [server.pid ?? 0] };
   await runLoad("node", { ...common, ...store, store: "redis", kind: "fill", calls: 512 });
@@ -99,7 +111,7 @@ async function startRedis(directory: string): Promise<Store> {
 async function startEtcd(directory: string): Promise<Store> {
   const bodies = new BodyFiles(directory);
   bodies.end();
-  const cluster = await EtcdCluster.start(directory, bodies, "etcd");
+  const cluster = await EtcdCluster.start(directory, bodies, flags.etcd);
   process.once("exit", () => cluster.end());
   await cluster.fill(keyCount, valueBytes);
   const { processIds, ports } = cluster;
@@ -108,8 +120,7 @@ async function startEtcd(directory: string): Promise<Store> {
 
 /** Why a store cannot be measured. Null if it can. */
 function missingFor(name: "redis" | "etcd"): string | null {
-  const program = name === "redis" ? "redis-server" : "etcd";
-  if (!isInstalled(program)) return `${program} is not installed`;
+  if (versionOf(flags[name]) === null) return `${flags[name]} cannot be run; see --${name}`;
   try {
     load(flags.packages, packageOf[name]);
     return null;
@@ -135,7 +146,9 @@ type Results = Map<StoreName, Figures[]>;
 
 async function measure(cell: Cell, stores: readonly Store[], results: Results, round: number) {
   const { runtime, kind, calls } = cell;
-  const asked = stores.filter(({ name }) => name === "kv" || runtime === "node");
+  const asked = stores.filter(
+    ({ name }) => name === "kv" || (runtime === "node" && !isKvCase(kind)),
+  );
   for (const store of round % 2 === 0 ? asked : asked.toReversed()) {
     const { name } = store;
     const output = await runLoad(runtime, { ...common, ...store, store: name, kind, calls });
@@ -148,7 +161,17 @@ async function measure(cell: Cell, stores: readonly Store[], results: Results, r
   }
 }
 
-function rowsOf(cell: Cell, results: Results): string[][] {
+/** The median of the ratios to plain puts, each within one round. Empty if these were not measured. */
+function putRatio(cell: Cell, all: ReadonlyMap<Cell, Results>): string {
+  const [, plain] =
+    [...all].find(([other]) => cellName(other) === cellName({ ...cell, kind: "put" })) ?? [];
+  const [own = [], puts] = [all.get(cell)?.get("kv"), plain?.get("kv")];
+  if (puts === undefined || !isKvCase(cell.kind)) return "";
+  const ratios = own.map(({ perSecond }, round) => perSecond / (puts[round]?.perSecond ?? NaN));
+  return summarize(ratios).median.toFixed(2);
+}
+
+function rowsOf(cell: Cell, results: Results, ratio: string): string[][] {
   const median = (name: StoreName, figure: keyof Figures): number =>
     summarize((results.get(name) ?? []).map((each) => each[figure])).median;
   return storeNames.flatMap((name) => {
@@ -163,6 +186,7 @@ function rowsOf(cell: Cell, results: Results): string[][] {
         name,
         `${rate} (${least}-${most})`,
         (median("kv", "perSecond") / rates.median).toFixed(2),
+        ratio,
         median(name, "p50Ms").toFixed(2),
         median(name, "p99Ms").toFixed(2),
         median(name, "clientUs").toFixed(0),
@@ -185,13 +209,15 @@ function print(rows: readonly (readonly string[])[]): void {
   }
 }
 
+const kinds = flags.cases.split(",") as CaseName[];
+const unknown = kinds.find((kind) => !caseNames.includes(kind));
+if (unknown !== undefined)
+  throw new Error(`there is no case ${unknown}; use ${caseNames.join(", ")}`);
 const wanted = new RegExp(flags.only);
 const cells = flags.runtimes
   .split(",")
   .flatMap((runtime) =>
-    (["put", "get"] as const).flatMap((kind) =>
-      callCounts.map((calls) => ({ runtime, kind, calls })),
-    ),
+    kinds.flatMap((kind) => callCountsOf(kind).map((calls) => ({ runtime, kind, calls }))),
   )
   .filter((cell) => wanted.test(cellName(cell)));
 // On the disk of the current directory, as the data of kv.
@@ -205,7 +231,21 @@ for (let round = 0; round < Number(flags.rounds); round++) {
   for (const [cell, found] of results) await measure(cell, stores, found, round);
 }
 console.log(`\n${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`);
+for (const { name } of stores) if (name !== "kv") console.log(versionOf(flags[name]));
 console.log(`${flags.rounds} rounds of ${flags.seconds} s, medians (least-most)\n`);
-const head = ["cell", "store", "calls/s", "kv ÷ it", "p50 ms", "p99 ms", "client µs", "nodes µs"];
-print([head, ...[...results].flatMap(([cell, found]) => rowsOf(cell, found))]);
+const head = [
+  "cell",
+  "store",
+  "calls/s",
+  "kv ÷ it",
+  "÷ put",
+  "p50 ms",
+  "p99 ms",
+  "client µs",
+  "nodes µs",
+];
+print([
+  head,
+  ...[...results].flatMap(([cell, found]) => rowsOf(cell, found, putRatio(cell, results))),
+]);
 process.exit(0);

@@ -6,6 +6,7 @@
 import { percentile } from "../disk-sync.ts";
 import { cpuUs } from "../processor-time.ts";
 import { keyOf } from "../subject.ts";
+import { isKvCase, kvCases, type CaseName } from "./cases.ts";
 import { openStore, type StoreName } from "./stores.ts";
 
 export interface LoadArguments {
@@ -14,7 +15,7 @@ export interface LoadArguments {
   /** The directory whose `node_modules` has the clients of other stores. */
   readonly packages: string;
   /** `fill`: every key is written once. */
-  readonly kind: "put" | "get" | "fill";
+  readonly kind: CaseName | "fill";
   /** Number of calls that are under way at the same time. */
   readonly calls: number;
   readonly keyCount: number;
@@ -48,7 +49,8 @@ const end = new AbortController();
 
 async function call(key: string): Promise<void> {
   const startMs = performance.now();
-  if (kind !== "get") await store.put(key, value);
+  if (store.kv !== null && isKvCase(kind)) await kvCases[kind](store.kv, key, value);
+  else if (kind !== "get") await store.put(key, value);
   else if (((await store.get(key)) ?? "") === "") missing++;
   latenciesMs.push(performance.now() - startMs);
 }

@@ -2,7 +2,7 @@
 
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { connect } from "../../../client/client.ts";
+import { connect, type Client } from "../../../client/client.ts";
 
 export const storeNames = ["kv", "redis", "etcd"] as const;
 export type StoreName = (typeof storeNames)[number];
@@ -18,6 +18,8 @@ export interface Calls {
   /** Null or undefined if the key does not exist. */
   get(key: string): Promise<string | null | undefined>;
   close(): unknown;
+  /** Null for the other stores. */
+  readonly kv: Client | null;
 }
 
 /** The parts of `ioredis` that are used here. */
@@ -53,22 +55,25 @@ export function openStore(
       put: (key, value) => kv.put(key, value),
       get: async (key) => (await kv.get(key))?.text(),
       close: () => kv.close(),
+      kv,
     };
   }
   if (name === "redis") {
-    const { Redis: Client } = load(packages, packageOf.redis) as { readonly Redis: Redis };
-    const redis = new Client(ports[0] ?? 0, "127.0.0.1", { enableAutoPipelining: true });
+    const { Redis: RedisClient } = load(packages, packageOf.redis) as { readonly Redis: Redis };
+    const redis = new RedisClient(ports[0] ?? 0, "127.0.0.1", { enableAutoPipelining: true });
     return {
       put: (key, value) => redis.set(key, value),
       get: (key) => redis.get(key),
       close: () => redis.disconnect(),
+      kv: null,
     };
   }
-  const { Etcd3: Client } = load(packages, packageOf.etcd) as { readonly Etcd3: Etcd };
-  const etcd = new Client({ hosts });
+  const { Etcd3: EtcdClient } = load(packages, packageOf.etcd) as { readonly Etcd3: Etcd };
+  const etcd = new EtcdClient({ hosts });
   return {
     put: async (key, value) => etcd.put(key).value(value),
     get: (key) => etcd.get(key).string(),
     close: () => etcd.close(),
+    kv: null,
   };
 }
