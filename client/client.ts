@@ -24,7 +24,7 @@
  *   requests/request-loop.ts   which node gets a request, and when a request is sent again
  *   sockets/sockets.ts         requests without `fetch`, on runtimes that have sockets
  *   keys/call-order.ts         calls on one key take effect in the order in which they were made
- *   keys/together.ts           plain calls that share a request
+ *   keys/together.ts           small calls that share a request
  *   keys/transaction.ts        calls about several keys: transactions, updates, listings
  *   watch/watch.ts             changes as they happen, and live copies in memory
  *   locks/lock.ts              leases, locks and elections
@@ -90,7 +90,7 @@ import {
 } from "./requests/request-parts.ts";
 import type { Selection } from "./values/selection.ts";
 import { millisecondsOf, type Duration } from "./values/time.ts";
-import { valueCopyOf } from "./values/value-bytes.ts";
+import { valueAtCall, valueCopyOf } from "./values/value-bytes.ts";
 import { KeyCalls } from "./keys/key-calls.ts";
 import { fetchOfRuntime, isFetchReplaced } from "./sockets/runtime.ts";
 import { plainView, type Transaction } from "./keys/transaction.ts";
@@ -275,7 +275,7 @@ export class Client {
     options: PutOptions = {},
   ): Promise<{ readonly revision: number }> {
     checkOptions("put", options, this.#warn);
-    const { revision } = await this.#keys.put(key, valueCopyOf(value), optionsAtCall(options));
+    const { revision } = await this.#keys.put(key, valueAtCall(value), optionsAtCall(options));
     return { revision };
   }
 

@@ -1,19 +1,16 @@
 /**
- * The form of `/v1/batch` and `/v1/batch/read`. Requests and answers are one line of JSON, and then the bytes of all
+ * The form of `/v1/batch`, `/v1/batch/calls` and `/v1/batch/read`. Requests and answers are one line of JSON, and then the bytes of all
  * values, one after the other. The line has the length of each value.
  */
 
-import { again } from "./call-queue.ts";
+import { again, apart, type SharedResult } from "./call-queue.ts";
+import type { SharedWrite } from "./shared-write.ts";
 import type { Reply } from "../requests/call.ts";
 import { notOfNode } from "../requests/reply.ts";
-import { bytesOf, joined, textOf } from "../values/bytes.ts";
+import { bytesMaxOf, bytesOf, joined, textOf } from "../values/bytes.ts";
 import { Entry } from "../values/entry.ts";
-
-/** A put, or a delete if `value` is null. */
-export interface PlainWrite {
-  readonly key: string;
-  readonly value: Uint8Array | null;
-}
+import { errorOf } from "../values/error.ts";
+import { integerOf } from "../values/integer.ts";
 
 export interface Written {
   readonly revision: number;
@@ -21,13 +18,24 @@ export interface Written {
 }
 
 const lineFeed = 10;
+const encoder = new TextEncoder();
 
-export function writesBody(writes: readonly PlainWrite[]): Uint8Array {
-  const items = writes.map(({ key, value }) =>
-    value === null ? ["delete", key] : ["put", key, value.length],
-  );
-  const line = bytesOf(`${JSON.stringify(items)}\n`);
-  return joined([line, ...writes.flatMap(({ value }) => value ?? [])]);
+export function writesBody(writes: readonly SharedWrite[]): Uint8Array {
+  const values = new Uint8Array(writes.reduce((sum, { value }) => sum + bytesMaxOf(value), 0));
+  let end = 0;
+  const items = writes.map(({ op, key, value, json }) => {
+    if (op === "txn") return `["txn",${json}]`;
+    const options = json === "" ? "" : `,${json}`;
+    if (op !== "put") return `["${op}",${JSON.stringify(key)}${options}]`;
+    const start = end;
+    if (typeof value === "string") end += encoder.encodeInto(value, values.subarray(end)).written;
+    else {
+      values.set(value, end);
+      end += value.length;
+    }
+    return `["put",${JSON.stringify(key)},${end - start}${options}]`;
+  });
+  return joined([bytesOf(`[${items.join(",")}]\n`), values.subarray(0, end)]);
 }
 
 export const readsBody = (keys: readonly string[]): Uint8Array =>
@@ -36,10 +44,33 @@ export const readsBody = (keys: readonly string[]): Uint8Array =>
 /** The results of `count` writes. */
 export function writtenIn({ bytes }: Reply, count: number): Written[] {
   const { items } = lineIn(bytes, count, "unknown");
-  return items.map((item) => {
-    const [revision, deleted] = Array.isArray(item) ? (item as unknown[]) : [];
-    if (!isCount(revision)) throw notOfNode("unknown");
-    return { revision, deleted: deleted === 1 };
+  return items.map(writtenOf);
+}
+
+function writtenOf(item: unknown): Written {
+  const revision: unknown = Array.isArray(item) ? item[0] : null;
+  if (!isCount(revision)) throw notOfNode("unknown");
+  return { revision, deleted: (item as unknown[])[1] === 1 };
+}
+
+/** The result or the error of each write to `/v1/batch/calls`, in the form that it has after a request of its own. */
+export function calledIn(reply: Reply, writes: readonly SharedWrite[]): SharedResult<object>[] {
+  return lineIn(reply.bytes, writes.length, "unknown").items.map((item, at) => {
+    const op = writes[at]?.op;
+    if (!Array.isArray(item)) {
+      const { status, code } = (item ?? {}) as Readonly<Record<string, unknown>>;
+      if (!isCount(status)) throw notOfNode("unknown");
+      // A transaction may read more with a request of its own.
+      if (op === "txn" && code === "too_large") return apart;
+      return errorOf({ status, headers: reply.headers, body: JSON.stringify(item) }, true);
+    }
+    const written = writtenOf(item);
+    const { revision } = written;
+    if (op === "incr") return { value: integerOf(item[1]), revision };
+    if (op !== "txn") return written;
+    const [, succeeded, results] = item as unknown[];
+    if (!Array.isArray(results)) throw notOfNode("unknown");
+    return { succeeded, results, revision };
   });
 }
 

@@ -7,6 +7,9 @@
  *
  *   put ◄── get, get, get ◄── incr, incr ◄── delete
  *
+ * Puts and deletes that share requests are a group too. They are passed to their queue in order, and the queue keeps that
+ * order (`call-queue.ts`).
+ *
  * A group takes no more calls once another call waits for it. So a call waits only for earlier calls, and calls with
  * several keys cannot wait for each other in a circle.
  */
@@ -21,9 +24,9 @@ import { isSelected, type Selection } from "../values/selection.ts";
 
 /**
  * How a call uses a key. Calls with equal uses form a group, except for `write`. `look` is a read that may take long: it
- * waits for earlier writes, and no later call waits for it.
+ * waits for earlier writes, and no later call waits for it. `queue` is a write whose `send` puts it into a queue at once.
  */
-export type Use = "read" | "look" | "write" | `add${string}`;
+export type Use = "read" | "look" | "write" | "queue" | `add${string}`;
 
 /** A range has only the uses `look` and `write`. */
 export interface Claim {
@@ -50,6 +53,8 @@ class Group {
   isOpen: boolean;
   /** The calls that have not ended. A call ends only after the groups that it waits for. */
   calls = 0;
+  /** For the use `queue`: resolves when the newest call is in the queue. Null if it is. */
+  queued: Promise<void> | null = null;
   /** Null until a call waits for the group. */
   onEnd: (() => void)[] | null = null;
 
@@ -58,6 +63,17 @@ class Group {
     this.use = use;
     this.before = before;
     this.isOpen = use !== "write";
+  }
+
+  /** Makes later calls of this group wait until the function is called that this returns. */
+  hold(): () => void {
+    let release = (): void => {};
+    const queued = new Promise<void>((resolve) => (release = resolve));
+    this.queued = queued;
+    return () => {
+      if (this.queued === queued) this.queued = null;
+      release();
+    };
   }
 
   /** Resolves when all calls have ended. */
@@ -96,7 +112,14 @@ export class CallOrder {
     const leave = (): void => {
       for (const group of groups.splice(0)) this.#leave(group);
     };
-    if (earlier.length > 0) await this.#turn(Promise.all(earlier), call, leave);
+    if (earlier.length > 0) {
+      const release = groups[0]?.use === "queue" ? groups[0].hold() : null;
+      await this.#turn(Promise.all(earlier), call, () => {
+        release?.();
+        leave();
+      });
+      release?.();
+    }
     try {
       const result = await send(leave);
       if (this.#waiting.calls.size > 0) this.#waiting.answered();
@@ -134,6 +157,7 @@ export class CallOrder {
       const isAlongside = use === "look" ? last.use === "read" : last.isOpen && last.use === use;
       const group = isAlongside ? last.before : last;
       if (group !== null && group.calls > 0) earlier.push(group.close());
+      if (isAlongside && last.queued !== null) earlier.push(last.queued);
     };
     if (typeof keys === "string") return waitFor(this.#last.get(keys));
     for (const [key, last] of this.#last) if (isSelected(key, keys)) waitFor(last);

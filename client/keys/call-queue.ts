@@ -7,18 +7,25 @@
  *   3. While four requests have no answer, further calls wait for the next answer. So requests grow with the load.
  *   4. If a request fails, and no other one had an answer for the time of a call, the calls that have waited for that
  *      long fail with it. Otherwise the queue would grow while no node answers.
+ *
+ * Calls with the same *lane* take effect in their order. So at most one request has calls of a lane: its first ones. The
+ * others wait until that request has ended.
  */
 
 import { LastAnswer, notSent } from "../requests/last-answer.ts";
 import { abortedBy } from "../requests/limit.ts";
-import { KvError } from "../values/error.ts";
+import { isPassing, KvError } from "../values/error.ts";
 import { soon, thisContext } from "../values/event-loop.ts";
 
 /** The maximum number of requests without an answer. */
 const requestsMax = 4;
 
-/** A call that has to be sent again, because the answer had no room for its result. */
+/** A call without a lane that has to be sent again, because the answer had no room for its result. */
 export const again = Symbol("again");
+/** A call without a lane that was not executed, and needs a request of its own. */
+export const apart = Symbol("apart");
+
+export type SharedResult<R> = R | KvError | typeof again | typeof apart;
 
 /** Sends calls. `T` describes a call, and `R` is its result. */
 export interface Sender<T, R> {
@@ -26,31 +33,45 @@ export interface Sender<T, R> {
   readonly isWrite: boolean;
   /** The maximum time that a request takes. */
   readonly timeoutMs: number;
-  /** How many of the first calls fit into one request: at least 1. */
-  readonly fitting: (calls: readonly { readonly item: T }[]) => number;
-  /** Resolves to the results in the order of the calls. */
-  readonly together: (items: readonly T[]) => Promise<readonly (R | typeof again)[]>;
-  readonly alone: (item: T, signal: AbortSignal | undefined) => Promise<R>;
-  /** Whether an error of a request may concern only some of its calls. They are then sent alone. */
-  readonly isForSome: (error: unknown) => boolean;
+  /**
+   * Begins a request. The function that it returns adds a call, or returns false if that does not fit. The first call
+   * must fit. `isBehind`: the call before it has the same lane.
+   */
+  readonly newRequest: () => (item: T, isBehind: boolean) => boolean;
+  /** Finds out whether the nodes take these calls in one request. Null if that is known. */
+  readonly prepare?: (items: readonly T[]) => Promise<void> | null;
+  /** Resolves to the results in the order of the calls, or to null if each call needs a request of its own. */
+  readonly together: (items: readonly T[]) => Promise<readonly SharedResult<R>[] | null>;
+  /** Sends a call with a request of its own, which ends with the signal of the call. */
+  readonly alone: (item: T) => Promise<R>;
 }
 
 /** A call without a result. */
 interface Waiting<T, R> {
   readonly item: T;
+  readonly lane: string | null;
   readonly signal: AbortSignal | undefined;
   readonly sinceMs: number;
   readonly resolve: (result: R) => void;
   readonly reject: (error: unknown) => void;
   /** Runs code in the asynchronous context of the call. */
   readonly inContext: (run: () => void) => void;
+  /** A call that is `over` has been rejected. It is dropped when its turn comes. */
+  state: "waiting" | "sent" | "over";
+  /** Whether a request with this call has been rejected, so that it shares no other one. */
+  isApart: boolean;
+  /** The next call of its lane. */
+  next: Waiting<T, R> | null;
   /** Called when the signal aborts. Null without a signal. */
   abort: (() => void) | null;
 }
 
 export class CallQueue<T, R> {
   readonly #sender: Sender<T, R>;
-  #waiting: Waiting<T, R>[] = [];
+  /** The calls that can be sent now. Of a lane, that is at most the first one. */
+  #ready: Waiting<T, R>[] = [];
+  /** The calls of each lane that have not ended. */
+  readonly #lanes = new Map<string, { first: Waiting<T, R>; last: Waiting<T, R> }>();
   #requests = 0;
   #isDue = false;
   readonly #lastAnswer: LastAnswer;
@@ -60,104 +81,197 @@ export class CallQueue<T, R> {
     this.#lastAnswer = new LastAnswer(sender.timeoutMs);
   }
 
-  call(item: T, signal: AbortSignal | undefined): Promise<R> {
+  call(item: T, signal: AbortSignal | undefined, lane: string | null = null): Promise<R> {
     return new Promise((resolve, reject) => {
-      const sinceMs = performance.now();
-      const inContext = thisContext();
       const call: Waiting<T, R> = {
         item,
+        lane,
         signal,
-        sinceMs,
+        sinceMs: performance.now(),
         resolve,
         reject,
-        inContext,
+        inContext: thisContext(),
+        state: "waiting",
+        isApart: false,
+        next: null,
         abort: null,
       };
-      this.#waiting.push(call);
       if (signal !== undefined) this.#listen(call, signal);
+      const earlier = lane === null ? undefined : this.#lanes.get(lane);
+      if (earlier !== undefined) {
+        earlier.last.next = call;
+        earlier.last = call;
+        return;
+      }
+      if (lane !== null) this.#lanes.set(lane, { first: call, last: call });
+      this.#ready.push(call);
       this.#flushSoon();
     });
   }
 
   /** Makes the call reject when the signal aborts. If it still waits, it is not sent. */
   #listen(call: Waiting<T, R>, signal: AbortSignal): void {
-    call.abort = () => {
-      const at = this.#waiting.indexOf(call);
-      if (at !== -1) this.#waiting.splice(at, 1);
-      const outcome = at === -1 ? "unknown" : "not_applied";
-      call.reject(abortedBy(signal).withOutcome(this.#sender.isWrite ? outcome : undefined));
-    };
+    call.abort = () => this.#reject(call, abortedBy(signal));
     if (signal.aborted) call.abort();
     else signal.addEventListener("abort", call.abort);
   }
 
+  /** Rejects a call that has no answer. Each call has an error of its own, because programs add to errors. */
+  #reject(call: Waiting<T, R>, error: KvError): void {
+    const outcome = call.state === "sent" ? "unknown" : "not_applied";
+    call.state = "over";
+    stopListening(call);
+    call.reject(error.withOutcome(this.#sender.isWrite ? outcome : undefined));
+  }
+
   #flushSoon(): void {
-    if (this.#isDue || this.#requests >= requestsMax || this.#waiting.length === 0) return;
+    if (this.#isDue || this.#requests >= requestsMax || this.#ready.length === 0) return;
     this.#isDue = true;
     soon(() => {
+      while (this.#requests < requestsMax && this.#ready.length > 0) this.#start(this.#take());
       this.#isDue = false;
-      while (this.#requests < requestsMax && this.#waiting.length > 0) {
-        const calls = this.#waiting.splice(0, this.#sender.fitting(this.#waiting));
-        this.#requests++;
-        calls[0]?.inContext(() => void this.#send(calls).finally(() => this.#ended()));
-      }
     });
   }
 
-  #ended(): void {
-    this.#requests--;
+  /** Takes the calls of the next request. Calls of one lane follow each other. */
+  #take(): Waiting<T, R>[] {
+    const fits = this.#sender.newRequest();
+    const calls: Waiting<T, R>[] = [];
+    let count = 0;
+    for (const call of this.#ready) {
+      const isOver = call.state === "over";
+      if (!isOver && ((call.isApart && calls.length > 0) || !fits(call.item, false))) break;
+      count++;
+      if (isOver) {
+        this.#release(call);
+        continue;
+      }
+      calls.push(call);
+      if (call.isApart) break;
+      for (let { next } = call; next !== null && !next.isApart; next = next.next) {
+        if (next.state === "over") continue;
+        if (!fits(next.item, true)) break;
+        calls.push(next);
+      }
+    }
+    this.#ready.splice(0, count);
+    return calls;
+  }
+
+  /** The calls of a lane have ended up to this one. */
+  #release({ lane, next }: Waiting<T, R>): void {
+    if (lane === null) return;
+    const calls = this.#lanes.get(lane);
+    if (next === null || calls === undefined) return void this.#lanes.delete(lane);
+    calls.first = next;
+    this.#ready.push(next);
     this.#flushSoon();
+  }
+
+  #start(calls: readonly Waiting<T, R>[]): void {
+    const [first] = calls;
+    if (first === undefined) return;
+    this.#requests++;
+    first.inContext(() => {
+      const sending = calls.length === 1 ? this.#sendAlone(first) : this.#send(calls);
+      void sending.finally(() => {
+        this.#requests--;
+        this.#flushSoon();
+      });
+    });
   }
 
   /** Never rejects. */
   async #send(calls: readonly Waiting<T, R>[]): Promise<void> {
-    const [first] = calls;
-    if (first !== undefined && calls.length === 1) return this.#sendAlone(first);
+    const items = calls.map(({ item }) => item);
     try {
-      const results = await this.#sender.together(calls.map(({ item }) => item));
-      this.#lastAnswer.came();
-      for (const [at, call] of calls.entries()) {
-        const result = results[at] as R | typeof again;
-        if (result !== again) {
-          stopListening(call);
-          call.resolve(result);
-        } else if (call.signal?.aborted !== true) this.#waiting.push(call);
-      }
-    } catch (error) {
-      if (this.#sender.isForSome(error)) {
-        this.#lastAnswer.came();
-        for (const call of calls) call.inContext(() => void this.#sendAlone(call));
+      const preparing = this.#sender.prepare?.(items) ?? null;
+      if (preparing !== null) await preparing;
+      // A signal may have aborted since the calls were taken.
+      if (preparing !== null || calls.some(({ state }) => state === "over")) {
+        this.#ready.unshift(...calls.filter((_, at) => !isBehind(calls, at)));
         return;
       }
-      for (const call of calls) {
-        stopListening(call);
-        // Each call has an error of its own, because programs add to errors.
-        call.reject(KvError.is(error) ? error.withOutcome(error.outcome) : error);
-      }
+      for (const call of calls) call.state = "sent";
+      const results = await this.#sender.together(items);
+      this.#lastAnswer.came();
+      if (results === null) return this.#separate(calls);
+      for (const [at, call] of calls.entries()) this.#settle(call, results[at] as SharedResult<R>);
+    } catch (error) {
+      for (const call of calls) this.#fail(call, error);
       if (KvError.is(error)) this.#rejectOverdue(error);
+    }
+    for (const [at, call] of calls.entries()) if (!isBehind(calls, at + 1)) this.#release(call);
+  }
+
+  #settle(call: Waiting<T, R>, result: SharedResult<R>): void {
+    if (call.state === "over") return;
+    if (result === again || result === apart) {
+      call.state = "waiting";
+      if (result === again) this.#ready.push(call);
+      else call.inContext(() => void this.#sendAlone(call));
+      return;
+    }
+    stopListening(call);
+    if (result instanceof KvError) call.reject(result);
+    else call.resolve(result);
+  }
+
+  /** `error` is that of the request, or of its preparation. */
+  #fail(call: Waiting<T, R>, error: unknown): void {
+    if (KvError.is(error) && call.state === "waiting") return this.#reject(call, error);
+    stopListening(call);
+    call.reject(KvError.is(error) ? error.withOutcome(error.outcome) : error);
+  }
+
+  /** Sends each call of a rejected request alone. */
+  #separate(calls: readonly Waiting<T, R>[]): void {
+    for (const [at, call] of calls.entries()) {
+      if (call.state === "sent") call.state = "waiting";
+      call.isApart = true;
+      if (!isBehind(calls, at)) call.inContext(() => void this.#sendAlone(call));
     }
   }
 
   /** Rejects the calls that have waited in vain for as long as a request may take. `cause` is the error of a request. */
   #rejectOverdue(cause: KvError): void {
-    const overdue = new Set(this.#lastAnswer.overdue(this.#waiting));
-    this.#waiting = this.#waiting.filter((call) => !overdue.has(call));
-    const outcome = this.#sender.isWrite ? "not_applied" : undefined;
-    for (const call of overdue) {
-      stopListening(call);
-      call.reject(notSent(cause, outcome));
+    for (const call of this.#lastAnswer.overdue(this.#unsent())) {
+      this.#reject(call, notSent(cause, undefined));
     }
   }
 
+  *#unsent(): Generator<Waiting<T, R>> {
+    yield* this.#ready.filter(({ lane, state }) => lane === null && state === "waiting");
+    for (const { first } of this.#lanes.values()) {
+      for (let call: Waiting<T, R> | null = first; call !== null; call = call.next) {
+        if (call.state === "waiting") yield call;
+      }
+    }
+  }
+
+  /** Never rejects. */
   async #sendAlone(call: Waiting<T, R>): Promise<void> {
     // The request ends with the signal, and its error says more.
     stopListening(call);
     try {
-      call.resolve(await this.#sender.alone(call.item, call.signal));
+      if (call.state === "over") return;
+      call.state = "sent";
+      call.resolve(await this.#sender.alone(call.item));
+      this.#lastAnswer.came();
     } catch (error) {
       call.reject(error);
+      if (KvError.is(error) && isPassing(error)) this.#rejectOverdue(error);
+      else this.#lastAnswer.came();
+    } finally {
+      this.#release(call);
     }
   }
+}
+
+/** Whether the call at this position has the lane of the call before it. */
+function isBehind<T, R>(calls: readonly Waiting<T, R>[], at: number): boolean {
+  const lane = calls[at]?.lane ?? null;
+  return lane !== null && lane === calls[at - 1]?.lane;
 }
 
 function stopListening<T, R>({ signal, abort }: Waiting<T, R>): void {

@@ -11,6 +11,7 @@ import { pagesOf, type Page, type PageOptions } from "./listing.ts";
 import { partsOfKey, partsOfTxn } from "./part-names.ts";
 import { readKey } from "./read-key.ts";
 import { claimsOf, transactionSender } from "./send-transaction.ts";
+import { sharedIncrement, sharedPut, type SharedWrite } from "./shared-write.ts";
 import { Together, type TogetherPort } from "./together.ts";
 import { plainView, Transaction, type TransactionView } from "./transaction.ts";
 import { isPromised, update, type ChangeOf, type UpdateOptions } from "./update.ts";
@@ -31,7 +32,7 @@ import {
 import { checkOptions } from "../requests/option-names.ts";
 import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
 import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
-import type { Value } from "../values/bytes.ts";
+import { bytesOf, type Value } from "../values/bytes.ts";
 import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
@@ -43,7 +44,7 @@ import type { RequestPort } from "../requests/port.ts";
 /** The maximum number of keys that `getMany` reads at the same time. They fit into one request. */
 const keysAtOnceMax = 128;
 
-export type KeyCallsPort = RequestPort & Omit<TogetherPort, "write" | "read">;
+export type KeyCallsPort = RequestPort & Omit<TogetherPort, "read">;
 
 type ReadOptions = GetOptions & Partial<WaitOptions>;
 
@@ -58,33 +59,41 @@ export class KeyCalls {
     const { request, read, timeoutMs, closing } = port;
     this.#port = port;
     this.#order = new CallOrder(timeoutMs, closing);
-    const writes: WritePort = {
+    this.#together = new Together({
+      ...port,
+      read: async (key, options) => (await readKey(read, key, options)) ?? undefined,
+    });
+    const send = transactionSender(request, this.#together, partsOfKey);
+    this.#writes = {
       request,
       updates: {
         row: (key, options) => this.#row(key, options),
-        txn: () => new Transaction(transactionSender(request, partsOfKey), plainView),
+        txn: () => new Transaction(send, plainView),
         closing,
       },
     };
-    this.#writes = writes;
-    this.#together = new Together({
-      ...port,
-      write: ({ key, value }, options) =>
-        value === null ? deleteKey(writes, key, options) : putKey(writes, { key, value }, options),
-      read: async (key, options) => (await readKey(read, key, options)) ?? undefined,
-    });
   }
 
-  put(key: string, value: Uint8Array, options: PutOptions): Promise<Written> {
-    const send = (): Promise<Written> =>
-      this.#together.put(key, value, options) ?? putKey(this.#writes, { key, value }, options);
-    return this.#inOrder(key, "write", options, send);
+  put(key: string, value: Value, options: PutOptions): Promise<Written> {
+    return this.#write(key, sharedPut(key, value, options), options, () =>
+      putKey(this.#writes, { key, value: bytesOf(value) }, options),
+    );
   }
 
   delete(key: string, options: DeleteOptions): Promise<Written> {
-    const send = (): Promise<Written> =>
-      this.#together.delete(key, options) ?? deleteKey(this.#writes, key, options);
-    return this.#inOrder(key, "write", options, send);
+    return this.#write(key, sharedPut(key, null, options), options, () =>
+      deleteKey(this.#writes, key, options),
+    );
+  }
+
+  #write(
+    key: string,
+    write: SharedWrite | null,
+    options: CallOptions,
+    alone: () => Promise<Written>,
+  ): Promise<Written> {
+    if (!this.#together.takes(write)) return this.#inOrder(key, "write", options, alone);
+    return this.#inOrder(key, "queue", options, () => this.#together.queue(write, options, alone));
   }
 
   get(key: string, options: ReadOptions): Promise<Entry | undefined | null> {
@@ -149,8 +158,11 @@ export class KeyCalls {
   }
 
   incr(key: string, by: Integer, options: IncrementOptions): ReturnType<typeof incrementKey> {
-    const use = additionUse(by, options);
-    return this.#inOrder(key, use, options, () => incrementKey(this.#writes, { key, by }, options));
+    return this.#inOrder(key, additionUse(by, options), options, () =>
+      this.#together.write(sharedIncrement(key, by, options), options, () =>
+        incrementKey(this.#writes, { key, by }, options),
+      ),
+    );
   }
 
   touch(key: string, ttl: Duration, options: WriteCallOptions): Promise<Entry | undefined> {
@@ -166,7 +178,7 @@ export class KeyCalls {
   }
 
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E> {
-    const send = transactionSender(this.#port.request, partsOfTxn);
+    const send = transactionSender(this.#port.request, this.#together, partsOfTxn);
     const { warn } = this.#port;
     const operation: typeof view.operation = (given) => {
       // A node refuses unknown fields of the other operations.

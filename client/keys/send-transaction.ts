@@ -2,8 +2,10 @@
 
 import type { IncrementOptions, RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { jsonPost } from "../requests/request-parts.ts";
+import { jsonHeaders } from "../requests/request-parts.ts";
 import { withPartNames, type PartNames } from "./part-names.ts";
+import { sharedTransaction } from "./shared-write.ts";
+import type { Together } from "./together.ts";
 import type { Operation, TransactionJson } from "./transaction.ts";
 import { additionUse, type Claim, type Use } from "./call-order.ts";
 import type { Integer } from "../values/integer.ts";
@@ -12,13 +14,27 @@ import type { RequestPort } from "../requests/port.ts";
 
 /** `names` are the parts of a transaction that the caller knows. */
 export const transactionSender =
-  (send: RequestPort["request"], names: PartNames) =>
+  (send: RequestPort["request"], together: Together, names: PartNames) =>
   async (json: TransactionJson, options: RequestOptions): Promise<unknown> => {
-    const request = { ...jsonPost("/v1/txn", json), readsOnly: hasOnlyReads(json) };
-    try {
+    const [body, readsOnly] = [JSON.stringify(json), hasOnlyReads(json)];
+    const alone = async (): Promise<unknown> => {
+      const request = {
+        method: "POST",
+        path: "/v1/txn",
+        headers: jsonHeaders,
+        body,
+        readsOnly,
+      } as const;
       const answer = jsonOf(await send(request, options));
       if (!Array.isArray(answer["results"])) throw notOfNode("unknown");
       return answer;
+    };
+    try {
+      return await together.write(
+        readsOnly ? null : sharedTransaction(json, body, options),
+        options,
+        alone,
+      );
     } catch (error) {
       throw withPartNames(error, names);
     }

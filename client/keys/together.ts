@@ -1,33 +1,35 @@
 /**
- * Plain calls of one turn of the event loop share a request: puts and deletes in one, and gets in another one. A node
- * executes the writes of a request together, under one idempotency key.
+ * Small calls of one turn of the event loop share a request: writes in one, and gets in another one. Each call has its
+ * own result. A request with writes has one idempotency key.
  *
- * Only calls that cannot fail by themselves go together, so an error concerns all of them. `call-queue.ts` decides when
- * a request is sent, and `batch.ts` has its form.
+ *   shared-write.ts   which writes can share a request
+ *   call-queue.ts     when a request is sent
+ *   batch.ts          the form of requests and answers
+ *
+ * Plain puts and deletes of different keys go to `/v1/batch`, which older nodes know too. Other writes need
+ * `/v1/batch/calls`. The client asks once whether the cluster takes that, before it sends a write there: if a silent node
+ * had the write and the next one rejected it, the outcome would be unknown.
  */
 
-import { entriesIn, readsBody, writesBody, writtenIn } from "./batch.ts";
-import type { PlainWrite, Written } from "./batch.ts";
-import { type again, CallQueue } from "./call-queue.ts";
-import { isDotKey } from "./dot-keys.ts";
+import { calledIn, entriesIn, readsBody, writesBody, writtenIn } from "./batch.ts";
+import { type again, CallQueue, type SharedResult } from "./call-queue.ts";
+import { isPlainKey, isPlainWrite, type SharedWrite } from "./shared-write.ts";
+import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
-import type { CallOptions } from "../requests/options.ts";
+import type { CallOptions, GetOptions, WaitOptions } from "../requests/options.ts";
 import { newIdempotencyKey } from "../requests/idempotency-key.ts";
+import { bytesMaxOf } from "../values/bytes.ts";
 import { Entry } from "../values/entry.ts";
-import { KvError, type KvErrorCode } from "../values/error.ts";
+import { isOutage, KvError } from "../values/error.ts";
 
 /** The limits of a request are those of the nodes. */
 const operationsMax = 128;
 const requestBytesMax = 1 << 20;
-/** Larger values have requests of their own. */
-const valueBytesMax = 16 << 10;
-/** A key with at most this many UTF-16 code units has at most 2,048 bytes. */
-const keyUnitsMax = 682;
 /** The maximum bytes of an operation in JSON, without its key, and of a UTF-16 code unit of the key. */
 const operationBytes = 32;
 const unitBytes = 6;
-/** After this time, older nodes that do not know the requests may have been upgraded. */
-const olderNodesMs = 60_000;
+
+const callsPath = "/v1/batch/calls";
 
 export interface TogetherPort {
   /** Whether writes get an idempotency key. */
@@ -39,139 +41,189 @@ export interface TogetherPort {
   /** Sends a request with the retries of the client. */
   readonly ask: (call: Call) => Promise<Reply>;
   /** Sends a call alone. */
-  readonly write: (write: PlainWrite, options: CallOptions) => Promise<Written>;
-  /** Sends a call alone. */
-  readonly read: (key: string, options: CallOptions) => Promise<Entry | undefined>;
+  readonly read: (key: string, options: GetOptions) => Promise<Entry | undefined>;
 }
+
+interface QueuedWrite {
+  readonly write: SharedWrite;
+  readonly alone: () => Promise<unknown>;
+}
+
+interface QueuedRead {
+  readonly key: string;
+  readonly options: GetOptions;
+}
+
+type ReadQueue = CallQueue<QueuedRead, Entry | undefined>;
 
 export class Together {
-  readonly #writes: CallQueue<PlainWrite, Written>;
-  readonly #reads: CallQueue<string, Entry | undefined>;
-  readonly #isOn: () => boolean;
-  #resumesAtMs = -Infinity;
+  readonly #port: TogetherPort;
+  readonly #writes: CallQueue<QueuedWrite, unknown>;
+  readonly #reads: ReadQueue;
+  readonly #localReads: ReadQueue;
+  /** Of `/v1/batch` and `/v1/batch/read`. */
+  readonly #plainSupport = new BatchSupport();
+  readonly #callsSupport = new BatchSupport();
+  readonly #localSupport = new BatchSupport();
+  /** Whether the cluster has said that it takes `/v1/batch/calls`. A promise while the client asks. */
+  #takesCalls: boolean | Promise<void> = false;
 
   constructor(port: TogetherPort) {
-    const { hasIdempotencyKeys, timeoutMs, ask, write: writeAlone, read: readAlone } = port;
-    this.#isOn = port.sharesRequests;
-    const isForSome = (error: unknown): boolean => this.#isForSome(error);
+    this.#port = port;
     this.#writes = new CallQueue({
       isWrite: true,
-      timeoutMs,
-      fitting: fittingWrites,
-      together: async (writes) => {
-        const once = hasIdempotencyKeys ? { "Idempotency-Key": newIdempotencyKey(timeoutMs) } : {};
-        const kind = { write: true, repeatable: hasIdempotencyKeys, headers: once };
-        const call = {
-          method: "POST",
-          path: "/v1/batch",
-          body: writesBody(writes),
-          ...kind,
-        } as const;
-        return writtenIn(await ask(call), writes.length);
-      },
-      alone: (write, signal) => writeAlone(write, signal === undefined ? {} : { signal }),
-      isForSome,
+      timeoutMs: port.timeoutMs,
+      newRequest: () => roomForWrites(this.#sharesCalls()),
+      prepare: (queued) => this.#prepare(queued),
+      together: (queued) => this.#write(queued.map(({ write }) => write)),
+      alone: ({ alone }) => alone(),
     });
-    this.#reads = new CallQueue({
+    this.#reads = this.#readQueue("", this.#plainSupport);
+    this.#localReads = this.#readQueue("?level=local", this.#localSupport);
+  }
+
+  /** Whether the write can share a request at this moment. */
+  takes(write: SharedWrite | null): write is SharedWrite {
+    if (write === null) return false;
+    return isPlainWrite(write) ? this.#shares(this.#plainSupport) : this.#sharesCalls();
+  }
+
+  /** Sends a write with others if it can. `alone` sends it with a request of its own, and ends with the signal. */
+  write<R>(write: SharedWrite | null, options: CallOptions, alone: () => Promise<R>): Promise<R> {
+    return this.takes(write) ? this.queue(write, options, alone) : alone();
+  }
+
+  /** Puts a write into the queue. Puts and deletes of one key take effect in the order of these calls. */
+  queue<R>(write: SharedWrite, { signal }: CallOptions, alone: () => Promise<R>): Promise<R> {
+    const lane = write.op === "put" || write.op === "delete" ? write.key : null;
+    return this.#writes.call({ write, alone }, signal, lane) as Promise<R>;
+  }
+
+  /** Returns null if the call has to be sent alone. */
+  get(key: string, options: GetOptions & Partial<WaitOptions>): Promise<Entry | undefined> | null {
+    const { level = "linearizable", minRevision, maxStale, revision, wait, signal } = options;
+    const isBounded = [minRevision, maxStale, revision, wait].some((each) => each !== undefined);
+    if (isBounded || !isPlainKey(key) || !this.#shares(this.#plainSupport)) return null;
+    // A linearizable answer is right for the level `lease` too.
+    if (level === "linearizable" || level === "lease")
+      return this.#reads.call({ key, options }, signal);
+    const isLocal = level === "local" && !this.#localSupport.isRefused;
+    return isLocal ? this.#localReads.call({ key, options }, signal) : null;
+  }
+
+  #shares(support: BatchSupport): boolean {
+    return !support.isRefused && this.#port.sharesRequests();
+  }
+
+  #sharesCalls(): boolean {
+    return !this.#callsSupport.isRefused && this.#shares(this.#plainSupport);
+  }
+
+  /** Asks whether the cluster takes `/v1/batch/calls`, if these writes need it. */
+  #prepare(queued: readonly QueuedWrite[]): Promise<void> | null {
+    if (this.#takesCalls === true || !this.#sharesCalls()) return null;
+    if (arePlain(queued.map(({ write }) => write))) return null;
+    if (this.#takesCalls === false) this.#takesCalls = this.#askForCalls();
+    return this.#takesCalls;
+  }
+
+  async #askForCalls(): Promise<void> {
+    const body = writesBody([]);
+    try {
+      await this.#port.ask({
+        method: "POST",
+        path: callsPath,
+        body,
+        write: false,
+        repeatable: true,
+      });
+      this.#takesCalls = true;
+    } catch (error) {
+      this.#takesCalls = false;
+      if (!KvError.is(error) || isOutage(error) || error.code === "aborted") throw error;
+      this.#callsSupport.refused();
+    }
+  }
+
+  async #write(writes: readonly SharedWrite[]): Promise<SharedResult<unknown>[] | null> {
+    const { hasIdempotencyKeys: repeatable, timeoutMs, ask } = this.#port;
+    const isPlain = arePlain(writes);
+    const support = isPlain ? this.#plainSupport : this.#callsSupport;
+    if (support.isRefused || (!isPlain && this.#takesCalls !== true)) return null;
+    const path = isPlain ? "/v1/batch" : callsPath;
+    const headers = repeatable ? { "Idempotency-Key": newIdempotencyKey(timeoutMs) } : {};
+    const body = writesBody(writes);
+    let reply: Reply;
+    try {
+      reply = await ask({
+        method: "POST",
+        path,
+        headers,
+        body,
+        write: true,
+        repeatable,
+        isBatch: true,
+      });
+    } catch (error) {
+      if (!support.isForSome(error)) throw error;
+      if (this.#callsSupport.isRefused) this.#takesCalls = false;
+      return null;
+    }
+    return isPlain ? writtenIn(reply, writes.length) : calledIn(reply, writes);
+  }
+
+  #readQueue(query: string, support: BatchSupport): ReadQueue {
+    const { timeoutMs, ask, read } = this.#port;
+    const path = `/v1/batch/read${query}`;
+    return new CallQueue({
       isWrite: false,
       timeoutMs,
-      fitting: fittingReads,
-      together: async (keys) => {
+      newRequest: roomForReads,
+      together: async (queued) => {
+        const keys = queued.map(({ key }) => key);
         const different = [...new Set(keys)];
-        const kind = { write: false, repeatable: true } as const;
-        const call = {
-          method: "POST",
-          path: "/v1/batch/read",
-          body: readsBody(different),
-        } as const;
-        const entries = entriesIn(await ask({ ...call, ...kind }), different);
+        const body = readsBody(different);
+        let reply: Reply;
+        try {
+          reply = await ask({ method: "POST", path, body, write: false, repeatable: true });
+        } catch (error) {
+          // An older node knows no parameter here.
+          if (KvError.is(error, "bad_request") && error.field === "level") support.refused();
+          if (support.isForSome(error)) return null;
+          throw error;
+        }
+        const entries = entriesIn(reply, different);
         return different.length === keys.length ? entries : spread(entries, different, keys);
       },
-      alone: (key, signal) => readAlone(key, signal === undefined ? {} : { signal }),
-      isForSome,
+      alone: ({ key, options }) => read(key, options),
     });
   }
-
-  /** Returns null if the call has to be sent alone. */
-  put(key: string, value: Uint8Array, options: CallOptions): Promise<Written> | null {
-    if (value.length > valueBytesMax || !this.#takes(key, options)) return null;
-    return this.#writes.call({ key, value }, options.signal);
-  }
-
-  /** Returns null if the call has to be sent alone. */
-  delete(key: string, options: CallOptions): Promise<Written> | null {
-    return this.#takes(key, options)
-      ? this.#writes.call({ key, value: null }, options.signal)
-      : null;
-  }
-
-  /** Returns null if the call has to be sent alone. */
-  get(key: string, options: CallOptions): Promise<Entry | undefined> | null {
-    return this.#takes(key, options) ? this.#reads.call(key, options.signal) : null;
-  }
-
-  /** Whether a node surely accepts the call. Otherwise it would fail the other calls of its request. */
-  #takes(key: string, options: object): boolean {
-    if (!isPlainKey(key) || !hasOnlySignal(options) || !this.#isOn()) return false;
-    return performance.now() >= this.#resumesAtMs;
-  }
-
-  /** Whether some calls may succeed alone after this error of a request. */
-  #isForSome(error: unknown): boolean {
-    if (!KvError.is(error) || error.outcome === "unknown") return false;
-    // An older node, or a proxy that admits only known paths.
-    const isUnknown = unknownCodes.has(error.code);
-    if (isUnknown) this.#resumesAtMs = performance.now() + olderNodesMs;
-    return isUnknown || codesOfSome.has(error.code);
-  }
 }
 
-const unknownCodes: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
-  ...(["not_found", "method_not_allowed", "not_implemented", "protocol"] as const),
-]);
+/** Whether `/v1/batch` takes the writes. Writes of one key follow each other. */
+const arePlain = (writes: readonly SharedWrite[]): boolean =>
+  writes.every((write, at) => isPlainWrite(write) && write.key !== writes[at - 1]?.key);
 
-/** Errors that depend on the key, or on whether the call deletes or writes. */
-const codesOfSome: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
-  ...(["bad_request", "key_too_long", "too_large", "forbidden", "no_space"] as const),
-]);
-
-const isPlainKey = (key: unknown): key is string =>
-  typeof key === "string" &&
-  key.length > 0 &&
-  key.length <= keyUnitsMax &&
-  !isDotKey(key) &&
-  !key.includes("\0") &&
-  key.isWellFormed();
-
-function hasOnlySignal(options: object): boolean {
-  for (const [name, value] of Object.entries(options)) {
-    if (name !== "signal" && value !== undefined) return false;
-  }
-  return true;
-}
-
-/** The keys differ, because a write waits for the earlier one on its key (`call-order.ts`). */
-function fittingWrites(calls: readonly { readonly item: PlainWrite }[]): number {
+/** `mayRepeatKeys`: the request may have several writes of one key. */
+function roomForWrites(
+  mayRepeatKeys: boolean,
+): (queued: QueuedWrite, isBehind: boolean) => boolean {
   let count = 0;
   let bytes = 0;
-  for (const { item } of calls) {
-    bytes += operationBytes + unitBytes * item.key.length + (item.value?.length ?? 0);
-    if (count === operationsMax || bytes > requestBytesMax) break;
+  return ({ write: { key, value, json } }, isBehind) => {
+    const more = operationBytes + unitBytes * key.length + bytesMaxOf(json) + bytesMaxOf(value);
+    if ((isBehind && !mayRepeatKeys) || count === operationsMax || bytes + more > requestBytesMax)
+      return false;
     count++;
-  }
-  return count;
+    bytes += more;
+    return true;
+  };
 }
 
 /** Several reads of one key have one answer. */
-function fittingReads(calls: readonly { readonly item: string }[]): number {
+function roomForReads(): (queued: QueuedRead) => boolean {
   const keys = new Set<string>();
-  let count = 0;
-  for (const { item: key } of calls) {
-    if (keys.size === operationsMax && !keys.has(key)) break;
-    keys.add(key);
-    count++;
-  }
-  return count;
+  return ({ key }) => (keys.size < operationsMax ? keys.add(key) : keys).has(key);
 }
 
 /** The results for `keys`, in which some of the `different` ones are more than once. */

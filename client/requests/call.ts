@@ -17,6 +17,8 @@ export interface Call {
    * another request.
    */
   readonly isExclusive?: boolean;
+  /** The request has several calls, whose own errors are in its answer. So `not_found` says that a node is older. */
+  readonly isBatch?: boolean;
   /** Statuses other than 2xx that are answers and not errors. */
   readonly also?: readonly number[];
   readonly signal?: AbortSignal | undefined;
@@ -41,7 +43,7 @@ export interface Call {
 }
 
 /** A request of the HTTP interface. The client adds the rest of a `Call`. */
-export type RawRequest = Omit<Call, "write" | "repeatable" | "signal"> & {
+export type RawRequest = Omit<Call, "write" | "repeatable" | "signal" | "isBatch"> & {
   /** Set it for a request that only reads but is no `GET`. It needs no idempotency key to be sent again. */
   readonly readsOnly?: boolean;
 };

@@ -75,7 +75,9 @@ export class Misses {
 
   /** The error after a node has answered with one that no other node can help with. */
   refusal(error: KvError): KvError {
-    const isOpen = this.#perhapsDone && errorsOfOneNode.has(error.code);
+    const isOfOlderNode =
+      this.#call.isBatch === true && KvError.is(error, "not_found", "method_not_allowed");
+    const isOpen = this.#perhapsDone && (isOfOlderNode || errorsOfOneNode.has(error.code));
     return isOpen ? error.withOutcome("unknown") : error;
   }
 

@@ -18,3 +18,10 @@ export function valueBytesOf(value: Value): Uint8Array {
 /** The bytes of a value as they are now. The program may change or reuse its array as soon as a call returns. */
 export const valueCopyOf = (value: Value): Uint8Array =>
   typeof value === "string" ? bytesOf(value) : new Uint8Array(valueBytesOf(value));
+
+/** Longer text is encoded at once, so that its size is known. */
+const shortTextMax = 1_024;
+
+/** A value as it is now. Short text stays text, because it costs less to encode it into the body of a batch. */
+export const valueAtCall = (value: Value): Value =>
+  typeof value === "string" && value.length <= shortTextMax ? value : valueCopyOf(value);

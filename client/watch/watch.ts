@@ -44,7 +44,7 @@ export class Change {
   readonly value: Uint8Array | undefined;
   readonly revision: number;
   /**
-   * Whether the watch has no more changes of this revision. Writes of a transaction, and plain writes that shared a
+   * Whether the watch has no more changes of this revision. Writes of a transaction, and writes that shared a
    * request, have one revision. A watch can begin after `revision` without a gap only if this is true.
    */
   readonly last: boolean;

@@ -1,4 +1,4 @@
-/** A server with keys in memory that answers batches as a node does. */
+/** A server with keys in memory that answers batches as a node does that knows only plain ones. */
 
 import {
   rawAnswer,
@@ -16,6 +16,7 @@ export class BatchStore {
   answer({ line, body }: ServedRequest): RawAnswer {
     const [method = "", path = ""] = line.split(" ");
     if (path === "/v1/batch") return this.#write(body);
+    if (path === "/v1/batch/calls") return rawProblem(404, "not_found");
     if (path === "/v1/batch/read") return this.#read(body);
     const key = decodeURIComponent(path.replace("/v1/kv/", ""));
     if (method === "GET") {

@@ -2,7 +2,7 @@
 
 import * as assert from "uvu/assert";
 import { Entry, KvError } from "../../client/client.ts";
-import { entriesIn, writtenIn } from "../../client/keys/batch.ts";
+import { calledIn, entriesIn, writtenIn } from "../../client/keys/batch.ts";
 import { again } from "../../client/keys/call-queue.ts";
 import { AnswerReader, SocketAnswer } from "../../client/sockets/answer.ts";
 import { chunksOf, mutate } from "./mutation.ts";
@@ -115,6 +115,19 @@ export function checkBatchAnswer(tape: Tape): void {
   for (const parse of [
     () => entriesIn(broken, keys).filter((entry) => entry !== undefined && entry !== again),
     () => writtenIn(broken, keys.length),
+    () =>
+      calledIn(
+        broken,
+        keys.map((key) => ({
+          op: tape.pick(["put", "incr", "txn"] as const),
+          key,
+          value: "",
+          json: "",
+        })),
+      ).filter(
+        (result): result is { revision: number } =>
+          typeof result === "object" && !KvError.is(result),
+      ),
   ]) {
     try {
       for (const { revision } of parse())

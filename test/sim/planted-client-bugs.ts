@@ -72,8 +72,20 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a call overtakes an earlier one on its key",
     file: "client/keys/call-order.ts",
-    find: "if (earlier.length > 0) await",
-    replace: "if (earlier.length < 0) await",
+    find: "if (earlier.length > 0) {",
+    replace: "if (earlier.length < 0) {",
+  },
+  {
+    name: "puts of one key are in two requests at once",
+    file: "client/keys/together.ts",
+    find: "signal, lane) as Promise<R>;",
+    replace: "signal, lane && null) as Promise<R>;",
+  },
+  {
+    name: "a repeated chain of batches is executed again",
+    file: "server/replica/requests/batch-chain.ts",
+    find: "`${stem} ${at} `",
+    replace: "`${stem} ${at} ${textOf(random.bytes(2))}`",
   },
   {
     name: "a call waits for all its time on a dead connection",

@@ -1,14 +1,18 @@
 /** Answers batches of writes and reads. `batch-body.ts` and `batch-calls.ts` describe their form. */
 
+import * as v from "valibot";
 import { guardedHeaders, type HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation } from "../../api/operations/command.ts";
-import { writeIn } from "../../api/operations/input.ts";
+import { queryReader, writeIn } from "../../api/operations/input.ts";
 import type { Admitted } from "../../api/operations/operation.ts";
 import { parseQuery } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
+import type { Row } from "../../state/commands/row.ts";
+import { optionalField } from "../../store/field.ts";
 import { queryOf } from "../../store/format/key-path.ts";
+import type { GetManyAnswer, Store } from "../../store/store.ts";
 import { keysIn, operationsIn, rowsBody, writtenBody } from "./batch-body.ts";
 import { callForms, callsBody, callsIn } from "./batch-calls.ts";
 
@@ -72,11 +76,20 @@ export const callBatch = operation({
   handle: answerCalls,
 });
 
+const readQuery = {
+  level: optionalField(
+    v.picklist(["linearizable", "local"]),
+    "`local` reads the data of the asked node, which may be old.",
+  ),
+};
+const readValues = queryReader(readQuery);
+
 export const readBatch = operation({
   id: "readBatch",
   summary: "Reads many keys",
   description: "For client libraries.",
   route: "POST /v1/batch/read",
+  query: readQuery,
   ownBody: {
     description: "A line of JSON: an array of different keys.",
     types: anyBytesTypes,
@@ -133,12 +146,31 @@ async function answerCalls(call: Admitted): Promise<HttpAnswer> {
   return batchAnswer(callsBody(batch.calls, answer.results));
 }
 
-/** Reads all rows, linearizably. */
 async function answerReads(call: Admitted): Promise<HttpAnswer> {
-  const read = batchIn(call);
+  const query = readValues(queryOf(call.target));
+  if (!query.ok) return problemAnswer(query);
+  const read = writeIn(call);
   const batch = read.ok ? keysIn(read.body) : read;
   if (!batch.ok) return problemAnswer(batch);
-  const answer = await call.port.store.getMany(batch.keys);
+  const { store } = call.port;
+  const isLocal = query.values.level === "local";
+  const answer = await (isLocal ? localRows(store, batch.keys) : store.getMany(batch.keys));
   if (!answer.ok) return problemAnswer(answer);
   return batchAnswer(rowsBody(answer.rows, batch.keys.length));
+}
+
+const local = { level: "local" } as const;
+
+/** The rows of the first keys, as `getMany` returns them, from the data of this node. */
+async function localRows(store: Store, keys: readonly string[]): Promise<GetManyAnswer> {
+  const rows: (Row | null)[] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    const answer = await store.get(key, local);
+    if (!answer.ok) return answer;
+    bytes += answer.row?.value.byteLength ?? 0;
+    if (bytes > batchReadBytesMax && rows.length > 0) break;
+    rows.push(answer.row);
+  }
+  return { ok: true, rows };
 }

@@ -12,7 +12,7 @@ const seeds = [...Array.from({ length: 20 }, (_, at) => at + 1), 25, 41, 57];
 /** A simulation that does not reach these proves nothing about them. */
 const places = [
   ...clientFaults.map((fault) => `fault: ${fault}`),
-  ...["POST /v1/batch", "POST /v1/batch/read", "a socket is opened"],
+  ...["POST /v1/batch", "POST /v1/batch/calls", "POST /v1/batch/read", "a socket is opened"],
   ...["a call fails: aborted, not_applied", "a call fails: aborted, unknown"],
   ...["a wait ends with a change", "a lock is held", "a job is done", "a series has its sum"],
   ...["a mirror changes", "a mirror reads a new cluster", "a call of an object counts"],

@@ -52,7 +52,10 @@ test("calls at the same time have connections of their own, and keep them", () =
   withServer(
     () => rawEntry("v"),
     async (kv, server) => {
-      const some = () => Promise.all([1, 2, 3].map((by) => kv.incr("n", by).catch(() => null)));
+      const some = () =>
+        Promise.all(
+          [1, 2, 3].map((by) => kv.incr("n", by, { idempotencyKey: `${by}` }).catch(() => null)),
+        );
       await some();
       assert.is(server.connections, 3);
       await some();

@@ -1,4 +1,4 @@
-/** Plain calls of one turn of the event loop share a request. */
+/** Plain calls of one turn of the event loop share a request. `test/client/shared-calls.test.ts` has the other calls. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -84,7 +84,7 @@ test("64 writes of one turn are one write to the socket", () =>
     assert.is(server.reads - reads, 1);
   }));
 
-test("a call that is alone, or that has options, is a plain request", () =>
+test("a call that is alone, or that has options for an older node, is a plain request", () =>
   withBatches(async ({ kv, server }) => {
     await kv.put("a", "1");
     await Promise.all([kv.put("b", "1"), kv.put("c", "1", { ifNoneMatch: "*" })]);
@@ -92,21 +92,22 @@ test("a call that is alone, or that has options, is a plain request", () =>
     assert.equal(server.lines.toSorted(), [
       "GET /v1/kv/b",
       "GET /v1/kv/c?level=local",
+      "POST /v1/batch/calls",
       "PUT /v1/kv/a",
       "PUT /v1/kv/b",
       "PUT /v1/kv/c",
     ]);
   }));
 
-test("a second write of a key has the next request, and reads of one key share an answer", () =>
+test("at an older node a second write of a key has the next request, and reads of one key share an answer", () =>
   withBatches(async ({ kv, server, store }) => {
     const writes = ["a", "b", "a", "c"].map((key, at) => kv.put(key, String(at)));
     const revisions = (await Promise.all(writes)).map(({ revision }) => revision);
     assert.is(new Set(revisions).size, 2);
-    assert.equal(sizes(server), [3, 1]);
+    assert.equal(sizes(server), [0, 3, 1]);
     store.rows.set("a", { value: "x", revision: 9 });
     const [one, two, other] = await Promise.all([kv.get("a"), kv.get("a"), kv.get("b")]);
-    assert.equal(sizes(server), [3, 1, 2]);
+    assert.equal(sizes(server), [0, 3, 1, 2]);
     one?.value.fill(0);
     assert.equal([two?.text(), two?.revision, other?.text()], ["x", 9, "1"]);
   }));
@@ -280,6 +281,30 @@ test("a batch without an answer is repeated as it is, under its key", () =>
       assert.is(first?.headers.get("idempotency-key"), second?.headers.get("idempotency-key"));
     },
     (request, turn, store) => (turn === 1 ? lost(request) : store.answer(request)),
+  ));
+
+test("if an older node rejects a batch whose answer was lost, its writes are not sent again", () =>
+  withBatches(
+    async ({ kv, server }) => {
+      const errors = await Promise.all(names(2).map((key) => kvErrorOf(kv.put(key, "v"))));
+      assert.equal(
+        [...errors.map(({ outcome }) => outcome), sizes(server)],
+        ["unknown", "unknown", [2, 2]],
+      );
+    },
+    (request, turn) => (turn === 1 ? lost(request) : rawProblem(404, "not_found")),
+  ));
+
+test("if no node says whether it takes batches of calls, none of them is sent", () =>
+  withBatches(
+    async ({ kv, server }) => {
+      const calls = names(300).map(() => kv.put("k", "v"));
+      const errors = await Promise.all(calls.map(kvErrorOf));
+      assert.equal(new Set(errors.map(({ outcome }) => outcome)), new Set(["not_applied"]));
+      assert.ok(sizes(server).every((size) => size === 0));
+    },
+    () => null,
+    { timeout: 100 },
   ));
 
 test("without idempotency keys, a batch without an answer leaves all its writes in doubt", () =>

@@ -1,5 +1,5 @@
 /**
- * Bursts of calls on a few keys, made without waiting. Plain calls share requests, and the others have their own.
+ * Bursts of calls on a few keys, made without waiting. Small calls share requests, and the others have their own.
  *
  * - A write stores its arguments as they were at the call, at most once, and never after `not_applied`.
  * - Calls on one key that succeed take effect in the order in which they were made.
@@ -100,7 +100,8 @@ class KeyCaller {
     bytes.fill("!".charCodeAt(0));
     Object.assign(options, { contentType: "changed/later", ifMatch: 1 });
     const name = `call ${number} (${kind} ${key})`;
-    const ended = scene.ending(name, result, { signal }).then((ending) => {
+    const codes = kind === "put unless" ? (["condition_failed"] as const) : [];
+    const ended = scene.ending(name, result, { signal, codes }).then((ending) => {
       if (put !== null) checkPut(name, put, ending);
       return ending;
     });
@@ -129,6 +130,10 @@ class KeyCaller {
         return kv.put(key, bytes, Object.assign(options, { ttl: "1h" }));
       case "put keep":
         return kv.put(key, bytes, Object.assign(options, { ttl: "keep" }));
+      case "put if":
+        return kv.put(key, bytes, Object.assign(options, { ifNoneMatch: Number.MAX_SAFE_INTEGER }));
+      case "put unless":
+        return kv.put(key, bytes, Object.assign(options, { ifNoneMatch: "*" }));
       case "put typed":
         return kv.put(key, bytes, Object.assign(options, { contentType: "text/plain" }));
       case "put in txn": {
@@ -233,7 +238,15 @@ type Changeable<T> = { -readonly [N in keyof T]: T[N] };
 
 const keyKinds = [
   ...(["put", "put", "put", "put", "delete", "get", "get", "getMany"] as const),
-  ...(["put large", "put ttl", "put keep", "put typed", "put in txn"] as const),
+  ...([
+    "put large",
+    "put ttl",
+    "put keep",
+    "put typed",
+    "put in txn",
+    "put if",
+    "put unless",
+  ] as const),
 ];
 const counterKinds = ["put", "incr", "incr", "get"] as const;
 type Kind = (typeof keyKinds | typeof counterKinds)[number];

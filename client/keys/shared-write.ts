@@ -1,0 +1,119 @@
+/**
+ * Describes a write as an item of a batch, if it may be one. A node must then do with the item what it would do with the
+ * request of that call. So a call with an unusual argument stays alone, and gets the error that it always gets.
+ */
+
+import { isDotKey } from "./dot-keys.ts";
+import type { TransactionJson } from "./transaction.ts";
+import type { IncrementOptions, PutOptions, RequestOptions } from "../requests/options.ts";
+import { ttlText } from "../requests/request-parts.ts";
+import type { Value } from "../values/bytes.ts";
+import type { Integer } from "../values/integer.ts";
+import type { Duration } from "../values/time.ts";
+
+/** Larger values and transactions have requests of their own. */
+const valueBytesMax = 16 << 10;
+/** A key with at most this many UTF-16 code units has at most 2,048 bytes. */
+const keyUnitsMax = 682;
+/** The maximum number of conditions and operations of a transaction in a batch. */
+const partsMax = 16;
+
+export interface SharedWrite {
+  readonly op: "put" | "delete" | "incr" | "txn";
+  /** Empty for a transaction. */
+  readonly key: string;
+  /** The value of a put, otherwise empty. */
+  readonly value: Value;
+  /** The options or the transaction, as JSON. Empty if there are no options. */
+  readonly json: string;
+}
+
+/** Whether `/v1/batch` takes the write, so that older nodes do. */
+export const isPlainWrite = ({ op, json }: SharedWrite): boolean => json === "" && op !== "incr";
+
+export const isPlainKey = (key: unknown): key is string =>
+  typeof key === "string" &&
+  key.length > 0 &&
+  key.length <= keyUnitsMax &&
+  !isDotKey(key) &&
+  !key.includes("\0") &&
+  key.isWellFormed();
+
+/** A header loses the spaces around its text. */
+const contentTypeForm = /^[!-~](?:[ -~]{0,253}[!-~])?$/;
+
+const isAbsentOrCount = (given: unknown, min: number): boolean =>
+  given === undefined || (Number.isSafeInteger(given) && Number(given) >= min);
+
+const isAbsentOrInteger = (given: unknown): boolean =>
+  typeof given === "bigint" || isAbsentOrCount(given, Number.MIN_SAFE_INTEGER);
+
+/** A put, or a delete if `value` is null. A value that is text must be short. Returns null if the call has to be sent alone. */
+export function sharedPut(
+  key: string,
+  value: Value | null,
+  options: PutOptions,
+): SharedWrite | null {
+  const { ifMatch, ifNoneMatch, idempotencyKey } = options;
+  const { ttl, lease, contentType } = value === null ? ({} as PutOptions) : options;
+  const op = value === null ? "delete" : "put";
+  if (!isPlainKey(key) || (value?.length ?? 0) > valueBytesMax || idempotencyKey !== undefined)
+    return null;
+  const given = [ifMatch, ifNoneMatch, ttl, lease, contentType];
+  if (given.every((option) => option === undefined))
+    return { op, key, value: value ?? "", json: "" };
+  const isUsual =
+    (ifMatch === "*" || isAbsentOrCount(ifMatch, 0)) &&
+    (ifNoneMatch === "*" || isAbsentOrCount(ifNoneMatch, 0)) &&
+    (lease === undefined || (ttl === undefined && isAbsentOrCount(lease, 1))) &&
+    (contentType === undefined ||
+      (typeof contentType === "string" && contentTypeForm.test(contentType)));
+  const lives = isUsual ? ttlOf(ttl) : null;
+  if (lives === null) return null;
+  const json = JSON.stringify({ ifMatch, ifNoneMatch, ttl: lives, lease, contentType });
+  return { op, key, value: value ?? "", json };
+}
+
+/** Returns null if the call has to be sent alone. */
+export function sharedIncrement(
+  key: string,
+  by: Integer,
+  options: IncrementOptions,
+): SharedWrite | null {
+  const { min, max, idempotencyKey } = options;
+  const isUsual = isAbsentOrInteger(by) && isAbsentOrInteger(min) && isAbsentOrInteger(max);
+  const ttl =
+    isUsual && isPlainKey(key) && idempotencyKey === undefined ? ttlOf(options.ttl) : null;
+  if (ttl === null) return null;
+  const isBare = by === 1 && min === undefined && max === undefined && ttl === undefined;
+  const json = isBare
+    ? ""
+    : JSON.stringify({ by: by.toString(), min: min?.toString(), max: max?.toString(), ttl });
+  return { op: "incr", key, value: "", json };
+}
+
+/** `text` is `json` as text. Returns null if the transaction has to be sent alone. */
+export function sharedTransaction(
+  json: TransactionJson,
+  text: string,
+  { idempotencyKey }: RequestOptions,
+): SharedWrite | null {
+  const operations = [...json.then, ...json.else];
+  const isSmall = text.length <= valueBytesMax && json.if.length + operations.length <= partsMax;
+  const hasRange = operations.some(
+    (operation) =>
+      "op" in operation && (operation.op === "range" || operation.op === "deleteRange"),
+  );
+  if (!isSmall || hasRange || idempotencyKey !== undefined) return null;
+  return { op: "txn", key: "", value: "", json: text };
+}
+
+/** Null if `ttl` is not a duration, such as `keep`. */
+function ttlOf(ttl: Duration | undefined): string | undefined | null {
+  if (ttl === "keep") return null;
+  try {
+    return ttlText(ttl);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,224 @@
+/** Small calls of any kind share requests to a real server, and get what they would get alone. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect, Entry, KvError, type Client } from "../../client/client.ts";
+import { SeededRandom } from "../../lab/world/random.ts";
+import type { MapStore } from "../server/map-store.ts";
+import { kvErrorOf } from "./errors.ts";
+import { withStore } from "./store.ts";
+
+interface Scene {
+  readonly kv: Client;
+  readonly store: MapStore;
+  /** The paths of all requests. */
+  readonly paths: string[];
+}
+
+const withPaths = (run: (scene: Scene) => Promise<void>): Promise<void> =>
+  withStore(async (_, store, address) => {
+    const paths: string[] = [];
+    using kv = connect(address, {
+      discover: false,
+      onRequest: ({ url }) => void paths.push(url.slice(url.indexOf("/v1/"))),
+    });
+    await run({ kv, store, paths });
+  });
+
+const times = <T>(count: number, make: (at: number) => T): T[] =>
+  Array.from({ length: count }, (_, at) => make(at));
+
+const lease = 1;
+
+/** Draws a call. `revision` is the current one of the key. */
+function drawCall(
+  random: SeededRandom,
+  key: string,
+): (kv: Client, revision: number) => Promise<unknown> {
+  const perhaps = (name: string, usual: readonly unknown[], odd: readonly unknown[]) =>
+    random.below(3) > 0
+      ? {}
+      : random.pick((random.below(60) > 0 ? usual : odd).map((given) => ({ [name]: given })));
+  const match = (name: string) =>
+    perhaps(name, ["*", 0, 999_999, "current"], [1.5, -1, NaN, null, "7"]);
+  const matches = { ...match("ifMatch"), ...match("ifNoneMatch") };
+  const matching = (revision: number) =>
+    Object.fromEntries(
+      Object.entries(matches).map(([name, to]) => [name, to === "current" ? revision : to]),
+    );
+  const ttl = perhaps("ttl", [5_000, "1h", 0.5], [0, "30", "9999d", null, "keep"]);
+  const life = random.below(4) > 0 ? ttl : perhaps("lease", [lease, 999_999], [0, 1.5, "1"]);
+  const type = perhaps("contentType", ["text/plain", "a; b"], [" a/b ", "", "ä", 7]);
+  const value = random.pick([
+    "7",
+    "-1",
+    "text",
+    "é\ud800",
+    "",
+    "9223372036854775807",
+    "x".repeat(5_000),
+  ]);
+  const { by = 1 } = perhaps("by", [0, -3, 2n ** 62n], [0.5, "2", 2n ** 63n, 1e21]) as {
+    by?: number;
+  };
+  const bounds = { ...perhaps("min", [0, -5n], [0.5, 99]), ...perhaps("max", [1, 8], ["x", NaN]) };
+  const operation = random.pick([
+    { op: "incr", key, ...bounds },
+    { op: "append", key, value },
+    { op: "put", key, value, ...life },
+    { op: "get", key },
+  ] as const);
+  const exists = random.below(2) === 0;
+  return random.pick<(kv: Client, revision: number) => Promise<unknown>>([
+    (kv, revision) => kv.put(key, value, { ...matching(revision), ...life, ...type }),
+    (kv) => kv.put(key, value, { ...life, ...type }),
+    (kv, revision) => kv.delete(key, matching(revision)),
+    (kv) => kv.incr(key, by, { ...bounds, ...ttl }),
+    (kv) => kv.touch(key, "1m"),
+    (kv) => kv.txn().when({ key, exists }).do(operation, { op: "touch", key, ttl: 9 }).commit(),
+    (kv) => kv.update(key, (entry) => `${entry?.value.length}`),
+  ]);
+}
+
+/** The results, errors and rows of some rounds of calls. In place of each revision stands the round that made it. */
+async function transcript(seed: number, isTogether: boolean) {
+  const lines: string[] = [];
+  let sharedCount = 0;
+  await withPaths(async ({ kv, store, paths }) => {
+    const random = new SeededRandom(seed);
+    await store.sessions.grantLease(60_000);
+    const ends: number[] = [];
+    const roundOf = (revision: unknown): number =>
+      ends.filter((end) => end < Number(revision)).length;
+    const shown = (name: string, part: unknown): unknown => {
+      if (/^(createR|r)evision$/.test(name)) return part && `round ${roundOf(part)}`;
+      if (name === "message")
+        return String(part).replace(
+          /(?<=has revision |ETag is ")\d+/,
+          (text) => `${roundOf(text)}`,
+        );
+      if (part instanceof Uint8Array) return Buffer.from(part).toString("hex");
+      return typeof part === "bigint" ? `${part}n` : part instanceof Entry ? { ...part } : part;
+    };
+    for (let round = 0; round < 12; round++) {
+      const endings: Promise<unknown>[] = [];
+      for (const key of times(12, (at) => `k${at}`)) {
+        const ending = drawCall(random, key)(kv, store.rows.get(key)?.revision ?? 0);
+        endings.push(ending.catch((error: unknown) => (KvError.is(error) ? error : String(error))));
+        if (!isTogether) await endings.at(-1);
+      }
+      const ended = await Promise.all(endings);
+      const rows = [...store.rows.values()]
+        .map((row) => ({ ...row, value: new Uint8Array(row.value) }))
+        .toSorted((a, b) => a.key.localeCompare(b.key));
+      lines.push(...[...ended, ...rows].map((each) => JSON.stringify(each, shown)));
+      ends.push((await kv.delete("mark")).revision);
+    }
+    sharedCount = paths.filter((path) => path === "/v1/batch/calls").length;
+  });
+  return { lines, sharedCount };
+}
+
+test("a call in a batch has the result, the error and the effect that it has alone", async () => {
+  for (let seed = 1; seed <= 3; seed++) {
+    const [together, alone] = [await transcript(seed, true), await transcript(seed, false)];
+    assert.equal([together.sharedCount > 12, alone.sharedCount], [true, 0]);
+    for (const [at, line] of alone.lines.entries())
+      assert.is(together.lines[at], line, `seed ${seed}`);
+  }
+});
+
+test("calls with options share one request, after the client has asked once for that", () =>
+  withPaths(async ({ kv, paths }) => {
+    const { signal } = new AbortController();
+    for (const round of [1, 2]) {
+      const [, count, failed] = await Promise.all([
+        kv.put("a", "v", { ttl: "1m", signal }),
+        kv.incr("b"),
+        kvErrorOf(kv.delete("c", { ifMatch: 1 })),
+        kv.txn().do({ op: "incr", key: "d" }).commit(),
+      ]);
+      assert.equal([count.value, failed.code], [round, "condition_failed"]);
+    }
+    assert.equal(paths, Array(3).fill("/v1/batch/calls"));
+  }));
+
+test("many puts of one key share requests, and each has the next revision", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    // The puts wait for this read, and later ones come while the first ones still wait.
+    const reading = kv.get("k");
+    const puts = times(1_500, (at) => kv.put("k", `${at}`));
+    await reading;
+    puts.push(kv.put("k", "last"));
+    const revisions = (await Promise.all(puts)).map(({ revision }) => revision);
+    assert.equal(
+      revisions,
+      times(1_501, (at) => at + 1),
+    );
+    assert.is(String(Buffer.from(store.rows.get("k")?.value ?? [])), "last");
+    assert.ok(paths.length < 16, `${paths.length} requests`);
+  }));
+
+test("a watcher sees each increment of a counter that shares a request", () =>
+  withPaths(async ({ kv, paths }) => {
+    const { revision: since } = await kv.delete("n");
+    await Promise.all(times(64, () => kv.incr("n")));
+    assert.is(paths.length, 3);
+    const seen: unknown[] = [];
+    for await (const change of kv.watch({ key: "n", since })) {
+      if (seen.push(change.type === "put" && change.text()) === 64) break;
+    }
+    assert.equal(
+      seen,
+      times(64, (at) => `${at + 1}`),
+    );
+  }));
+
+test("a put that is aborted between others of its key is left out", () =>
+  withPaths(async ({ kv }) => {
+    const stop = new AbortController();
+    const { signal } = stop;
+    const aborted = [kvErrorOf(kv.put("k", "0", { signal }))];
+    const first = kv.put("k", "1");
+    aborted.push(kvErrorOf(kv.put("k", "2", { signal })));
+    const second = kv.put("k", "3");
+    aborted.push(kvErrorOf(kv.delete("k", { signal })));
+    stop.abort();
+    for (const { outcome } of await Promise.all(aborted)) assert.is(outcome, "not_applied");
+    assert.equal([await first, await second], [{ revision: 1 }, { revision: 2 }]);
+    assert.equal([(await kv.get("k"))?.text(), await kv.put("k", "4")], ["3", { revision: 3 }]);
+  }));
+
+test("if a batch is rejected for one call, the calls of a key go alone in their order", () =>
+  withPaths(async ({ kv }) => {
+    const wrong = kvErrorOf(kv.put("k", "0", { ttl: "9999d" }));
+    const written = await Promise.all(times(5, (at) => kv.put("k", `${at}`)));
+    assert.equal([(await wrong).code, (await wrong).field], ["bad_request", "ttl"]);
+    assert.equal(
+      written,
+      times(5, (at) => ({ revision: at + 1 })),
+    );
+  }));
+
+test("a call with its own idempotency key can be repeated alone", () =>
+  withPaths(async ({ kv }) => {
+    const count = () => kv.incr("n", 1, { idempotencyKey: "mine" });
+    const [first] = await Promise.all([count(), kv.incr("a"), kv.incr("b")]);
+    assert.equal(await count(), first);
+  }));
+
+test("local reads share a request of their own", () =>
+  withPaths(async ({ kv, paths }) => {
+    await kv.put("a", "1");
+    const levels = ["local", "local", "lease", "linearizable"] as const;
+    const found = await Promise.all(
+      levels.map((level, at) => kv.get(at % 2 ? "b" : "a", { level })),
+    );
+    assert.equal(
+      found.map((entry) => entry?.text()),
+      ["1", undefined, "1", undefined],
+    );
+    assert.equal(paths.toSorted(), ["/v1/batch/read", "/v1/batch/read?level=local", "/v1/kv/a"]);
+  }));
+
+test.run();
