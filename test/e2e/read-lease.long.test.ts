@@ -2,8 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { nodeOrigins, observedClient } from "./client-scene.ts";
 import { Cluster, electionMs, type ClusterNode } from "./cluster.ts";
+import { commandLineOf } from "./executable.ts";
 import { ScopedConnection } from "./http.ts";
+import { KvProcess } from "./process.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
 
@@ -37,6 +40,55 @@ scenario(
     await until("the thawed node has answered", 2 * electionMs, () => connection.isClosed);
     assert.match(connection.received, /^HTTP\/1.1 200 [^]*\r\n\r\nnew$/);
     assert.is((await whenLeased(await cluster.leader())).text, "new");
+  },
+);
+
+scenario(
+  "the lease answers reads over HTTP, of the client, in a shell and at the prompt",
+  async (scope) => {
+    const cluster = await Cluster.prepare(scope, { size: 1 });
+    const node = cluster.node(1);
+    node.start({ input: "pipe" });
+    await cluster.whole();
+    await node.mustPut("colour", "red");
+    await whenLeased(node);
+    const leaseReads = async () =>
+      Number(
+        /^kv_raft_lease_reads_total (\d+)$/m.exec((await node.ask("GET", "/metrics")).text)?.[1],
+      );
+    // A busy machine may let the lease expire. Then the read is linearizable, and is repeated.
+    const isLeased = (name: string, read: () => Promise<unknown>) =>
+      until(`the lease answers ${name}`, electionMs, async () => {
+        const before = await leaseReads();
+        await read();
+        return (await leaseReads()) > before;
+      });
+
+    for (const target of [
+      `${path}&min_revision=1`,
+      "/v1/kv?level=lease",
+      "/v1/series/levels?level=lease",
+    ]) {
+      await isLeased(target, () => node.ask("GET", target));
+    }
+    const { kv } = observedClient(scope, nodeOrigins([node]));
+    await isLeased("the client", () => kv.get("colour", { level: "lease" }));
+    await isLeased("a count", () => kv.count({ level: "lease" }));
+    const words = ["get", "colour", "--level", "lease"];
+    const command = [
+      ...commandLineOf("executable"),
+      ...words,
+      "--endpoints",
+      `127.0.0.1:${node.httpPort}`,
+    ];
+    await isLeased("a shell", () =>
+      new KvProcess(scope, { name: "kv get", command }).endsWithin(electionMs),
+    );
+    await isLeased("the prompt", async () => {
+      const from = node.process.stdout.length;
+      node.process.write(`${words.join(" ")}\n`);
+      await node.process.says(/red/, { from });
+    });
   },
 );
 

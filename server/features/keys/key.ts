@@ -288,11 +288,15 @@ export const deletedAnswer = (answer: {
 
 /** The options of a read without parameters. */
 const linearizable: ReadOptions = {};
+/** A read by the lease is so short that parsing its parameter would be a large part of it. */
+const leased = { query: "level=lease", options: { level: "lease" } } as const;
 
 function get(call: Admitted, key: string): Answering {
   const { head, target, port } = call;
-  if (queryOf(target) !== "") return getWithParameters(call, key);
-  return port.store.get(key, linearizable).then((answer) => getAnswer(head, answer, linearizable));
+  const query = queryOf(target);
+  if (query !== "" && query !== leased.query) return getWithParameters(call, key);
+  const options = query === "" ? linearizable : leased.options;
+  return port.store.get(key, options).then((answer) => getAnswer(head, answer, options));
 }
 
 async function getWithParameters(
