@@ -154,6 +154,11 @@ const sim: Record<string, Program> = {
     summary: "whole nodes under faults: --minutes M, --seeds A-B, or --seed N [--shrink]",
     command: ["node", "test/sim/run.ts"],
   },
+  leases: {
+    summary: "like nodes, but only the seeds in which clients read with level=lease",
+    command: ["node", "test/sim/run.ts"],
+    environment: { KV_SIM_LEASES: "1" },
+  },
   client: {
     summary: "the client library under faults: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/lab/client/run.ts"],

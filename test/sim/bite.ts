@@ -26,6 +26,7 @@ const table = join(root, "test/sim/planted-bugs.md");
 /** The runtime and the program of each simulator. A seed of the client is another run on another runtime. */
 const simulators = {
   nodes: [process.execPath, "test/sim/run.ts"],
+  leases: [process.execPath, "test/sim/run.ts"],
   client: [join(root, installedBun), "test/lab/client/run.ts"],
 } as const;
 
@@ -65,6 +66,7 @@ function look(bug: PlantedBug): Found {
       ["-c", search, ...simulators[bug.simulator ?? "nodes"]],
       {
         ...{ cwd: directory, encoding: "utf8", timeout: wallMsMax, maxBuffer: 64 << 20 },
+        env: { ...process.env, KV_SIM_LEASES: bug.simulator === "leases" ? "1" : "0" },
       },
     );
     const seconds = (performance.now() - started) / 1_000;
@@ -131,7 +133,7 @@ if (write) {
     "",
     `Each is put into a copy of the source; the simulator looks for it from seed 1 on, for ${seedsMax} seeds`,
     `or ${cpuSecondsMax} seconds of processor time at the most. \`npm run sim -- bugs --write\` makes this table.`,
-    "Bugs whose names begin with `client:` are found by `npm run sim -- client`, all others by `npm run sim -- nodes`.",
+    "Bugs whose names begin with `client:` are found by `npm run sim -- client`, bugs of the read lease by `npm run sim -- leases`, all others by `npm run sim -- nodes`.",
     "",
     "| bug | file | found by seed | seconds | what the simulator says |",
     "| --- | --- | --: | --: | --- |",

@@ -45,7 +45,7 @@ export class LeaseFaults {
   /** Strikes again and again. The cluster has time to elect a leader between two faults. */
   start(): void {
     const { later, leader, trace, time, coverage } = this.#world;
-    later(this.#timeoutMs * (5 + 4 * this.#random.float()), () => {
+    later(this.#timeoutMs * (4 + 2 * this.#random.float()), () => {
       const fault = this.#random.pick(leaseFaults.filter((each) => this.#isAllowed(each)));
       const target = leader();
       if (target !== undefined) {

@@ -142,9 +142,11 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     const drawing = kind === "shutDown" ? watching : i < drawnApart ? random : harsh;
     if (drawing.float() < likelihood && !without.has(kind)) faults.add(kind);
   }
+  if (hasReadLease && leasing.float() < 0.6 && !without.has("clockDrift")) faults.add("clockDrift");
   const tickMs = random.pick([10, 25, 50]);
   const heartbeatMs = tickMs * random.pick([1, 2, 4]);
   const electionTimeoutMs = heartbeatMs * random.pick([3, 5, 10]);
+  const firstElectionFactor = Math.max(random.pick([1, 4]), hasReadLease ? 4 : 1);
   const limits: Limits = {
     ...defaultLimits,
     tickMs,
@@ -152,9 +154,9 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     // In time for the followers' patience still, as in the product.
     restHeartbeatMs: heartbeatMs * (electionTimeoutMs < 10 * heartbeatMs ? 1 : restFactor),
     electionTimeoutMs,
-    firstElectionTimeoutMs: Math.max(heartbeatMs + tickMs, electionTimeoutMs / random.pick([1, 4])),
+    firstElectionTimeoutMs: Math.max(heartbeatMs + tickMs, electionTimeoutMs / firstElectionFactor),
     // A lease that is longer than in the product shows mistakes that the election timeout would hide.
-    readLeaseMs: hasReadLease ? electionTimeoutMs * leasing.pick([0.2, 0.8, 1.2]) : 0,
+    readLeaseMs: hasReadLease ? electionTimeoutMs * leasing.pick([0.2, 0.8, 0.8, 1.2]) : 0,
     leaderlessHoldMs: electionTimeoutMs * 2,
     requestDeadlineMs: electionTimeoutMs * random.pick([2, 5, 10]),
     pendingWritesMax: random.pick([4, 64, 16_384]),
@@ -213,7 +215,8 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     historyVersions: upgradeTimeouts === 0 ? [onlyVersion] : ["newer"],
     upgradeEveryMs: electionTimeoutMs * upgradeTimeouts,
     faults,
-    faultEveryMs: electionTimeoutMs * random.pick([0.5, 2, 5]),
+    // A read lease has faults of its own, and they need a leader.
+    faultEveryMs: electionTimeoutMs * random.pick([0.5, 2, 5]) * (hasReadLease ? 3 : 1),
     durationMs: electionTimeoutMs * random.pick([20, 40, 60]),
     limits,
     logSizes: {

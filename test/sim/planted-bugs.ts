@@ -24,7 +24,7 @@ export interface PlantedBug extends SourceChange {
   /** Where a second line of defence would hide it. */
   readonly also?: SourceChange;
   /** The simulator that has to find it. Default: that of the nodes. */
-  readonly simulator?: "client";
+  readonly simulator?: "client" | "leases";
 }
 
 export const plantedBugs: readonly PlantedBug[] = [

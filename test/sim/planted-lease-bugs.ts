@@ -8,7 +8,7 @@ const promise = "server/replica/loop/lease-promise.ts";
 const age = "elapsedSince(sent, clock) <";
 const afterTransfer = "if (role.hasSentTimeoutNow) return false;";
 
-export const plantedLeaseBugs: readonly PlantedBug[] = [
+const bugs: readonly PlantedBug[] = [
   {
     name: "read lease: a promise has no margin for drift",
     file: promise,
@@ -78,3 +78,5 @@ export const plantedLeaseBugs: readonly PlantedBug[] = [
     replace: "return true;",
   },
 ];
+
+export const plantedLeaseBugs = bugs.map((bug): PlantedBug => ({ ...bug, simulator: "leases" }));

@@ -1,5 +1,6 @@
 /** `npm run sim -- nodes …`: simulates the seeds that the flags name, and says what held. */
 
+import { drawOptions } from "./options.ts";
 import {
   describeFailure,
   describeTotals,
@@ -32,9 +33,13 @@ async function shrunk(seed: number): Promise<RunTotals> {
   return totals;
 }
 
+/** `npm run sim -- leases` skips the seeds without a read lease. */
+const needsLease = process.env["KV_SIM_LEASES"] === "1";
+
 async function many(seeds: Iterable<number>, endsWithFirst: boolean): Promise<RunTotals> {
   const totals = emptyTotals();
   for (const seed of seeds) {
+    if (needsLease && drawOptions(seed).limits.readLeaseMs === 0) continue;
     const result = await runSeed(seed, totals);
     if (!result.failure) continue;
     console.log(describeFailure(result, 20));
