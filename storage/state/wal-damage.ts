@@ -3,9 +3,11 @@
  *
  * SQLite ignores a WAL from its first invalid frame on, because a power loss leaves such an end. That is right only if no
  * checkpoint has copied the later frames. Otherwise the database would mix pages of two states, and each of its rows would
- * still have a valid checksum. So a start that finds such frames verifies the whole database.
+ * still have a valid checksum.
  *
- * SQLite deletes the WAL when it closes the database. So a marker file keeps the doubt until the database has passed.
+ * So a start that finds such frames renames the WAL, and verifies the database file alone. That file is whole unless the
+ * crash came during a checkpoint, and the Raft log has all entries after the last complete checkpoint. The renamed file
+ * stays until the database has passed, so that a later start verifies it too.
  *
  * The format is in https://www.sqlite.org/fileformat2.html#the_write_ahead_log.
  */
@@ -14,11 +16,12 @@ import { Buffer } from "node:buffer";
 import {
   closeSync,
   existsSync,
+  fstatSync,
   openSync,
   readSync,
+  renameSync,
   rmSync,
   statSync,
-  writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
 import { syncDirectory } from "../disk/directory-sync.ts";
@@ -57,17 +60,17 @@ class WalChecksum {
   }
 }
 
-const markerPath = (path: string): string => `${path}-doubted`;
+const doubtedPath = (path: string): string => `${path}-doubted`;
 
 /** Whether the database must be verified. Call it before SQLite opens the database, and `endWalDoubt` after it has passed. */
 export function beginWalDoubt(path: string): boolean {
-  if (!mayMixStates(path)) return existsSync(markerPath(path));
-  writeFileSync(markerPath(path), "", { mode: 0o600 });
+  if (!mayMixStates(path)) return existsSync(doubtedPath(path));
+  renameSync(`${path}-wal`, doubtedPath(path));
   syncDirectory(dirname(path));
   return true;
 }
 
-export const endWalDoubt = (path: string): void => rmSync(markerPath(path));
+export const endWalDoubt = (path: string): void => rmSync(doubtedPath(path));
 
 /**
  * Whether SQLite would ignore a committed transaction in the WAL of `path`, although the database file may have some of
@@ -115,7 +118,8 @@ function hasLostCopiedFrames(wal: number, database: number): boolean {
     if (endsTransaction(frame)) keptEnd = at + size;
   }
 
-  let isCommitted = false;
+  // If the number of pages has one bit, a flip can hide the end of a transaction.
+  let isCommitted = Number.isInteger(Math.log2(fstatSync(database).size / pageBytes));
   let isCopied = false;
   for (let at = keptEnd; readSync(wal, frame, 0, size, at) === size; at += size) {
     // The frames of an earlier WAL in this file have two other salts.

@@ -35,7 +35,7 @@ function checkpointed(path: string) {
 
 function leave(path: string, database: Uint8Array, wal: Uint8Array, bit?: number): void {
   const flipped = Uint8Array.from(wal);
-  if (bit !== undefined) flipped[bit >> 3]! ^= 1 << (bit & 7);
+  if (bit !== undefined) flipped[bit >> 3] = (wal[bit >> 3] ?? 0) ^ (1 << (bit & 7));
   rmSync(`${path}-doubted`, { force: true });
   writeFileSync(path, database);
   writeFileSync(`${path}-wal`, flipped);
@@ -45,7 +45,9 @@ test("no flipped bit mixes two states, in a checkpoint or after it", () => {
   withScene((scene) => {
     const path = `${scene.path}-copy`;
     const { states, before, after, wal } = checkpointed(path);
-    const half = Buffer.concat([after.subarray(0, 8 * pageBytes), before.subarray(8 * pageBytes)]);
+    // A checkpoint copies pages in their order. The rows with "d" are on the last changed ones.
+    const cut = Math.floor(after.indexOf("d".repeat(900)) / pageBytes) * pageBytes;
+    const half = Buffer.concat([after.subarray(0, cut), before.subarray(cut)]);
     const random = new Random(1);
     const heads = Array.from(
       { length: 6 },
@@ -59,8 +61,11 @@ test("no flipped bit mixes two states, in a checkpoint or after it", () => {
         // A second start must not forget the damage.
         for (const start of [1, 2]) {
           const opened = KeyValueStore.open({ driver, path });
-          if (!opened.ok) refused++;
-          if (!opened.ok) continue;
+          if (!opened.ok) {
+            assert.is(database, half, `bit ${bit}: after the checkpoint, the database is whole`);
+            refused++;
+            continue;
+          }
           const { store } = opened;
           const found = store.lookup(wholeQuery);
           const expected = states.get(store.applied.appliedIndex);
