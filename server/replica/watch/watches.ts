@@ -94,7 +94,7 @@ export class Watches implements ChangeSink {
   /** Changes of the entry that is being applied. */
   readonly #entry: RowChanged[] = [];
   #appliedIndex: Index;
-  /** Watchers that want the old rows. */
+  /** Number of watchers that want the old rows. */
   #wantingBefore = 0;
   #isFlushing = false;
   #isClosed = false;
@@ -216,14 +216,22 @@ export class Watches implements ChangeSink {
   // ------------------------------------------------------------------ called by the state machine
 
   wantsRowBefore(key: string, revisions: RowRevisions): boolean {
-    return this.#wantingBefore > 0 || this.stored?.wantsRow(key, revisions) === true;
+    return this.#isWantedBefore(key) || this.stored?.wantsRow(key, revisions) === true;
+  }
+
+  /** Whether a watcher of this key wants its old rows. */
+  #isWantedBefore(key: string): boolean {
+    if (this.#wantingBefore === 0) return false;
+    let isWanted = false;
+    this.#index.each(key, ({ wantsBefore }) => (isWanted ||= wantsBefore));
+    return isWanted;
   }
 
   changed(change: RowChanged): void {
     const { key, rowBefore } = change;
     if (rowBefore !== null && this.stored?.wantsRow(key, rowBefore)) this.stored.keepRow(rowBefore);
     // An entry may delete thousands of large rows, so they stay in memory only for a watcher.
-    const isNeeded = rowBefore === null || this.#wantingBefore > 0;
+    const isNeeded = rowBefore === null || this.#isWantedBefore(key);
     this.#entry.push(isNeeded ? change : { ...change, rowBefore: null });
     this.keys.changed(change);
   }

@@ -398,4 +398,13 @@ test("what is given up is gone for who comes back and for who has not read it, a
   assert.equal(await scene.open(all, 14).read(), ["15 put e=e"]);
 });
 
+test("a watcher with the old rows costs a read only for its own keys", () => {
+  const scene = new Scene();
+  const wants = (key: string) =>
+    scene.watches.wantsRowBefore(key, { revision: 1, createRevision: 1 });
+  scene.open(all);
+  scene.open({ kind: "prefix", prefix: "config/" }, null, true);
+  assert.equal([wants("config/a"), wants("files/large")], [true, false]);
+});
+
 test.run();
