@@ -92,6 +92,20 @@ test("a token for app/ gets 403 from every operation on another key", async () =
   }
 });
 
+test("a read at a revision needs the right to read its keys", async () => {
+  const reads = [
+    { operationId: "get", path: "/v1/kv/app/k", query: "?revision=1" },
+    { operationId: "list", path: "/v1/kv", query: "?prefix=app/&revision=1" },
+    { operationId: "list", path: "/v1/kv", query: "?prefix=app/&count=true&revision=1" },
+  ];
+  for (const { query, ...read } of reads) {
+    const operation = { ...read, method: "GET", other: { query } };
+    assert.is((await ask(operation, { read: ["other/"] })).status, 403, query);
+    const { status, text } = await ask(operation, { read: ["app/"] });
+    assert.ok([200, 404, 410].includes(status), `${query}: ${status} ${text}`);
+  }
+});
+
 test("a method without a stated right does not compile", () => {
   type Extended = ClusterPort & { readonly secretly: () => Promise<void> };
   // @ts-expect-error `secretly` is missing.
