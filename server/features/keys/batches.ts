@@ -78,8 +78,8 @@ export const callBatch = operation({
 
 const readQuery = {
   level: optionalField(
-    v.picklist(["linearizable", "local"]),
-    "`local` reads the data of the asked node, which may be old.",
+    v.picklist(["linearizable", "lease", "local"]),
+    "`local` reads the data of the asked node, which may be old. `lease` is answered with a linearizable read.",
   ),
 };
 const readValues = queryReader(readQuery);
