@@ -48,6 +48,7 @@ import { RowBuffer, writeOrder, type WaitingRow } from "./row-buffer.ts";
 import { RowCache } from "./row-cache.ts";
 import type { IndexedRows } from "./row-index-view.ts";
 import { RowVersions, type StoredVersion } from "./row-versions.ts";
+import { SparseRanges } from "./sparse-ranges.ts";
 import { StoredRows } from "./stored-rows.ts";
 import { TableDeadlines } from "./table-deadlines.ts";
 import { TableLeases } from "./table-leases.ts";
@@ -72,6 +73,7 @@ export class RowTable implements MachineRows {
   #left: Iterator<[string, WaitingRow]> | null = null;
   readonly #versions = new RowVersions();
   readonly #cache = new RowCache();
+  readonly #sparse = new SparseRanges();
   readonly #backgroundCheck: BackgroundCheck;
   #hash: StateHash;
   readonly #expiryIndex: ExpiryIndex;
@@ -159,6 +161,7 @@ export class RowTable implements MachineRows {
       waiting.row = after;
       waiting.checksum = checksum;
     }
+    if (before === null || after === null) this.#sparse.changed(key, after !== null);
     this.#deadlines.changed(key, before, after);
     this.#leased.changed(key, before, after);
   }
@@ -209,7 +212,15 @@ export class RowTable implements MachineRows {
     return row;
   }
 
-  *scan(range: KeyRange, options: ScanOptions): Generator<Row> {
+  scan(range: KeyRange, options: ScanOptions): Generator<Row> {
+    const { reverse, keysOnly, effort } = options;
+    const scan = (part: KeyRange): Generator<Row> => this.#scanWithTtl(part, options);
+    // A kept range reads whole rows, and learns from the effort how many rows are deleted.
+    if (reverse || keysOnly || effort === undefined) return scan(range);
+    return this.#sparse.scan(range, { get: (key) => this.get(key), scan }, effort);
+  }
+
+  *#scanWithTtl(range: KeyRange, options: ScanOptions): Generator<Row> {
     for (const row of this.#scanAll(range, options)) yield withTtl(row, this.timeMs);
   }
 
@@ -317,6 +328,8 @@ export class RowTable implements MachineRows {
   flushed(): void {
     this.#frozen = null;
     this.#left = null;
+    // The deleted rows are gone, and a range that is no longer listed must not slow down writes.
+    this.#sparse.clear();
     this.#deadlines.flushed();
     this.#leased.flushed();
     this.#keyScatter.flushed();

@@ -26,6 +26,8 @@ export class ScanEffort {
   #left: number;
   /** The key at which the scan stopped. All rows before it were returned. Null if the scan did not stop. */
   endedAt: string | null = null;
+  /** The number of deleted rows so far. */
+  skipped = 0;
 
   constructor(goneMax: number) {
     this.#left = goneMax;
@@ -42,6 +44,7 @@ export class ScanEffort {
 
   /** Counts the deleted row `key`. Returns false if the scan must stop there. */
   skip(key: string): boolean {
+    this.skipped++;
     if (this.#left-- > 0) return true;
     this.endedAt = key;
     return false;
