@@ -312,7 +312,7 @@ export class RequestLoop {
     const connectMs = isOnce && left > 1 ? turnMs : undefined;
     const shareMs = mayLeave ? times.shareMs + times.waitMs : Infinity;
     if (isPlain(call)) {
-      const bounds = { repeatable, connectMs, needsNewConnection };
+      const bounds = { repeatable, connectMs, needsNewConnection, isUncut: call.isUncut === true };
       const exchange =
         direct?.ask(url, request, { ...bounds, timeoutMs: Math.min(shareMs, limit.leftMs) }) ??
         null;
@@ -431,9 +431,12 @@ const shareMsLeastOf = ({ write }: Call): number => (write ? writeShareMsMin : s
 /** Whether the node is asked to wait before it answers. */
 const isHeld = ({ waitMs = 0 }: Call): boolean => waitMs > 0;
 
-/** Sockets have no signals, and long waits would keep their connections from other calls. */
+/**
+ * Sockets have no signals, and long waits would keep their connections from other calls. The signal of an uncut call does
+ * not concern a try that is under way.
+ */
 const isPlain = ({ signal, timing, waitMs = 0, isUncut }: Call): boolean =>
-  isUncut !== true && signal === undefined && timing === undefined && waitMs === 0;
+  (isUncut === true || signal === undefined) && timing === undefined && waitMs === 0;
 
 const pauseAfter = (round: number, signal: AbortSignal): Promise<void> => {
   const pauseMs = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(round, 10));

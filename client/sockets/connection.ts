@@ -15,6 +15,7 @@ export interface Task {
   readonly endMs: number;
   /** The time until which there has to be a connection. */
   readonly connectEndMs: number;
+  readonly isUncut: boolean;
   begins(status: number): void;
   succeeds(answer: SocketAnswer): void;
   fails(error: unknown, how: ConnectionFailure): void;
@@ -70,6 +71,11 @@ export class Connection {
     return this.#isConnected
       ? this.#task.endMs
       : Math.min(this.#task.endMs, this.#task.connectEndMs);
+  }
+
+  /** Whether the connection has a request that goes on when the client is closed. */
+  get isUncut(): boolean {
+    return this.#task?.isUncut === true;
   }
 
   /** Whether an earlier request has got its answer over this connection. */

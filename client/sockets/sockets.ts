@@ -31,6 +31,8 @@ export interface DirectOptions {
   readonly connectMs?: number | undefined;
   /** The free connections to the node may be dead. They are closed, and the request gets a new one. */
   readonly needsNewConnection?: boolean;
+  /** The request goes on when the client is closed. */
+  readonly isUncut?: boolean;
 }
 
 export interface SocketRequest extends DirectOptions {
@@ -54,12 +56,14 @@ export class Sockets {
   #looksAtMs = Infinity;
   #cancel = (): void => {};
 
-  /** All requests fail when `closing` aborts. */
+  /** All requests fail when `closing` aborts, except the uncut ones. */
   constructor(net: Net, closing: AbortSignal) {
     this.#net = net;
     this.#closing = closing;
     closing.addEventListener("abort", () => {
-      for (const connection of this.#connections) connection.close(closing.reason);
+      for (const connection of this.#connections) {
+        if (!connection.isUncut) connection.close(closing.reason);
+      }
     });
   }
 
@@ -97,7 +101,7 @@ export class Sockets {
     const free = this.#free.get(origin) ?? [];
     this.#free.set(origin, free);
     const connection = new Connection(this.#net, origin, {
-      onFree: () => void free.push(connection),
+      onFree: () => (this.#closing.aborted ? connection.close() : void free.push(connection)),
       onClose: (_, error) => {
         this.#connections.delete(connection);
         const at = free.indexOf(connection);
@@ -139,6 +143,7 @@ export class SocketExchange implements Task {
   readonly bytes: Uint8Array;
   readonly endMs: number;
   readonly connectEndMs: number;
+  readonly isUncut: boolean;
   /** Never rejects. */
   readonly ended: Promise<SocketAnswer | Silence>;
   /** The status has arrived, and the body is on its way. */
@@ -164,6 +169,7 @@ export class SocketExchange implements Task {
     this.endMs = nowMs + request.timeoutMs;
     this.#wallEndMs = Date.now() + request.timeoutMs;
     this.connectEndMs = nowMs + (request.connectMs ?? Infinity);
+    this.isUncut = request.isUncut === true;
     this.#request = request;
     this.#begin = begin;
     this.ended = new Promise((resolve) => {
