@@ -46,7 +46,7 @@ import { Endpoints } from "./requests/endpoints.ts";
 import { type Entry, entryOfJson } from "./values/entry.ts";
 import { KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
-import type { JobPort } from "./jobs/job.ts";
+import { JobBatches, type JobBatchPort } from "./jobs/job-batches.ts";
 import { Jobs } from "./jobs/jobs.ts";
 import type { Lease } from "./locks/lease.ts";
 import { leaderIn, Leadership, Lock, lockPath } from "./locks/lock.ts";
@@ -200,6 +200,8 @@ export class Client {
   readonly #warn: (message: string) => void;
   readonly #keys: KeyCalls;
   readonly #objects: ObjectsInUse;
+  readonly #jobPort: JobBatchPort;
+  readonly #jobBatches: JobBatches;
 
   /** Takes what `connect` takes. `local` is the way to a node in the same process. */
   constructor(
@@ -242,12 +244,15 @@ export class Client {
       warn,
       closing: this.#signal,
     };
+    // A program that sends the requests itself sees one request for each call.
+    const sharesRequests = (): boolean => !hasOwnFetch && (local !== null || !isFetchReplaced());
+    this.#jobPort = this.#newJobPort(sharesRequests);
+    this.#jobBatches = new JobBatches(this.#jobPort);
     this.#keys = new KeyCalls({
       ...port,
       hasIdempotencyKeys: this.#idempotencyKeys,
       timeoutMs,
-      // A program that sends the requests itself sees one request for each call.
-      sharesRequests: () => !hasOwnFetch && (local !== null || !isFetchReplaced()),
+      sharesRequests,
       ask: (call) => this.#requests.ask(call),
     });
     this.series = new Series(port);
@@ -481,7 +486,18 @@ export class Client {
 
   /** A queue of jobs. Its jobs are keys that begin with `name` and a slash. */
   jobs(name: string): Jobs {
-    const port: JobPort = {
+    return new Jobs(this.#jobPort, this.#jobBatches, name);
+  }
+
+  #newJobPort(sharesRequests: () => boolean): JobBatchPort {
+    return {
+      timeoutMs: this.#timeoutMs,
+      sharesRequests,
+      batch: (call) => this.#locks.enter({ ...call, isBatch: true }),
+      addBatch: (call) => {
+        const batch = { ...call, isBatch: true };
+        return this.#request(batch, { idempotencyKey: this.#newKey({}) });
+      },
       add: (call) => this.request(call, { idempotencyKey: this.#newKey({}) }),
       write: (call) => this.#locks.enter(call),
       writeUncut: (call) => this.#locks.enter({ ...call, isUncut: true }),
@@ -493,7 +509,6 @@ export class Client {
       warn: this.#warn,
       closing: this.#signal,
     };
-    return new Jobs(port, name);
   }
 
   /**

@@ -82,6 +82,10 @@ const defaults = {
   batchBytesMax: 1 << 20,
   /** Maximum bytes of values in the answer to a batch of reads. One row is always returned. */
   batchReadBytesMax: 4 << 20,
+  /** Maximum jobs in a batch. Each takes two operations of one transaction. */
+  jobBatchMax: 60,
+  /** Maximum bytes of the values of the jobs that one batch takes. */
+  jobBatchBytesMax: valueBytesMax,
 
   // ---------------------------------------------------------------- expiry, leases and idempotency keys
 

@@ -10,17 +10,17 @@ import { strictTextOf, textOf } from "../values/bytes.ts";
 import { decoded, KvError } from "../values/error.ts";
 import { pauseMsOf, type Duration, type Moment } from "../values/time.ts";
 
-type Write = Pick<Call, "method" | "path" | "headers" | "body">;
+export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
 
 export interface JobPort {
   /** Does what `write` does. Many calls at once wait for their turn, which a lease could not bear. */
   readonly add: JobPort["write"];
   /** Sends a write with a new idempotency key. */
-  readonly write: (call: Write) => Promise<Reply>;
+  readonly write: (call: JobWriteCall) => Promise<Reply>;
   /** Does what `write` does, also after the client was closed. */
   readonly writeUncut: JobPort["write"];
   /** Sends a write that may be executed twice. `signal` prevents further tries, but does not cut one off. */
-  readonly claim: (call: Write, signal: AbortSignal) => Promise<Reply>;
+  readonly claim: (call: JobWriteCall, signal: AbortSignal) => Promise<Reply>;
   readonly read: (path: string) => Promise<Reply>;
   /** Sends a read that the node holds for at most `holdMs`. */
   readonly wait: (
@@ -43,6 +43,9 @@ export interface HeldJob {
   readonly from: Moment;
 }
 
+/** Ends the hold on the job with this token. */
+type Leave = (token: string) => Promise<unknown>;
+
 export class Job {
   readonly value: Uint8Array;
   readonly contentType: string | undefined;
@@ -51,13 +54,14 @@ export class Job {
   readonly #port: JobPort;
   readonly #path: string;
   readonly #lease: Lease;
+  readonly #finish: Leave;
   /** Changes with each renewal. */
   #token: string;
   #renewing: Promise<void> = Promise.resolve();
   #isOver = false;
   #leave: () => Promise<unknown> = () => Promise.resolve();
 
-  constructor(port: JobPort, job: HeldJob) {
+  constructor(port: JobPort, job: HeldJob, finish: Leave) {
     const { path, token, attempt, value, contentType, ttlMs, from } = job;
     this.value = value;
     this.contentType = contentType;
@@ -65,6 +69,7 @@ export class Job {
     this.#port = port;
     this.#path = path;
     this.#token = token;
+    this.#finish = finish;
     this.#lease = new Lease({
       ...{ title: "the lease of the job", id: 0, ttlMs, from, closing: port.closing },
       renew: () => (this.#renewing = this.#renew(ttlMs)),
@@ -93,26 +98,24 @@ export class Job {
 
   /** Ends the job. Rejects with `conflict` if it is lost, so that another client does it again. */
   finish(): Promise<void> {
-    return this.#end({ method: "DELETE", path: "" });
+    return this.#end(this.#finish);
   }
 
   /** Gives the job to another taker after `delay`. Default: the pause that the job names. After its last try, the job fails. */
   async giveBack(options: { readonly delay?: Duration } = {}): Promise<void> {
     checkOptions("job.giveBack", options, this.#port.warn);
     const { delay } = options;
-    return this.#end(
-      jsonPost("/back", delay === undefined ? {} : { delay: pauseJson(delay, "delay") }),
-    );
+    const body = delay === undefined ? {} : { delay: pauseJson(delay, "delay") };
+    return this.#end((token) => this.#port.write(jsonPost(`${this.#path}/${token}/back`, body)));
   }
 
-  async #end(call: Write): Promise<void> {
+  async #end(leave: Leave): Promise<void> {
     this.#isOver = true;
     let left: Promise<unknown> = Promise.resolve();
     this.#leave = async () => {
       // A renewal that is under way changes the token.
       await this.#renewing.catch(() => {});
-      const path = `${this.#path}/${this.#token}${call.path}`;
-      left = this.#port.write({ ...call, path });
+      left = leave(this.#token);
       await left;
     };
     // It ignores the error of a job that is lost.

@@ -8,19 +8,24 @@
  * Every job is done at least once. Its taker has a lease, which the client renews. If the taker dies or throws, the job
  * goes to another one, after the pauses in `retry`. After the last one, the job has failed: its value goes to
  * `keysIfFailed`, or the job to the queue `NAME/failed`.
+ *
+ *   job.ts           a job that was taken, and its lease
+ *   taking.ts        waits for one job, and takes it
+ *   worker.ts        `work`: keeps its places busy
+ *   job-batches.ts   calls that share a request
  */
 
 import { jsonOfValue } from "../locks/lock.ts";
-import type { Reply } from "../requests/call.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { outageMsMax } from "../requests/long-wait.ts";
-import { escaped, jsonHeaders } from "../requests/request-parts.ts";
+import { escaped } from "../requests/request-parts.ts";
 import type { Value } from "../values/bytes.ts";
-import { badArgument, errorWith, isOutage, KvError } from "../values/error.ts";
-import { millisecondsOf, pause, pauseMsOf, type Duration } from "../values/time.ts";
+import { badArgument, KvError } from "../values/error.ts";
+import { millisecondsOf, pauseMsOf, type Duration } from "../values/time.ts";
+import type { JobBatches } from "./job-batches.ts";
 import { Job, pauseJson, type JobPort } from "./job.ts";
 import { takeJob } from "./taking.ts";
+import { JobWorker } from "./worker.ts";
 
 export interface AddOptions {
   /** The job can be taken after this time, which is at most 3650d. If it is 0 or negative, at once. */
@@ -49,26 +54,19 @@ export interface WorkOptions extends Pick<TakeOptions, "ttl" | "signal"> {
 }
 
 const ttlMsDefault = 30_000;
-/** Requests for a job that `work` has under way at the same time. */
-const takersMax = 4;
-/** The pause after a request that has failed. */
-const againMs = 1_000;
-/** Errors that another try would get too, unless they come from a proxy without a node behind it. */
-const lasting = [
-  ...(["bad_request", "unauthorized", "forbidden", "not_found", "protocol"] as const),
-  ...(["method_not_allowed", "not_implemented", "too_large", "key_too_long"] as const),
-];
 
 export class Jobs {
   readonly name: string;
   readonly #port: JobPort;
+  readonly #batches: JobBatches;
   readonly #path: string;
   /** The code of the error that `work` has last warned of. Null after a success. */
   #warned: string | null = null;
 
-  constructor(port: JobPort, name: string) {
+  constructor(port: JobPort, batches: JobBatches, name: string) {
     this.name = name;
     this.#port = port;
+    this.#batches = batches;
     if (name === "." || name === "..") {
       // URL parsers remove these names from a path, even if they are escaped.
       throw badArgument("`.` and `..` are not names of queues; use another name", "name");
@@ -87,24 +85,24 @@ export class Jobs {
       const detail = '`retry` is a list of pauses, such as ["1s", "1m"], or [] for a single try';
       throw badArgument(detail, "retry", { outcome: "not_applied" });
     }
-    const reply = await this.#add({
+    const { token, revision } = await this.#add({
       ...jsonOfValue(value),
       ...{ contentType, keysIfFailed },
       ...(delay === undefined ? {} : { delay: pauseJson(delay, "delay") }),
       retry: retry?.map((each: Duration) => pauseJson(each, "retry")),
     });
-    const { token, revision } = jsonOf(reply);
-    if (typeof token !== "string" || typeof revision !== "number") throw notOfNode("unknown");
     const cancel = async (): Promise<void> => {
       await this.#port.write({ method: "DELETE", path: `${this.#path}/${token}` });
     };
     return { revision, cancel };
   }
 
-  async #add(job: { readonly retry: readonly (string | 0)[] | undefined }): Promise<Reply> {
+  async #add(job: {
+    readonly retry: readonly (string | 0)[] | undefined;
+  }): ReturnType<JobBatches["add"]> {
     const body = JSON.stringify(job);
     try {
-      return await this.#port.add({ method: "POST", path: this.#path, headers: jsonHeaders, body });
+      return await this.#batches.add(this.#path, body);
     } catch (error) {
       const isRefused = KvError.is(error, "bad_request") && error.field === "retry";
       if (!isRefused || job.retry?.includes(0) !== true) throw error;
@@ -125,7 +123,8 @@ export class Jobs {
       waitMs: pauseMsOf(wait, "wait", "not_applied"),
       signal: signal === undefined ? closing : AbortSignal.any([closing, signal]),
     });
-    return held === undefined ? undefined : new Job(this.#port, held);
+    if (held === undefined) return undefined;
+    return new Job(this.#port, held, (token) => this.#batches.finish(held, token));
   }
 
   /**
@@ -144,50 +143,14 @@ export class Jobs {
       throw badArgument("`handler` is not a function; use one that does a job", "handler");
     }
     const { onError = (error: unknown) => console.error(error) } = options;
-    const over = new AbortController();
-    const ends = [this.#port.closing, over.signal, ...(signal === undefined ? [] : [signal])];
-    const until = AbortSignal.any(ends);
-    const running = new Set<Promise<void>>();
-    let taking = 0;
-    const taker = async (): Promise<void> => {
-      while (!until.aborted) {
-        if (running.size + taking >= concurrency) {
-          await Promise.race(running);
-          continue;
-        }
-        taking++;
-        const job = await this.#next(ttl, until).finally(() => taking--);
-        if (job === undefined) continue;
-        const doing = doJob(handler, job, onError)
-          // No taker may be waiting for this job to end.
-          .catch((error: unknown) => over.abort(error))
-          .finally(() => running.delete(doing));
-        running.add(doing);
-      }
-    };
-    const takers = Array.from({ length: Math.min(concurrency, takersMax) }, taker);
-    try {
-      await Promise.all(takers);
-      await Promise.all(running);
-      over.signal.throwIfAborted();
-    } finally {
-      over.abort();
-      await Promise.allSettled([...takers, ...running]);
-    }
-  }
-
-  /** Waits for a job. Rejects only with errors that another try would get too. */
-  async #next(ttl: Duration, signal: AbortSignal): Promise<Job | undefined> {
-    try {
-      const job = await this.take({ ttl, wait: outageMsMax, signal });
-      this.#warned = null;
-      return job;
-    } catch (error) {
-      if (KvError.is(error, ...lasting) && !isOutage(error)) throw error;
-      if (!signal.aborted) this.#warnOnce(error);
-      await pause(againMs, signal);
-      return undefined;
-    }
+    const ttlMs = millisecondsOf(ttl, "ttl", "not_applied");
+    const worker = new JobWorker({
+      ...{ port: this.#port, batches: this.#batches, path: this.#path, ttlMs },
+      ...{ concurrency, signal, handler, onError },
+      onTaken: () => (this.#warned = null),
+      onTakeError: (error) => this.#warnOnce(error),
+    });
+    await worker.run();
   }
 
   #warnOnce(error: unknown): void {
@@ -204,31 +167,4 @@ export class Jobs {
     if (typeof due !== "number" || typeof later !== "number") throw notOfNode();
     return { due, later };
   }
-}
-
-async function doJob(
-  handler: (job: Job) => unknown,
-  job: Job,
-  onError: (error: unknown, job: Job) => void,
-): Promise<void> {
-  let hasFailed = false;
-  try {
-    await handler(job);
-  } catch (error) {
-    hasFailed = true;
-    onError(error, job);
-  } finally {
-    if (!job.isOver) {
-      const ending = hasFailed ? job.giveBack() : job.finish();
-      await ending.catch((error: unknown) => onError(notEnded(error, job, hasFailed), job));
-    }
-  }
-}
-
-/** The error for a job that could not be finished or given back. */
-function notEnded(error: unknown, { signal }: Job, hasFailed: boolean): unknown {
-  if (!KvError.is(error)) return error;
-  const { message } = KvError.is(signal.reason) ? signal.reason : error;
-  const what = hasFailed ? "given back" : "finished, and may be done again";
-  return errorWith(error, { message: `the job could not be ${what}: ${message}` });
 }

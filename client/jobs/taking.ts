@@ -80,12 +80,8 @@ async function claim(
   const from = thisMoment();
   const call = jsonPost(`${path}/take`, { ttl: `${ttlMs}ms` });
   const answer = jsonOf(await port.claim(call, signal));
-  const { job = {} } = answer as { readonly job?: Readonly<Record<string, unknown>> | null };
-  if (job === null) return undefined;
-  const { token, attempt, contentType } = job;
-  if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
-  const type = typeof contentType === "string" ? contentType : undefined;
-  const taken = { path, token, attempt, ttlMs, from, value: bytesOfJson(job), contentType: type };
+  if (answer["job"] === null) return undefined;
+  const taken = heldJobOf(answer["job"], { path, ttlMs, from });
   const held = signal.aborted ? taken : await withFreshLease(port, taken);
   if (held === undefined || !signal.aborted) return held;
   if (!(await gaveBack(port, held))) return held;
@@ -93,9 +89,22 @@ async function claim(
   return undefined;
 }
 
+/** Reads a job in an answer. */
+export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" | "from">): HeldJob {
+  const job = (json ?? {}) as Readonly<Record<string, unknown>>;
+  const { token, attempt, contentType } = job;
+  if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
+  const type = typeof contentType === "string" ? contentType : undefined;
+  const { path, ttlMs, from } = terms;
+  return { path, token, attempt, ttlMs, from, value: bytesOfJson(job), contentType: type };
+}
+
+/** Whether the lease has to be renewed before a program begins the job. */
+export const hasAged = ({ from, ttlMs }: HeldJob): boolean => elapsedMs(from) > ttlMs / 3;
+
 /** After a slow claim, the age of the lease is unknown. Resolves to undefined if another client has the job by now. */
-async function withFreshLease(port: TakingPort, job: HeldJob): Promise<HeldJob | undefined> {
-  if (elapsedMs(job.from) <= job.ttlMs / 3) return job;
+export async function withFreshLease(port: TakingPort, job: HeldJob): Promise<HeldJob | undefined> {
+  if (!hasAged(job)) return job;
   const from = thisMoment();
   try {
     return { ...job, token: await renewedToken(port.writeUncut, job), from };
@@ -108,7 +117,7 @@ async function withFreshLease(port: TakingPort, job: HeldJob): Promise<HeldJob |
 }
 
 /** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
-async function gaveBack(port: TakingPort, { path, token }: HeldJob): Promise<boolean> {
+export async function gaveBack(port: TakingPort, { path, token }: HeldJob): Promise<boolean> {
   try {
     await port.writeUncut(jsonPost(`${path}/${token}/back`, { tried: false }));
     return true;

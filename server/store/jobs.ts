@@ -37,6 +37,8 @@ export type JobWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint">;
 /** `token` is null if the job has failed for good. */
 export type MovedAnswer = Result<{ readonly token: string | null; readonly revision: Index }>;
 
+export type AddedAnswer = Result<{ readonly tokens: string[]; readonly revision: Index }>;
+
 export const jobCounts = v.object({
   due: documented(natural, "Jobs that can be taken now."),
   later: documented(natural, "Jobs that are taken, or wait for their time."),

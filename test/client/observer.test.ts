@@ -37,6 +37,7 @@ test("a route has no key, name or id, so that it can be a label", async () => {
     "/v1/members/3/promote": "/v1/members/*/promote",
     "/v1/jobs/mail": "/v1/jobs/*",
     "/v1/jobs/mail/take": "/v1/jobs/*/take",
+    "/v1/jobs/mail/next": "/v1/jobs/*/next",
     "/v1/jobs/mail/due": "/v1/jobs/*/due",
     "/v1/jobs/mail/01766567890123-000000007f3a": "/v1/jobs/*/*",
     "/v1/jobs/mail/01766567890123-000000007f3a/renew": "/v1/jobs/*/*/renew",

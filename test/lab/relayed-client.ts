@@ -1,15 +1,19 @@
 /** A client of a simulated cluster whose requests pass a function of the test, which may delay or replace them. */
 
-import { connect, KvError, type Client, type RawRequest } from "../../client/client.ts";
+import { Client, KvError, type ConnectOptions, type RawRequest } from "../../client/client.ts";
 import type { Lab } from "../../lab/simulate.ts";
 
 export type Relay = (request: RawRequest, send: () => Promise<Response>) => Promise<Response>;
 
 const statuses = Array.from({ length: 300 }, (_, at) => 300 + at);
 
-export function relayedClient(lab: Lab, relay: Relay = (_request, send) => send()) {
+export function relayedClient(
+  lab: Lab,
+  relay: Relay = (_request, send) => send(),
+  { sharesRequests = false } = {},
+) {
   const warnings: string[] = [];
-  const kv: Client = connect("relay:80", {
+  const options: ConnectOptions = {
     discover: false,
     warn: (message) => warnings.push(message),
     fetch: async (url, { signal, ...init }) => {
@@ -17,8 +21,8 @@ export function relayedClient(lab: Lab, relay: Relay = (_request, send) => send(
       const request = { ...init, path: pathname + search } as RawRequest;
       const send = async (): Promise<Response> => {
         const call = { ...request, also: statuses, waitMs: 600_000 };
-        const options = { idempotencyKey: false, ...(signal && { signal }) } as const;
-        const { bytes, status, headers } = await lab.kv.request(call, options);
+        const asked = { idempotencyKey: false, ...(signal && { signal }) } as const;
+        const { bytes, status, headers } = await lab.kv.request(call, asked);
         return new Response(bytes as BodyInit, { status, headers });
       };
       const response = await relay(request, send);
@@ -26,7 +30,9 @@ export function relayedClient(lab: Lab, relay: Relay = (_request, send) => send(
       signal?.throwIfAborted();
       return response;
     },
-  });
+  };
+  // A client with its own `fetch` shares requests only if it has a way to a node in its process. This one takes none.
+  const kv = new Client("relay:80", options, sharesRequests ? { ask: () => null } : null);
   return { kv, warnings };
 }
 

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { connect, type Job } from "../../client/client.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import { commandLineOf, releases, root } from "../e2e/executable.ts";
 import { KvProcess } from "../e2e/process.ts";
@@ -39,6 +40,21 @@ for (const release of releases) {
       else await run(released, scope);
     });
   };
+
+  if (!isOutdated) {
+    stage("its nodes serve a worker of this version", async ({ cluster }, scope) => {
+      const kv = connect(cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`));
+      scope.onEnd(() => kv.close());
+      const jobs = kv.jobs("batches");
+      const values = Array.from({ length: 20 }, (_, at) => String(at));
+      await Promise.all(values.map((value) => jobs.add(value)));
+      const seen: string[] = [];
+      const stop = new AbortController();
+      const handler = (job: Job) => seen.push(job.text()) === values.length && stop.abort();
+      await jobs.work(handler, { concurrency: 8, signal: stop.signal });
+      assert.equal([seen.sort(), await jobs.count()], [values.sort(), { due: 0, later: 0 }]);
+    });
+  }
 
   stage("half a cluster is upgraded under load, and partly taken back", async (released, scope) => {
     const { cluster } = released;

@@ -206,7 +206,7 @@ const clientRooms: Readonly<Record<string, readonly string[]>> = {
   "client/keys/": ["client/values/", "client/requests/"],
   "client/watch/": ["client/values/", "client/requests/", "client/keys/"],
   "client/locks/": ["client/values/", "client/requests/"],
-  "client/jobs/": ["client/values/", "client/requests/", "client/locks/"],
+  "client/jobs/": ["client/values/", "client/requests/", "client/keys/", "client/locks/"],
   "client/series/": ["client/values/", "client/requests/"],
   "client/objects/": ["client/values/", "client/requests/", "client/keys/", "client/locks/"],
   "client/v8/": ["client/values/"],

@@ -71,7 +71,7 @@ function inputOf(
     values[name] = read.value;
   }
   if (body === undefined) return { ok: true, values, call };
-  const read = bodyValues(body, json.value);
+  const read = objectValues(body.fields, json.value);
   return read.ok ? { ok: true, values: { ...values, ...read.values }, call } : read;
 }
 
@@ -188,19 +188,24 @@ function jsonOf(declared: JsonBody<FieldSet> | undefined, { head, body }: Checke
     : (declared.parse ?? jsonOfBody)(head, body);
 }
 
-function bodyValues({ fields }: JsonBody<FieldSet>, json: unknown): Read {
-  const read = reading((): Read => {
-    const given = new Fields(json, "");
+/** Checks a JSON object by its fields. `path` leads to it within the body, and is empty for the body itself. */
+export function objectValues<Set extends FieldSet>(
+  fields: Set,
+  json: unknown,
+  path = "",
+): Result<{ readonly values: ValuesOf<Set> }> {
+  const read = reading((): Result<{ readonly values: ValuesOf<Set> }> => {
+    const given = new Fields(json, path);
     const values: Values = {};
     for (const [name, field] of Object.entries(fields)) {
       const { inBody } = traitsOf(field);
       const input = inBody === undefined ? given.get(name) : inBody.read(given, name);
-      const checked = valueOfField(field, name, input);
+      const checked = valueOfField(field, given.path(name), input);
       if (!checked.ok) return checked;
       values[name] = checked.value;
     }
     given.end();
-    return { ok: true, values };
+    return { ok: true, values: values as ValuesOf<Set> };
   });
   return read.ok ? read.value : read;
 }

@@ -1,6 +1,6 @@
 /**
  * The transactions on a job. Each requires that the job still has the token that the caller knows, so that of two callers
- * only one moves it.
+ * only one moves it. The transaction of a batch requires that of all its jobs.
  */
 
 import {
@@ -12,10 +12,17 @@ import {
   jobValueKey,
   partsOfToken,
   rowsOfJob,
+  tokenOfDueKey,
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import type { TransactionCommand, TransactionOperation } from "../../state/commands/transaction.ts";
+import type {
+  TransactionCommand,
+  TransactionCondition,
+  TransactionOperation,
+  TransactionOperationResult,
+} from "../../state/commands/transaction.ts";
+import type { NewJob } from "../../store/jobs.ts";
 
 const remove = (key: string): TransactionOperation => ({ op: "delete", key });
 
@@ -24,13 +31,23 @@ const stateRow = (queue: string, token: string, state: JobState): TransactionOpe
   contentType: "application/json",
 });
 
+const hasToken = (queue: string, token: string): TransactionCondition => ({
+  kind: "exists",
+  key: dueKey(queue, token),
+  not: false,
+});
+
+/** The key of the value of the job with this token. */
+export const valueKeyOfJob = (queue: string, token: string): string =>
+  jobValueKey(queue, partsOfToken(token)?.id ?? "");
+
 const asHolder = (
   queue: string,
   token: string,
   operations: readonly TransactionOperation[],
 ): TransactionCommand => ({
   op: "transaction",
-  conditions: [{ kind: "exists", key: dueKey(queue, token), not: false }],
+  conditions: [hasToken(queue, token)],
   then: [remove(dueKey(queue, token)), ...operations],
   otherwise: [],
 });
@@ -46,28 +63,70 @@ export const moveOf = (queue: string, { from, to, state }: JobMove): Transaction
   asHolder(queue, from, [stateRow(queue, to, state), { op: "get", key: dueKey(queue, to) }]);
 
 /** The result ends with the value. */
-export const claimOf = (queue: string, { from, to, state }: JobMove): TransactionCommand => {
-  const key = jobValueKey(queue, partsOfToken(from)?.id ?? "");
-  return asHolder(queue, from, [stateRow(queue, to, state), { op: "get", key }]);
-};
+export const claimOf = (queue: string, { from, to, state }: JobMove): TransactionCommand =>
+  asHolder(queue, from, [
+    stateRow(queue, to, state),
+    { op: "get", key: valueKeyOfJob(queue, from) },
+  ]);
 
 export const finishOf = (queue: string, token: string): TransactionCommand =>
-  asHolder(queue, token, [remove(jobValueKey(queue, partsOfToken(token)?.id ?? ""))]);
+  asHolder(queue, token, [remove(valueKeyOfJob(queue, token))]);
 
-/** The result ends with the row of the token. */
+/** Deletes a job if a program has deleted its value. */
+export function removalOf(queue: string, token: string): TransactionCommand {
+  const removal = asHolder(queue, token, []);
+  const lacksValue = { kind: "exists", key: valueKeyOfJob(queue, token), not: true } as const;
+  return { ...removal, conditions: [...removal.conditions, lacksValue] };
+}
+
+/** Reads the row of the first of the tokens. If a request is repeated, its result tells the tokens of the first try. */
+const firstRow = (queue: string, [token]: readonly string[]): TransactionOperation[] =>
+  token === undefined ? [] : [{ op: "get", key: dueKey(queue, token) }];
+
+/** The result ends with the row of the first token. `tokens` has one for each job. */
 export function additionOf(
   queue: string,
-  {
-    token,
-    state,
-    value,
-  }: { token: string; state: JobState; value: Pick<Row, "value" | "contentType"> },
+  jobs: readonly NewJob[],
+  tokens: readonly string[],
 ): TransactionCommand {
-  const then: readonly TransactionOperation[] = [
-    ...rowsOfJob(queue, token, { state, ...value }).map((row) => ({ op: "put", ...row }) as const),
-    { op: "get", key: dueKey(queue, token) },
-  ];
+  const rows = jobs.flatMap(({ value, contentType, retryMs, keysIfFailed }, at) => {
+    const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
+    return rowsOfJob(queue, tokens[at] ?? "", { state, value, contentType });
+  });
+  const puts = rows.map((row) => ({ op: "put", ...row }) as const);
+  const then = [...puts, ...firstRow(queue, tokens)];
   return { op: "transaction", conditions: [], then, otherwise: [] };
+}
+
+/**
+ * Finishes some jobs and takes others. If it takes any, the result ends with the row of the first new token. If a
+ * condition fails, the result has the revision of each token in `finished`, and so tells which of these jobs are lost.
+ */
+export function exchangeOf(
+  queue: string,
+  finished: readonly string[],
+  claims: readonly JobMove[],
+): TransactionCommand {
+  const parts = [
+    ...finished.map((token) => finishOf(queue, token)),
+    ...claims.map(({ from, to, state }) => asHolder(queue, from, [stateRow(queue, to, state)])),
+  ];
+  const newTokens = claims.map(({ to }) => to);
+  return {
+    op: "transaction",
+    conditions: parts.flatMap(({ conditions }) => conditions),
+    then: [...parts.flatMap(({ then }) => then), ...firstRow(queue, newTokens)],
+    otherwise: finished.map((token) => ({ op: "revision", key: dueKey(queue, token) })),
+  };
+}
+
+/** The token in the row with which a result ends. Null if it ends with something else. */
+export function tokenInResults(
+  queue: string,
+  results: readonly TransactionOperationResult[],
+): string | null {
+  const last = results.at(-1);
+  return last?.op === "get" && last.row !== null ? tokenOfDueKey(queue, last.row.key) : null;
 }
 
 /** Ends a job that has failed for good. `found` is its value. Jobs in the queue of failed jobs never fail for good. */

@@ -8,11 +8,13 @@
  *              └── given back, or the lease has ended ──► failed, if no try is left
  *
  * A job is two ordinary rows (`commands/job-rows.ts`), and each arrow is one transaction on them (`job-moves.ts`). So
- * jobs need nothing new in the log, and the rights on keys are those on jobs.
+ * jobs need nothing new in the log, and the rights on keys are those on jobs. Many jobs can share a transaction:
+ * `addAll` adds them, and `job-exchange.ts` finishes and takes them.
  *
  * A job is due by the time of the log, not by a wall clock. Each node knows that time to some milliseconds.
  */
 
+import { scopedTo } from "../../api/access/key-scope.ts";
 import type { Reach } from "../../api/operations/operation.ts";
 import type { JobSurroundings } from "../../api/operations/http-options.ts";
 import { Buffer } from "node:buffer";
@@ -20,8 +22,8 @@ import {
   dueKey,
   duePrefix,
   jobToken,
-  jobValueKey,
   partsOfToken,
+  tokenAt,
   tokenOfDueKey,
   type JobState,
 } from "../../state/commands/job-rows.ts";
@@ -30,6 +32,7 @@ import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import type { Random } from "../../ports.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import type {
+  AddedAnswer,
   JobCountAnswer,
   JobWrite,
   MovedAnswer,
@@ -38,8 +41,17 @@ import type {
   Taking,
 } from "../../store/jobs.ts";
 import type { ListAnswer, Store } from "../../store/store.ts";
-import { additionOf, claimOf, lastMoveOf, finishOf, moveOf } from "./job-moves.ts";
-import { jobStateIn } from "./job-state.ts";
+import { JobExchange } from "./job-exchange.ts";
+import {
+  additionOf,
+  claimOf,
+  finishOf,
+  lastMoveOf,
+  moveOf,
+  tokenInResults,
+  valueKeyOfJob,
+} from "./job-moves.ts";
+import { dueMsOf, isUsedUp, jobStateIn } from "./job-state.ts";
 import { untilDue } from "./until-due.ts";
 
 /** Makes ids. Jobs that one node adds in the same millisecond are taken in the order of their ids. */
@@ -99,6 +111,7 @@ export function jobsOf({ port: { store }, node: { jobs } }: Reach): JobQueues {
 }
 
 export class JobQueues {
+  readonly exchange: JobExchange;
   readonly #store: Store;
   readonly #options: JobSurroundings;
   readonly #ids: JobIds;
@@ -111,16 +124,31 @@ export class JobQueues {
     this.#store = store;
     this.#ids = ids;
     this.#options = options;
+    this.exchange = new JobExchange({
+      store,
+      claiming: this.#claiming,
+      now: () => this.#now(),
+      fail: (queue, token, state) => this.#fail(queue, token, state, {}),
+      below: (count) => this.#below(count),
+      seenMax,
+    });
   }
 
   async add(queue: string, job: NewJob, once: JobWrite): Promise<MovedAnswer> {
-    const { value, contentType, delayMs, retryMs, keysIfFailed } = job;
     const nowMs = await this.#now();
     if (typeof nowMs !== "number") return nowMs;
-    const token = jobToken(nowMs + delayMs, this.#ids.next());
-    const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
-    const addition = additionOf(queue, { token, state, value: { value, contentType } });
-    return this.#moved(queue, addition, once);
+    const token = jobToken(nowMs + job.delayMs, this.#ids.next());
+    return this.#moved(queue, additionOf(queue, [job], [token]), once);
+  }
+
+  /** Adds all jobs or none. Jobs with equal delays are due in the order of the list. */
+  async addAll(queue: string, jobs: readonly NewJob[], once: JobWrite): Promise<AddedAnswer> {
+    const nowMs = await this.#now();
+    if (typeof nowMs !== "number") return nowMs;
+    const first = jobToken(nowMs + (jobs[0]?.delayMs ?? 0), this.#ids.next());
+    const added = await this.#moved(queue, additionOf(queue, jobs, tokensFrom(first, jobs)), once);
+    if (!added.ok) return added;
+    return { ok: true, tokens: tokensFrom(added.token ?? first, jobs), revision: added.revision };
   }
 
   /**
@@ -271,8 +299,7 @@ export class JobQueues {
     if (!wasTried) {
       const to = delayMs ? this.#tokenAfter(token, delayMs) : await this.#firstToken(queue, token);
       if (typeof to !== "string") return to;
-      const before = { ...state, attempt: Math.max(0, state.attempt - 1) };
-      return this.#moved(queue, moveOf(queue, { from: token, to, state: before }), once);
+      return this.#moved(queue, moveOf(queue, { from: token, to, state: untried(state) }), once);
     }
     if (isUsedUp(state)) return this.#fail(queue, token, state, once);
     const pauseMs = delayMs ?? state.retryMs?.[state.attempt - 1] ?? pauseMsDefault;
@@ -280,13 +307,42 @@ export class JobQueues {
     return this.#moved(queue, moveOf(queue, { from: token, to, state }), once);
   }
 
-  /** The token of the same job, due now and before all others. A job was the first when it was taken. */
+  /**
+   * Gives back jobs that their taker has not begun. They are due first, in the order of the list, and their tries do not
+   * count. Each job has a transaction of its own, because this is rare.
+   */
+  async giveAllBack(
+    queue: string,
+    tokens: readonly string[],
+    once: JobWrite,
+  ): Promise<Result<{ readonly givenBack: boolean[] }>> {
+    const firstMs = await this.#firstMs(queue);
+    if (typeof firstMs !== "number") return firstMs;
+    const giveBack = async (from: string, at: number): Promise<MovedAnswer> => {
+      const state = await this.#stateOf(queue, from);
+      if ("ok" in state) return state;
+      const move = { from, to: tokenAt(from, firstMs - tokens.length + at), state: untried(state) };
+      return this.#moved(queue, moveOf(queue, move), scopedTo(`job ${at}`, once));
+    };
+    const answers = await Promise.all(tokens.map(giveBack));
+    const failure = answers.find((answer): answer is Failure => !answer.ok && answer !== lost);
+    if (failure === undefined) return { ok: true, givenBack: answers.map(({ ok }) => ok) };
+    const mayHaveMoved = answers.some((answer) => answer.ok || answer.outcome === "unknown");
+    return mayHaveMoved ? { ...failure, outcome: "unknown" } : failure;
+  }
+
+  /** The token of the same job, due before all others. */
   async #firstToken(queue: string, token: string): Promise<string | Failure> {
+    const firstMs = await this.#firstMs(queue);
+    return typeof firstMs === "number" ? tokenAt(token, firstMs - 1) : firstMs;
+  }
+
+  /** A job that is due before this time is due now, and before all others. A job was the first when it was taken. */
+  async #firstMs(queue: string): Promise<number | Failure> {
     const listed = await this.#store.list({ prefix: duePrefix(queue), limit: 1 });
     if (!listed.ok) return notApplied(listed);
     const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
-    const firstMs = Math.min(this.#options.time().ms, ...times);
-    return jobToken(Math.max(0, firstMs - 1), partsOfToken(token)?.id ?? "");
+    return Math.min(this.#options.time().ms, ...times);
   }
 
   /** Deletes the job. Without a taker, this cancels it. */
@@ -307,7 +363,7 @@ export class JobQueues {
   }
 
   async #fail(queue: string, token: string, state: JobState, once: JobWrite): Promise<MovedAnswer> {
-    const value = await this.#store.get(jobValueKey(queue, partsOfToken(token)?.id ?? ""));
+    const value = await this.#store.get(valueKeyOfJob(queue, token));
     if (!value.ok) return notApplied(value);
     const about = { token, state, found: value.row, nowMs: this.#options.time().ms };
     return this.#moved(queue, lastMoveOf(queue, about), once);
@@ -321,10 +377,7 @@ export class JobQueues {
     const answer = await this.#store.transact(transaction, once);
     if (!answer.ok) return answer;
     if (!answer.succeeded) return lost;
-    const last = answer.results.at(-1);
-    const key = last?.op === "get" ? (last.row?.key ?? null) : null;
-    const token = key === null ? null : tokenOfDueKey(queue, key);
-    return { ok: true, token, revision: answer.revision };
+    return { ok: true, token: tokenInResults(queue, answer.results), revision: answer.revision };
   }
 
   // ------------------------------------------------------------------ counting
@@ -342,10 +395,20 @@ export class JobQueues {
   }
 }
 
-/** Whether the job has failed for good if its taker does not finish it. */
-const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>
-  retryMs !== undefined && attempt > retryMs.length;
+/** The state of a job before it was taken. */
+const untried = (state: JobState): JobState => ({
+  ...state,
+  attempt: Math.max(0, state.attempt - 1),
+});
 
-/** Infinity for keys that are not those of jobs. */
-const dueMsOf = (queue: string, key: string): number =>
-  partsOfToken(tokenOfDueKey(queue, key))?.dueMs ?? Infinity;
+/**
+ * The tokens of jobs that are added together. They follow from the token of the first job, so the stored result of the
+ * request needs only that one. The ids of the others end with their position.
+ */
+function tokensFrom(first: string, jobs: readonly NewJob[]): string[] {
+  const { dueMs, id } = partsOfToken(first) ?? { dueMs: 0, id: "" };
+  const addedMs = dueMs - (jobs[0]?.delayMs ?? 0);
+  return jobs.map(({ delayMs }, at) =>
+    at === 0 ? first : jobToken(addedMs + delayMs, id + at.toString(16).padStart(2, "0")),
+  );
+}

@@ -1,6 +1,6 @@
 /** Reads the state of a job. Its row is an ordinary key, so a program may have written anything there. */
 
-import type { JobState } from "../../state/commands/job-rows.ts";
+import { partsOfToken, tokenOfDueKey, type JobState } from "../../state/commands/job-rows.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
 
 const isCount = (value: unknown): value is number =>
@@ -26,3 +26,11 @@ export function jobStateIn(bytes: Uint8Array): JobState {
     ...(keysIfFailed === undefined ? {} : { keysIfFailed }),
   };
 }
+
+/** Whether the job has failed for good if its taker does not finish it. */
+export const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>
+  retryMs !== undefined && attempt > retryMs.length;
+
+/** Infinity for keys that are not those of jobs. */
+export const dueMsOf = (queue: string, key: string): number =>
+  partsOfToken(tokenOfDueKey(queue, key))?.dueMs ?? Infinity;

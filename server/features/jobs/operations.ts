@@ -5,58 +5,29 @@ import { jsonKind, readKind, writtenKind } from "../../api/operations/answer-kin
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import {
   booleanField,
-  contentTypeField,
-  durationField,
   heldAtMost,
-  isKeyText,
-  listField,
   longWaitField,
-  nameSegment,
   pauseField,
-  timeField,
   timeParameter,
-  valueField,
-  valueProperties,
 } from "../../api/operations/common-fields.ts";
 import type { PathPrefix } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
-import {
-  isOfQueue,
-  jobLeaseMsDefault,
-  partsOfToken,
-  retriesMax,
-  retryMsDefault,
-} from "../../state/commands/job-rows.ts";
-import { valueBytesMax } from "../../state/commands/row.ts";
-import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
+import { partsOfToken } from "../../state/commands/job-rows.ts";
+import { badRequest } from "../../store/failure.ts";
 import {
   documented,
   namedObject,
   natural,
-  needsWord,
   optionalField,
   refusedIf,
   withTraits,
 } from "../../store/field.ts";
-import { parsePause, pauseForm } from "../../store/format/duration.ts";
-import { valueJson } from "../../store/format/json-row.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
-import { queueNameProblem } from "../../store/format/transaction-json.ts";
-import { jobCounts, type TakenJob } from "../../store/jobs.ts";
+import { jobCounts } from "../../store/jobs.ts";
+import { jobBatchOperations } from "./batch-operations.ts";
+import { jobLease, newJobFields, newJobOf, ofQueue, takenJob, takenJobJson } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
-
-const queueName = withTraits(
-  documented(nameSegment("a queue"), "The name of the queue, percent-encoded: %2F for each slash."),
-  {
-    label: "QUEUE",
-    missingWord: needsWord("the name of a queue", "actions"),
-    wrongWord: (_, text) => [
-      `the name of the queue ${queueNameProblem(text)}`,
-      "for example: job show mail",
-    ],
-  },
-);
 
 const tokenOfJob = withTraits(
   v.pipe(
@@ -73,29 +44,14 @@ const tokenOfJob = withTraits(
   },
 );
 
-const ofQueue = { queue: queueName };
 const ofJob = { ...ofQueue, token: tokenOfJob };
 
-const lease = v.optional(durationField, `${jobLeaseMsDefault / 1_000}s`);
-const ttlHelp = `the job returns after this time (default: ${lease.default})`;
+const ttlHelp = `the job returns after this time (default: ${jobLease.default})`;
 const delayHelp = "the job can be taken after this time";
-
-const pauses = withTraits(
-  listField(timeField(parsePause, `a JSON array; each element is ${pauseForm}`), retriesMax),
-  {
-    label: "LIST",
-    wordForm: "times with commas, such as 1s,10s,1m",
-    fromText: (text) => text.split(","),
-    toWire: (list) => list.map((ms) => `${ms}ms`),
-  },
-);
 
 /** `token` is null if the job has failed for good. */
 const movedJob = namedObject("MovedJob", { token: v.nullable(v.string()), revision: natural });
 const lost = { 409: "The job has another token now, or is finished." };
-
-/** Maximum number of keys that get the value of a failed job. */
-const failedKeysMax = 16;
 
 const addJob = operation({
   id: "addJob",
@@ -105,28 +61,12 @@ const addJob = operation({
     "tries. After the last one, the value goes to the keys in `keysIfFailed`, or the job to the queue `QUEUE/failed`.",
   route: "POST /v1/jobs/{queue}",
   path: ofQueue,
-  body: {
-    component: "NewJob",
-    fields: {
-      value: valueField,
-      contentType: v.optional(contentTypeField),
-      delay: v.optional(pauseField),
-      retry: v.nullish(pauses),
-      keysIfFailed: v.nullish(
-        withTraits(listField(v.unknown(), failedKeysMax), {
-          jsonSchema: { type: "array", items: { type: "string" } },
-        }),
-      ),
-    },
-  },
+  body: { component: "NewJob", fields: newJobFields },
   answer: writtenKind("The job is added.", movedJob, 201),
   errors: { 413: "The value is too large." },
-  async run(_, { queue, value, contentType = null, delay = 0, retry, ...more }, call) {
-    const keysIfFailed = failedKeysIn(more.keysIfFailed ?? [], queue, value);
-    if ("ok" in keysIfFailed) return keysIfFailed;
-    const retryMs = retry === undefined ? retryMsDefault : (retry ?? []);
-    const job = { value, contentType, delayMs: delay, retryMs, keysIfFailed };
-    return jobsOf(call).add(queue, job, call.once);
+  async run(_, { queue, ...fields }, call) {
+    const job = newJobOf(queue, fields);
+    return "ok" in job ? job : jobsOf(call).add(queue, job, call.once);
   },
   command: {
     name: "job add",
@@ -137,18 +77,6 @@ const addJob = operation({
     reply: (added) => reply(`added, revision ${added.revision}`, added),
   },
 });
-
-function failedKeysIn(keys: unknown[], queue: string, value: Uint8Array): string[] | Failure {
-  const field = "keysIfFailed";
-  const isOwn = (key: unknown): key is string =>
-    typeof key === "string" && key.isWellFormed() && isKeyText(key) && isOfQueue(queue, key);
-  if (!keys.every(isOwn)) {
-    return invalidValue(field, keys, `a JSON array of keys that begin with ${queue}/`);
-  }
-  if (value.byteLength * keys.length <= valueBytesMax) return keys;
-  const detail = `\`${field}\` are too many for this value: together they would get more than ${valueBytesMax} bytes`;
-  return { ok: false, code: "too_large", detail, field };
-}
 
 const awaitJob = operation({
   id: "awaitJob",
@@ -163,20 +91,6 @@ const awaitJob = operation({
     jobsOf(call).awaitDue(queue, { waitMs: wait, gone: call.requester.disconnectSignal() }),
 });
 
-const takenJob = v.object({
-  token: v.string(),
-  attempt: documented(natural, "1 for the first taker."),
-  ...valueProperties,
-  contentType: v.optional(v.string()),
-});
-
-const takenJson = ({ token, attempt, value: { value, contentType } }: TakenJob) => ({
-  token,
-  attempt,
-  ...valueJson(value),
-  contentType: contentType ?? undefined,
-});
-
 const needlessKey = badRequest(
   "this request takes no idempotency key; without an answer, the job returns after its lease",
   "idempotency-key",
@@ -188,7 +102,7 @@ const takeJob = operation({
   description: "The job returns to the queue after `ttl`, unless it is renewed or finished.",
   route: "POST /v1/jobs/{queue}/take",
   path: ofQueue,
-  body: { component: "Take", fields: { ttl: lease, wait: v.optional(heldAtMost(pauseField)) } },
+  body: { component: "Take", fields: { ttl: jobLease, wait: v.optional(heldAtMost(pauseField)) } },
   ignoresKey: true,
   answer: jsonKind(
     "The job. It is `null` if no job becomes due within `wait`.",
@@ -198,7 +112,7 @@ const takeJob = operation({
     if (call.once.idempotencyKey !== undefined) return needlessKey;
     const gone = call.requester.disconnectSignal();
     const taken = await jobsOf(call).take(queue, { leaseMs: ttl, waitMs: wait, gone });
-    return taken.ok ? { ok: true, job: taken.job && takenJson(taken.job) } : taken;
+    return taken.ok ? { ok: true, job: taken.job && takenJobJson(taken.job) } : taken;
   },
 });
 
@@ -206,7 +120,7 @@ const takeJob = operation({
 export const jobTakeCommand = ownCommand({
   name: "job take",
   help: "Take the job that is due first",
-  fields: { ...ofQueue, ttl: lease, wait: v.optional(longWaitField, "0") },
+  fields: { ...ofQueue, ttl: jobLease, wait: v.optional(longWaitField, "0") },
   words: ["queue"],
   flags: { ttl: ttlHelp, wait: "maximum time to wait for a job (default: 0)" },
   isWrite: true,
@@ -221,7 +135,7 @@ export const jobTakeCommand = ownCommand({
     const { job } = taken;
     if (job === null) return nothing("no job", { job });
     const more = { bytes: job.value.value, remark: `token ${job.token}, try ${job.attempt}` };
-    return reply(() => renderValue(more.bytes), { job: takenJson(job) }, more);
+    return reply(() => renderValue(more.bytes), { job: takenJobJson(job) }, more);
   },
 });
 
@@ -251,7 +165,7 @@ const renewJob = operation({
   summary: "Renews the lease of a job, which gets another token",
   route: "POST /v1/jobs/{queue}/{token}/renew",
   path: ofJob,
-  body: { component: "Renew", fields: { ttl: lease }, isOptional: true },
+  body: { component: "Renew", fields: { ttl: jobLease }, isOptional: true },
   answer: writtenKind("The new token.", movedJob),
   errors: lost,
   run: (_, { queue, token, ttl }, call) => jobsOf(call).renew(queue, token, ttl, call.once),
@@ -328,7 +242,7 @@ const otherPaths = (action: string): PathPrefix => ({
     ok: false,
     code: "not_found",
     detail:
-      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/TOKEN, QUEUE/TOKEN/renew or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
   },
 });
 
@@ -348,6 +262,7 @@ export const jobDeclarations: readonly Declaration[] = [
     checkWith: "job show",
   },
   ...[addJob, awaitJob, takeJob, jobTakeCommand, finishJob, renewJob, giveJobBack, countJobs],
+  ...jobBatchOperations,
   { ...otherPaths("due"), pattern: "/v1/jobs/:queue{[^/]*}/due/*" },
   { ...otherPaths("take"), pattern: "/v1/jobs/:queue{[^/]*}/take/*" },
   otherPaths("{token}"),

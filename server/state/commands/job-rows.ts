@@ -47,6 +47,10 @@ export function partsOfToken(
   return id === "" ? null : { dueMs: Number(time), id };
 }
 
+/** The token of the same job, due at another time. */
+export const tokenAt = (token: string, dueMs: number): string =>
+  jobToken(Math.max(0, dueMs), partsOfToken(token)?.id ?? "");
+
 /** The rights on a queue are those on all keys below its name, so every program with them may write this key. */
 export const isOfQueue = (queue: string, key: string): boolean => key.startsWith(`${queue}/`);
 

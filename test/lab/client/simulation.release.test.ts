@@ -15,6 +15,7 @@ const places = [
   ...["POST /v1/batch", "POST /v1/batch/calls", "POST /v1/batch/read", "a socket is opened"],
   ...["a call fails: aborted, not_applied", "a call fails: aborted, unknown"],
   ...["a wait ends with a change", "a lock is held", "a job is done", "a series has its sum"],
+  ...["add", "next", "back"].map((batch) => `POST /v1/jobs/*/${batch}`),
   ...["a mirror changes", "a mirror reads a new cluster", "a call of an object counts"],
   ...["a watch yields a change", "a watch ends with its cluster"],
 ];

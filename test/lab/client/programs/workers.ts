@@ -3,6 +3,7 @@
  *
  * - No job is lost: a handler finishes it, or it has failed after its last try.
  * - Every try reaches a handler. Only a fault can use up a try, by losing the answer to a `take`.
+ * - A worker runs no more handlers than it has places, whether it takes single jobs or batches.
  * - An idle worker gets a new job in time, and `work` never rejects.
  */
 
@@ -98,6 +99,7 @@ class Workers {
     const handler = async (job: Job): Promise<void> => {
       if (scene.chance(stopShare)) scene.atAnyStep(() => stop.abort());
       worker.handlers++;
+      claim(worker.handlers <= concurrency, () => "a worker has more jobs than places");
       await this.#handle(job).finally(() => worker.handlers--);
     };
     const onError = (error: unknown): void => {

@@ -6,66 +6,13 @@ import { valueBytesMax } from "../../../../server/state/commands/row.ts";
 import { JobIds, JobQueues } from "../../../../server/features/jobs/job-queues.ts";
 import { bodyBytesMax } from "../../../../server/app/app.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { MapStore } from "../../map-store.ts";
-import { appOf } from "../../raw-http.ts";
-import { VirtualTime } from "../../simulated-nodes.ts";
+import { JobScene, type JobJson } from "./job-scene.ts";
 
-type Json = Record<string, unknown>;
-
-/** A store whose time goes on only when the test says so. */
-class Scene {
-  readonly store = new MapStore();
-  readonly #time = new VirtualTime();
-  readonly #app = appOf(this.store);
-
-  constructor() {
-    this.store.timeMs = 1_000_000;
-    this.store.beginWatches(this.#time.clock());
-  }
-
-  async ask(method: string, path: string, body?: object, more: Json = {}) {
-    const headers = { "content-type": "application/json", ...more };
-    const init = body === undefined ? { method } : { method, headers, body: JSON.stringify(body) };
-    const response = await this.#app.request(`http://localhost/v1/jobs/${path}`, init);
-    return { status: response.status, json: (await response.json()) as Json };
-  }
-
-  async add(queue: string, value: string, more: object = {}): Promise<string> {
-    const { status, json } = await this.ask("POST", queue, { value, ...more });
-    assert.is(status, 201, JSON.stringify(json));
-    return String(json["token"]);
-  }
-
-  async take(queue: string, body: object = {}): Promise<Json | null> {
-    const { status, json } = await this.ask("POST", `${queue}/take`, body);
-    assert.is(status, 200, JSON.stringify(json));
-    return json["job"] as Json | null;
-  }
-
-  async count(queue: string): Promise<unknown[]> {
-    const { json } = await this.ask("GET", queue);
-    return [json["due"], json["later"]];
-  }
-
-  /** Promises and time go on together. */
-  async run(ms: number): Promise<void> {
-    for (let passed = 0; ; passed += 50) {
-      for (let turns = 0; turns < 200; turns++) {
-        this.#time.run(0);
-        await Promise.resolve();
-      }
-      if (passed >= ms) return;
-      this.store.timeMs += 50;
-      this.#time.run(50);
-    }
-  }
-}
-
-const valueOf = (job: Json | null): unknown => job?.["value"];
-const tokenOf = (job: Json | null): string => String(job?.["token"]);
+const valueOf = (job: JobJson | null): unknown => job?.["value"];
+const tokenOf = (job: JobJson | null): string => String(job?.["token"]);
 
 test("jobs are taken once, in the order in which they were added, and are gone when they are finished", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   for (const value of ["one", "two", "three"]) await scene.add("mail", value);
   assert.equal(await scene.count("mail"), [3, 0]);
   const jobs = [await scene.take("mail"), await scene.take("mail"), await scene.take("mail")];
@@ -81,7 +28,7 @@ test("jobs are taken once, in the order in which they were added, and are gone w
 });
 
 test("a pause that is neither a text nor a number is refused", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   const { status, json } = await scene.ask("POST", "mail", {
     value: "x",
     retry: [{ toString: 0 }],
@@ -90,17 +37,17 @@ test("a pause that is neither a text nor a number is refused", async () => {
 });
 
 test("takers that ask together get different jobs", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   for (let at = 0; at < 20; at++) await scene.add("mail", `${at}`);
   const jobs = await Promise.all(Array.from({ length: 20 }, () => scene.take("mail")));
   assert.is(new Set(jobs.map(valueOf)).size, 20);
 });
 
 test("a job with a delay is due after it", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   await scene.add("mail", "later", { delay: "10s" });
   const taking = scene.take("mail", { wait: "60s" });
-  let taken: Json | null | undefined;
+  let taken: JobJson | null | undefined;
   void taking.then((job) => (taken = job));
   await scene.run(9_900);
   assert.is(taken, undefined);
@@ -109,7 +56,7 @@ test("a job with a delay is due after it", async () => {
 });
 
 test("a job whose taker dies goes to another one, and the first one can no longer finish it", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   await scene.add("mail", "hello");
   const first = await scene.take("mail", { ttl: "5s" });
   const waiting = scene.take("mail", { wait: "60s" });
@@ -127,7 +74,7 @@ test("a job whose taker dies goes to another one, and the first one can no longe
 });
 
 test("a renewed lease keeps the job, under a new token", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   await scene.add("mail", "hello");
   let token = tokenOf(await scene.take("mail", { ttl: "5s" }));
   for (let times = 0; times < 4; times++) {
@@ -142,7 +89,7 @@ test("a renewed lease keeps the job, under a new token", async () => {
 });
 
 test("a job that is given back returns after its pauses, and then fails", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   await scene.add("mail", "hello", { retry: ["2s", "4s"] });
   for (const pauseMs of [2_000, 4_000]) {
     const { json } = await scene.ask("POST", `mail/${tokenOf(await scene.take("mail"))}/back`);
@@ -170,7 +117,7 @@ test("a job that is given back returns after its pauses, and then fails", async 
 });
 
 test("a job that was not tried is the first again, and keeps its only try", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   for (const value of ["one", "two"]) await scene.add("mail", value, { retry: [] });
   await scene.run(100);
   for (let times = 0; times < 3; times++) {
@@ -182,7 +129,7 @@ test("a job that was not tried is the first again, and keeps its only try", asyn
 });
 
 test("a client can wait until a job is due without taking it", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   await scene.add("mail", "later", { delay: "1s" });
   const waits = ["", "?wait=500ms", "?wait=1m"].map((query) =>
     scene.ask("GET", `mail/due${query}`),
@@ -194,7 +141,7 @@ test("a client can wait until a job is due without taking it", async () => {
 });
 
 test("a delay, a pause or a wait may be zero in any unit, or negative", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   for (const zero of [0, "0", "0s", "0ms", -5, "-5s"]) {
     await scene.add("mail", "hello", { delay: zero, retry: [zero, "1h"] });
     for (const body of [{}, { delay: zero }]) {
@@ -213,7 +160,7 @@ test("a delay, a pause or a wait may be zero in any unit, or negative", async ()
 });
 
 test("the value of a job that nobody finishes goes to the keys that it names", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   const keysIfFailed = ["mail/lost/1", "mail/lost/2"];
   await scene.add("mail", "hello", { retry: [], keysIfFailed, contentType: "text/plain" });
   await scene.take("mail", { ttl: "1s" });
@@ -229,8 +176,8 @@ test("the value of a job that nobody finishes goes to the keys that it names", a
 });
 
 test("a repeated request gets the answer of the first one, and moves nothing", async () => {
-  const scene = new Scene();
-  const once = (name: string): Json => ({ "idempotency-key": name });
+  const scene = new JobScene();
+  const once = (name: string): JobJson => ({ "idempotency-key": name });
   const added = await scene.ask("POST", "mail", { value: "hello" }, once("a"));
   assert.equal(await scene.ask("POST", "mail", { value: "hello" }, once("a")), added);
   assert.equal(await scene.count("mail"), [1, 0]);
@@ -247,7 +194,7 @@ test("a repeated request gets the answer of the first one, and moves nothing", a
 });
 
 test("a client that disconnects while it gets a job does not delay it", async () => {
-  const { store } = new Scene();
+  const { store } = new JobScene();
   const gone = new AbortController();
   const options = {
     time: () => ({ ms: store.timeMs, isRecent: true }),
@@ -270,7 +217,7 @@ test("a client that disconnects while it gets a job does not delay it", async ()
 });
 
 test("a node that is behind learns the time before it says when a job is due", async () => {
-  const { store } = new Scene();
+  const { store } = new JobScene();
   const behindMs = 3_600_000;
   const random = { bytes: (n: number) => new Uint8Array(n) };
   const isRecent = (): boolean => store.writes > 0;
@@ -292,7 +239,7 @@ test("the largest value fits into a request, whatever its bytes become in JSON",
 });
 
 test("wrong requests are rejected, and say what would be right", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   const wrong: readonly [string, string, object | undefined, number, string][] = [
     ["POST", "mail", {}, 400, "value"],
     ["POST", "mail", { value: "a", delay: "soon" }, 400, "delay"],
@@ -321,8 +268,8 @@ test("wrong requests are rejected, and say what would be right", async () => {
 });
 
 test("a token needs the right to write the keys of the queue", async () => {
-  const scene = new Scene();
-  const headersOf = async (rights: Rights): Promise<Json> => {
+  const scene = new JobScene();
+  const headersOf = async (rights: Rights): Promise<JobJson> => {
     const made = await scene.store.tokens.create({ name: "a", rights });
     assert.ok(made.ok && made.text !== null);
     return { authorization: `Bearer ${made.ok ? made.text : ""}` };
@@ -335,11 +282,11 @@ test("a token needs the right to write the keys of the queue", async () => {
     assert.is((await scene.ask("POST", "mail/take", {}, other)).status, 403);
   }
   const { json } = await scene.ask("POST", "mail/take", {}, worker);
-  assert.is(valueOf(json["job"] as Json), "a");
+  assert.is(valueOf(json["job"] as JobJson), "a");
 });
 
 test("a program cannot make a taker with more rights write other keys", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   const state = JSON.stringify({ attempt: 1, retryMs: [], keysIfFailed: ["bill/7"] });
   await scene.store.put("mail/due/00000000000001-a", new TextEncoder().encode(state));
   await scene.store.put("mail/job/a", new Uint8Array(1));
@@ -349,7 +296,7 @@ test("a program cannot make a taker with more rights write other keys", async ()
 });
 
 test("other keys below the name of a queue are no jobs", async () => {
-  const scene = new Scene();
+  const scene = new JobScene();
   for (const key of ["mail/due/x", "mail/due/00000000000001-a", "mail/job/b"]) {
     await scene.store.put(key, new TextEncoder().encode("{"));
   }

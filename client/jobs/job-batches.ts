@@ -1,0 +1,234 @@
+/**
+ * The requests about jobs that calls can share. Calls on one queue that are under way together become one request, and
+ * so one log entry (`keys/call-queue.ts`):
+ *
+ *   add         `POST QUEUE/add`
+ *   finish      `POST QUEUE/next`, which also takes the next job for each free place of a worker
+ *   give back   `POST QUEUE/back`, for jobs that a stopped worker has not begun
+ *
+ * Every batch has an idempotency key, so it counts once however often it is sent. If the nodes are older, or reject a batch
+ * because of one of its jobs, each call gets the request for a single job.
+ */
+
+import { CallQueue, type Sender } from "../keys/call-queue.ts";
+import { BatchSupport } from "../requests/batch-support.ts";
+import type { Call, Reply } from "../requests/call.ts";
+import { jsonOf, notOfNode } from "../requests/reply.ts";
+import { jsonHeaders, jsonPost } from "../requests/request-parts.ts";
+import { thisMoment } from "../values/time.ts";
+import type { HeldJob, JobPort, JobWriteCall } from "./job.ts";
+import { gaveBack, heldJobOf } from "./taking.ts";
+
+/** The maximum number of jobs in a request is that of the nodes. */
+export const jobsPerRequestMax = 60;
+/** A job with more UTF-16 code units of JSON has a request of its own. So a batch always fits into a log entry. */
+const jobUnitsMax = 16 << 10;
+
+export interface JobBatchPort extends JobPort {
+  /** The maximum time of a call. */
+  readonly timeoutMs: number;
+  /** Whether calls can share a request at this moment. */
+  readonly sharesRequests: () => boolean;
+  /** Does what `write` does, for a batch. */
+  readonly batch: (call: JobWriteCall & Pick<Call, "isUncut" | "signal">) => Promise<Reply>;
+  /** Does what `add` does, for a batch. */
+  readonly addBatch: JobPort["add"];
+}
+
+/** The place of a worker in which a job is done. */
+export interface JobPlace {
+  /** Whether the worker wants another job for this place now. */
+  readonly isFree: () => boolean;
+  /** The job that was taken for this place, when its last job was finished. */
+  next: HeldJob | undefined;
+}
+
+interface AddedJob {
+  readonly token: string;
+  readonly revision: number;
+}
+
+interface Finishing {
+  readonly token: string;
+  readonly place: JobPlace | undefined;
+}
+
+/** The queue of a job, and the time of its lease. */
+type JobTerms = Pick<HeldJob, "path" | "ttlMs">;
+
+type JobSender<T, R> = Omit<Sender<T, R>, "isWrite" | "timeoutMs">;
+
+/** A queue of calls for each name. It exists as long as it has calls, because a program may use any number of names. */
+class NamedCalls<T, R> {
+  readonly #timeoutMs: number;
+  readonly #queues = new Map<string, { readonly queue: CallQueue<T, R>; calls: number }>();
+
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs;
+  }
+
+  async call(name: string, item: T, senderOf: () => JobSender<T, R>): Promise<R> {
+    const known = this.#queues.get(name) ?? {
+      queue: new CallQueue({ ...senderOf(), isWrite: true, timeoutMs: this.#timeoutMs }),
+      calls: 0,
+    };
+    this.#queues.set(name, known);
+    known.calls++;
+    try {
+      return await known.queue.call(item, undefined);
+    } finally {
+      if (--known.calls === 0) this.#queues.delete(name);
+    }
+  }
+}
+
+export class JobBatches {
+  readonly #port: JobBatchPort;
+  readonly #support = new BatchSupport();
+  /** Each call has the JSON of its job. */
+  readonly #adds: NamedCalls<string, AddedJob>;
+  /** The result is false if the job is not finished yet. */
+  readonly #finishes: NamedCalls<Finishing, boolean>;
+  readonly #returns: NamedCalls<HeldJob, boolean>;
+
+  constructor(port: JobBatchPort) {
+    this.#port = port;
+    this.#adds = new NamedCalls(port.timeoutMs);
+    this.#finishes = new NamedCalls(port.timeoutMs);
+    this.#returns = new NamedCalls(port.timeoutMs);
+  }
+
+  /** Whether batches are sent at this moment. */
+  get isOn(): boolean {
+    return !this.#support.isRefused && this.#port.sharesRequests();
+  }
+
+  /** `job` is the JSON of the job, and `path` that of its queue. */
+  add(path: string, job: string): Promise<AddedJob> {
+    if (job.length > jobUnitsMax || !this.isOn) return this.#addAlone(path, job);
+    return this.#adds.call(path, job, () => ({
+      newRequest: () => roomOf(() => 1),
+      together: (jobs) => this.#unlessRejected(this.#addAll(path, jobs)),
+      alone: (each) => this.#addAlone(path, each),
+    }));
+  }
+
+  async #addAlone(path: string, body: string): Promise<AddedJob> {
+    const call = { method: "POST", path, headers: jsonHeaders, body } as const;
+    const { token, revision } = jsonOf(await this.#port.add(call));
+    return addedJobOf(token, revision);
+  }
+
+  async #addAll(path: string, jobs: readonly string[]): Promise<AddedJob[]> {
+    const body = `{"jobs":[${jobs.join()}]}`;
+    const call = { method: "POST", path: `${path}/add`, headers: jsonHeaders, body } as const;
+    const { tokens, revision } = jsonOf(await this.#port.addBatch(call));
+    return oneEach(tokens, jobs).map((token) => addedJobOf(token, revision));
+  }
+
+  /** Rejects with `conflict` if the job is lost. A free `place` gets its next job even then. */
+  async finish({ path, ttlMs }: JobTerms, token: string, place?: JobPlace): Promise<void> {
+    const together = (calls: readonly Finishing[]) =>
+      this.#unlessRejected(this.#finishAll({ path, ttlMs }, calls));
+    const senderOf = (): JobSender<Finishing, boolean> => ({
+      newRequest: () => roomOf((call) => (call.place === undefined ? 1 : 2)),
+      together,
+      alone: async (call) => {
+        const isWorthIt = call.place?.isFree() === true && this.isOn;
+        const results = isWorthIt ? await together([call]) : null;
+        return results?.[0] ?? this.#finishAlone(path, call.token);
+      },
+    });
+    const isFinished =
+      this.isOn && (await this.#finishes.call(`${ttlMs} ${path}`, { token, place }, senderOf));
+    // For a job that is lost, this request gets the error of the node.
+    if (!isFinished) await this.#finishAlone(path, token);
+  }
+
+  async #finishAlone(path: string, token: string): Promise<true> {
+    await this.#port.write({ method: "DELETE", path: `${path}/${token}` });
+    return true;
+  }
+
+  async #finishAll(terms: JobTerms, calls: readonly Finishing[]): Promise<boolean[]> {
+    const places = calls.flatMap(({ place }) => (place?.isFree() === true ? [place] : []));
+    const finish = calls.map(({ token }) => token);
+    const { finished, jobs } = await this.#exchange(terms, {
+      finish,
+      take: places.length,
+      signal: this.#port.closing,
+    });
+    for (const [at, place] of places.entries()) place.next = jobs[at];
+    return finished;
+  }
+
+  /**
+   * Takes at most `count` jobs, and does not wait. Resolves to none after an error, because the request for a single job
+   * that follows reports it. `signal` prevents further tries, but does not cut one off.
+   */
+  async take(terms: JobTerms, count: number, signal: AbortSignal): Promise<HeldJob[]> {
+    const taking = this.#unlessRejected(this.#exchange(terms, { finish: [], take: count, signal }));
+    return (await taking.catch(() => null))?.jobs ?? [];
+  }
+
+  async #exchange(
+    { path, ttlMs }: JobTerms,
+    { finish, take, signal }: { finish: readonly string[]; take: number; signal: AbortSignal },
+  ): Promise<{ readonly finished: boolean[]; readonly jobs: HeldJob[] }> {
+    const from = thisMoment();
+    const call = jsonPost(`${path}/next`, { finish, take, ttl: `${ttlMs}ms` });
+    const reply = await this.#port.batch(take === 0 ? call : { ...call, isUncut: true, signal });
+    const { finished, jobs } = jsonOf(reply);
+    if (!Array.isArray(jobs) || jobs.length > take) throw notOfNode("unknown");
+    return {
+      finished: oneEach(finished, finish).map((each) => each === true),
+      jobs: jobs.map((job) => heldJobOf(job, { path, ttlMs, from })),
+    };
+  }
+
+  /** Gives back a job that no program has seen. Resolves to false if this client may still have the job. */
+  giveBack(job: HeldJob): Promise<boolean> {
+    if (!this.isOn) return gaveBack(this.#port, job);
+    return this.#returns
+      .call(job.path, job, () => ({
+        newRequest: () => roomOf(() => 1),
+        together: (jobs) => this.#unlessRejected(this.#giveAllBack(job.path, jobs)),
+        alone: (each) => gaveBack(this.#port, each),
+      }))
+      .catch(() => false);
+  }
+
+  async #giveAllBack(path: string, jobs: readonly HeldJob[]): Promise<boolean[]> {
+    const call = jsonPost(`${path}/back`, { tokens: jobs.map(({ token }) => token) });
+    const { givenBack } = jsonOf(await this.#port.batch({ ...call, isUncut: true }));
+    // The client does not have a job that is lost either.
+    return oneEach(givenBack, jobs).map(() => true);
+  }
+
+  /** Resolves to null if the nodes have rejected the batch, and some of its calls may succeed alone. */
+  async #unlessRejected<T>(batch: Promise<T>): Promise<T | null> {
+    try {
+      return await batch;
+    } catch (error) {
+      if (this.#support.isForSome(error)) return null;
+      throw error;
+    }
+  }
+}
+
+/** Begins a request, in which each call counts as `jobsOf` jobs. The function that it returns tells whether a call fits. */
+function roomOf<T>(jobsOf: (call: T) => number): (call: T) => boolean {
+  let count = 0;
+  return (call) => (count += jobsOf(call)) <= jobsPerRequestMax;
+}
+
+/** Checks that a list in an answer has one element for each call. */
+function oneEach(list: unknown, calls: readonly unknown[]): readonly unknown[] {
+  if (!Array.isArray(list) || list.length !== calls.length) throw notOfNode("unknown");
+  return list;
+}
+
+function addedJobOf(token: unknown, revision: unknown): AddedJob {
+  if (typeof token !== "string" || typeof revision !== "number") throw notOfNode("unknown");
+  return { token, revision };
+}

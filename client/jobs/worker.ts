@@ -1,0 +1,197 @@
+/**
+ * One call of `work`. It has a *place* for each job that may be done at the same time, and takes jobs only for free places.
+ *
+ *   1. A *taker* reserves one free place, and waits for a single job (`taking.ts`). So an idle worker writes nothing.
+ *   2. More jobs may be due then. The taker takes batches for the other free places, until one is not full.
+ *   3. The request that finishes the job of a place also takes its next job. If there is none, the place is free.
+ *   4. A job of a batch may have to wait for the handlers before it. Just before its own handler, it gets a new lease if
+ *      the old one has aged, or is given back if the worker has stopped.
+ */
+
+import { outageMsMax } from "../requests/long-wait.ts";
+import { errorWith, isOutage, KvError } from "../values/error.ts";
+import { pause } from "../values/time.ts";
+import { jobsPerRequestMax, type JobBatches, type JobPlace } from "./job-batches.ts";
+import { Job, type HeldJob, type JobPort } from "./job.ts";
+import { hasAged, takeJob, withFreshLease } from "./taking.ts";
+
+export interface JobWorkerOptions {
+  readonly port: JobPort;
+  readonly batches: JobBatches;
+  /** The path of the queue. */
+  readonly path: string;
+  readonly ttlMs: number;
+  readonly concurrency: number;
+  readonly signal: AbortSignal | undefined;
+  readonly handler: (job: Job) => unknown;
+  readonly onError: (error: unknown, job: Job) => void;
+  /** Is called when a wait for a job has ended without an error. */
+  readonly onTaken: () => void;
+  /** Is called with the error of a wait for a job, if the worker tries again. */
+  readonly onTakeError: (error: unknown) => void;
+}
+
+/** Requests for a job that a worker has under way at the same time. */
+const takersMax = 4;
+/** The pause after a request that has failed. */
+const againMs = 1_000;
+/** Errors that another try would get too, unless they come from a proxy without a node behind it. */
+const lasting = [
+  ...(["bad_request", "unauthorized", "forbidden", "not_found", "protocol"] as const),
+  ...(["method_not_allowed", "not_implemented", "too_large", "key_too_long"] as const),
+];
+
+export class JobWorker {
+  readonly #options: JobWorkerOptions;
+  /** Aborts with the error that ends the worker. */
+  readonly #over = new AbortController();
+  /** Aborts when the worker must take no more jobs. */
+  readonly #until: AbortSignal;
+  /** One promise for each place that has a job. They never reject. */
+  readonly #running = new Set<Promise<void>>();
+  /** Places without a job that no taker has reserved. */
+  #free: number;
+  /** Continues the takers that wait for a free place. */
+  readonly #waiting: (() => void)[] = [];
+  /** The number of handlers that have been called. */
+  #begun = 0;
+
+  constructor(options: JobWorkerOptions) {
+    const { port, signal, concurrency } = options;
+    this.#options = options;
+    this.#until = AbortSignal.any([port.closing, this.#over.signal, ...(signal ? [signal] : [])]);
+    this.#free = concurrency;
+  }
+
+  async run(): Promise<void> {
+    const length = Math.min(this.#options.concurrency, takersMax);
+    await Promise.all(Array.from({ length }, () => this.#keepTaking().catch(this.#end)));
+    await Promise.all(this.#running);
+    this.#over.signal.throwIfAborted();
+  }
+
+  readonly #end = (error: unknown): void => this.#over.abort(error);
+
+  async #keepTaking(): Promise<void> {
+    while (!this.#until.aborted) {
+      if (this.#free === 0) {
+        await new Promise<void>((resolve) => this.#waiting.push(resolve));
+        continue;
+      }
+      const [job] = await this.#takeFor(1, () => this.#awaitJob());
+      if (job === undefined) continue;
+      this.#occupy(this.#do(job));
+      await this.#takeBatches();
+    }
+  }
+
+  async #takeBatches(): Promise<void> {
+    const { batches } = this.#options;
+    while (this.#free > 1 && !this.#until.aborted && batches.isOn) {
+      const count = Math.min(this.#free, jobsPerRequestMax);
+      const jobs = await this.#takeFor(count, () =>
+        batches.take(this.#options, count, this.#until),
+      );
+      for (const job of jobs) this.#occupy(this.#begin(job));
+      if (jobs.length < count) return;
+    }
+  }
+
+  /** Reserves `count` places while `take` runs. Afterwards, those that have got no job are free again. */
+  async #takeFor(count: number, take: () => Promise<HeldJob[]>): Promise<HeldJob[]> {
+    this.#free -= count;
+    let jobs: HeldJob[] = [];
+    try {
+      jobs = await take();
+      return jobs;
+    } finally {
+      this.#release(count - jobs.length);
+    }
+  }
+
+  #release(places: number): void {
+    this.#free += places;
+    for (const resume of this.#waiting.splice(0)) resume();
+  }
+
+  /** Resolves to one job or none. Rejects only with errors that another try would get too. */
+  async #awaitJob(): Promise<HeldJob[]> {
+    const { port, path, ttlMs, onTaken, onTakeError } = this.#options;
+    const signal = this.#until;
+    try {
+      const job = await takeJob(port, { path, ttlMs, waitMs: outageMsMax, signal });
+      onTaken();
+      return job === undefined ? [] : [job];
+    } catch (error) {
+      if (KvError.is(error, ...lasting) && !isOutage(error)) throw error;
+      if (!signal.aborted) onTakeError(error);
+      await pause(againMs, signal);
+      return [];
+    }
+  }
+
+  /** Keeps a reserved place busy as long as it gets jobs. `first` resolves to its second job. */
+  #occupy(first: Promise<HeldJob | undefined>): void {
+    const keepBusy = async (): Promise<void> => {
+      for (let job = await first; job !== undefined;) job = await this.#begin(job);
+    };
+    const running = keepBusy()
+      .catch(this.#end)
+      .finally(() => {
+        this.#running.delete(running);
+        this.#release(1);
+      });
+    this.#running.add(running);
+  }
+
+  /** Does a job of a batch, unless it is lost or the worker has stopped. Resolves to the next job of its place. */
+  async #begin(taken: HeldJob): Promise<HeldJob | undefined> {
+    const { port, batches } = this.#options;
+    let job: HeldJob | undefined = taken;
+    // A handler that has begun during a renewal may have blocked the event loop, so that the new lease has aged too.
+    for (let begun = -1; begun !== this.#begun && hasAged(job) && !this.#until.aborted;) {
+      begun = this.#begun;
+      job = await withFreshLease(port, job);
+      if (job === undefined) return undefined;
+    }
+    if (this.#until.aborted && (await batches.giveBack(job))) return undefined;
+    return this.#do(job);
+  }
+
+  /** Calls the handler, and ends the job. Resolves to the next job of its place. */
+  async #do(held: HeldJob): Promise<HeldJob | undefined> {
+    const { port, batches, handler, onError } = this.#options;
+    // A handler that finishes its job itself still needs the place.
+    let hasReturned = false;
+    const place: JobPlace = { isFree: () => hasReturned && !this.#until.aborted, next: undefined };
+    const job = new Job(port, held, (token) => batches.finish(held, token, place));
+    const report = (error: unknown): void => {
+      try {
+        onError(error, job);
+      } catch (thrown) {
+        this.#end(thrown);
+      }
+    };
+    let hasFailed = false;
+    this.#begun++;
+    try {
+      await handler(job);
+    } catch (error) {
+      hasFailed = true;
+      report(error);
+    }
+    if (job.isOver) return undefined;
+    hasReturned = true;
+    const ending = hasFailed ? job.giveBack() : job.finish();
+    await ending.catch((error: unknown) => report(notEnded(error, job, hasFailed)));
+    return place.next;
+  }
+}
+
+/** The error for a job that could not be finished or given back. */
+function notEnded(error: unknown, { signal }: Job, hasFailed: boolean): unknown {
+  if (!KvError.is(error)) return error;
+  const { message } = KvError.is(signal.reason) ? signal.reason : error;
+  const what = hasFailed ? "given back" : "finished, and may be done again";
+  return errorWith(error, { message: `the job could not be ${what}: ${message}` });
+}

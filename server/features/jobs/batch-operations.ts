@@ -1,0 +1,139 @@
+/** Requests that add, finish, take or give back many jobs of one queue. */
+
+import * as v from "valibot";
+import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
+import { operation, type Declaration } from "../../api/operations/command.ts";
+import { listField } from "../../api/operations/common-fields.ts";
+import { objectValues } from "../../api/operations/input.ts";
+import { defaultLimits } from "../../limits.ts";
+import { partsOfToken } from "../../state/commands/job-rows.ts";
+import { badRequest } from "../../store/failure.ts";
+import {
+  countField,
+  documented,
+  namedObject,
+  natural,
+  refusedIf,
+  withTraits,
+} from "../../store/field.ts";
+import type { NewJob } from "../../store/jobs.ts";
+import { jobLease, newJobFields, newJobOf, ofQueue, takenJob, takenJobJson } from "./fields.ts";
+import { jobsOf } from "./job-queues.ts";
+
+const { jobBatchMax, jobBatchBytesMax } = defaultLimits;
+
+const tooMany = { 413: `There are more than ${jobBatchMax} jobs.` };
+
+const addJobs = operation({
+  id: "addJobs",
+  summary: "Adds many jobs, in one log entry",
+  description:
+    "All jobs are added, or none. Jobs with equal delays are due in the order of the list.",
+  route: "POST /v1/jobs/{queue}/add",
+  path: ofQueue,
+  body: {
+    component: "NewJobs",
+    fields: {
+      jobs: listField(
+        withTraits(v.unknown(), { jsonSchema: { $ref: "#/components/schemas/NewJob" } }),
+        jobBatchMax,
+      ),
+    },
+  },
+  answer: writtenKind(
+    "The jobs are added. Each has a token, in the order of the request.",
+    namedObject("AddedJobs", { tokens: v.array(v.string()), revision: natural }),
+    201,
+  ),
+  errors: { 413: `There are more than ${jobBatchMax} jobs, or their values are too large.` },
+  async run(_, { queue, jobs: given }, call) {
+    if (given.length === 0) return badRequest("`jobs` is empty; give at least one job", "jobs");
+    const jobs: NewJob[] = [];
+    for (const [at, json] of given.entries()) {
+      const read = objectValues(newJobFields, json, `jobs[${at}]`);
+      const job = read.ok ? newJobOf(queue, read.values, `jobs[${at}].`) : read;
+      if ("ok" in job) return job;
+      jobs.push(job);
+    }
+    return jobsOf(call).addAll(queue, jobs, call.once);
+  },
+});
+
+const tokenForm = "a JSON array with the `token` of each job, from the last answer about it";
+
+const token = v.message(
+  v.pipe(
+    v.string(),
+    v.check((text) => partsOfToken(text) !== null),
+  ),
+  tokenForm,
+);
+
+const tokens = withTraits(
+  v.pipe(
+    listField(token, jobBatchMax),
+    refusedIf(
+      (list) => new Set(list).size < list.length,
+      (field) => badRequest(`\`${field}\` has a token twice; name each job once`, field),
+    ),
+  ),
+  { jsonSchema: { type: "array", items: { type: "string" }, uniqueItems: true } },
+);
+
+const perToken = (done: string) =>
+  documented(
+    v.array(v.boolean()),
+    `For each token: whether its job was ${done}. False if the job has another token now, or had ended before.`,
+  );
+
+const exchangeJobs = operation({
+  id: "exchangeJobs",
+  summary: "Finishes many jobs and takes the next ones, in one log entry",
+  description:
+    `It does not wait. It takes fewer jobs than are due if their values have more than ${jobBatchBytesMax} bytes, or ` +
+    "if other takers are faster. With an idempotency key, a repeated request gets the same jobs.",
+  route: "POST /v1/jobs/{queue}/next",
+  path: ofQueue,
+  body: {
+    component: "NextJobs",
+    fields: {
+      finish: v.optional(tokens),
+      take: documented(v.optional(countField(0, jobBatchMax), 0), "Maximum number of jobs."),
+      ttl: jobLease,
+    },
+  },
+  answer: jsonKind(
+    "The result of each job to finish, and the jobs that were taken, in their order.",
+    namedObject("ExchangedJobs", { finished: perToken("finished"), jobs: v.array(takenJob) }),
+  ),
+  errors: tooMany,
+  async run(_, { queue, finish = [], take, ttl }, call) {
+    const count = finish.length + take;
+    if (count === 0) return badRequest("there is nothing to do; give `finish` or `take`", "take");
+    if (count > jobBatchMax) {
+      const detail = `\`finish\` and \`take\` are ${count} jobs together; use at most ${jobBatchMax}`;
+      return { ok: false, code: "too_large", detail, field: "take" };
+    }
+    const gone = call.requester.disconnectSignal();
+    const asked = { queue, finish, count: take, leaseMs: ttl, gone };
+    const done = await jobsOf(call).exchange.run(asked, call.once);
+    return done.ok ? { ...done, jobs: done.jobs.map(takenJobJson) } : done;
+  },
+});
+
+const giveJobsBack = operation({
+  id: "giveJobsBack",
+  summary: "Gives back many jobs that their taker has not begun",
+  description: "These tries do not count. The jobs are due first, in the order of the list.",
+  route: "POST /v1/jobs/{queue}/back",
+  path: ofQueue,
+  body: { component: "UntriedJobs", fields: { tokens } },
+  answer: jsonKind(
+    "The result of each job.",
+    namedObject("ReturnedJobs", { givenBack: perToken("given back") }),
+  ),
+  errors: tooMany,
+  run: (_, { queue, tokens: held }, call) => jobsOf(call).giveAllBack(queue, held, call.once),
+});
+
+export const jobBatchOperations: readonly Declaration[] = [addJobs, exchangeJobs, giveJobsBack];

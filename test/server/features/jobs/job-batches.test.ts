@@ -1,0 +1,165 @@
+/** Batches of jobs over HTTP. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { defaultLimits } from "../../../../server/limits.ts";
+import type { Rights } from "../../../../server/store/tokens.ts";
+import { JobScene, type JobJson } from "./job-scene.ts";
+
+const { jobBatchMax } = defaultLimits;
+const numbers = (length: number): string[] => Array.from({ length }, (_, at) => String(at));
+const fieldOf = (jobs: readonly JobJson[], name: string) => jobs.map((job) => job[name]);
+
+async function addAll(scene: JobScene, values: readonly string[], more = {}): Promise<string[]> {
+  const jobs = values.map((value) => ({ value, ...more }));
+  const { status, json } = await scene.ask("POST", "mail/add", { jobs });
+  assert.is(status, 201, JSON.stringify(json));
+  return json["tokens"] as string[];
+}
+
+async function next(scene: JobScene, body: object, headers: JobJson = {}) {
+  const { status, json } = await scene.ask("POST", "mail/next", body, headers);
+  assert.is(status, 200, JSON.stringify(json));
+  return json as { finished: boolean[]; jobs: JobJson[] };
+}
+
+test("the largest batches are added, taken and finished with one write each", async () => {
+  const scene = new JobScene();
+  await addAll(scene, numbers(jobBatchMax));
+  const { jobs } = await next(scene, { take: jobBatchMax });
+  assert.equal(fieldOf(jobs, "value"), numbers(jobBatchMax));
+  const { finished } = await next(scene, { finish: fieldOf(jobs, "token") });
+  assert.equal([new Set(finished), scene.store.rows.size], [new Set([true]), 0]);
+  assert.is(scene.store.writes, 3);
+});
+
+test("each job of a batch has its own delay, and a repeated request gets the same tokens", async () => {
+  const scene = new JobScene();
+  const jobs = [{ value: "late", delay: "2s" }, { value: "now" }, { value: "soon", delay: "1s" }];
+  const once = { "idempotency-key": "a" };
+  const added = await scene.ask("POST", "mail/add", { jobs }, once);
+  for (const value of ["now", "soon", "late"]) {
+    assert.equal(fieldOf((await next(scene, { take: 3 })).jobs, "value"), [value]);
+    await scene.run(1_000);
+  }
+  assert.equal(await scene.ask("POST", "mail/add", { jobs }, once), added);
+  assert.equal(await scene.count("mail"), [0, 3]);
+});
+
+test("a lost job concerns no other one, also in a repeated request", async () => {
+  const scene = new JobScene();
+  await addAll(scene, numbers(5));
+  const finish = fieldOf((await next(scene, { take: 3 })).jobs, "token");
+  await scene.ask("POST", `mail/${String(finish[1])}/renew`, { ttl: "1h" });
+  const ask = () => next(scene, { finish, take: 2 }, { "idempotency-key": "a" });
+  const first = await ask();
+  assert.equal(first.finished, [true, false, true]);
+  assert.equal(fieldOf(first.jobs, "value"), ["3", "4"]);
+  await addAll(scene, ["5"]);
+  await scene.run(100);
+  assert.equal(await ask(), first);
+  assert.equal(await scene.count("mail"), [1, 3]);
+});
+
+test("a request does not take a job that it finishes, although its lease has ended", async () => {
+  const scene = new JobScene();
+  await addAll(scene, ["one"]);
+  const finish = fieldOf((await next(scene, { take: 1, ttl: "1s" })).jobs, "token");
+  await scene.run(1_100);
+  assert.equal(await next(scene, { finish, take: 1 }), { finished: [true], jobs: [] });
+});
+
+test("batches that are asked for together get different jobs", async () => {
+  const scene = new JobScene();
+  await addAll(scene, numbers(50));
+  const answers = await Promise.all(numbers(5).map(() => next(scene, { take: 10 })));
+  assert.is(new Set(answers.flatMap(({ jobs }) => fieldOf(jobs, "value"))).size, 50);
+});
+
+test("a batch takes only as many large values as fit into its answer", async () => {
+  const scene = new JobScene();
+  for (const bytes of [1 << 20, 500_000, 500_000, 500_000])
+    await addAll(scene, ["x".repeat(bytes)]);
+  for (const count of [1, 2, 1]) assert.is((await next(scene, { take: 10 })).jobs.length, count);
+});
+
+test("a batch ends jobs without a try or a value, and skips other keys", async () => {
+  const scene = new JobScene();
+  await addAll(scene, ["used up"], { retry: [] });
+  await next(scene, { take: 1, ttl: "1s" });
+  await scene.run(1_100);
+  for (const key of ["mail/due/!", "mail/due/#", "mail/due/$", "mail/due/00000000000001-a"]) {
+    await scene.store.put(key, new Uint8Array());
+  }
+  await addAll(scene, ["good"]);
+  assert.equal(fieldOf((await next(scene, { take: 3 })).jobs, "value"), ["good"]);
+  assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
+  assert.not.ok(scene.store.rows.has("mail/due/00000000000001-a"));
+});
+
+test("jobs that are given back together are first again, in their order and with their tries", async () => {
+  const scene = new JobScene();
+  for (const delay of ["300ms", "200ms", "100ms", "400ms"]) await addAll(scene, [delay], { delay });
+  await scene.run(500);
+  const tokens = [...fieldOf((await next(scene, { take: 3 })).jobs, "token"), "00000000000001-a"];
+  const back = () => scene.ask("POST", "mail/back", { tokens }, { "idempotency-key": "a" });
+  for (const { json } of [await back(), await back()]) {
+    assert.equal(json["givenBack"], [true, true, true, false]);
+  }
+  const { jobs } = await next(scene, { take: 4 });
+  assert.equal(fieldOf(jobs, "value"), ["100ms", "200ms", "300ms", "400ms"]);
+  assert.equal(fieldOf(jobs, "attempt"), [1, 1, 1, 1]);
+});
+
+test("a wrong batch changes nothing, and its error says what would be right", async () => {
+  const scene = new JobScene();
+  const [good, token] = [{ value: "a" }, "00000000000001-a"];
+  const wrong: readonly [string, object, number, string, string][] = [
+    ["add", {}, 400, "jobs", "a JSON array"],
+    ["add", { jobs: [] }, 400, "jobs", "at least one job"],
+    ["add", { jobs: numbers(600).map(() => good) }, 413, "jobs", "at most 60"],
+    ["add", { jobs: [good, "a"] }, 400, "jobs[1]", "a JSON object"],
+    ["add", { jobs: [good, {}] }, 400, "jobs[1].value", "give a string"],
+    ["add", { jobs: [good, { ...good, delay: "soon" }] }, 400, "jobs[1].delay", "3650d"],
+    ["add", { jobs: [{ ...good, keysIfFailed: ["a"] }] }, 400, "jobs[0].keysIfFailed", "mail/"],
+    ["add", { jobs: [{ ...good, id: 1 }] }, 400, "jobs[0].id", "the fields are"],
+    ["next", {}, 400, "take", "give `finish` or `take`"],
+    ["next", { take: 61 }, 400, "take", "from 0 to 60"],
+    ["next", { take: 60, finish: [token] }, 413, "take", "at most 60"],
+    ["next", { finish: ["7"] }, 400, "finish", "`token` of each job"],
+    ["next", { finish: [token, token] }, 400, "finish", "each job once"],
+    ["next", { take: 1, wait: "1s" }, 400, "wait", "the fields are"],
+    ["back", { tokens: [7] }, 400, "tokens", "`token` of each job"],
+  ];
+  for (const [path, body, status, field, advice] of wrong) {
+    const { json, ...answer } = await scene.ask("POST", `mail/${path}`, body);
+    assert.equal([answer.status, json["field"], json["outcome"]], [status, field, "not_applied"]);
+    assert.match(String(json["detail"]), advice);
+  }
+  assert.is(scene.store.writes, 0);
+});
+
+test("a token needs the right to write the keys of the queue", async () => {
+  const scene = new JobScene();
+  const tokens = await addAll(scene, ["a", "b"]);
+  const bodies = [
+    ["add", { jobs: [{ value: "c" }] }],
+    ["next", { take: 1 }],
+    ["next", { finish: tokens.slice(1) }],
+    ["back", { tokens }],
+  ] as const;
+  const statusesOf = async (rights: Rights): Promise<number[]> => {
+    const made = await scene.store.tokens.create({ name: "a", rights });
+    const headers = { authorization: `Bearer ${made.ok ? made.text : ""}` };
+    const statuses = [];
+    for (const [path, body] of bodies) {
+      statuses.push((await scene.ask("POST", `mail/${path}`, body, headers)).status);
+    }
+    return statuses;
+  };
+  assert.equal(await statusesOf({ read: ["mail/"] }), [403, 403, 403, 403]);
+  assert.equal(await statusesOf({ write: ["mailbox/"] }), [403, 403, 403, 403]);
+  assert.equal(await statusesOf({ write: ["mail/"] }), [201, 200, 200, 200]);
+});
+
+test.run();

@@ -1,0 +1,57 @@
+/** Requests about jobs, for tests of their routes. */
+
+import * as assert from "uvu/assert";
+import { MapStore } from "../../map-store.ts";
+import { appOf } from "../../raw-http.ts";
+import { VirtualTime } from "../../simulated-nodes.ts";
+
+export type JobJson = Record<string, unknown>;
+
+/** A store whose time goes on only when the test says so. */
+export class JobScene {
+  readonly store = new MapStore();
+  readonly #time = new VirtualTime();
+  readonly #app = appOf(this.store);
+
+  constructor() {
+    this.store.timeMs = 1_000_000;
+    this.store.beginWatches(this.#time.clock());
+  }
+
+  async ask(method: string, path: string, body?: object, more: JobJson = {}) {
+    const headers = { "content-type": "application/json", ...more };
+    const init = body === undefined ? { method } : { method, headers, body: JSON.stringify(body) };
+    const response = await this.#app.request(`http://localhost/v1/jobs/${path}`, init);
+    return { status: response.status, json: (await response.json()) as JobJson };
+  }
+
+  async add(queue: string, value: string, more: object = {}): Promise<string> {
+    const { status, json } = await this.ask("POST", queue, { value, ...more });
+    assert.is(status, 201, JSON.stringify(json));
+    return String(json["token"]);
+  }
+
+  async take(queue: string, body: object = {}): Promise<JobJson | null> {
+    const { status, json } = await this.ask("POST", `${queue}/take`, body);
+    assert.is(status, 200, JSON.stringify(json));
+    return json["job"] as JobJson | null;
+  }
+
+  async count(queue: string): Promise<unknown[]> {
+    const { json } = await this.ask("GET", queue);
+    return [json["due"], json["later"]];
+  }
+
+  /** Promises and time go on together. */
+  async run(ms: number): Promise<void> {
+    for (let passed = 0; ; passed += 50) {
+      for (let turns = 0; turns < 200; turns++) {
+        this.#time.run(0);
+        await Promise.resolve();
+      }
+      if (passed >= ms) return;
+      this.store.timeMs += 50;
+      this.#time.run(50);
+    }
+  }
+}
