@@ -27,6 +27,10 @@ const bench: Record<string, Program> = {
     summary: "one JavaScript program with 1, 64 and 512 calls under way, on each runtime",
     command: ["node", "test/bench/program/compare.ts"],
   },
+  jobs: {
+    summary: "jobs that one program adds and does, beside BullMQ on redis",
+    command: ["node", "test/bench/jobs/compare.ts"],
+  },
   scale: {
     summary: "how cost grows with keys, sizes, nodes and connections",
     command: ["bun", "test/bench/scale.ts"],

@@ -11,21 +11,19 @@
  *     npm run bench -- program --runtimes node --cases put,incr --calls 64 --rounds 1
  */
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { runtimes } from "../../harness/run-file.ts";
 import { bulkFill } from "../bulk-fill.ts";
-import { BenchCluster, freePort } from "../cluster.ts";
+import { BenchCluster } from "../cluster.ts";
 import { BodyFiles, EtcdCluster } from "../etcd.ts";
 import { versionOf } from "../peers.ts";
 import { summarize } from "../table.ts";
 import { caseNames, isKvCase, type CaseName } from "./cases.ts";
+import { printColumns } from "./columns.ts";
 import type { Figures, LoadArguments } from "./load.ts";
+import { directoryOfOthers, outputOfLoad, spawnRedis } from "./processes.ts";
 import { load, packageOf, storeNames, type StoreName } from "./stores.ts";
 
 const { values: flags } = parseArgs({
@@ -68,18 +66,8 @@ interface Cell {
 
 const cellName = ({ runtime, kind, calls }: Cell): string => `${runtime}, ${kind}, ${calls}`;
 
-async function runLoad(runtime: string, words: LoadArguments): Promise<string> {
-  const file = fileURLToPath(new URL("load.ts", import.meta.url));
-  const flagsOf = runtime === "deno" ? ["run", "-A", "--no-lock", "--no-check"] : [];
-  const child = spawn(runtime, [...flagsOf, file, JSON.stringify(words)], {
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  let output = "";
-  child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
-  const [code] = (await once(child, "close")) as [number | null];
-  if (code !== 0) throw new Error(`${runtime}: the load on ${words.store} ended with ${code}`);
-  return output;
-}
+const runLoad = (runtime: string, words: LoadArguments): Promise<string> =>
+  outputOfLoad(runtime, new URL("load.ts", import.meta.url), words);
 
 const common = { packages: flags.packages, keyCount, valueBytes, seconds: Number(flags.seconds) };
 
@@ -95,15 +83,7 @@ async function startKv(): Promise<Store> {
 }
 
 async function startRedis(directory: string): Promise<Store> {
-  mkdirSync(directory);
-  const port = await freePort();
-  const words = [
-    ...["--port", String(port), "--bind", "127.0.0.1", "--dir", directory, "--save", ""],
-    ...["--appendonly", "yes", "--appendfsync", "always"],
-  ];
-  const server = spawn(flags.redis, words, { stdio: "ignore" });
-  process.once("exit", () => server.kill("SIGKILL"));
-  const store: Store = { name: "redis", ports: [port], processIds: [server.pid ?? 0] };
+  const store: Store = { name: "redis", ...(await spawnRedis(flags.redis, directory)) };
   await runLoad("node", { ...common, ...store, store: "redis", kind: "fill", calls: 512 });
   return store;
 }
@@ -196,19 +176,6 @@ function rowsOf(cell: Cell, results: Results, ratio: string): string[][] {
   });
 }
 
-function print(rows: readonly (readonly string[])[]): void {
-  const widths = (rows[0] ?? []).map((_, at) =>
-    Math.max(...rows.map((row) => row[at]?.length ?? 0)),
-  );
-  for (const row of rows) {
-    const cells = row.map((text, at) => {
-      const width = widths[at] ?? 0;
-      return at < 2 ? text.padEnd(width) : text.padStart(width);
-    });
-    console.log(cells.join("  "));
-  }
-}
-
 const kinds = flags.cases.split(",") as CaseName[];
 const unknown = kinds.find((kind) => !caseNames.includes(kind));
 if (unknown !== undefined)
@@ -220,12 +187,8 @@ const cells = flags.runtimes
     kinds.flatMap((kind) => callCountsOf(kind).map((calls) => ({ runtime, kind, calls }))),
   )
   .filter((cell) => wanted.test(cellName(cell)));
-// On the disk of the current directory, as the data of kv.
-const directory = mkdtempSync(join(process.cwd(), "kv-data-bench-others-"));
-process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
 
-const stores = await startAll(directory);
+const stores = await startAll(directoryOfOthers());
 const results = new Map(cells.map((cell): [Cell, Results] => [cell, new Map()]));
 for (let round = 0; round < Number(flags.rounds); round++) {
   for (const [cell, found] of results) await measure(cell, stores, found, round);
@@ -244,7 +207,7 @@ const head = [
   "client µs",
   "nodes µs",
 ];
-print([
+printColumns([
   head,
   ...[...results].flatMap(([cell, found]) => rowsOf(cell, found, putRatio(cell, results))),
 ]);

@@ -1,0 +1,131 @@
+/**
+ * One measurement, in a process of its own. Loops add jobs, each as soon as its last one is acknowledged, while one worker
+ * does them. The time ends when the last job is finished. Prints a `JobFigures` as JSON.
+ */
+
+import { connect } from "../../../client/client.ts";
+import { cpuUs } from "../processor-time.ts";
+import { load } from "../program/stores.ts";
+
+export interface JobLoad {
+  readonly store: "kv" | "BullMQ";
+  readonly ports: readonly number[];
+  /** The directory whose `node_modules` has `bullmq`. */
+  readonly packages: string;
+  /** The number of loops that add, and the concurrency of the worker. */
+  readonly concurrency: number;
+  /** The time for which jobs are added. */
+  readonly seconds: number;
+  /** Processes of the servers. */
+  readonly processIds: readonly number[];
+}
+
+export interface JobFigures {
+  readonly perSecond: number;
+  /** Processor time of this process for each job, in microseconds. */
+  readonly clientUs: number;
+  /** Processor time of all servers for each job, in microseconds. */
+  readonly serversUs: number;
+}
+
+interface MeasuredQueue {
+  add(data: object): Promise<unknown>;
+  /** Starts a worker. The function that it returns stops it, and resolves when its jobs are finished. */
+  work(handler: (data: unknown) => void): () => Promise<void>;
+  /** The number of jobs that are not finished. */
+  count(): Promise<number>;
+}
+
+/** The parts of `bullmq` that are used here. */
+interface BullMq {
+  Queue: new (
+    name: string,
+    options: object,
+  ) => {
+    add(name: string, data: object): Promise<unknown>;
+    getJobCountByTypes(...types: string[]): Promise<number>;
+  };
+  Worker: new (
+    name: string,
+    handler: (job: { readonly data: unknown }) => Promise<void>,
+    options: object,
+  ) => { close(): Promise<void> };
+}
+
+const warmUpSeconds = 1;
+const name = "bench";
+const data = { text: "x".repeat(100) };
+const given = JSON.parse(process.argv[2] ?? "") as JobLoad;
+const { concurrency, ports } = given;
+
+function kvQueue(): MeasuredQueue {
+  const jobs = connect(ports.map((port) => `127.0.0.1:${port}`)).jobs(name);
+  return {
+    add: (each) => jobs.add(JSON.stringify(each)),
+    work(handler) {
+      const stop = new AbortController();
+      const working = jobs.work((job) => handler(job.json()), { concurrency, signal: stop.signal });
+      return () => {
+        stop.abort();
+        return working;
+      };
+    },
+    count: () => jobs.count().then(({ due, later }) => due + later),
+  };
+}
+
+function bullQueue(): MeasuredQueue {
+  const { Queue, Worker } = load(given.packages, "bullmq") as BullMq;
+  const connection = { host: "127.0.0.1", port: ports[0] };
+  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } });
+  return {
+    add: (each) => queue.add("job", each),
+    work(handler) {
+      const options = { connection, concurrency };
+      const worker = new Worker(name, async (job) => handler(job.data), options);
+      return () => worker.close();
+    },
+    count: () => queue.getJobCountByTypes("waiting", "active", "delayed", "completed", "failed"),
+  };
+}
+
+const queue = given.store === "kv" ? kvQueue() : bullQueue();
+let [added, done] = [0, 0];
+let onDone = (): void => {};
+const stopWorker = queue.work(() => {
+  done++;
+  onDone();
+});
+
+/** Adds jobs for this time, and resolves when all of them are finished. */
+async function addAndDo(seconds: number): Promise<void> {
+  const endMs = performance.now() + 1_000 * seconds;
+  const keepAdding = async (): Promise<void> => {
+    for (; performance.now() < endMs; added++) await queue.add(data);
+  };
+  await Promise.all(Array.from({ length: concurrency }, keepAdding));
+  await new Promise<void>((resolve) => {
+    onDone = () => void (done >= added && resolve());
+    onDone();
+  });
+  while ((await queue.count()) > 0);
+}
+
+function counters() {
+  const { user, system } = process.cpuUsage();
+  return { ms: performance.now(), ownUs: user + system, serversUs: cpuUs(given.processIds), added };
+}
+
+await addAndDo(warmUpSeconds);
+const before = counters();
+await addAndDo(given.seconds);
+const after = counters();
+await stopWorker();
+if (done !== added) throw new Error(`${added} jobs were added, and ${done} were done`);
+const count = after.added - before.added;
+const figures: JobFigures = {
+  perSecond: (1_000 * count) / (after.ms - before.ms),
+  clientUs: (after.ownUs - before.ownUs) / count,
+  serversUs: (after.serversUs - before.serversUs) / count,
+};
+process.stdout.write(JSON.stringify(figures), () => process.exit(0));
