@@ -3,7 +3,7 @@
  * row is written to the database. After a crash, the changes are applied again from the Raft log.
  */
 
-import { firstWhere } from "../../server/state/first-where.ts";
+import { firstWhere } from "../../server/state/commands/first-where.ts";
 import {
   afterEveryKey,
   compareKeys,

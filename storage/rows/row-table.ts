@@ -286,6 +286,7 @@ export class RowTable implements MachineRows {
 
   #write(key: string, waiting: WaitingRow): void {
     const { stored, row } = waiting;
+    this.#stored.changed();
     let rowid = 0;
     if (row !== null) rowid = this.#writeRow(row, waiting);
     else if (stored !== null) this.#expectChange(key, this.#statements.delete.run(key));
@@ -339,6 +340,7 @@ export class RowTable implements MachineRows {
   /** The transaction of the flush was rolled back. `writeSome` starts again with the first row. */
   flushFailed(): void {
     this.#left = null;
+    this.#stored.changed();
     this.#versions.clear();
     this.#cache.clear();
     this.#backgroundCheck.restart();

@@ -29,6 +29,8 @@ const keysPerScanMax = 256;
 export class StoredRows {
   readonly #path: string;
   readonly #statements: Statements;
+  /** The last row that `get` has verified. A command often changes it next, and then needs its version. */
+  #last: { readonly key: string; readonly found: SqliteRow | null } | null = null;
 
   constructor(path: string, statements: Statements) {
     this.#path = path;
@@ -37,20 +39,30 @@ export class StoredRows {
 
   get(key: string): Row | null {
     const found = this.#confirmed(key, this.#statements.get.get(key));
-    if (found === null) return null;
-    this.#verify(key, found);
-    return readRow(key, found);
+    if (found !== null) this.#verify(key, found);
+    this.#last = { key, found };
+    return found && readRow(key, found);
+  }
+
+  /** Call this when the table changes. */
+  changed(): void {
+    this.#last = null;
   }
 
   version(key: string): StoredVersion | null {
-    const found = this.#confirmed(key, this.#statements.getVersion.get(key));
+    const found = this.#last?.key === key ? this.#last.found : this.#head(key);
     if (found === null) return null;
-    this.#verifyHead(key, found);
     const { checksum, revision, create_revision: createRevision } = found;
     const rowid = usableRowid(found["rowid"] as number);
     const hasDeadline = found["expires_ms"] !== null;
     const lease = found["lease"] ?? undefined;
     return { checksum, revision, createRevision, rowid, hasDeadline, lease } as StoredVersion;
+  }
+
+  #head(key: string): SqliteRow | null {
+    const found = this.#confirmed(key, this.#statements.getVersion.get(key));
+    if (found !== null) this.#verifyHead(key, found);
+    return found;
   }
 
   *scan({ start, end }: KeyRange, { reverse, keysOnly }: ScanOptions): Generator<Row> {

@@ -50,6 +50,7 @@ export function prepareStatements(database: SqliteDatabase) {
   // points to the old one.
   const rows = `kv INDEXED BY ${keyIndex}`;
   const smallValue = `iif(${isLargeSql}, NULL, value) AS value`;
+  const version = `${headColumns}, ${hasRowids ? "rowid" : "0"} AS rowid`;
   const range = (value: string, clauses: string) =>
     twins.prepare(
       keyIndex,
@@ -69,11 +70,8 @@ export function prepareStatements(database: SqliteDatabase) {
     commit: database.prepare("COMMIT"),
     rollBack: database.prepare("ROLLBACK"),
     saveMeta: prepareSaveMeta(database),
-    get: database.prepare(`SELECT value, ${headColumns} FROM ${rows} WHERE key = ?`),
-    getVersion: database.prepare(
-      `SELECT ${smallValue}, ${headColumns}, ${hasRowids ? "rowid" : "0"} AS rowid
-       FROM ${rows} WHERE key = ?`,
-    ),
+    get: database.prepare(`SELECT value, ${version} FROM ${rows} WHERE key = ?`),
+    getVersion: database.prepare(`SELECT ${smallValue}, ${version} FROM ${rows} WHERE key = ?`),
     findInTwin: twins.prepareLater(
       `SELECT 1 FROM kv INDEXED BY ${twinNames[keyIndex]} WHERE key = ?`,
     ),
