@@ -16,8 +16,22 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Works on a plain `Uint8Array` too, which saves making a `Buffer`. */
-const latin1Slice: (this: Uint8Array, start: number, end: number) => string =
+export const latin1Slice: (this: Uint8Array, start: number, end: number) => string =
   Buffer.prototype.latin1Slice;
+
+/** Floats pass through these bytes, because making a `DataView` for each takes several times as long. */
+const floatView = new DataView(new ArrayBuffer(8));
+
+/** Writes a float 64, the highest byte first. */
+export function setFloatAt(data: Uint8Array, at: number, value: number): void {
+  floatView.setFloat64(0, value);
+  for (let i = 0; i < 8; i++) data[at + i] = floatView.getUint8(i);
+}
+
+export function floatAt(data: Uint8Array, at: number): number {
+  for (let i = 0; i < 8; i++) floatView.setUint8(i, data[at + i] as number);
+  return floatView.getFloat64(0);
+}
 
 /** Bytes that `Writer.field` needs for a text or value of this length. */
 export const fieldBytes = (length: number): number =>
@@ -61,7 +75,13 @@ export class Writer {
   }
 
   text(value: string): this {
-    return this.field(0xd9, encoder.encode(value));
+    if (value.length >= 0x100 || Buffer.byteLength(value) !== value.length) {
+      return this.field(0xd9, encoder.encode(value));
+    }
+    // A loop writes a short text of ASCII faster than the encoder.
+    this.byte(0xd9).byte(value.length);
+    for (let at = 0; at < value.length; at++) this.byte(value.charCodeAt(at));
+    return this;
   }
 
   textOrNil(value: string | null): this {
@@ -104,9 +124,8 @@ export class Writer {
 
   /** A float 64. */
   float(value: number): this {
-    const { buffer, byteOffset } = this.#data;
     this.byte(0xcb);
-    new DataView(buffer, byteOffset).setFloat64(this.#at, value);
+    setFloatAt(this.#data, this.#at, value);
     this.#at += 8;
     return this;
   }
@@ -215,8 +234,7 @@ export class Reader {
   float(): number {
     if (this.byte() !== 0xcb || this.#at + 8 > this.#data.byteLength) this.#hasFailed = true;
     if (this.#hasFailed) return 0;
-    const { buffer, byteOffset } = this.#data;
-    const value = new DataView(buffer, byteOffset).getFloat64(this.#at);
+    const value = floatAt(this.#data, this.#at);
     this.#at += 8;
     if (!Number.isFinite(value)) this.#hasFailed = true;
     return value;

@@ -12,6 +12,7 @@
  * `flags` says which fields follow a name: the time, and one value or the five numbers of a bucket.
  */
 
+import { Buffer } from "node:buffer";
 import { decodeOnce, encodeOnce, isOnce, readOnce, refused } from "./command-codec.ts";
 import type { NewerCommand, OnceCommand, RefusedResult } from "./command.ts";
 import { fieldBytes, int64Bytes, Reader, Writer } from "./msgpack.ts";
@@ -58,15 +59,12 @@ export function encodeSeriesCommand(
     case "lengthen":
       return encodeLengthen(command);
     case "add": {
-      const names = command.values.map(({ name }) => encoder.encode(name));
       let bytes = headBytes;
-      for (const name of names) bytes += fieldBytes(name.byteLength) + valueBytesMax;
+      for (const { name } of command.values)
+        bytes += fieldBytes(Buffer.byteLength(name)) + valueBytesMax;
       const writer = new Writer(bytes).byte(0x93).byte(addCode).count(command.nowMs);
-      writer.array(names.length);
-      for (const [at, value] of command.values.entries()) {
-        writer.field(0xd9, names[at] as Uint8Array);
-        writeValue(writer, value);
-      }
+      writer.array(command.values.length);
+      for (const value of command.values) writeValue(writer.text(value.name), value);
       return writer.done();
     }
   }
