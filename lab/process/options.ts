@@ -2,6 +2,7 @@
 
 import type { Limits } from "../../server/limits.ts";
 import type { WatcherLimits } from "../../server/replica/watch/watcher.ts";
+import type { TreeLimits } from "../../server/state/series/pending-values.ts";
 import type { Version } from "../state/versions.ts";
 
 export interface ProcessOptions {
@@ -9,6 +10,8 @@ export interface ProcessOptions {
   readonly logSizes: { segmentBytes: number; preallocateBytes: number; cacheBytes: number };
   /** Limits for each watcher. */
   readonly watcherLimits: WatcherLimits;
+  /** Limits for the tree of pending values of series. Default: those of a real node. */
+  readonly seriesTree?: TreeLimits;
   /** The version of kv that all nodes run at first. */
   readonly firstVersion: Version;
   /** The versions that keep a history on disk. */

@@ -319,8 +319,8 @@ export class SimProcess {
           return { ok: false, damage: { path, detail: "a page is damaged" } };
         const onApplied = (point: AppliedPoint): void => checks.applied(this.id, point);
         const { formed, changes } = this.#world;
-        const { limits } = this.#world.options;
-        const options = { formed, onApplied, changes, limits, version: this.#version };
+        const { limits, seriesTree } = this.#world.options;
+        const options = { formed, onApplied, changes, limits, seriesTree, version: this.#version };
         return { ok: true, store: new SimMachine(this.machineFile, options) };
       },
       setMachineAside: () => this.machineFile.wipe(),

@@ -38,6 +38,7 @@ import type {
   StateRecovery,
   StateView,
 } from "../../server/state/keys/port.ts";
+import type { TreeLimits } from "../../server/state/series/pending-values.ts";
 import { hex32, rowChecksum, StateHash, stateMarkOf } from "../../storage/tables/state-hash.ts";
 import type { SeededRandom } from "../world/random.ts";
 import { MapRequests, requestRows, requestsIn } from "./map-requests.ts";
@@ -185,6 +186,8 @@ export interface MachineOptions {
   readonly version: Version;
   /** Default: those of a real node. */
   readonly limits?: ResultLimits;
+  /** Default: that of a real node. */
+  readonly seriesTree?: TreeLimits | undefined;
 }
 
 export class SimMachine implements StateMachine {
@@ -193,6 +196,7 @@ export class SimMachine implements StateMachine {
   readonly #told: CommittedChanges | null;
   readonly #formed: Configuration;
   readonly #version: Version;
+  readonly #seriesTree: TreeLimits | undefined;
   #members: { readonly configuration: Configuration; readonly checksum: number } | null = null;
   #rows: Map<string, Row>;
   #hash: StateHash;
@@ -221,7 +225,9 @@ export class SimMachine implements StateMachine {
   readonly scatteredPages = (): number => 0;
   readonly shrinkSome = (): number => 0;
 
-  constructor(file: MachineFile, { formed, onApplied, changes, version, limits }: MachineOptions) {
+  constructor(file: MachineFile, options: MachineOptions) {
+    const { formed, onApplied, changes, version, limits, seriesTree } = options;
+    this.#seriesTree = seriesTree;
     this.#version = version;
     const { rows, state } = file.read();
     this.#file = file;
@@ -483,7 +489,8 @@ export class SimMachine implements StateMachine {
       return execute(watched, requests, { command: trial, entry, remembersCodes: true });
     }
     const { configuration } = this.applied;
-    const result = applyCommand({ rows, watched, requests, configuration }, entry);
+    const seriesTree = this.#seriesTree;
+    const result = applyCommand({ rows, watched, requests, configuration, seriesTree }, entry);
     if (isRemembered(entry, result))
       this.#entryChain = crc32(this.#requests.hash, this.#entryChain);
     return result;

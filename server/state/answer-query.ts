@@ -6,6 +6,7 @@ import type { Index } from "../raft/entry.ts";
 import { count, list } from "./keys/listing.ts";
 import type { Rows } from "./keys/rows.ts";
 import { transact } from "./keys/transact.ts";
+import { seriesNamesIn } from "./series/series-names.ts";
 import { lookUpSeries } from "./series/series-reading.ts";
 
 /** `revision` is that of the rows. */
@@ -19,6 +20,8 @@ export function answerQuery(rows: Rows, query: Query, revision: Index): QueryRes
       return count(rows, query);
     case "series":
       return lookUpSeries(rows, query);
+    case "series-names":
+      return { type: "series-names", names: seriesNamesIn(rows, query.range, query.limit) };
     case "transaction": {
       const limits = { resultBytesMax, countsKeys: false };
       return { type: "transaction", result: transact(rows, query.reads, { revision, ...limits }) };

@@ -23,6 +23,7 @@ import {
 import type { CommandResult } from "./commands/command.ts";
 import { isRepeatable } from "./commands/repeatable.ts";
 import { decodeSeriesCommand, seriesOperationIn } from "./commands/series-codec.ts";
+import type { SeriesCommand } from "./commands/series.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { LogEntry } from "../raft/entry.ts";
 import { execute } from "./keys/execute.ts";
@@ -31,6 +32,7 @@ import { commandOf, NewerEntry } from "./keys/newer-entry.ts";
 import { executeOnce } from "./keys/once.ts";
 import type { Rows } from "./keys/rows.ts";
 import type { RequestStore } from "./keys/stored-requests.ts";
+import { treeLimits, type TreeLimits } from "./series/pending-values.ts";
 import { runSeriesCommand } from "./series/series.ts";
 
 export interface MachineState {
@@ -40,6 +42,8 @@ export interface MachineState {
   readonly requests: RequestStore;
   /** The configuration as of the entry. */
   readonly configuration: Pick<Configuration, "features"> | null;
+  /** Default: `treeLimits`. All nodes of a cluster must have equal ones. */
+  readonly seriesTree?: TreeLimits | undefined;
 }
 
 /** The bytes of a command are given without its header. */
@@ -69,24 +73,26 @@ const keys: Machine = {
 };
 
 const series: Machine = {
-  execute({ rows, requests, configuration }, entry) {
+  execute({ rows, requests, configuration, seriesTree = treeLimits }, entry) {
     const command = decodeSeriesCommand(entry.data, commandHeaderBytes);
-    const { timeMs } = entry;
+    const { index, timeMs } = entry;
+    const tree = isActive(configuration, "series-blocks") ? seriesTree : null;
+    const run = (inner: SeriesCommand) => runSeriesCommand(rows, inner, { index, timeMs, tree });
     rows.timeMs = timeMs;
     switch (command.op) {
       case "refused":
         return command;
       case "newer":
-        throw new NewerEntry(entry.index);
+        throw new NewerEntry(index);
       case "once":
         return executeOnce(requests, command, {
-          index: entry.index,
+          index,
           timeMs,
           keepsKeys: isActive(configuration, "lasting-requests"),
-          run: (inner) => runSeriesCommand(rows, inner, entry),
+          run,
         });
       default:
-        return runSeriesCommand(rows, command, entry);
+        return run(command);
     }
   },
   isNewer: (data, start) => seriesOperationIn(data, start) === "newer",

@@ -4,7 +4,7 @@
  * in memory.
  */
 
-import { firstWhere } from "../../server/state/first-where.ts";
+import { firstWhere } from "../../server/state/commands/first-where.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { RecordFile } from "./record-file.ts";
 

@@ -12,7 +12,7 @@ import type {
 } from "../../server/state/history/port.ts";
 import type { ChangeType, KeyVersion } from "../../server/state/keys/changes.ts";
 import type { RowChange, ScanOptions } from "../../server/state/keys/rows.ts";
-import { firstWhere } from "../../server/state/first-where.ts";
+import { firstWhere } from "../../server/state/commands/first-where.ts";
 import type { IndexedKey, Places } from "./key-index.ts";
 import { HistoryDamaged } from "./record-file.ts";
 import type { RowRecord } from "./record.ts";

@@ -11,7 +11,7 @@
 import { must } from "../../server/raft/assert.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import { firstWhere } from "../../server/state/first-where.ts";
+import { firstWhere } from "../../server/state/commands/first-where.ts";
 import type { ScanEffort } from "../../server/state/keys/rows.ts";
 
 /** A range is kept if its scan has skipped this number of deleted rows. */

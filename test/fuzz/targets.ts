@@ -16,6 +16,7 @@ import * as prompt from "./prompt.ts";
 import { rawHttpTarget } from "./raw-http.ts";
 import * as record from "./record.ts";
 import { checkSeriesLines } from "./series.ts";
+import { checkSeriesPage, checkSeriesRows } from "./series-rows.ts";
 import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
 import { checkState } from "./snapshot-state.ts";
@@ -64,6 +65,8 @@ export const targets: readonly Target[] = [
   onTape("snapshot-forged", { tapeBytesMax: 128, testRuns: 400 }, snapshot.checkForged),
   onTape("snapshot-state", { tapeBytesMax: 64, testRuns: 20 }, checkState),
   onTape("series-lines", { tapeBytesMax: 64, testRuns: 200 }, checkSeriesLines),
+  onTape("series-page", { tapeBytesMax: 128, testRuns: 500 }, checkSeriesPage),
+  onTape("series-rows", { tapeBytesMax: 64, testRuns: 40 }, checkSeriesRows),
   onTape("http-app", { tapeBytesMax: 256, testRuns: 50 }, checkApp),
   onTape("http-answer", { tapeBytesMax: 512, testRuns: 500 }, checkAnswer),
   onTape("batch-answer", { tapeBytesMax: 128, testRuns: 500 }, checkBatchAnswer),

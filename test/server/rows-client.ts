@@ -71,6 +71,7 @@ import { memoryHistory } from "./memory-history.ts";
 import { list } from "../../server/state/keys/listing.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { answerQuery } from "../../server/state/answer-query.ts";
+import { treeLimits } from "../../server/state/series/pending-values.ts";
 import { runSeriesCommand } from "../../server/state/series/series.ts";
 import { NodeSeries } from "../../server/features/series/node-series.ts";
 import type { SeriesPort } from "../../server/store/series.ts";
@@ -133,7 +134,7 @@ export class RowsClient implements DenoBase {
       this.writes += 1;
       if (this.failure !== null) return this.failure;
       if (signal?.aborted) return { ...nothingToWatch, outcome: "not_applied" };
-      const entry = { index: ++this.#revision as Index, timeMs: this.timeMs };
+      const entry = { index: ++this.#revision as Index, timeMs: this.timeMs, tree: treeLimits };
       return { ok: true, result: runSeriesCommand(this.#reader, command, entry) };
     },
     read: async (query, options) => {

@@ -53,6 +53,8 @@ const places: readonly { readonly seeds: number; readonly names: readonly string
       "a version back: allowed",
       "a version back: the feature is in force",
       "a command of the newer version is acknowledged",
+      "values of a series were merged",
+      "pending values have a branch",
       "ended by NewerEntry",
       "an empty directory is taken in",
       "refused to start: retired",

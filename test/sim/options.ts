@@ -3,6 +3,7 @@
 import { defaultLimits, type Limits } from "../../server/limits.ts";
 import type { ProcessOptions } from "../../lab/process/options.ts";
 import { Random } from "../raft/random.ts";
+import { smallTree } from "../server/state/series/drawn-series.ts";
 import type { QuietOptions } from "./quiet.ts";
 import type { Version } from "../../lab/state/versions.ts";
 
@@ -211,6 +212,7 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     nodeCount: random.pick([1, 3, 3, 3, 3, 3, 5, 5]),
     spareCount: members.pick([0, 0, 1, 2]),
     operatorEveryMs: electionTimeoutMs * members.pick([0, 0, 1, 5]),
+    seriesTree: smallTree,
     firstVersion,
     historyVersions: upgradeTimeouts === 0 ? [onlyVersion] : ["newer"],
     upgradeEveryMs: electionTimeoutMs * upgradeTimeouts,

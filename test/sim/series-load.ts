@@ -7,6 +7,8 @@ import { machineNumbers } from "../../server/state/commands/command-header.ts";
 import { encodeSeriesCommand } from "../../server/state/commands/series-codec.ts";
 import { bucketOf, type SeriesCommand } from "../../server/state/commands/series.ts";
 import { isActive } from "../../server/state/keys/known-features.ts";
+import { seriesKey } from "../../server/state/series/series-rows.ts";
+import { treeTopOf } from "../../server/state/series/tree-rows.ts";
 import type { SimProcess } from "../../lab/process/process.ts";
 import { claim } from "../../lab/world/trace.ts";
 import { Random } from "../raft/random.ts";
@@ -15,7 +17,7 @@ import type { SimWorld } from "./world.ts";
 const hourMs = 3_600_000;
 /** Its values are counted by the test. */
 const counted = "counted";
-const others = ["net/1", "net/2"];
+const others = ["net/1", "net/2", "net/3", "other"];
 
 export class SeriesLoad {
   readonly #world: SimWorld;
@@ -102,6 +104,11 @@ export class SeriesLoad {
     for (const { id, life } of processes) {
       const found = life?.node.machine.lookup({ type: "series", name: counted, ...range });
       if (found?.type !== "series") continue;
+      life?.node.machine.readRows((rows) => {
+        const { coverage } = this.#world;
+        if (rows.get(seriesKey(counted)) !== null) coverage.add("values of a series were merged");
+        if (treeTopOf(rows)?.root.isLeaf === false) coverage.add("pending values have a branch");
+      });
       const count = (found.points ?? []).reduce((sum, point) => sum + point.count, 0);
       claim(
         count >= this.#acknowledged && count <= this.#possible,

@@ -2,10 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { configuration, encodeConfiguration } from "../../server/raft/configuration.ts";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
 import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
-import { failing, members, none, withScene, type Scene } from "./store-scene.ts";
+import { failing, none, withScene, type Scene } from "./store-scene.ts";
 
 const put = (key: string) =>
   ({ op: "put", key, value: none, contentType: null, ttlMs: 1_000 }) as const;
@@ -16,14 +15,9 @@ function run(scene: Scene, ...then: TransactionOperation[]): string {
   return result.op === "failed" && "reason" in result.why ? result.why.reason : "done";
 }
 
-function bringIntoForce(scene: Scene, features: string[]): void {
-  const data = encodeConfiguration(configuration(members.members, { features }));
-  scene.store.apply(scene.entry("configuration", data));
-}
-
 test("a full database rejects more deadlines until the feature is in force, and is then not counted", () => {
   withScene((scene) => {
-    bringIntoForce(scene, ["result-codes"]);
+    scene.bringIntoForce(["result-codes"]);
     for (let from = 1_000_000; from < 1_000_000 + deadlinesMax; from += 125) {
       run(scene, ...Array.from({ length: 125 }, (_, at) => put(`k${from + at}`)));
     }
@@ -36,7 +30,7 @@ test("a full database rejects more deadlines until the feature is in force, and 
     assert.is(run(scene, put("new")), "done");
     assert.is(run(scene, put("k1000008")), "deadlinesFull");
 
-    bringIntoForce(scene, ["result-codes", "unlimited-expiry"]);
+    scene.bringIntoForce(["result-codes", "unlimited-expiry"]);
     assert.is(run(scene, put("newer"), { op: "leaseGrant", ttlMs: 5_000 }), "done");
     scene.reopen();
     failing.sql = "SELECT count(*) AS count FROM kv";

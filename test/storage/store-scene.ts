@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { must } from "../../server/raft/assert.ts";
-import { configuration } from "../../server/raft/configuration.ts";
+import { configuration, encodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, nodeId, term, type LogEntry, type EntryKind } from "../../server/raft/entry.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { frameCommand } from "../../server/state/commands/command-header.ts";
@@ -79,6 +79,11 @@ export class Scene {
   entry(kind: EntryKind, data: Uint8Array): LogEntry {
     this.#lastIndex++;
     return { index: index(this.#lastIndex), term: term(3), kind, timeMs: 0, data };
+  }
+
+  bringIntoForce(features: string[]): void {
+    const data = encodeConfiguration(configuration(members.members, { features }));
+    this.store.apply(this.entry("configuration", data));
   }
 
   putEntry(key: string, value: Uint8Array | string, contentType: string | null = null): LogEntry {

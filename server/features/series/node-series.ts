@@ -14,13 +14,13 @@ import type {
   SeriesResult,
   SeriesValue,
 } from "../../state/commands/series.ts";
+import { rangeBehind } from "../../state/keys/listing.ts";
 import {
   keptLevelsIn,
   levels,
   levelsKey,
   type KeptLevel,
 } from "../../state/series/series-levels.ts";
-import { seriesKey, seriesNameOf } from "../../state/series/series-rows.ts";
 import type { Clock } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
@@ -134,18 +134,16 @@ export class NodeSeries implements SeriesPort {
   }: ListedPart & ReadOptions): Promise<SeriesNamesAnswer> {
     const wrong = wrongPrefix(prefix);
     if (wrong !== null) return wrong;
-    const query = {
-      type: "list",
-      range: prefixRange(seriesKey(prefix)),
-      after: after === null ? null : seriesKey(after),
-      ...{ reverse: false, limit, keysOnly: true, bytesMax: Infinity, groups: null },
-    } as const;
+    const all = prefixRange(prefix);
+    const range = after === null ? all : rangeBehind(all, after, false);
+    // One more name shows whether there is another page.
+    const query = { type: "series-names", range, limit: limit + 1 } as const;
     const found = await this.#options.read(query, options);
     if (!found.ok) return found;
     const { answer, meta, revision } = found;
-    assert(answer.type === "list", "the result is that of a list");
-    const names = answer.rows.map(({ key }) => seriesNameOf(key));
-    return { ok: true, ...meta, names, more: answer.more, revision };
+    assert(answer.type === "series-names", "the result has the names of series");
+    const names = answer.names.slice(0, limit);
+    return { ok: true, ...meta, names, more: answer.names.length > limit, revision };
   }
 
   async read({ names, prefix = "", ...asked }: SeriesReading): Promise<SeriesAnswer> {

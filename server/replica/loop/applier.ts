@@ -144,10 +144,11 @@ export class Applier {
     const results: (CommandResult | null)[] = [];
     let rows = 0;
     while (results.length < entries.length && rows < rowsMax) {
-      const result = machine.apply(must(entries[results.length], "an entry is left"));
+      const entry = must(entries[results.length], "an entry is left");
+      const result = machine.apply(entry);
       marks.note(machine);
       results.push(result);
-      rows += rowsOf(result);
+      rows += result?.op === "series" ? result.deleted + valuesIn(entry) : rowsOf(result);
     }
     this.#isQuiet = false;
     const count = results.length;
@@ -242,6 +243,9 @@ export class Applier {
     synced(outcome);
   }
 }
+
+/** About the number of values in a command for series. Each counts as a row. */
+const valuesIn = ({ data }: LogEntry): number => Math.ceil(data.byteLength / 32);
 
 function rowsOf(result: CommandResult | null): number {
   if (result?.op === "expired") return 1 + result.keys.length + (result.requests ?? 0);

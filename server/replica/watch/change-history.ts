@@ -6,7 +6,7 @@
  * can remember one while the history moves on.
  */
 
-import { firstWhere } from "../../state/first-where.ts";
+import { firstWhere } from "../../state/commands/first-where.ts";
 import { must } from "../../raft/assert.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { ChangeType, RowChanged } from "../../state/keys/changes.ts";

@@ -30,7 +30,13 @@ import type { BatchCommand, BatchResult } from "./batch.ts";
 import type { DenoWriteCommand, DenoWriteResult } from "./deno-write.ts";
 import type { KeyRange } from "./key-range.ts";
 import type { Row } from "./row.ts";
-import type { SeriesPointsResult, SeriesQuery, SeriesResult } from "./series.ts";
+import type {
+  SeriesNamesQuery,
+  SeriesNamesResult,
+  SeriesPointsResult,
+  SeriesQuery,
+  SeriesResult,
+} from "./series.ts";
 import type { FailedResult, TransactionCommand, TransactionCommandResult } from "./transaction.ts";
 
 export interface PutCommand {
@@ -204,7 +210,13 @@ export interface TransactionQuery {
   readonly reads: TransactionCommand;
 }
 
-export type Query = GetQuery | ListQuery | CountQuery | SeriesQuery | TransactionQuery;
+export type Query =
+  | GetQuery
+  | ListQuery
+  | CountQuery
+  | SeriesQuery
+  | SeriesNamesQuery
+  | TransactionQuery;
 
 export interface GetResult {
   readonly type: "get";
@@ -241,4 +253,5 @@ export type QueryResult =
   | ListResult
   | CountResult
   | SeriesPointsResult
+  | SeriesNamesResult
   | TransactionQueryResult;

@@ -6,6 +6,7 @@
  */
 
 import type { Index } from "../../raft/entry.ts";
+import type { KeyRange } from "./key-range.ts";
 
 /** Maximum length of a series' name in UTF-8. A page of buckets with its name fits into a page of SQLite. */
 export const seriesNameBytesMax = 200;
@@ -113,6 +114,18 @@ export interface SeriesPointsResult {
   readonly points: readonly SeriesPoint[] | null;
   /** The series counts events. */
   readonly isCount: boolean;
+}
+
+/** Asks for the first names of series in a range of names. */
+export interface SeriesNamesQuery {
+  readonly type: "series-names";
+  readonly range: KeyRange;
+  readonly limit: number;
+}
+
+export interface SeriesNamesResult {
+  readonly type: "series-names";
+  readonly names: readonly string[];
 }
 
 /** The bucket of a single value. */

@@ -26,6 +26,8 @@ export const knownFeatures = [
   "batches",
   /** Voters promise the leader a read lease, so that it can answer reads with `level=lease` without a message. */
   "read-leases",
+  /** New values of series are appended in blocks and merged later, and pages are packed. */
+  "series-blocks",
 ] as const satisfies readonly string[];
 
 export type Feature = (typeof knownFeatures)[number];

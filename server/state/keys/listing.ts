@@ -59,7 +59,12 @@ function groupOf(
 }
 
 /** The part of `range` that comes after `key`, or after all keys that begin with it. */
-function rangeBehind(range: KeyRange, key: string, reverse: boolean, isPrefix = false): KeyRange {
+export function rangeBehind(
+  range: KeyRange,
+  key: string,
+  reverse: boolean,
+  isPrefix = false,
+): KeyRange {
   const { start, end } = range;
   if (reverse) return { start, end: compareKeys(key, end) < 0 ? key : end };
   const next = isPrefix ? afterPrefix(key) : afterKey(key);

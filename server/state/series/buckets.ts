@@ -1,5 +1,5 @@
 /**
- * Buckets as bytes. A page has one place for each bucket of its time, and a place without values has only zeros.
+ * Buckets as bytes of a fixed length. A bucket without values has only zeros.
  *
  * | bytes | field |
  * |---|---|
@@ -39,8 +39,8 @@ export function readBucket(view: DataView, at: number): Bucket | null {
 export function addBucket(view: DataView, at: number, added: Bucket): void {
   const before = countAt(view, at);
   const count = before + added.count;
-  view.setUint16(at, count / 2 ** 32);
-  view.setUint32(at + 2, count);
+  view.setUint16(at, (count / 2 ** 32) | 0);
+  view.setUint32(at + 2, count >>> 0);
   const isFirst = before === 0;
   const min = isFirst ? added.min : Math.min(added.min, view.getFloat64(at + minAt));
   const max = isFirst ? added.max : Math.max(added.max, view.getFloat64(at + maxAt));
@@ -48,6 +48,10 @@ export function addBucket(view: DataView, at: number, added: Bucket): void {
   view.setFloat64(at + maxAt, max);
   view.setFloat64(at + sumAt, view.getFloat64(at + sumAt) + added.sum);
   view.setFloat64(at + squaresAt, view.getFloat64(at + squaresAt) + added.squares);
+}
+
+export function clearBucket(view: DataView, at: number): void {
+  for (let offset = 0; offset < bucketBytes; offset += 2) view.setUint16(at + offset, 0);
 }
 
 /** Two buckets joined to one. */

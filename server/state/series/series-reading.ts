@@ -1,5 +1,6 @@
-/** Reads the buckets of one series from its rows, and joins them to those that were asked for. */
+/** Reads the buckets of one series from its rows and its pending values, and joins them to those that were asked for. */
 
+import type { Row } from "../commands/row.ts";
 import type {
   Bucket,
   SeriesPoint,
@@ -8,41 +9,52 @@ import type {
   StoredSpan,
 } from "../commands/series.ts";
 import type { RowReader } from "../keys/rows.ts";
-import { bucketBytes, bucketWith, readBucket, viewOf } from "./buckets.ts";
+import { bucketsInPage, pageOfBucket, type PageBucket } from "./bucket-page.ts";
+import { bucketWith } from "./buckets.ts";
+import { groupedBy } from "./grouped.ts";
+import { OpenBuckets } from "./open-buckets.ts";
+import { pendingValuesOf } from "./pending-reading.ts";
 import { levels, type Level } from "./series-levels.ts";
-import { openAt, pageBuckets, pageKey, pageOfKey, seriesKey } from "./series-rows.ts";
+import { pageBuckets, pageKey, pageOfKey, seriesKey } from "./series-rows.ts";
 
 const noValues: Bucket = { count: 0, min: 0, max: 0, sum: 0, squares: 0 };
 
 export function lookUpSeries(reader: RowReader, query: SeriesQuery): SeriesPointsResult {
-  const row = reader.get(seriesKey(query.name));
-  if (row === null) return { type: "series", points: null, isCount: false };
-  const { value: open } = row;
   const { name, originMs, toMs, stepMs } = query;
+  const row = reader.get(seriesKey(name));
+  const pending = pendingValuesOf(reader, name);
+  if (row === null && pending.length === 0) return { type: "series", points: null, isCount: false };
+  const open = new OpenBuckets(row?.value ?? null);
+  const closed = open.add(pending);
   const buckets = new Array<Bucket | null>(Math.ceil((toMs - originMs) / stepMs)).fill(null);
   for (const span of query.spans) {
     const { stepMs: levelMs } = levels[span.level] as Level;
-    const add = (view: DataView, at: number, number: number): void => {
-      const timeMs = number * levelMs;
-      if (timeMs < span.fromMs || timeMs >= span.toMs) return;
-      const place = Math.floor((timeMs - originMs) / stepMs);
-      const found = readBucket(view, at);
+    const isAsked = ({ number }: PageBucket): boolean =>
+      number * levelMs >= span.fromMs && number * levelMs < span.toMs;
+    const rows = reader.scan(pagesIn(name, span), { reverse: false, keysOnly: false });
+    const added = (closed[span.level] ?? []).filter(isAsked);
+    for (const found of [...closedBuckets(rows, added), open.of(span.level)]) {
+      if (found === null || !isAsked(found)) continue;
+      const place = Math.floor((found.number * levelMs - originMs) / stepMs);
       const before = buckets[place] ?? null;
-      if (found !== null) buckets[place] = before === null ? found : bucketWith(before, found);
-    };
-    const pages = reader.scan(pagesIn(name, span), { reverse: false, keysOnly: false });
-    for (const { key, value } of pages) {
-      const view = viewOf(value);
-      const first = pageOfKey(key) * pageBuckets;
-      for (let at = 0; at < value.byteLength; at += bucketBytes) {
-        add(view, at, first + at / bucketBytes);
-      }
+      buckets[place] = before === null ? found.bucket : bucketWith(before, found.bucket);
     }
-    const view = viewOf(open);
-    add(view, openAt(span.level) + 8, view.getFloat64(openAt(span.level)));
   }
-  const isCount = open[0] === 1;
+  const { isCount } = open;
   return { type: "series", points: pointsOf(buckets, query, isCount), isCount };
+}
+
+/** The buckets that these pages of one level would have after a merge of `added`, in the order of time. */
+function closedBuckets(rows: Iterable<Row>, added: readonly PageBucket[]): PageBucket[] {
+  const stored = new Map(Array.from(rows, (row) => [pageOfKey(row.key), row]));
+  const pending = groupedBy(added, pageOfBucket);
+  const pages = [...new Set([...stored.keys(), ...pending.keys()])].sort((a, b) => a - b);
+  return pages.flatMap((page) =>
+    bucketsInPage(stored.get(page) ?? null, pending.get(page) ?? []).map(({ number, bucket }) => ({
+      number: page * pageBuckets + number,
+      bucket,
+    })),
+  );
 }
 
 /** The rows that may have closed buckets of this time. */

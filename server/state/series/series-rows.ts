@@ -4,17 +4,16 @@
  *
  * | key | value |
  * |---|---|
- * | `\0series/NAME` | whether it counts events; for each level the bucket that is *open*: the last one that got a value |
- * | `\0series-page/NAME\0LEVEL PAGE` | up to `pageBuckets` buckets of a level that are closed |
+ * | `\0series/NAME` | whether it counts events; for each level the bucket that is *open*: the last one that got a value (`open-buckets.ts`) |
+ * | `\0series-page/NAME\0LEVEL PAGE` | up to `pageBuckets` buckets of a level that are closed (`bucket-page.ts`) |
  * | `\0series-levels` | how long the levels are kept (`series-levels.ts`) |
+ * | `\0series-tree`, `\0series-branch/…`, `\0series-block/…` | values that are not in these rows yet (`tree-rows.ts`) |
  *
- * So most values change one small row. A bucket is closed when a value belongs to another one, which may also be
- * older. A page and its name fit into one page of SQLite.
+ * A page and its name fit into one page of SQLite.
  */
 
 import type { KeyRange } from "../commands/key-range.ts";
-import { bucketBytes } from "./buckets.ts";
-import { levels } from "./series-levels.ts";
+import type { RowReader } from "../keys/rows.ts";
 
 export const pageBuckets = 100;
 
@@ -38,7 +37,11 @@ export const pagesOfSeries = (name: string): KeyRange => ({
   end: `${pagePrefix}${name}\u0001`,
 });
 
-/** The row of a series: a byte for `isCount`, and for each level the number of the open bucket and its values. */
-export const openBytes = 8 + bucketBytes;
-export const openAt = (level: number): number => 1 + level * openBytes;
-export const seriesRowBytes: number = openAt(levels.length);
+/** The first `max` keys of a range. */
+export function firstKeysIn(rows: RowReader, range: KeyRange, max: number): string[] {
+  const keys: string[] = [];
+  for (const { key } of rows.scan(range, { reverse: false, keysOnly: true })) {
+    if (keys.push(key) === max) break;
+  }
+  return keys;
+}

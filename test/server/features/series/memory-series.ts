@@ -8,6 +8,7 @@ import { must } from "../../../../server/raft/assert.ts";
 import type { Index } from "../../../../server/raft/entry.ts";
 import { NodeSeries } from "../../../../server/features/series/node-series.ts";
 import type { SeriesReading } from "../../../../server/store/series.ts";
+import { smallTree } from "../../state/series/drawn-series.ts";
 
 export class MemorySeries {
   readonly rows = new Map<string, Row>();
@@ -20,7 +21,7 @@ export class MemorySeries {
       after: (_ms, run) => (queueMicrotask(run), { cancel() {} }),
     },
     write: async (command) => {
-      const entry = { index: ++this.entries as Index, timeMs: this.nowMs };
+      const entry = { index: ++this.entries as Index, timeMs: this.nowMs, tree: smallTree };
       return { ok: true, result: runSeriesCommand(this.#machine, command, entry) };
     },
     read: async (query) => {

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { firstWhere } from "../../../server/state/first-where.ts";
+import { firstWhere } from "../../../../server/state/commands/first-where.ts";
 
 test("finds the first position, also beyond 32 bits", () => {
   for (const count of [0, 1, 2, 7, 2 ** 33]) {
