@@ -59,6 +59,10 @@ const bench: Record<string, Program> = {
     summary: "values that three nodes add to series in a second; fails below 30,000",
     command: ["node", "test/bench/series.ts"],
   },
+  "series-buckets": {
+    summary: "one node with 500,000 series whose values each begin a bucket; --quick has 20,000",
+    command: ["node", "test/bench/series-buckets.ts"],
+  },
   objects: {
     summary: "CPU time of a call on one hot counter, beside that of a put",
     command: ["bun", "--smol", "test/bench/objects.ts"],

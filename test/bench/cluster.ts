@@ -2,7 +2,7 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -32,6 +32,15 @@ export async function freePort(): Promise<number> {
   await once(server, "close");
   if (address === null || typeof address === "string") throw new Error("no port was given");
   return address.port;
+}
+
+export function diskBytes(directory: string): number {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  return names.reduce((sum, name) => {
+    // A file may go while it is looked at.
+    const found = statSync(join(directory, name), { throwIfNoEntry: false });
+    return sum + (found?.isFile() ? found.blocks * 512 : 0);
+  }, 0);
 }
 
 export class BenchCluster {

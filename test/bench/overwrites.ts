@@ -4,10 +4,9 @@
  * compare the latency with.
  */
 
-import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { BenchCluster } from "./cluster.ts";
+import { BenchCluster, diskBytes } from "./cluster.ts";
 import { AwaitedConnection } from "./http-connection.ts";
 
 const { values } = parseArgs({
@@ -69,15 +68,6 @@ async function overwrite(port: number, writeCount: number): Promise<Latencies> {
   await Promise.all(connections.map((connection) => worker(connection)));
   for (const connection of connections) connection.close();
   return latencies;
-}
-
-function diskBytes(directory: string): number {
-  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
-  return names.reduce((sum, name) => {
-    // A file may go while it is looked at.
-    const found = statSync(join(directory, name), { throwIfNoEntry: false });
-    return sum + (found?.isFile() ? found.blocks * 512 : 0);
-  }, 0);
 }
 
 const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(0)} MB`;

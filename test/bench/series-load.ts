@@ -3,13 +3,13 @@
 import { createHash } from "node:crypto";
 import { Agent, request } from "node:http";
 
-const valuesPerRequest = 1_000;
+export const valuesPerRequest = 1_000;
 const agent = new Agent({ keepAlive: true });
 
-/** Resolves if the node at `port` has added the values of `body`. */
-export function postSeries(port: number, body: string): Promise<void> {
+/** Resolves if the node at `port` has added the values of `body`, or has done what another `path` asks for. */
+export function postSeries(port: number, body: string, path = "/v1/series"): Promise<void> {
   const headers = { "Content-Type": "application/json", "Content-Length": Buffer.byteLength(body) };
-  const target = { agent, host: "127.0.0.1", port, path: "/v1/series" };
+  const target = { agent, host: "127.0.0.1", port, path };
   return new Promise((resolve, reject) => {
     const sent = request({ ...target, method: "POST", headers }, (answer) => {
       let text = "";
