@@ -10,13 +10,14 @@
 
 import type { Limits } from "../../limits.ts";
 import type { LeaseRequest } from "../../peer-message.ts";
-import type { Clock, Network } from "../../ports.ts";
+import type { Clock, HardStateStore, Network } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Received } from "./inbox.ts";
 
 export interface LeasePromiseOptions {
   readonly raft: Pick<Raft, "term">;
+  readonly hardState: Pick<HardStateStore, "current">;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly network: Pick<Network, "send" | "flush">;
   readonly limits: Pick<Limits, "readLeaseMs">;
@@ -37,15 +38,17 @@ export class LeasePromise {
 
   constructor(options: LeasePromiseOptions) {
     this.#options = options;
-    // In term 0 this node has never followed a leader.
+    // In term 0 this node has never granted a lease.
     if (options.raft.term > 0) this.#promise();
   }
 
   /** Answers the request of a leader. */
   grant(leader: NodeId, { term, round }: LeaseRequest): void {
-    const { raft, network } = this.#options;
+    const { raft, hardState, network } = this.#options;
     // In a later term, this node may have voted for another leader.
     if (term !== raft.term) return;
+    // The grant leaves at once. If its term were not on the disk yet, a restart could end the promise early.
+    if (term !== hardState.current.term) return;
     this.#promise();
     network.send(leader, { type: "leaseGrant", term, round });
     network.flush();

@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
+import type { PeerMessage } from "../../../../server/peer-message.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import { knownFeatures } from "../../../../server/state/keys/known-features.ts";
 import { SimulatedNodes } from "../../simulated-nodes.ts";
@@ -129,6 +130,37 @@ test("an election waits for the promises, and ends soon after them", () => {
   nodes.time.run(promiseMs - tickMs);
   assert.is(successorAmong(nodes, followers), undefined);
   nodes.time.until(() => successorAmong(nodes, followers) !== undefined, 4 * tickMs);
+});
+
+test("a voter that crashes after its grant, in its first term, keeps the promise", () => {
+  const limits = { readLeaseMs: 3 * firstElectionTimeoutMs };
+  const nodes = new SimulatedNodes({ count: 3, features: [...knownFeatures], limits });
+  const [first, second, late] = nodes.ids as [NodeId, NodeId, NodeId];
+  const missed = new Map<string, PeerMessage>();
+  nodes.onMessage = (from, to, message) => {
+    if (to === late) missed.set(message.type, message);
+    return from === late || to === late || message.type === "leaseRequest" ? "lost" : 1;
+  };
+  nodes.time.run(3 * electionTimeoutMs);
+  const leader = nodes.leader as NodeId;
+  const other = leader === first ? second : first;
+  assert.not(nodes.node(leader).mayReadByLease());
+  nodes.time.until(() => missed.has("leaseRequest"), electionTimeoutMs);
+
+  // The late node learns the term and gets the request in one turn. It crashes as soon as it has answered.
+  nodes.onMessage = (from, to, message) => {
+    if (message.type !== "leaseGrant") return from === leader || to === leader ? "lost" : 1;
+    nodes.deliver(to, from, message);
+    throw new Error("power loss");
+  };
+  for (const type of ["heartbeat", "leaseRequest"]) {
+    nodes.deliver(late, leader, missed.get(type) as PeerMessage);
+  }
+  nodes.time.run(1);
+  if (!nodes.running.includes(late)) nodes.start(late);
+  nodes.node(other).unreachable(leader);
+  nodes.time.until(() => successorAmong(nodes, [other]) === other, 3 * electionTimeoutMs);
+  assert.not(nodes.node(leader).mayReadByLease());
 });
 
 test("a node that stops answers no read by its lease", () => {
