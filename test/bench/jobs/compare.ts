@@ -27,7 +27,7 @@ const { values: flags } = parseArgs({
     /** The time for which jobs are added in a round. */
     seconds: { type: "string", default: "2" },
     /** The seconds of a round that does not count, in which the runtime of the nodes compiles their code. */
-    "warm-up": { type: "string", default: "8" },
+    "warm-up": { type: "string", default: "25" },
   },
 });
 
@@ -84,7 +84,7 @@ const versions = `${redisVersion}\nBullMQ ${versionOfBullMq()}`;
 const redis = await spawnRedis(flags.redis, directoryOfOthers());
 const kv = await startKv();
 const all: readonly Servers[] = [kv, { store: "BullMQ", ...redis }];
-await roundOf(kv, 16, flags["warm-up"]);
+await roundOf(kv, 4, flags["warm-up"]);
 
 const rows = [["concurrency", "store", "jobs/s", "kv ÷ it", "client µs", "servers µs"]];
 for (const concurrency of flags.concurrency.split(",")) {
