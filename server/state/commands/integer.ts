@@ -7,6 +7,7 @@ export const integerMax: bigint = 2n ** 63n - 1n;
 const decimal = /^-?\d{1,20}$/;
 const decimalBytesMax = 21;
 
+const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Null if `text` is not a signed 64-bit integer. */
@@ -28,8 +29,7 @@ export function integerOfBytes(bytes: Uint8Array): bigint | null {
   }
 }
 
-export const integerBytes = (value: bigint): Uint8Array =>
-  new TextEncoder().encode(value.toString());
+export const integerBytes = (value: bigint): Uint8Array => encoder.encode(value.toString());
 
 /** Null if `text` is not a revision: digits only, at most `Number.MAX_SAFE_INTEGER`. */
 export function revisionOfText(text: string): number | null {

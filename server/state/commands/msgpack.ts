@@ -43,6 +43,9 @@ export const int64Bytes = 9;
 /** Maximum bytes of UTF-8 for one UTF-16 unit. */
 export const bytesPerUnit = 3;
 
+/** Converts integers of 64 bits, which is much faster than shifts of a `bigint`. */
+const int64 = new DataView(new ArrayBuffer(8));
+
 export class Writer {
   readonly #data: Uint8Array;
   #at = 0;
@@ -101,11 +104,8 @@ export class Writer {
 
   /** An int 64. */
   integer(value: bigint): this {
-    this.byte(0xd3);
-    for (let shift = 56n; shift >= 0n; shift -= 8n) {
-      this.byte(Number((value >> shift) & 0xffn));
-    }
-    return this;
+    int64.setBigInt64(0, value);
+    return this.byte(0xd3).#uint32(int64.getUint32(0)).#uint32(int64.getUint32(4));
   }
 
   integerOrNil(value: bigint | null): this {
@@ -206,9 +206,8 @@ export class Reader {
 
   integer(): bigint {
     if (this.byte() !== 0xd3) this.#hasFailed = true;
-    let value = 0n;
-    for (let i = 0; i < 8; i++) value = (value << 8n) | BigInt(this.byte() & 0xff);
-    return BigInt.asIntN(64, value);
+    for (let at = 0; at < 8; at++) int64.setUint8(at, this.byte());
+    return int64.getBigInt64(0);
   }
 
   integerOrNil(): bigint | null {

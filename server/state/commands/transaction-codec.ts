@@ -277,9 +277,10 @@ function readOperation(reader: Reader): TransactionOperation | null {
       const key = readKey(reader);
       const value = readValue(reader);
       const contentType = reader.textOrNil(contentTypeBytesMax);
-      const put = { op: "put", key, value, contentType } as const;
-      if (op === "putWithLease") return { ...put, lease: reader.count() };
-      return op === "put" ? put : { ...put, ttlMs: readTtl(reader) };
+      if (op === "put") return { op, key, value, contentType };
+      return op === "putWithTtl"
+        ? { op: "put", key, value, contentType, ttlMs: readTtl(reader) }
+        : { op: "put", key, value, contentType, lease: reader.count() };
     }
     case "touch":
       return { op, key: readKey(reader), ttlMs: readTtl(reader) };

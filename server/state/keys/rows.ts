@@ -106,9 +106,9 @@ export function rowOf(
   { key, value, contentType, expiresMs, lease }: NewRow,
   { revision, createRevision }: Pick<Row, "revision" | "createRevision">,
 ): Row {
-  const row = { key, value, contentType, revision, createRevision };
-  if (lease !== undefined) return { ...row, lease };
-  return expiresMs === undefined ? row : { ...row, expiresMs };
+  if (lease !== undefined) return { key, value, contentType, revision, createRevision, lease };
+  if (expiresMs === undefined) return { key, value, contentType, revision, createRevision };
+  return { key, value, contentType, revision, createRevision, expiresMs };
 }
 
 /** A key and its new row. Null if the row was deleted. */

@@ -22,7 +22,7 @@ import {
   tooManyDeadlines,
   type Failed,
 } from "./lease-operations.ts";
-import { Overlay, type NewRow, type RowReader, type Rows } from "./rows.ts";
+import { Overlay, type RowReader, type Rows } from "./rows.ts";
 import {
   rangeRowsMax,
   type TransactionCondition,
@@ -45,17 +45,21 @@ export function transact(
     const done = operations.map((operation) => write(rows, operation, revision));
     return { op: "transaction", succeeded, results: done, revision };
   }
-  const overlay = new Overlay(rows);
-  const run = new Run(overlay, options);
+  const overlay = isOneChange(operations) ? null : new Overlay(rows);
+  const run = new Run(overlay ?? rows, options);
   const results: TransactionOperationResult[] = [];
   for (const operation of operations) {
     const result = run.do(operation);
     if (result.op === "failed") return { ...result, position: results.length };
     results.push(result);
   }
-  overlay.applyChanges(revision);
+  overlay?.applyChanges(revision);
   return { op: "transaction", succeeded, results, revision };
 }
+
+/** Whether there is only a put or an increment. It fails before it changes its row, so it needs no overlay. */
+const isOneChange = (operations: readonly TransactionOperation[]): boolean =>
+  operations.length === 1 && (operations[0]?.op === "put" || operations[0]?.op === "incr");
 
 /** A put without a deadline or a lease, or a delete. */
 type PlainOperation = PutCommand | DeleteCommand;
@@ -141,11 +145,11 @@ class Run {
     const { op } = operation;
     switch (op) {
       case "put": {
-        const { key, ttlMs, lease } = operation;
+        const { key, value, contentType, ttlMs, lease } = operation;
         if (!this.#hasRoomForDeadline(key, ttlMs)) return tooManyDeadlines;
         const problem = lease === undefined ? null : attachProblem(this.#rows, lease);
         if (problem !== null) return problem;
-        const row = { ...operation, expiresMs: this.#deadlineAfter(ttlMs) };
+        const row = { key, value, contentType, expiresMs: this.#deadlineAfter(ttlMs), lease };
         const created = this.#rows.put(row, this.#revision) === null;
         return { op, created, revision: this.#revision };
       }
@@ -242,9 +246,9 @@ class Run {
     const contentType = row?.contentType ?? null;
     const ttlMs = row === null && op === "incr" ? operation.ttlMs : undefined;
     if (!this.#hasRoomForDeadline(key, ttlMs)) return tooManyDeadlines;
-    const lifetime = row ?? { expiresMs: this.#deadlineAfter(ttlMs) };
+    const expiresMs = row === null ? this.#deadlineAfter(ttlMs) : row.expiresMs;
     this.#rows.put(
-      { ...lifetimeOf(lifetime), key, value: integerBytes(value), contentType },
+      { key, value: integerBytes(value), contentType, expiresMs, lease: row?.lease },
       this.#revision,
     );
     return { op, value, revision: this.#revision };
@@ -261,8 +265,8 @@ class Run {
     const value = new Uint8Array(length);
     value.set(start);
     value.set(end, start.byteLength);
-    const { contentType = null } = row ?? {};
-    this.#rows.put({ ...lifetimeOf(row ?? {}), key, value, contentType }, this.#revision);
+    const { contentType = null, expiresMs, lease } = row ?? {};
+    this.#rows.put({ key, value, contentType, expiresMs, lease }, this.#revision);
     return { op: "append", value, revision: this.#revision };
   }
 
@@ -287,12 +291,6 @@ class Run {
     return rejected("resultsTooLarge", null, this.#bytesMax, rangeRowsMax);
   }
 }
-
-/** The deadline and the lease of a row, which do not change with its value. */
-const lifetimeOf = ({ expiresMs, lease }: Pick<NewRow, "expiresMs" | "lease">) => ({
-  expiresMs,
-  lease,
-});
 
 function extreme(
   { op, value }: { readonly op: "max" | "min"; readonly value: bigint },

@@ -71,7 +71,7 @@ export class Fields {
   readonly #object: Readonly<Record<string, unknown>>;
   readonly #path: string;
   /** Names that were asked for. `end` rejects all others. */
-  readonly #known = new Set<string>();
+  readonly #known: string[] = [];
 
   /** `path` leads to `value` within the body. It is empty for the body itself. */
   constructor(value: unknown, path: string) {
@@ -92,7 +92,7 @@ export class Fields {
 
   /** Returns undefined if the field is missing. */
   get(name: string): unknown {
-    this.#known.add(name);
+    this.#known.push(name);
     return this.has(name) ? this.#object[name] : undefined;
   }
 
@@ -215,8 +215,8 @@ export class Fields {
   /** Rejects fields that were not asked for. */
   end(): void {
     for (const name in this.#object) {
-      if (this.#known.has(name)) continue;
-      const names = [...this.#known].join(", ");
+      if (this.#known.includes(name)) continue;
+      const names = [...new Set(this.#known)].join(", ");
       this.fail(shownName(name), `is not a known field here; the fields are ${names}`);
     }
   }
