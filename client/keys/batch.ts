@@ -7,7 +7,7 @@ import { again, apart, type SharedResult } from "./call-queue.ts";
 import type { SharedWrite } from "./shared-write.ts";
 import type { Reply } from "../requests/call.ts";
 import { notOfNode } from "../requests/reply.ts";
-import { bytesMaxOf, bytesOf, joined, textOf } from "../values/bytes.ts";
+import { bytesOf, joined, textOf } from "../values/bytes.ts";
 import { Entry } from "../values/entry.ts";
 import { errorOf } from "../values/error.ts";
 import { integerOf } from "../values/integer.ts";
@@ -18,24 +18,26 @@ export interface Written {
 }
 
 const lineFeed = 10;
-const encoder = new TextEncoder();
 
 export function writesBody(writes: readonly SharedWrite[]): Uint8Array {
-  const values = new Uint8Array(writes.reduce((sum, { value }) => sum + bytesMaxOf(value), 0));
-  let end = 0;
+  // ASCII text has a byte for each character, so all values can be encoded at once.
+  if (writes.every(({ value }) => typeof value === "string")) {
+    let text = writesLine(writes);
+    for (const { value } of writes) text += value as string;
+    const body = bytesOf(text);
+    if (body.length === text.length) return body;
+  }
+  const encoded = writes.map((write) => ({ ...write, value: bytesOf(write.value) }));
+  return joined([bytesOf(writesLine(encoded)), ...encoded.map(({ value }) => value)]);
+}
+
+function writesLine(writes: readonly SharedWrite[]): string {
   const items = writes.map(({ op, key, value, json }) => {
     if (op === "txn") return `["txn",${json}]`;
-    const options = json === "" ? "" : `,${json}`;
-    if (op !== "put") return `["${op}",${JSON.stringify(key)}${options}]`;
-    const start = end;
-    if (typeof value === "string") end += encoder.encodeInto(value, values.subarray(end)).written;
-    else {
-      values.set(value, end);
-      end += value.length;
-    }
-    return `["put",${JSON.stringify(key)},${end - start}${options}]`;
+    const bytes = op === "put" ? `,${value.length}` : "";
+    return `["${op}",${JSON.stringify(key)}${bytes}${json === "" ? "" : ","}${json}]`;
   });
-  return joined([bytesOf(`[${items.join(",")}]\n`), values.subarray(0, end)]);
+  return `[${items.join(",")}]\n`;
 }
 
 export const readsBody = (keys: readonly string[]): Uint8Array =>

@@ -122,14 +122,46 @@ export class CallOrder {
     }
     try {
       const result = await send(leave);
-      if (this.#waiting.calls.size > 0) this.#waiting.answered();
+      this.#answered();
       return result;
     } catch (error) {
-      if (KvError.is(error) && isPassing(error)) this.#waiting.rejectOverdue(error);
+      this.#failed(error);
       throw error;
     } finally {
       leave();
     }
+  }
+
+  /** Does what `run` does for one key. Most keys have no earlier call, and then this costs much less. `send` must not throw. */
+  runOnKey<T>(
+    claim: Claim & { readonly keys: string },
+    call: Pick<Call, "signal" | "write">,
+    send: () => Promise<T>,
+  ): Promise<T> {
+    const isFree = this.#ranges.size === 0 && !this.#last.has(claim.keys);
+    if (!isFree || claim.use === "look") return this.run([claim], call, send);
+    const group = this.#join(claim);
+    const sending = send();
+    // These run before the reactions of the caller.
+    sending.then(
+      () => {
+        this.#answered();
+        return this.#leave(group);
+      },
+      (error: unknown) => {
+        this.#failed(error);
+        this.#leave(group);
+      },
+    );
+    return sending;
+  }
+
+  #answered(): void {
+    if (this.#waiting.calls.size > 0) this.#waiting.answered();
+  }
+
+  #failed(error: unknown): void {
+    if (KvError.is(error) && isPassing(error)) this.#waiting.rejectOverdue(error);
   }
 
   async #turn(

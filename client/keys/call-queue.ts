@@ -66,12 +66,20 @@ interface Waiting<T, R> {
   abort: (() => void) | null;
 }
 
+/**
+ * The calls of a lane that have not ended. Both are null afterwards: V8 keeps the deleted entries of a map for a while,
+ * and would keep the calls with them.
+ */
+interface Lane<T, R> {
+  first: Waiting<T, R> | null;
+  last: Waiting<T, R> | null;
+}
+
 export class CallQueue<T, R> {
   readonly #sender: Sender<T, R>;
   /** The calls that can be sent now. Of a lane, that is at most the first one. */
   #ready: Waiting<T, R>[] = [];
-  /** The calls of each lane that have not ended. */
-  readonly #lanes = new Map<string, { first: Waiting<T, R>; last: Waiting<T, R> }>();
+  readonly #lanes = new Map<string, Lane<T, R>>();
   #requests = 0;
   #isDue = false;
   readonly #lastAnswer: LastAnswer;
@@ -98,7 +106,7 @@ export class CallQueue<T, R> {
       };
       if (signal !== undefined) this.#listen(call, signal);
       const earlier = lane === null ? undefined : this.#lanes.get(lane);
-      if (earlier !== undefined) {
+      if (earlier?.last) {
         earlier.last.next = call;
         earlier.last = call;
         return;
@@ -160,10 +168,14 @@ export class CallQueue<T, R> {
 
   /** The calls of a lane have ended up to this one. */
   #release({ lane, next }: Waiting<T, R>): void {
-    if (lane === null) return;
-    const calls = this.#lanes.get(lane);
-    if (next === null || calls === undefined) return void this.#lanes.delete(lane);
+    const calls = lane === null ? undefined : this.#lanes.get(lane);
+    if (lane === null || calls === undefined) return;
     calls.first = next;
+    if (next === null) {
+      calls.last = null;
+      this.#lanes.delete(lane);
+      return;
+    }
     this.#ready.push(next);
     this.#flushSoon();
   }
@@ -196,12 +208,12 @@ export class CallQueue<T, R> {
       const results = await this.#sender.together(items);
       this.#lastAnswer.came();
       if (results === null) return this.#separate(calls);
-      for (const [at, call] of calls.entries()) this.#settle(call, results[at] as SharedResult<R>);
+      calls.forEach((call, at) => this.#settle(call, results[at] as SharedResult<R>));
     } catch (error) {
       for (const call of calls) this.#fail(call, error);
       if (KvError.is(error)) this.#rejectOverdue(error);
     }
-    for (const [at, call] of calls.entries()) if (!isBehind(calls, at + 1)) this.#release(call);
+    calls.forEach((call, at) => isBehind(calls, at + 1) || this.#release(call));
   }
 
   #settle(call: Waiting<T, R>, result: SharedResult<R>): void {
@@ -243,7 +255,7 @@ export class CallQueue<T, R> {
   *#unsent(): Generator<Waiting<T, R>> {
     yield* this.#ready.filter(({ lane, state }) => lane === null && state === "waiting");
     for (const { first } of this.#lanes.values()) {
-      for (let call: Waiting<T, R> | null = first; call !== null; call = call.next) {
+      for (let call = first; call !== null; call = call.next) {
         if (call.state === "waiting") yield call;
       }
     }

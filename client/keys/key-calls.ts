@@ -145,7 +145,8 @@ export class KeyCalls {
     change: ChangeOf<Entry | undefined, Value>,
     options: UpdateOptions,
   ): Promise<Entry | undefined> {
-    return this.#inOrder(key, "write", options, (leave) =>
+    const claim = { keys: textOfKey(key), use: "write" } as const;
+    return this.#order.run([claim], { signal: options.signal, write: true }, (leave) =>
       update(this.#writes.updates, { ...options, key }, async (entry) => {
         const changed = change(entry);
         // The function may wait for another call on this key.
@@ -158,10 +159,9 @@ export class KeyCalls {
   }
 
   incr(key: string, by: Integer, options: IncrementOptions): ReturnType<typeof incrementKey> {
+    const write = sharedIncrement(key, by, options);
     return this.#inOrder(key, additionUse(by, options), options, () =>
-      this.#together.write(sharedIncrement(key, by, options), options, () =>
-        incrementKey(this.#writes, { key, by }, options),
-      ),
+      this.#together.write(write, options, () => incrementKey(this.#writes, { key, by }, options)),
     );
   }
 
@@ -230,14 +230,9 @@ export class KeyCalls {
     });
   }
 
-  #inOrder<T>(
-    key: string,
-    use: Use,
-    { signal }: CallOptions,
-    send: (leave: () => void) => Promise<T>,
-  ): Promise<T> {
+  #inOrder<T>(key: string, use: Use, { signal }: CallOptions, send: () => Promise<T>): Promise<T> {
     const write = use !== "read" && use !== "look";
-    return this.#order.run([{ keys: textOfKey(key), use }], { signal, write }, send);
+    return this.#order.runOnKey({ keys: textOfKey(key), use }, { signal, write }, send);
   }
 
   #onRange<T>(

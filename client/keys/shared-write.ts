@@ -59,8 +59,8 @@ export function sharedPut(
   const op = value === null ? "delete" : "put";
   if (!isPlainKey(key) || (value?.length ?? 0) > valueBytesMax || idempotencyKey !== undefined)
     return null;
-  const given = [ifMatch, ifNoneMatch, ttl, lease, contentType];
-  if (given.every((option) => option === undefined))
+  const isUnconditional = ifMatch === undefined && ifNoneMatch === undefined;
+  if (isUnconditional && ttl === undefined && lease === undefined && contentType === undefined)
     return { op, key, value: value ?? "", json: "" };
   const isUsual =
     (ifMatch === "*" || isAbsentOrCount(ifMatch, 0)) &&

@@ -18,7 +18,7 @@ import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { CallOptions, GetOptions, WaitOptions } from "../requests/options.ts";
 import { newIdempotencyKey } from "../requests/idempotency-key.ts";
-import { bytesMaxOf } from "../values/bytes.ts";
+import type { Value } from "../values/bytes.ts";
 import { Entry } from "../values/entry.ts";
 import { isOutage, KvError } from "../values/error.ts";
 
@@ -203,6 +203,9 @@ export class Together {
 /** Whether `/v1/batch` takes the writes. Writes of one key follow each other. */
 const arePlain = (writes: readonly SharedWrite[]): boolean =>
   writes.every((write, at) => isPlainWrite(write) && write.key !== writes[at - 1]?.key);
+
+/** A UTF-16 code unit has at most three bytes in UTF-8. */
+const bytesMaxOf = (value: Value): number => (typeof value === "string" ? 3 : 1) * value.length;
 
 /** `mayRepeatKeys`: the request may have several writes of one key. */
 function roomForWrites(

@@ -9,10 +9,6 @@ export type Value = string | Uint8Array;
 export const bytesOf = (value: Value): Uint8Array =>
   typeof value === "string" ? encoder.encode(value) : value;
 
-/** An upper bound of the bytes of a value. A UTF-16 code unit has at most three bytes in UTF-8. */
-export const bytesMaxOf = (value: Value): number =>
-  typeof value === "string" ? 3 * value.length : value.length;
-
 /**
  * Returns a copy of all pieces, one after the other. It shares no memory with them, because a runtime may use its buffers
  * again, and a small value must not keep a large buffer.
