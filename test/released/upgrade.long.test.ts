@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect, type Job } from "../../client/client.ts";
+import { connect, type Client, type Job } from "../../client/client.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import { commandLineOf, releases, root } from "../e2e/executable.ts";
 import { KvProcess } from "../e2e/process.ts";
@@ -13,6 +13,7 @@ import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { assertSameDigest } from "./digest.ts";
 import { whyNoHistory } from "./history.ts";
+import { assertServed, batchStatusesAt } from "./shared-calls.ts";
 import {
   lead,
   type Released,
@@ -67,6 +68,13 @@ for (const release of releases) {
     ]);
   });
 
+  if (!isOutdated) {
+    stage("calls go alone while the cluster has its nodes", async ({ cluster }) => {
+      assert.equal(await batchStatusesAt(cluster.node(1), "new node"), [501]);
+      assert.equal(await batchStatusesAt(cluster.node(2), "old node"), [404]);
+    });
+  }
+
   stage("the versions send each other snapshots", async ({ cluster }, scope) => {
     await forceSnapshot(cluster, cluster.node(1), cluster.node(2));
     await forceSnapshot(cluster, cluster.node(3), cluster.node(1));
@@ -84,6 +92,19 @@ for (const release of releases) {
       return states.every(({ features }) => features?.join() === knownFeatures.toSorted().join());
     });
   });
+
+  if (!isOutdated) {
+    stage(
+      "after the upgrade calls share a request, and its client is served",
+      async ({ cluster, modules }) => {
+        assert.equal(await batchStatusesAt(cluster.node(2), "upgraded"), [200, 200]);
+        using older = modules[0]?.connect(
+          `127.0.0.1:${cluster.node(3).httpPort}`,
+        ) as unknown as Client;
+        await assertServed(older, "released client");
+      },
+    );
+  }
 
   stage("after the upgrade, its kv backup does what the manual says", async (released, scope) => {
     const file = join(scope.temporaryDirectory(), "backup.sqlite");

@@ -92,15 +92,14 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "cases: what a value is made longer by takes its type",
     file: transact,
-    find: "const { contentType = null } = row ?? {};",
-    replace: "const contentType = null;",
+    find: "const { contentType = null, expiresMs, lease } = row ?? {};",
+    replace: "const { expiresMs, lease } = row ?? {};\n    const contentType = null;",
   },
   {
     name: "cases: a number that changes stays for good",
     file: transact,
-    find: "{ ...lifetimeOf(lifetime), key, value: integerBytes(value), contentType },",
-    replace:
-      "{ ...lifetimeOf(row ? {} : lifetime), key, value: integerBytes(value), contentType },",
+    find: "contentType, expiresMs, lease: row?.lease },",
+    replace: "contentType, expiresMs: row ? undefined : expiresMs },",
   },
   {
     name: "cases: any row is in the way of one that is not to be there",
@@ -190,9 +189,8 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "leases: a key that is written without one stays with its lease",
     file: transact,
-    find: "const row = { ...operation, expiresMs: this.#deadlineAfter(ttlMs) };",
-    replace:
-      "const row = { lease: this.#rows.get(key)?.lease, ...operation, expiresMs: this.#deadlineAfter(ttlMs) };",
+    find: "expiresMs: this.#deadlineAfter(ttlMs), lease };",
+    replace: "expiresMs: this.#deadlineAfter(ttlMs), lease: lease ?? this.#rows.get(key)?.lease };",
   },
   {
     name: "leases: a renewal gives twice the time",
