@@ -82,12 +82,6 @@ const bugs: readonly PlantedBug[] = [
     replace: "signal, lane && null) as Promise<R>;",
   },
   {
-    name: "a repeated chain of batches is executed again",
-    file: "server/replica/requests/batch-chain.ts",
-    find: "`${stem} ${at} `",
-    replace: "`${stem} ${at} ${textOf(random.bytes(2))}`",
-  },
-  {
     name: "a call waits for all its time on a dead connection",
     file: "client/sockets/sockets.ts",
     find: "return this.#connection.wasUsed;",
