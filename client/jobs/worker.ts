@@ -161,10 +161,10 @@ export class JobWorker {
   /** Calls the handler, and ends the job. Resolves to the next job of its place. */
   async #do(held: HeldJob): Promise<HeldJob | undefined> {
     const { port, batches, handler, onError } = this.#options;
-    // A handler that finishes its job itself still needs the place.
-    let hasReturned = false;
-    const place: JobPlace = { isFree: () => hasReturned && !this.#until.aborted, next: undefined };
-    const job = new Job(port, held, (token) => batches.finish(held, token, place));
+    const place: JobPlace = { isFree: () => !this.#until.aborted, next: undefined };
+    // Only the worker's own call of `finish` gets the place. A handler may call it too, even after it has returned.
+    const offered: JobPlace[] = [];
+    const job = new Job(port, held, (token) => batches.finish(held, token, offered.pop()));
     const report = (error: unknown): void => {
       try {
         onError(error, job);
@@ -181,7 +181,7 @@ export class JobWorker {
       report(error);
     }
     if (job.isOver) return undefined;
-    hasReturned = true;
+    if (!hasFailed) offered.push(place);
     const ending = hasFailed ? job.giveBack() : job.finish();
     await ending.catch((error: unknown) => report(notEnded(error, job, hasFailed)));
     return place.next;

@@ -176,6 +176,20 @@ story("a job that is lost fails its own `finish` only", async (lab) => {
   assert.equal(await kv.jobs("mail").count(), { due: 0, later: 0 });
 });
 
+story("a late call of `finish` by a handler takes no job", async (lab) => {
+  const { kv } = sharing(lab);
+  const stop = new AbortController();
+  const seen: Job[] = [];
+  const handler = async (job: Job): Promise<void> => {
+    if (seen.push(job) === 1) return;
+    await seen[0]?.finish().catch(() => {});
+    stop.abort();
+  };
+  await addAll(kv, numbers(3));
+  await kv.jobs("mail").work(handler, { signal: stop.signal });
+  assert.equal(await kv.jobs("mail").count(), { due: 1, later: 0 });
+});
+
 story("older nodes are asked for a batch once, and then get single jobs", async (lab) => {
   const { kv, requests } = sharing(lab, ({ path }, send) =>
     /mail\/(add|next|back)$/.test(path) ? refusal(405, "method_not_allowed") : send(),
