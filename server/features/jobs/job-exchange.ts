@@ -4,7 +4,7 @@
  *   1. A linearizable listing finds the jobs that are due first. The node reserves them against its other takers, and
  *      reads their values from its own data.
  *   2. The transaction requires that every job still has its token. If one has not, it changes nothing, and tells which
- *      of the jobs to finish are lost. The next round goes on without them, and chooses other jobs to take.
+ *      of the jobs to finish are lost. The next round goes on without them. If none is lost, it chooses other jobs to take.
  *   3. All taken jobs are due at the end of the same lease, and their rows have the revision of the transaction. By these
  *      two, the node finds the jobs of the answer.
  *
@@ -76,16 +76,13 @@ export class JobExchange {
     once: JobWrite,
   ): Promise<Result<{ readonly finished: boolean[]; readonly jobs: TakenJob[] }>> {
     let { finish } = asked;
+    let wasSlower = false;
     for (let round = 0; ; round++) {
       const values: JobValues = new Map();
       const count = round < takingRoundsMax ? asked.count : 0;
       const answer = await this.#transact(
         { ...asked, finish, count },
-        {
-          values,
-          wasSlower: round > 0,
-          once: round === 0 ? once : scopedTo(`round ${round}`, once),
-        },
+        { values, wasSlower, once: round === 0 ? once : scopedTo(`round ${round}`, once) },
       );
       if (!answer.ok) return answer;
       if (answer.succeeded) {
@@ -95,6 +92,8 @@ export class JobExchange {
         return { ok: true, finished: asked.finish.map((token) => ended.has(token)), jobs };
       }
       const isHeld = answer.results.map((each) => each.op === "revision" && each.revision !== null);
+      // A job to finish that is lost is no sign of another taker, so the next round still takes the oldest jobs.
+      wasSlower = isHeld.every(Boolean);
       finish = finish.filter((_, at) => isHeld[at]);
     }
   }

@@ -61,6 +61,15 @@ test("a lost job concerns no other one, also in a repeated request", async () =>
   assert.equal(await scene.count("mail"), [1, 3]);
 });
 
+test("a lost job does not change the order in which the next ones are taken", async () => {
+  const scene = new JobScene();
+  await addAll(scene, numbers(20));
+  for (const value of numbers(10)) {
+    const { jobs } = await next(scene, { finish: ["00000000000001-a"], take: 1 });
+    assert.equal(fieldOf(jobs, "value"), [value]);
+  }
+});
+
 test("a request does not take a job that it finishes, although its lease has ended", async () => {
   const scene = new JobScene();
   await addAll(scene, ["one"]);
