@@ -15,6 +15,7 @@ import type { PlainRequest } from "../client/sockets/request.ts";
 import { silenceOf, type Silence } from "../client/sockets/silence.ts";
 import type { HttpAnswer, Requester } from "../server/api/http/answer.ts";
 import type { DirectHandler, HttpApp } from "../server/app/app.ts";
+import { withTurns } from "./event-loop-turns.ts";
 
 /** The endpoint that the client is given. No request leaves the process. */
 export const localOrigin = "http://localhost";
@@ -95,7 +96,7 @@ class LocalExchange implements Exchange {
 
   constructor(answer: HttpAnswer | Promise<HttpAnswer>, requester: LocalRequester) {
     this.#requester = requester;
-    const reply = async (): Promise<Reply> => replyOf(await answer);
+    const reply = async (): Promise<Reply> => replyOf(await withTurns(answer));
     this.ended = Promise.race([reply(), this.#given.promise]);
   }
 

@@ -4,6 +4,7 @@ import { Client } from "../client/client.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { fatalMessage } from "./process/fatal-error.ts";
 import { requireRuntime } from "./process/version.ts";
+import { withTurns } from "./event-loop-turns.ts";
 import { localFetch, localOrigin, LocalRequests } from "./local-fetch.ts";
 import { NodeServer } from "./node-server.ts";
 import type { NodeServerOptions } from "./server-options.ts";
@@ -45,9 +46,10 @@ export function prepareNode(setup: NodeSetup): PreparedNode {
     setup.print(`kv: ${reason.message}`);
     failure.reject(reason);
   });
+  const ask = localFetch(() => server.http.own.app);
   const kv = new Client(
     localOrigin,
-    { discover: false, fetch: localFetch(() => server.http.own.app) },
+    { discover: false, fetch: (url, init) => withTurns(ask(url, init)) },
     new LocalRequests(() => server.http.own.direct),
   );
   const stop = async (): Promise<void> => {

@@ -11,6 +11,7 @@ import { problemResponse } from "../server/api/http/problem.ts";
 import { bodyTooLarge } from "../server/api/http/rejections.ts";
 import { bodyBytesMax, type HttpApp } from "../server/app/app.ts";
 import { badRequest, bugFailure, isCutOff, type Failure } from "../server/store/failure.ts";
+import { withTurns } from "./event-loop-turns.ts";
 
 const unreadable = badRequest("the body cannot be read to its end; send the request again");
 
@@ -24,7 +25,7 @@ export async function servedFetch(
   try {
     const body = await bodyOf(request, target);
     const requester = { disconnectSignal: () => request.signal };
-    const response = await app.fetch(request, { target, body, requester });
+    const response = await withTurns(app.fetch(request, { target, body, requester }));
     return isStreamed(response, target) ? reportingFailure(response, onBug) : response;
   } catch (error) {
     onBug(error);
