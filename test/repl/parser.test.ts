@@ -71,7 +71,7 @@ const others: [line: string, command: unknown][] = [
     "get k --max-stale 2s",
     { name: "get", key: "k", options: { level: "local", maxStaleMs: 2_000 } },
   ],
-  ["get k --level=lease", { name: "get", key: "k", options: { level: "linearizable" } }],
+  ["get k --level=lease", { name: "get", key: "k", options: { level: "lease" } }],
   ["watch --key k --prev", { name: "watch", options: { key: "k", before: true } }],
   ["watch --since 7 a", { name: "watch", options: { prefix: "a", since: 7 } }],
   ["help", { name: "help", command: null }],
