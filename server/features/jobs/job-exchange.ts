@@ -128,7 +128,9 @@ export class JobExchange {
     const wanted = count + (wasSlower ? below(seenMax) : 0);
     // A job to finish is due if its lease has ended.
     const own = new Set(finish.map((token) => dueKey(queue, token)));
-    for (let limit = wanted + claiming.size, read = {}; ; limit *= 2, read = local) {
+    const { listRowsMax } = defaultLimits;
+    for (let rowsMax = wanted + claiming.size, read = {}; ; rowsMax *= 2, read = local) {
+      const limit = Math.min(rowsMax, listRowsMax);
       const listed = await store.list({ prefix: duePrefix(queue), limit, ...read });
       if (!listed.ok) return listed;
       const nowMs = await now();
@@ -138,7 +140,7 @@ export class JobExchange {
         ({ key }, at) => (times[at] ?? Infinity) <= nowMs && !claiming.has(key) && !own.has(key),
       );
       const hasAll = times.length < limit || times.some((ms) => ms > nowMs && ms !== Infinity);
-      if (free.length < wanted && !hasAll) continue;
+      if (free.length < wanted && !hasAll && limit < listRowsMax) continue;
       const rows = free.slice(0, wanted).slice(-count);
       for (const { key } of rows) claiming.add(key);
       return { ok: true, rows, nowMs };
