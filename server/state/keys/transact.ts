@@ -24,6 +24,7 @@ import {
 } from "./lease-operations.ts";
 import { Overlay, type RowReader, type Rows } from "./rows.ts";
 import {
+  isReadOperation,
   rangeRowsMax,
   type TransactionCondition,
   type FailedResult,
@@ -45,7 +46,7 @@ export function transact(
     const done = operations.map((operation) => write(rows, operation, revision));
     return { op: "transaction", succeeded, results: done, revision };
   }
-  const overlay = isOneChange(operations) ? null : new Overlay(rows);
+  const overlay = needsOverlay(operations) ? new Overlay(rows) : null;
   const run = new Run(overlay ?? rows, options);
   const results: TransactionOperationResult[] = [];
   for (const operation of operations) {
@@ -57,9 +58,16 @@ export function transact(
   return { op: "transaction", succeeded, results, revision };
 }
 
-/** Whether there is only a put or an increment. It fails before it changes its row, so it needs no overlay. */
-const isOneChange = (operations: readonly TransactionOperation[]): boolean =>
-  operations.length === 1 && (operations[0]?.op === "put" || operations[0]?.op === "incr");
+/**
+ * Whether the transaction may fail after a change. Reads change nothing, and a put or an increment fails before it changes
+ * its row, so one of these may follow the reads.
+ */
+function needsOverlay(operations: readonly TransactionOperation[]): boolean {
+  const first = operations.findIndex((operation) => !isReadOperation(operation));
+  const op = operations[first]?.op;
+  if (op === undefined) return false;
+  return first < operations.length - 1 || (op !== "put" && op !== "incr");
+}
 
 /** A put without a deadline or a lease, or a delete. */
 type PlainOperation = PutCommand | DeleteCommand;

@@ -60,6 +60,18 @@ export const isShortKey = (given: unknown): given is string =>
   isKey(given) &&
   given.isWellFormed();
 
+/** A name that is joined for each request takes several times as long to look up in an object. Only the source gives names. */
+const base64Names = new Map<string, string>();
+
+/** The name of the field that has the bytes of the field `name` in base64. */
+function base64Name(name: string): string {
+  const known = base64Names.get(name);
+  if (known !== undefined) return known;
+  const joined = `${name}Base64`;
+  base64Names.set(name, joined);
+  return joined;
+}
+
 interface CountBounds {
   readonly min?: number;
   readonly max: number;
@@ -88,6 +100,11 @@ export class Fields {
 
   has(name: string): boolean {
     return Object.hasOwn(this.#object, name);
+  }
+
+  /** Whether the field is there, as it is or with the suffix `Base64`. */
+  hasInAnyForm(name: string): boolean {
+    return this.has(name) || this.has(base64Name(name));
   }
 
   /** Returns undefined if the field is missing. */
@@ -174,7 +191,7 @@ export class Fields {
 
   /** The bytes of a string, or those that the field with the suffix `Base64` encodes. */
   bytes(name: string): Uint8Array {
-    const inBase64 = `${name}Base64`;
+    const inBase64 = base64Name(name);
     if (!this.has(inBase64)) {
       if (!this.has(name)) this.fail(name, `is missing; give a string, or \`${inBase64}\``);
       return Buffer.from(this.text(name));
@@ -201,7 +218,7 @@ export class Fields {
 
   /** A key. With `mayBeEmpty`, a prefix or a bound of a range. */
   key(name = "key", mayBeEmpty = false): string {
-    const given = this.has(name) && !this.has(`${name}Base64`) ? this.get(name) : null;
+    const given = this.has(name) && !this.has(base64Name(name)) ? this.get(name) : null;
     if (isShortKey(given)) return given;
     const bytes = this.bytes(name);
     if (bytes.byteLength > keyBytesMax) {

@@ -61,7 +61,7 @@ function readCondition(fields: Fields): TransactionCondition {
   if (queue !== undefined) return readHolder(fields, queue);
   const key = fields.key();
   const not = fields.boolean("not", false);
-  const given = conditionKinds.filter((kind) => fields.has(kind) || fields.has(`${kind}Base64`));
+  const given = conditionKinds.filter((kind) => fields.hasInAnyForm(kind));
   const [kind] = given;
   if (kind === undefined || given.length > 1) {
     return fields.fail(
@@ -192,7 +192,7 @@ function withTtl<T extends TransactionOperation>(operation: T, fields: Fields): 
 /** `prefix`, `start` and `end`: any of them, and at least one. */
 function readRange(fields: Fields): KeyRange {
   const bound = (name: string): { [name: string]: string } =>
-    fields.has(name) || fields.has(`${name}Base64`) ? { [name]: fields.key(name, true) } : {};
+    fields.hasInAnyForm(name) ? { [name]: fields.key(name, true) } : {};
   const selection = { ...bound("prefix"), ...bound("start"), ...bound("end") };
   const { start, end } = selection;
   if (Object.keys(selection).length === 0)

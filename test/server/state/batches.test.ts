@@ -103,6 +103,20 @@ test("a transaction that fails does not concern the others", () => {
   assert.equal([rows.get("a"), rows.get("b")?.revision], [null, 2]);
 });
 
+test("a transaction that fails changes nothing, wherever its reads are", () => {
+  const { rows, run } = machine();
+  run(batch([put("text"), put("large", 5_000)]));
+  const failing = [
+    [get("large"), put("a")],
+    [put("a"), get("large")],
+    [get("text"), put("a"), incr("text")],
+  ];
+  for (const parts of failing) {
+    const result = run(batch([{ ...put("a"), then: parts.flatMap(({ then }) => then) }]));
+    assert.equal([result.op === "batch" && result.results[0]?.op, rows.get("a")], ["failed", null]);
+  }
+});
+
 test("the results of a batch stay with its key, however large they are together", () => {
   const { requests, run } = machine();
   const keys = Array.from({ length: 128 }, (_, at) => `${at}`);
