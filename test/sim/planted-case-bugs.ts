@@ -75,7 +75,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
     file: transact,
     find: 'if (result.op === "failed") return { ...result, position: results.length };',
     replace:
-      'if (result.op === "failed") {\n      overlay.flush(revision);\n      return { ...result, position: results.length };\n    }',
+      'if (result.op === "failed") {\n      overlay?.applyChanges(revision);\n      return { ...result, position: results.length };\n    }',
   },
   {
     name: "cases: another operation is named than the one that cannot be done",
