@@ -15,10 +15,15 @@ interface Scene {
   readonly paths: string[];
 }
 
-const withPaths = (run: (scene: Scene) => Promise<void>): Promise<void> =>
+/** `prepare` gives further options of the client. */
+const withPaths = (
+  run: (scene: Scene) => Promise<void>,
+  prepare?: (store: MapStore) => Promise<{ token: string }>,
+): Promise<void> =>
   withStore(async (_, store, address) => {
     const paths: string[] = [];
     using kv = connect(address, {
+      ...(await prepare?.(store)),
       discover: false,
       onRequest: ({ url }) => void paths.push(url.slice(url.indexOf("/v1/"))),
     });
@@ -198,6 +203,101 @@ test("if a batch is rejected for one call, the calls of a key go alone in their 
       written,
       times(5, (at) => ({ revision: at + 1 })),
     );
+  }));
+
+/** For each call `ok`, or the code and the outcome of its error. */
+const endingsOf = (calls: readonly Promise<unknown>[]) =>
+  Promise.all(
+    calls.map((call) =>
+      call.then(
+        () => "ok",
+        (error: KvError) => `${error.code} ${error.outcome}`,
+      ),
+    ),
+  );
+
+const textsOf = ({ rows }: MapStore, ...keys: string[]) =>
+  keys.map((key) => rows.get(key)?.value).map((value) => value && Buffer.from(value).toString());
+
+async function tokenForMine(store: MapStore) {
+  await store.tokens.create({ name: "root", rights: { admin: true } });
+  const made = await store.tokens.create({ name: "app", rights: { write: ["mine/"] } });
+  assert.ok(made.ok);
+  return { token: made.text ?? "" };
+}
+
+test("a call without the right to one of its keys fails alone", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    const change = { op: "incr", key: "mine/changed" } as const;
+    const forbidden = [
+      () => kv.incr("other"),
+      () => kv.put("other", "v", { ttl: "1m" }),
+      () => kv.txn().when({ key: "other", exists: false }).do(change).commit(),
+      () => kv.txn().do(change, { op: "get", key: "other" }).commit(),
+    ];
+    for (const call of forbidden) {
+      const endings = await endingsOf([kv.incr("mine/n"), call(), kv.incr("mine/n")]);
+      assert.equal(endings, ["ok", "forbidden not_applied", "ok"]);
+    }
+    assert.equal(textsOf(store, "mine/n", "mine/changed", "other"), ["8", undefined, undefined]);
+    assert.is(paths.filter((path) => path === "/v1/batch/calls").length, 1 + forbidden.length);
+  }, tokenForMine));
+
+test("a put with the lease of another token fails alone, and later calls share requests", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    const granted = await store.sessions.grantLease(60_000);
+    assert.ok(granted.ok);
+    const leased = kv.put("mine/leased", "v", { lease: granted.revision });
+    assert.equal(await endingsOf([kv.incr("mine/n"), leased]), ["ok", "not_found not_applied"]);
+    paths.length = 0;
+    await Promise.all([kv.incr("mine/n"), kv.incr("mine/n")]);
+    assert.equal(paths, ["/v1/batch/calls"]);
+    assert.equal(textsOf(store, "mine/n", "mine/leased"), ["3", undefined]);
+  }, tokenForMine));
+
+test("after its token is revoked, no call of a batch is executed", () =>
+  withPaths(async ({ kv, store }) => {
+    const count = () => endingsOf([kv.incr("mine/n"), kv.incr("mine/n")]);
+    assert.equal(await count(), ["ok", "ok"]);
+    await store.tokens.revoke([...store.tokenTable.all].at(-1)?.id ?? "");
+    assert.equal(await count(), Array(2).fill("unauthorized not_applied"));
+    assert.equal(textsOf(store, "mine/n"), ["2"]);
+  }, tokenForMine));
+
+test("while a disk is full, the deletes of a batch are executed, each in its turn", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    await Promise.all([kv.put("a", "old"), kv.put("b", "old")]);
+    store.isFull = true;
+    // The last entry of the chain has only a delete, so the full disk lets it into the log.
+    const deletes = [kv.put("a", "new"), kv.delete("a"), kv.delete("b", { ifMatch: "*" })] as const;
+    const full = "no_space not_applied";
+    assert.equal(await endingsOf([...deletes, kv.incr("n")]), [full, "ok", "ok", full]);
+    assert.is((await deletes[1]).deleted, true);
+    assert.equal([store.rows.size, paths[2]], [0, "/v1/batch/calls"]);
+  }));
+
+test("calls for ten full requests are executed once each, and in order on each key", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    const rounds = times(320, (at) =>
+      Promise.all([
+        kv.incr("n"),
+        kv.put("last", `${at}`, { ttl: "1h" }),
+        kvErrorOf(kv.delete(`missing/${at}`, { ifMatch: "*" })),
+        kv
+          .txn()
+          .do({ op: "get", key: `t/${at}` }, { op: "incr", key: `t/${at}` })
+          .commit(),
+      ]),
+    );
+    const ended = await Promise.all(rounds);
+    assert.is(new Set(ended.map(([{ value }]) => value)).size, 320);
+    assert.is(new Set(ended.map(([{ revision }]) => revision)).size, 320);
+    for (const [at, [, put, failed]] of ended.entries()) {
+      assert.ok(put.revision > (ended[at - 1]?.[1].revision ?? 0));
+      assert.equal([failed.code, ...textsOf(store, `t/${at}`)], ["condition_failed", "1"]);
+    }
+    assert.equal(textsOf(store, "n", "last"), ["320", "319"]);
+    assert.ok(paths.length < 16, `${paths.length} requests`);
   }));
 
 test("a call with its own idempotency key can be repeated alone", () =>

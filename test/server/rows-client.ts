@@ -58,6 +58,7 @@ import type {
   Query,
   QueryResult,
 } from "../../server/state/commands/command.ts";
+import { encodeCommand, takesRoom } from "../../server/state/commands/command-codec.ts";
 import type { DenoWriteCommand } from "../../server/state/commands/deno-write.ts";
 import type { DenoBase } from "../../server/features/deno/databases.ts";
 import type { Row } from "../../server/state/commands/row.ts";
@@ -104,6 +105,8 @@ export class RowsClient implements DenoBase {
   readonly #requests = new MapRequests();
   /** Answers everything, while it is set. */
   failure: Failure | null = null;
+  /** While it is set, commands that take room are rejected, as with a full disk. */
+  isFull = false;
   /** Rows of a listing at the most, as if they were long. */
   pageRowsMax = Infinity;
   readonly waits = new QueueWaits({
@@ -319,7 +322,9 @@ export class RowsClient implements DenoBase {
     this.writes += 1;
     if (this.failure !== null) return this.failure;
     if (options.signal?.aborted) return { ...nothingToWatch, outcome: "not_applied" };
-    const result = executedIn(this.#execute(commandForLog(command, options, true)));
+    const logged = commandForLog(command, options, true);
+    if (this.isFull && takesRoom(encodeCommand(logged))) return noSpace;
+    const result = executedIn(this.#execute(logged));
     return result.ok ? answerOf(result.result) : result;
   }
 
@@ -338,6 +343,7 @@ export class RowsClient implements DenoBase {
   }
 }
 
+const noSpace: Failure = { ok: false, code: "no_space", detail: "full", outcome: "not_applied" };
 const nothingToWatch: Failure = { ok: false, code: "no_leader", detail: "nobody watches here" };
 
 const metaOf = ({ level }: ReadOptions): ReadMeta =>
