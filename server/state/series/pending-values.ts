@@ -49,7 +49,6 @@ import {
   joinBlocks,
   joinRuns,
   nameOfRun,
-  runsInBlocks,
   valuesInRuns,
   type ValueRun,
 } from "./value-blocks.ts";
@@ -188,21 +187,14 @@ export class PendingValues {
     return rest.values === 0 ? [] : [{ ...rest, isLeaf: true }];
   }
 
-  /** Rewrites only the blocks that have such values. A block that becomes empty keeps its number. */
+  /**
+   * Packs the other values into new blocks. If each block kept its place, series that are added and deleted in turn would
+   * leave more and more empty blocks in a part that never becomes full.
+   */
   #withoutOwn(part: TreePart, start: PackedName, end: PackedName): TreePart {
-    let [values, bytes] = [0, 0];
-    for (let at = 0; at < part.blocks; at++) {
-      let block = blockOfPart(this.#rows, part, at);
-      const runs = runsInBlocks([block]);
-      const kept = runs.filter((run) => !isRunBetween(run, start, end));
-      if (kept.length < runs.length) {
-        block = joinBlocks(blocksOfRuns(kept));
-        this.#put(blockKey(part.id, at), block);
-      }
-      values += countInRuns(kept);
-      bytes += block.byteLength;
-    }
-    return values === 0 ? this.#cleared(part) : { ...part, values, bytes };
+    const runs = runsOfPart(this.#rows, part);
+    const kept = runs.filter((run) => !isRunBetween(run, start, end));
+    return kept.length === runs.length ? part : this.#append(this.#cleared(part), kept);
   }
 
   // ------------------------------------------------------------------ rows

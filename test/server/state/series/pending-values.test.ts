@@ -46,9 +46,9 @@ test("without the feature, commands write the rows that earlier versions write",
 
 test("with the feature, commands write the rows that they have always written", () => {
   assert.equal(digestsWith(smallTree), [
-    "af27559da60bea50",
-    "113cce1ab5dcd9a7",
-    "48a0c5489ed4add2",
+    "a41c55c6f3899df0",
+    "aff5f1d60f73819d",
+    "2598b85b66b08f57",
   ]);
   assert.equal(Object.values(treeLimits), [8_192, 2_048, 512 << 10, 64, 40, 400]);
 });
@@ -93,6 +93,15 @@ test("deleting all series in several commands leaves no row", () => {
   );
   assert.is((results[0]?.deleted ?? 0) + (results[1]?.deleted ?? 0), 500);
   assert.equal(series.keys(""), []);
+});
+
+test("series that are added and deleted in turn leave no blocks", () => {
+  const series = new SeriesRows(treeLimits);
+  for (let turn = 0; turn < 10; turn++) {
+    add(series, ["kept", ...numbered(200)], startMs);
+    series.run({ op: "delete", name: "s", isPrefix: true }, startMs);
+  }
+  assert.is(series.keys("\0series-block/").length, 1);
 });
 
 test("merges keep up with values that each begin a page, and delete the expired pages", () => {
