@@ -3,7 +3,7 @@
  *
  *   1. A *taker* reserves one free place, and waits for a single job (`taking.ts`). So an idle worker writes nothing.
  *   2. More jobs may be due then. The taker takes batches for the other free places, until one is not full.
- *   3. The request that finishes the job of a place also takes its next job. If there is none, the place is free.
+ *   3. The request that finishes the job of a place also takes its next job. If no job is due, the place is free.
  *   4. A job of a batch may have to wait for the handlers before it. Just before its own handler, it gets a new lease if
  *      the old one has aged, or is given back if the worker has stopped.
  */

@@ -61,7 +61,7 @@ export class Together {
   readonly #writes: CallQueue<QueuedWrite, unknown>;
   readonly #reads: ReadQueue;
   readonly #localReads: ReadQueue;
-  /** Of `/v1/batch` and `/v1/batch/read`. */
+  /** Whether the nodes take `/v1/batch` and `/v1/batch/read`. */
   readonly #plainSupport = new BatchSupport();
   readonly #callsSupport = new BatchSupport();
   readonly #localSupport = new BatchSupport();
