@@ -31,6 +31,7 @@
  *   jobs/jobs.ts               jobs that one program adds and another one does
  *   series/series.ts           values over time
  *   objects/object-calls.ts    methods of replicated objects, which run in this process
+ *   keyspaces/connections.ts   what the clients of several keyspaces share
  *   cluster.ts                 status, members and backups, for operators
  *   typed-store.ts             the keys under one prefix, with values of one type
  *   adapters/                  kv as the storage of other libraries
@@ -40,9 +41,9 @@ import type { Value } from "./values/bytes.ts";
 import type { RawRequest, Reply } from "./requests/call.ts";
 import { ClusterAdmin, type ClusterStatus } from "./cluster.ts";
 import type { Codec } from "./values/codec.ts";
-import { DirectRequests, type DirectPort } from "./requests/direct.ts";
-import { Discovery } from "./requests/discovery.ts";
-import { Endpoints } from "./requests/endpoints.ts";
+import type { DirectPort } from "./requests/direct.ts";
+import { Connections } from "./keyspaces/connections.ts";
+import { nameOfDefault } from "./keyspaces/keyspace-name.ts";
 import { type Entry, entryOfJson } from "./values/entry.ts";
 import { KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
@@ -57,7 +58,6 @@ import type { MirrorView } from "./watch/mirror-copy.ts";
 import { newIdempotencyKey } from "./requests/idempotency-key.ts";
 import { optionsAtCall, withoutIdempotencyKey } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-names.ts";
-import { observed } from "./requests/observer.ts";
 import type {
   CallOptions,
   ConnectOptions,
@@ -77,22 +77,13 @@ import { checkChange, checkCodec, checkKeys, checkSelection } from "./known-opti
 import { follow, type LineReader } from "./watch/line-stream.ts";
 import { listingOf, type Listing } from "./keys/listing.ts";
 import { jsonOf } from "./requests/reply.ts";
-import { RequestLoop } from "./requests/request-loop.ts";
-import { TokenSource } from "./requests/token.ts";
+import type { RequestLoop } from "./requests/request-loop.ts";
 import { Turns } from "./requests/turns.ts";
-import {
-  checkRequest,
-  headerText,
-  requestAtCall,
-  timingOf,
-  type Fetch,
-  type FetchInit,
-} from "./requests/request-parts.ts";
+import { checkRequest, headerText, requestAtCall, timingOf } from "./requests/request-parts.ts";
 import type { Selection } from "./values/selection.ts";
-import { millisecondsOf, type Duration } from "./values/time.ts";
+import type { Duration } from "./values/time.ts";
 import { valueAtCall, valueCopyOf } from "./values/value-bytes.ts";
 import { KeyCalls } from "./keys/key-calls.ts";
-import { fetchOfRuntime, isFetchReplaced } from "./sockets/runtime.ts";
 import { plainView, type Transaction } from "./keys/transaction.ts";
 import type { TransactionView } from "./keys/transaction.ts";
 import { acquire } from "./locks/turn.ts";
@@ -167,12 +158,9 @@ export type { UpdateOptions } from "./keys/update.ts";
 export type { EntryVersion, EntryVersions } from "./keys/versions.ts";
 export type { Change, WatchSelection } from "./watch/watch.ts";
 
-/** Default timeout. A node holds a request for a shorter time, and its answer says more than a timeout. */
-const timeoutMsDefault = 10_000;
-
 /**
  * Makes a client. It sends nothing before the first call. Throws a `TypeError` if an endpoint is neither
- * `HOST:PORT` nor a URL of only that, and a `KvError` if `timeout` is not a duration.
+ * `HOST:PORT` nor a URL of only that, and a `KvError` if `timeout` or `keyspace` is invalid.
  */
 export function connect(
   endpoints: string | readonly string[],
@@ -190,6 +178,8 @@ export class Client {
   readonly cluster: ClusterAdmin;
   /** Values over time: counts of events and measured values. */
   readonly series: Series;
+  readonly #connections: Connections<Client>;
+  readonly #keyspace: string;
   readonly #requests: RequestLoop;
   readonly #turns: Turns;
   readonly #closing = new AbortController();
@@ -203,40 +193,26 @@ export class Client {
   readonly #jobPort: JobBatchPort;
   readonly #jobBatches: JobBatches;
 
-  /** Takes what `connect` takes. `local` is the way to a node in the same process. */
+  /** Takes what `connect` takes. `local` is the way to a node in the same process, or the connections of another client. */
   constructor(
     endpoints: string | readonly string[],
     options: ConnectOptions,
-    local: DirectPort | null = null,
+    local: DirectPort | Connections<Client> | null = null,
   ) {
-    const { signal } = options;
-    const warn = options.warn ?? ((message) => console.warn(message));
-    this.#warn = warn;
-    checkOptions("connect", options, warn);
-    this.#eachNodeOnce = options.eachNodeOnce ?? false;
-    const { onRequest, fetch: own = fetchOfRuntime } = options;
-    const observer = onRequest === undefined ? null : { onRequest, warn };
-    const send: Fetch = observer === null ? own : observed(own, observer);
     const closing = this.#closing.signal;
-    this.#signal = signal === undefined ? closing : AbortSignal.any([closing, signal]);
-    this.#idempotencyKeys = options.idempotencyKeys ?? true;
-    const hasOwnFetch = options.fetch !== undefined && local === null;
-    const connection = {
-      // A browser's `fetch` throws if it is called as a method of another object than the window.
-      fetch: (url: string, init: FetchInit) => send(url, init),
-      direct: local ?? (hasOwnFetch ? null : DirectRequests.open(observer, this.#signal)),
-      endpoints: new Endpoints(endpoints, { nowMs: () => performance.now(), warn }),
-      token: new TokenSource(options.token ?? null),
-      signal: this.#signal,
-    };
-    const timeoutMs = millisecondsOf(options.timeout ?? timeoutMsDefault, "timeout");
+    const isShared = local instanceof Connections;
+    const connections = isShared
+      ? local
+      : new Connections<Client>(endpoints, options, { local, closing });
+    const { warn, timeoutMs, sharesRequests } = connections;
+    this.#connections = connections;
+    this.#keyspace = options.keyspace ?? nameOfDefault;
+    this.#signal = isShared ? AbortSignal.any([closing, connections.signal]) : connections.signal;
+    this.#warn = warn;
     this.#timeoutMs = timeoutMs;
-    this.#requests = new RequestLoop({
-      ...{ ...connection, isInProcess: local !== null },
-      eachNodeOnce: this.#eachNodeOnce,
-      discovery: options.discover === false ? null : new Discovery(connection),
-      timeoutMs,
-    });
+    this.#eachNodeOnce = connections.eachNodeOnce;
+    this.#idempotencyKeys = connections.idempotencyKeys;
+    this.#requests = connections.requestsOf(this.#keyspace, this.#signal);
     this.#turns = new Turns(this.#requests, timeoutMs, this.#signal);
     const port: RequestPort = {
       request: (request, asked) => this.#request(request, asked),
@@ -244,8 +220,6 @@ export class Client {
       warn,
       closing: this.#signal,
     };
-    // A program that sends the requests itself sees one request for each call.
-    const sharesRequests = (): boolean => !hasOwnFetch && (local !== null || !isFetchReplaced());
     this.#jobPort = this.#newJobPort(sharesRequests);
     this.#jobBatches = new JobBatches(this.#jobPort);
     this.#keys = new KeyCalls({
@@ -257,7 +231,17 @@ export class Client {
     });
     this.series = new Series(port);
     this.#objects = fetchedObjects(this, warn);
-    this.cluster = new ClusterAdmin(this, warn);
+    const isDefault = this.#keyspace === nameOfDefault;
+    this.cluster = new ClusterAdmin(() => (isDefault ? this : this.keyspace(nameOfDefault)), warn);
+  }
+
+  /**
+   * Returns the client of a keyspace, which uses the connections and options of this one. It sends nothing. A name gives
+   * the same client until that is closed. Throws `bad_request` if the name is invalid.
+   */
+  keyspace(name: string): Client {
+    const connections = this.#connections;
+    return connections.clientOf(name, () => new Client([], { keyspace: name }, connections));
   }
 
   /** Returns the status of one node, with its view of the cluster. */
@@ -265,8 +249,9 @@ export class Client {
     return this.cluster.status(options);
   }
 
-  /** Aborts all calls and watches. */
+  /** Aborts the calls and watches of this client. The client that `connect` has returned closes those of its keyspaces too. */
   close(): void {
+    this.#connections.forget(this.#keyspace, this);
     this.#closing.abort(new Error("the client was closed"));
   }
 

@@ -78,23 +78,26 @@ const backupMsMax = 600_000;
  * the outcome `unknown`, and `members` or `status` shows what has happened.
  */
 export class ClusterAdmin {
-  readonly #port: AdminPort;
+  readonly #port: () => AdminPort;
   readonly #warn: (message: string) => void;
 
-  constructor(port: AdminPort, warn: (message: string) => void) {
+  /** `port` returns a client of the keyspace `default`, whose paths have no prefix. */
+  constructor(port: () => AdminPort, warn: (message: string) => void) {
     this.#port = port;
     this.#warn = warn;
   }
 
   /** Returns the status of one node, with its view of the cluster. */
   async status(options: CallOptions = {}): Promise<ClusterStatus> {
-    const status = jsonOf(await this.#port.request({ method: "GET", path: "/v1/status" }, options));
+    const status = jsonOf(
+      await this.#port().request({ method: "GET", path: "/v1/status" }, options),
+    );
     if (typeof status["nodeId"] !== "number") throw notOfNode();
     return status as unknown as ClusterStatus;
   }
 
   async members(options: CallOptions = {}): Promise<ClusterMembers> {
-    return membersIn(await this.#port.request({ method: "GET", path: "/v1/members" }, options));
+    return membersIn(await this.#port().request({ method: "GET", path: "/v1/members" }, options));
   }
 
   /** Adds a node as a learner. It gets its vote by `promote`. */
@@ -137,7 +140,10 @@ export class ClusterAdmin {
   async transferLeadership(to: number, options: CallOptions = {}): Promise<void> {
     checkOptions("cluster.transferLeadership", options, this.#warn);
     const call = jsonPost("/v1/transfer", { to });
-    await this.#port.request({ ...call, isExclusive: true }, withoutIdempotencyKey(options.signal));
+    await this.#port().request(
+      { ...call, isExclusive: true },
+      withoutIdempotencyKey(options.signal),
+    );
   }
 
   /**
@@ -147,7 +153,7 @@ export class ClusterAdmin {
   async compact(revision?: number, options: CallOptions = {}): Promise<CompactionResult> {
     checkOptions("cluster.compact", options, this.#warn);
     const call = jsonPost("/v1/compact", { revision });
-    const json = jsonOf(await this.#port.request(call, withoutIdempotencyKey(options.signal)));
+    const json = jsonOf(await this.#port().request(call, withoutIdempotencyKey(options.signal)));
     if (typeof json["nodeId"] !== "number") throw notOfNode("unknown");
     return json as unknown as CompactionResult;
   }
@@ -155,7 +161,7 @@ export class ClusterAdmin {
   /** A backup of all data, as the bytes of an SQLite file. `kv restore` makes a new cluster of it. */
   async backup(options: CallOptions = {}): Promise<ReadableStream<Uint8Array>> {
     const call = { method: "GET", path: "/v1/backup", isExclusive: true } as const;
-    const { body } = await this.#port.open({ ...call, waitMs: backupMsMax }, options);
+    const { body } = await this.#port().open({ ...call, waitMs: backupMsMax }, options);
     if (body === null) throw notOfNode();
     return body;
   }
@@ -174,7 +180,7 @@ export class ClusterAdmin {
       isExclusive: true,
     };
     return membersIn(
-      await this.#port.request(request, withoutIdempotencyKey(options.signal)),
+      await this.#port().request(request, withoutIdempotencyKey(options.signal)),
       "unknown",
     );
   }

@@ -72,7 +72,7 @@ export class Lease {
     try {
       await this.#options.end();
     } catch (error) {
-      if (!KvError.is(error, "not_found") && !KvError.is(error, "conflict")) throw error;
+      if (!KvError.is(error, "not_found", "conflict", "no_keyspace")) throw error;
     }
   }
 
@@ -112,6 +112,7 @@ export class Lease {
         break;
       } catch (error) {
         if (KvError.is(error, "not_found")) this.#lose("it has expired or was revoked");
+        if (KvError.is(error, "no_keyspace")) this.#lose("its keyspace was deleted", error.code);
         // A program that has nothing else to do can end here.
         await quietPause(againMs, this.#ended.signal);
       }
@@ -120,11 +121,11 @@ export class Lease {
     this.#check();
   }
 
-  #lose(why: string): void {
+  #lose(why: string, code: "not_found" | "no_keyspace" = "not_found"): void {
     if (this.#ended.signal.aborted) return;
     this.#stop();
     const { title = `the lease ${this.id}` } = this.#options;
-    this.#lost.abort(new KvError("not_found", `${title} is lost: ${why}`));
+    this.#lost.abort(new KvError(code, `${title} is lost: ${why}`));
   }
 
   #stop(): void {

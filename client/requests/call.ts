@@ -19,6 +19,8 @@ export interface Call {
   readonly isExclusive?: boolean;
   /** The request has several calls, whose own errors are in its answer. So `not_found` says that a node is older. */
   readonly isBatch?: boolean;
+  /** The path concerns the node, so it is the same for all keyspaces. */
+  readonly isOfNode?: boolean;
   /** Statuses other than 2xx that are answers and not errors. */
   readonly also?: readonly number[];
   readonly signal?: AbortSignal | undefined;
@@ -43,7 +45,7 @@ export interface Call {
 }
 
 /** A request of the HTTP interface. The client adds the rest of a `Call`. */
-export type RawRequest = Omit<Call, "write" | "repeatable" | "signal" | "isBatch"> & {
+export type RawRequest = Omit<Call, "write" | "repeatable" | "signal" | "isBatch" | "isOfNode"> & {
   /** Set it for a request that only reads but is no `GET`. It needs no idempotency key to be sent again. */
   readonly readsOnly?: boolean;
 };

@@ -2,6 +2,7 @@
  * Revisions, leases and tokens are numbers of one cluster. If a cluster is started again without its data, or is restored
  * from a backup, the new one has the same addresses and gives the same numbers another meaning. So calls that continue
  * from such a number share a pin: the first answer sets it, and later calls fail if another cluster answers.
+ * They also fail if their keyspace was deleted and created again.
  */
 
 import { KvError, type KvErrorFields } from "../values/error.ts";
@@ -11,6 +12,8 @@ const replaced = "another cluster has taken the place of the one that was asked 
 export class ClusterPin {
   /** Null until a node has named its cluster. */
   id: string | null = null;
+  /** Null until a node has named the id of the keyspace, and for the keyspace `default`. */
+  keyspaceId: string | null = null;
   readonly #error: () => KvError;
   /** The caller has a revision already. It is taken to be one of the cluster that the client knows. */
   #hasRevision = false;

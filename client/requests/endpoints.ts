@@ -14,10 +14,8 @@
  */
 
 import type { ClusterView, NodeStatus } from "./node-status.ts";
+import { Rests } from "./rests.ts";
 
-/** After a failure, an address comes after the others for this time. Each further failure doubles it. */
-const restMsFirst = 250;
-const restMsMax = 10_000;
 /** A longer member list does not come from a node. */
 const membersMax = 64;
 /** The status of a node that does not look at the header `X-KV-Cluster` proves its cluster for this time. */
@@ -26,13 +24,6 @@ const proofMs = 10_000;
 const strangeMs = 30_000;
 /** The time for which the order of the addresses is kept. Some of it depends on the time. */
 const orderMs = 20;
-
-interface Health {
-  readonly failures: number;
-  readonly restsUntilMs: number;
-}
-
-const healthy: Health = { failures: 0, restsUntilMs: 0 };
 
 /** The result of the last status request to an address. */
 interface Proof {
@@ -53,6 +44,13 @@ export interface EndpointsOptions {
   readonly warn: (message: string) => void;
 }
 
+/** What the calls of one keyspace need. `Endpoints` itself chooses for the keyspace `default`. */
+export type NodeChoice = Pick<
+  Endpoints,
+  | ("candidates" | "count" | "countBeside" | "absent" | "clusterId" | "clusterFor")
+  | ("answered" | "failed" | "hint")
+>;
+
 export class Endpoints {
   readonly #named: readonly string[];
   #scheme: "http" | "https";
@@ -65,7 +63,7 @@ export class Endpoints {
   #leaderId: number | null = null;
   #answeredLast: string | null = null;
   readonly #proofs = new Map<string, Proof>();
-  readonly #health = new Map<string, Health>();
+  readonly #rests: Rests;
   /** Addresses that have belonged to the cluster. */
   #homes = new Set<string>();
   readonly #told = new Set<string>();
@@ -83,6 +81,7 @@ export class Endpoints {
     // With both schemes, the cluster changes to HTTPS, and no learned address may get a request in the clear.
     this.#scheme = this.#named.some((url) => url.startsWith("https:")) ? "https" : "http";
     this.#options = options;
+    this.#rests = new Rests(options.nowMs);
   }
 
   /** The addresses that can get requests, best first. Empty if every address has to prove its cluster first. */
@@ -123,18 +122,25 @@ export class Endpoints {
     return this.#kept;
   }
 
-  #candidates(): string[] {
+  /** The candidates, in an order that does not depend on any answer. */
+  usable(): string[] {
     const usable = this.#all().filter((url) => this.#isUsable(url));
     const members = usable.filter((url) => this.#isMember(url));
-    const first = this.#leaderUrl(members) ?? this.#answeredLast;
-    const order = (url: string): number =>
-      (this.#isResting(url) ? 4 : 0) + (url === first ? 0 : url === this.#answeredLast ? 1 : 2);
     // Only if there is no member: a node that was removed may still know the members.
-    return (members.length > 0 ? members : usable).sort((a, b) => order(a) - order(b));
+    return members.length > 0 ? members : usable;
+  }
+
+  #candidates(): string[] {
+    const usable = this.usable();
+    const first = this.#leaderUrl(usable) ?? this.#answeredLast;
+    const order = (url: string): number =>
+      (this.#rests.isResting(url) ? 4 : 0) +
+      (url === first ? 0 : url === this.#answeredLast ? 1 : 2);
+    return usable.sort((a, b) => order(a) - order(b));
   }
 
   #count(): number {
-    const isNew = (url: string): boolean => !this.#proofs.has(url) && !this.#health.has(url);
+    const isNew = (url: string): boolean => !this.#proofs.has(url) && !this.#rests.hasFailed(url);
     return this.#all().filter((url) => this.#isUsable(url) || isNew(url)).length;
   }
 
@@ -143,13 +149,23 @@ export class Endpoints {
     const soonMs = this.#options.nowMs() + proofMs / 2;
     return this.#all().filter(
       (url) =>
-        (this.#proofs.get(url)?.untilMs ?? 0) < soonMs && (isUrgent || !this.#isResting(url)),
+        (this.#proofs.get(url)?.untilMs ?? 0) < soonMs && (isUrgent || !this.#rests.isResting(url)),
     );
   }
 
   /** Whether the user gave this address. Only such an address gets the token before it has proved its cluster. */
   isNamed(url: string): boolean {
     return this.#named.includes(url);
+  }
+
+  /** Null until the address has sent the status of a node. */
+  nodeIdOf(url: string): number | null {
+    return this.#proofs.get(url)?.node?.nodeId ?? null;
+  }
+
+  /** Whether the address rests because it has not answered. */
+  isSilent(url: string): boolean {
+    return this.#rests.isLost(url) && this.#rests.isResting(url);
   }
 
   /** The cluster that the client uses. Null until the first status of a node. */
@@ -165,8 +181,14 @@ export class Endpoints {
 
   /** Called when the node at `url` has given a result. */
   answered(url: string): void {
-    if (this.#health.delete(url) || this.#answeredLast !== url) this.#kept = null;
+    if (this.#rests.end(url) || this.#answeredLast !== url) this.#kept = null;
     this.#answeredLast = url;
+    this.reached(url);
+  }
+
+  /** Called when the node at `url` has given a result for any keyspace. */
+  reached(url: string): void {
+    if (this.#rests.isLost(url) && this.#rests.end(url)) this.#kept = null;
     const node = this.#proofs.get(url)?.node;
     // The node has compared the cluster ids, so the answer proves the cluster again.
     if (node?.checksCluster === true && node.clusterId === this.#clusterId) this.#prove(url, node);
@@ -178,9 +200,7 @@ export class Endpoints {
    */
   failed(url: string, isLost: boolean): void {
     this.#kept = null;
-    const failures = (this.#health.get(url)?.failures ?? 0) + 1;
-    const restMs = Math.min(restMsMax, restMsFirst * 2 ** (failures - 1));
-    this.#health.set(url, { failures, restsUntilMs: this.#options.nowMs() + restMs });
+    this.#rests.begin(url, isLost);
     if (this.#answeredLast === url) this.#answeredLast = null;
     if (this.#proofs.get(url)?.node?.nodeId === this.#leaderId) this.#leaderId = null;
     const proof = this.#proofs.get(url);
@@ -219,10 +239,6 @@ export class Endpoints {
     return [...new Set([...this.#members.values(), ...this.#named])];
   }
 
-  #isResting(url: string): boolean {
-    return (this.#health.get(url) ?? healthy).restsUntilMs > this.#options.nowMs();
-  }
-
   #isUsable(url: string): boolean {
     if (this.#clusterId === null) return true;
     const proof = this.#proofs.get(url);
@@ -242,10 +258,8 @@ export class Endpoints {
   }
 
   #leaderUrl(urls: readonly string[]): string | undefined {
-    return urls.find((url) => {
-      const node = this.#proofs.get(url)?.node ?? null;
-      return node !== null && node.nodeId === this.#leaderId;
-    });
+    if (this.#leaderId === null) return undefined;
+    return urls.find((url) => this.#isMember(url) && this.nodeIdOf(url) === this.#leaderId);
   }
 
   // ------------------------------------------------------------------ changing the state
@@ -265,7 +279,8 @@ export class Endpoints {
       if (origin !== null) this.#members.set(id, origin);
     }
     const current = new Set(this.#all());
-    for (const known of [this.#health, this.#proofs, this.#homes, this.#told]) {
+    this.#rests.keepOnly(current);
+    for (const known of [this.#proofs, this.#homes, this.#told]) {
       for (const url of known.keys()) if (!current.has(url)) known.delete(url);
     }
   }
@@ -316,7 +331,8 @@ function originOf(text: string): string {
   const { href } = new URL(url);
   // The client would leave out the rest of the URL.
   if (href !== `${origin}/`) {
-    throw new TypeError(`${shown} contains more than ${origin}; give only the address`);
+    const apart = href.startsWith(`${origin}/keyspaces/`) ? ", and the keyspace as an option" : "";
+    throw new TypeError(`${shown} contains more than ${origin}; give only the address${apart}`);
   }
   return origin;
 }

@@ -8,7 +8,7 @@
 
 import { errorWith, isPassing, KvError } from "../values/error.ts";
 import type { Call } from "./call.ts";
-import type { Endpoints } from "./endpoints.ts";
+import type { NodeChoice } from "./endpoints.ts";
 import type { Miss } from "./misses.ts";
 
 const pastPath = /^\/v1\/(?:history\?|kv\b[^?]*\?(?:.*&)?revision=)/;
@@ -19,13 +19,13 @@ const olderNode =
 /** Collects the nodes that lack the revision of one read. */
 export class HistoryGaps {
   readonly #call: Call;
-  readonly #endpoints: Endpoints;
+  readonly #endpoints: NodeChoice;
   /** The error of the node with the longest history. Null until a node lacks the past. */
   #gap: KvError | null = null;
   /** The result of the last try, by origin. `lacking` is final. */
   readonly #nodes = new Map<string, "lacking" | "busy" | "silent">();
 
-  constructor(call: Call, endpoints: Endpoints) {
+  constructor(call: Call, endpoints: NodeChoice) {
     this.#call = call;
     this.#endpoints = endpoints;
   }

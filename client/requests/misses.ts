@@ -15,6 +15,8 @@ export interface Miss {
   readonly perhapsDone: boolean;
   /** A retry may succeed, on another node or later on this one. */
   readonly passing: boolean;
+  /** The id of the keyspace, if the node has named one. */
+  readonly keyspaceId?: string | null;
 }
 
 /**
@@ -23,7 +25,7 @@ export interface Miss {
  */
 const errorsOfOneNode: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
   ...(["unauthorized", "forbidden", "wrong_host", "not_implemented"] as const),
-  ...(["no_space", "internal", "protocol"] as const),
+  ...(["no_space", "internal", "protocol", "no_keyspace"] as const),
 ]);
 
 /** A node without a leader holds a request for two seconds before it rejects it. */
@@ -32,6 +34,8 @@ const heldMs = 2_500;
 const connectMs = 200;
 
 export class Misses {
+  /** The id of the keyspace in the first answer that had one. */
+  keyspaceId: string | null = null;
   readonly #call: Call;
   #perhapsDone = false;
   /** The last error that a node has answered with. It says more than a node that was silent. */
@@ -47,6 +51,7 @@ export class Misses {
   add(miss: Miss): void {
     const { url, error, silence, perhapsDone } = miss;
     this.#perhapsDone ||= perhapsDone;
+    this.keyspaceId ??= miss.keyspaceId ?? null;
     this.#last = miss;
     if (silence === null) this.#answered = error;
     else this.#silences.set(url, silence);
@@ -59,6 +64,11 @@ export class Misses {
   isTooLate(leftMs: number): boolean {
     if (!this.#call.write || this.#perhapsDone || this.#last === null) return false;
     return leftMs < (this.#last.silence === null ? heldMs : connectMs);
+  }
+
+  /** Whether a node may have executed the call. */
+  get perhapsDone(): boolean {
+    return this.#perhapsDone;
   }
 
   /** Whether this node was sent the request and has not answered. */

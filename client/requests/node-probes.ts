@@ -32,9 +32,12 @@ interface Probed {
 
 export class NodeProbes {
   readonly #ways: Ways;
+  readonly #path: string;
   readonly #nodes = new Map<string, Probed>();
 
-  constructor(ways: Ways) {
+  /** `path` is that of `/readyz` for the keyspace, which may be ready although `default` is not. */
+  constructor(ways: Ways, path: string) {
+    this.#path = path;
     this.#ways = ways;
   }
 
@@ -65,7 +68,7 @@ export class NodeProbes {
   }
 
   async #probe(url: string, node: Probed): Promise<void> {
-    const request = { method: "GET", path: "/readyz", headers: {} };
+    const request = { method: "GET", path: this.#path, headers: {} };
     node.probe = beginExchange(this.#ways, url, request, { repeatable: true, timeoutMs: Infinity });
     const ended = await node.probe.ended;
     node.probe = null;

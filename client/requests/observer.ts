@@ -62,5 +62,9 @@ const names: readonly RegExp[] = [
   /(?<=^\/v1\/tokens\/)(?!self$)[^/]+/,
 ];
 
-const routeOf = (url: string): string =>
-  names.reduce((path, name) => path.replace(name, "*"), new URL(url).pathname);
+function routeOf(url: string): string {
+  const { pathname } = new URL(url);
+  const below = pathname.replace(/^\/keyspaces\/[^/]+/, "");
+  const route = names.reduce((path, name) => path.replace(name, "*"), below);
+  return below === pathname ? route : `/keyspaces/*${route}`;
+}

@@ -61,7 +61,7 @@ export const optionNames = {
   ...{ ...ofKeyWrites, ...ofKeyReads, ...ofOtherWrites },
   connect: [
     ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),
-    ...(["warn", "onRequest", "fetch"] as const),
+    ...(["warn", "onRequest", "fetch", "keyspace"] as const),
   ],
   "the selection of watch": [...range, ...call, "key", "since", "prev"],
   leader: call,
@@ -87,7 +87,8 @@ const namesIn = (table: Readonly<Record<string, readonly string[]>>): string[] =
 const keyNames = [...namesIn(ofKeyWrites), ...namesIn(ofKeyReads), "since", "prev"].filter(
   (name) => name !== "revision",
 );
-export const allOptionNames = namesIn(optionNames);
+/** A call with the option `keyspace` must not go to another keyspace: only `connect` has that option. */
+export const allOptionNames = namesIn(optionNames).filter((name) => name !== "keyspace");
 
 type Warn = (message: string) => void;
 

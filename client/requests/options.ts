@@ -9,6 +9,8 @@ import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 
 export interface ConnectOptions {
+  /** The keyspace whose data the client reads and writes. Default: `default`. */
+  readonly keyspace?: string | undefined;
   /** The maximum time of one call, including all retries. Default: 10 s. */
   readonly timeout?: Duration;
   /**

@@ -6,7 +6,7 @@ import { SocketAnswer } from "../sockets/answer.ts";
 import { KvError, objectIn } from "../values/error.ts";
 
 /** `name` is in lower case. */
-export const headerOf = (reply: Reply, name: string): string | null =>
+export const headerOf = (reply: Pick<Reply, "headers">, name: string): string | null =>
   // The object of all headers takes longer to make than the rest of a call.
   reply instanceof SocketAnswer ? reply.header(name) : reply.headers.get(name);
 

@@ -22,6 +22,7 @@
  *   discovery.ts       learns the members and the leader from the nodes, beside the calls
  *   request-parts.ts   paths, queries and headers
  *   idempotency-key.ts makes keys, and says for how long they may be sent
+ *   route.ts           what differs for the requests of a keyspace
  *   direct.ts          which requests go over sockets
  *   exchange.ts        one request to one node
  *   verdicts.ts        what the end of that request means
@@ -33,7 +34,8 @@
  */
 
 import type { Call, Reply, Timing } from "./call.ts";
-import { KvError, type ErrorAnswer } from "../values/error.ts";
+import type { EarlierTries } from "./route.ts";
+import { KvError, keyspaceHeader, type ErrorAnswer } from "../values/error.ts";
 import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
 import { sendingMsOf } from "./idempotency-key.ts";
 import { HistoryGaps, withMoreHistory } from "./history-gaps.ts";
@@ -77,6 +79,15 @@ interface Progress extends Effort {
   readonly limit: Limit;
   readonly misses: Misses;
   readonly gaps: HistoryGaps;
+  /** Returns the id of the keyspace that the next try names. Undefined for reads, and for the keyspace `default`. */
+  readonly keyspaceIdOf: ((earlier: EarlierTries) => string | null) | undefined;
+}
+
+/** The state of one round. */
+interface Round extends Progress {
+  readonly asked: Set<string>;
+  readonly running: ReadonlySet<Exchange>;
+  readonly turnMs: number;
 }
 
 interface OpenedStream {
@@ -92,7 +103,8 @@ export class RequestLoop {
 
   constructor(options: RequestLoopOptions) {
     this.#options = options;
-    this.#probes = options.isInProcess ? null : new NodeProbes(options);
+    const readyPath = options.keyspace?.pathOf("/readyz") ?? "/readyz";
+    this.#probes = options.isInProcess ? null : new NodeProbes(options, readyPath);
     this.#verdicts = new Verdicts(options, this.#probes);
   }
 
@@ -134,7 +146,8 @@ export class RequestLoop {
     limit.lastWallMs = lastWallMs;
     const misses = new Misses(call);
     const gaps = new HistoryGaps(call, this.#options.endpoints);
-    const progress = { limit, misses, gaps, timeoutMs, eachNodeOnce };
+    const keyspaceIdOf = call.write ? this.#options.keyspace?.idsOfWrite() : undefined;
+    const progress = { limit, misses, gaps, keyspaceIdOf, timeoutMs, eachNodeOnce };
     try {
       if (call.isExclusive === true) await this.#findNode(call);
       for (let round = 0; round < roundsMax; round++) {
@@ -221,7 +234,7 @@ export class RequestLoop {
       for (let asksNext = true; ;) {
         const url = asksNext && !limit.isOver ? this.#next(asked) : undefined;
         if (url !== undefined && !misses.isTooLate(limit.leftMs)) {
-          newest = this.#send(url, call, { ...progress, asked, turnMs });
+          newest = this.#send(url, call, { ...progress, asked, running, turnMs });
           running.add(newest);
         }
         if (newest === null || running.size === 0) break;
@@ -238,7 +251,7 @@ export class RequestLoop {
           // A write whose last try has no time for its answer would end with the outcome `unknown`.
           const hasTime = !limit.isOver && (!call.write || limit.leftMs >= writeShareMsMin);
           if (isDoubted && asksNext && running.has(newest) && hasTime) {
-            newest = this.#send(newest.url, call, { ...progress, asked, turnMs });
+            newest = this.#send(newest.url, call, { ...progress, asked, running, turnMs });
             running.add(newest);
           }
           continue;
@@ -281,18 +294,8 @@ export class RequestLoop {
     running.clear();
   }
 
-  #send(
-    url: string,
-    call: Call,
-    {
-      limit,
-      misses,
-      eachNodeOnce,
-      timeoutMs,
-      asked,
-      turnMs,
-    }: Progress & { readonly asked: Set<string>; readonly turnMs: number },
-  ): Exchange {
+  #send(url: string, call: Call, round: Round): Exchange {
+    const { limit, misses, eachNodeOnce, timeoutMs, asked, running, turnMs } = round;
     const { endpoints, fetch, direct } = this.#options;
     const left = Math.max(1, endpoints.countBeside(asked));
     const needsNewConnection = asked.has(url) || misses.wasSilent(url);
@@ -306,8 +309,12 @@ export class RequestLoop {
       timeoutMs,
     });
     const { method, body, repeatable } = call;
-    const path = call.path + (call.timing?.(times) ?? "");
-    const request = { method, path, headers: this.#headers(url, call), body };
+    const path = this.#pathOf(call) + (call.timing?.(times) ?? "");
+    const keyspaceId = round.keyspaceIdOf?.({
+      metId: misses.keyspaceId,
+      perhapsDone: misses.perhapsDone || running.size > 0,
+    });
+    const request = { method, path, headers: this.#headers(url, call, keyspaceId), body };
     const isOnce = !repeatable || call.isExclusive === true;
     const connectMs = isOnce && left > 1 ? turnMs : undefined;
     const shareMs = mayLeave ? times.shareMs + times.waitMs : Infinity;
@@ -354,7 +361,7 @@ export class RequestLoop {
     if (endpoints.count < 2) return;
     const call = { method: "GET", path: "/livez", write: false, repeatable: true, signal } as const;
     try {
-      await this.ask(call, { timeoutMs: timeoutMs / 2, eachNodeOnce: true });
+      await this.ask({ ...call, isOfNode: true }, { timeoutMs: timeoutMs / 2, eachNodeOnce: true });
     } catch (error) {
       const isSilent = KvError.is(error) && error.status === null;
       if (isSilent && eachNodeOnce) throw error.withOutcome(write ? "not_applied" : undefined);
@@ -382,7 +389,7 @@ export class RequestLoop {
     try {
       const init = requestInit({ method: call.method, headers, body: call.body }, signal);
       const anew = misses.wasSilent(url) ? { needsNewConnection: true } : {};
-      const response = await this.#options.fetch(url + call.path, { ...init, ...anew });
+      const response = await this.#options.fetch(url + this.#pathOf(call), { ...init, ...anew });
       if (response.ok) {
         this.#verdicts.answered(url, call, response);
         return response;
@@ -410,12 +417,23 @@ export class RequestLoop {
     signal.addEventListener("abort", stop, { once: true });
   }
 
+  #pathOf({ path, isOfNode }: Call): string {
+    const { keyspace } = this.#options;
+    return keyspace === null || isOfNode === true ? path : keyspace.pathOf(path);
+  }
+
   /** Throws if the call is for another cluster than the one that the address has proved. */
-  #headers(url: string, { headers, pin }: Call): Readonly<Record<string, string>> {
+  #headers(
+    url: string,
+    { headers, pin }: Call,
+    idOfWrite: string | null = null,
+  ): Readonly<Record<string, string>> {
     const { token, endpoints } = this.#options;
     const proved = endpoints.clusterFor(url);
     pin?.expect(proved);
-    return requestHeaders(headers, { token: token.current, cluster: pin?.id ?? proved });
+    const keyspaceId = pin?.keyspaceId ?? idOfWrite;
+    const own = keyspaceId === null ? headers : { ...headers, [keyspaceHeader]: keyspaceId };
+    return requestHeaders(own, { token: token.current, cluster: pin?.id ?? proved });
   }
 }
 

@@ -2,7 +2,8 @@
 
 import type { Call, Reply } from "./call.ts";
 import type { Discovery } from "./discovery.ts";
-import type { Endpoints } from "./endpoints.ts";
+import type { NodeChoice } from "./endpoints.ts";
+import type { RequestRoute } from "./route.ts";
 import type { Limit } from "./limit.ts";
 import type { Miss } from "./misses.ts";
 import type { NodeProbes } from "./node-probes.ts";
@@ -21,7 +22,9 @@ import {
 export interface VerdictsOptions {
   /** Whether the only node is in this process. No other one can accept what it rejects. */
   readonly isInProcess: boolean;
-  readonly endpoints: Endpoints;
+  readonly endpoints: NodeChoice;
+  /** Null for the keyspace `default`. */
+  readonly keyspace: RequestRoute | null;
   /** Null if the client uses the given endpoints only. */
   readonly discovery: Discovery | null;
 }
@@ -43,7 +46,7 @@ export class Verdicts {
     if ("sent" in ended) return this.silent(url, call, { silence: ended, limit });
     const { status } = ended;
     const isOk = status >= 200 && status < 300;
-    if (isOk || (call.also?.includes(status) === true && isOfNode(ended))) {
+    if (isOk || (call.also?.includes(status) === true && this.#isResult(ended))) {
       this.answered(url, call, ended);
       return ended;
     }
@@ -51,19 +54,31 @@ export class Verdicts {
     return this.refused(url, call, { status, headers, body: new TextDecoder().decode(bytes) });
   }
 
-  answered(url: string, { pin }: Call, answer: { readonly headers: Headers }): void {
-    const { endpoints, discovery } = this.#options;
-    if (pin !== undefined)
+  /** A 404 from a proxy says nothing about a key, and neither does one for a whole keyspace. */
+  #isResult(reply: Reply): boolean {
+    if (reply.status !== 404) return true;
+    const isOfNode = headerOf(reply, "content-type") === "application/problem+json";
+    return isOfNode && this.#options.keyspace?.isMissingIn(reply) !== true;
+  }
+
+  answered(url: string, { pin }: Call, answer: Pick<Reply, "headers">): void {
+    const { endpoints, discovery, keyspace } = this.#options;
+    const keyspaceId = keyspace?.learn(answer) ?? null;
+    if (pin !== undefined) {
       pin.id ??= answer.headers.get(clusterHeader) ?? endpoints.clusterFor(url);
+      pin.keyspaceId ??= keyspaceId;
+    }
     endpoints.answered(url);
     discovery?.refresh();
   }
 
   refused(url: string, call: Call, answer: ErrorAnswer): Miss {
-    const { endpoints, discovery, isInProcess } = this.#options;
+    const { endpoints, discovery, isInProcess, keyspace } = this.#options;
     // If the address has proved a cluster, the endpoints decide whether the client follows to another one.
     if (endpoints.clusterFor(url) === null) call.pin?.check(answer.headers.get(clusterHeader));
-    const error = errorOf(answer, call.write);
+    const keyspaceId = keyspace?.learn(answer) ?? null;
+    const said = errorOf(answer, call.write);
+    const error = keyspace?.errorFor(said, keyspaceId) ?? said;
     const leader = objectIn(answer.body)["leader"];
     if (typeof leader === "number") endpoints.hint(leader);
     const perhapsDone = call.write && error.outcome === "unknown";
@@ -73,7 +88,7 @@ export class Verdicts {
       if (error.code !== "overloaded") endpoints.failed(url, isOfOtherCluster(error));
       discovery?.hurry();
     } else endpoints.answered(url);
-    return { url, error, silence: null, perhapsDone, passing };
+    return { url, error, silence: null, perhapsDone, passing, keyspaceId };
   }
 
   silent(
@@ -103,9 +118,4 @@ function isOfOneNode(error: KvError): boolean {
   // A gateway between the client and the nodes does not use the codes of the nodes.
   const isOfGateway = code === "protocol" && status !== null && status >= 502;
   return isOfGateway || code === "wrong_host" || isPassing(error);
-}
-
-/** A 404 from a proxy says nothing about a key. */
-function isOfNode(reply: Reply): boolean {
-  return reply.status !== 404 || headerOf(reply, "content-type") === "application/problem+json";
 }

@@ -6,6 +6,7 @@ export const serverCodes = [
   "unauthorized",
   "forbidden",
   "not_found",
+  "no_keyspace",
   "method_not_allowed",
   "conflict",
   "refused",
@@ -168,6 +169,9 @@ export const reasonIn = (cause: unknown): string =>
 
 /** Names the cluster that a request is for. A node of another cluster rejects the request. */
 export const clusterHeader = "x-kv-cluster";
+
+/** Names the id of a keyspace, which is new for each creation. A node rejects a request with another id. */
+export const keyspaceHeader = "x-kv-keyspace";
 
 /** Whether a node has rejected the request because it belongs to another cluster, or to none yet. */
 export const isOfOtherCluster = (error: unknown): boolean =>

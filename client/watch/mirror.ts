@@ -5,7 +5,8 @@
  *   2. Watch from A on, and apply each revision as a whole.
  *   3. At revision B the copy equals the store, so readers see it. Before that they see the last copy.
  *   4. Go on with the watch. If the connection breaks, continue after the last revision.
- *   5. If no node remembers the changes after that revision, or if another cluster answers, begin again with 1.
+ *   5. If no node remembers the changes after that revision, or if another cluster answers, begin again with 1. The
+ *      mirror also does so after its keyspace was deleted.
  *
  * Step 3 holds because each page has all changes up to its own revision, which is at most B, and the watch
  * repeats all changes between A and B in order: the last change of a key decides.
@@ -198,7 +199,7 @@ export class Mirror<E = Entry> {
         failures = this.#heardMs > from && this.#isComplete ? 1 : failures + 1;
         const reason = KvError.is(error) ? error : new KvError("protocol", String(error));
         const isGap = reason.code === "compacted" || reason.field === "since";
-        if (isGap || reason.code === "too_large") this.#isOutdated = true;
+        if (isGap || KvError.is(reason, "too_large", "no_keyspace")) this.#isOutdated = true;
         if (!this.#isComplete && (!isGap || failures === firstCopiesMax)) {
           for (const { done } of this.#waiting) done(reason);
           this.close();

@@ -203,6 +203,7 @@ const clientRooms: Readonly<Record<string, readonly string[]>> = {
   "client/values/": [],
   "client/sockets/": ["client/values/"],
   "client/requests/": ["client/values/", "client/sockets/"],
+  "client/keyspaces/": ["client/values/", "client/sockets/", "client/requests/"],
   "client/keys/": ["client/values/", "client/requests/"],
   "client/watch/": ["client/values/", "client/requests/", "client/keys/"],
   "client/locks/": ["client/values/", "client/requests/"],

@@ -1,0 +1,135 @@
+/**
+ * Keyspaces in the client. A keyspace has a log of its own, on some of the nodes. So each keyspace has its own `Client`,
+ * and the clients that come from one `connect` share only what concerns the nodes:
+ *
+ *   shared, in this file     sockets, the token, the members and their addresses, which nodes are silent
+ *   for each keyspace        the leader, which nodes reject requests, the order of calls, shared requests, turns
+ *
+ * The other files of this folder:
+ *
+ *   keyspace-name.ts         which names are valid
+ *   keyspace-route.ts        the path of a request, and the id that tells a keyspace from a later one of its name
+ *   keyspace-endpoints.ts    the order in which the nodes get the requests of a keyspace
+ *
+ * Requests for the keyspace `default` have no prefix, so nodes of all versions understand them.
+ */
+
+import { DirectRequests, type DirectPort } from "../requests/direct.ts";
+import { Discovery } from "../requests/discovery.ts";
+import { Endpoints } from "../requests/endpoints.ts";
+import type { Exchange } from "../requests/exchange.ts";
+import { observed } from "../requests/observer.ts";
+import { checkOptions } from "../requests/option-names.ts";
+import type { ConnectOptions } from "../requests/options.ts";
+import { RequestLoop, type RequestLoopOptions } from "../requests/request-loop.ts";
+import type { Fetch, FetchInit } from "../requests/request-parts.ts";
+import { TokenSource } from "../requests/token.ts";
+import { fetchOfRuntime, isFetchReplaced } from "../sockets/runtime.ts";
+import { millisecondsOf } from "../values/time.ts";
+import { KeyspaceEndpoints } from "./keyspace-endpoints.ts";
+import { checkKeyspaceName, nameOfDefault } from "./keyspace-name.ts";
+import { KeyspaceRoute } from "./keyspace-route.ts";
+
+/** Default timeout. A node holds a request for a shorter time, and its answer says more than a timeout. */
+const timeoutMsDefault = 10_000;
+
+export interface ConnectionsOptions {
+  /** The way to a node in the same process. */
+  readonly local: DirectPort | null;
+  /** Aborts when the client that `connect` has returned is closed. */
+  readonly closing: AbortSignal;
+}
+
+export class Connections<C> {
+  /** Aborts the calls of all keyspaces. */
+  readonly signal: AbortSignal;
+  readonly warn: (message: string) => void;
+  readonly timeoutMs: number;
+  readonly idempotencyKeys: boolean;
+  readonly eachNodeOnce: boolean;
+  /** Whether calls may share a request. A program that sends the requests itself sees one request for each call. */
+  readonly sharesRequests: () => boolean;
+  readonly #endpoints: Endpoints;
+  readonly #ways: Omit<RequestLoopOptions, "endpoints" | "keyspace">;
+  /** The open clients that `keyspace()` has returned, by name. */
+  readonly #clients = new Map<string, C>();
+
+  constructor(
+    addresses: string | readonly string[],
+    options: ConnectOptions,
+    { local, closing }: ConnectionsOptions,
+  ) {
+    const warn = options.warn ?? ((message) => console.warn(message));
+    checkOptions("connect", options, warn);
+    if (options.keyspace !== undefined) checkKeyspaceName(options.keyspace);
+    const { onRequest, fetch: own = fetchOfRuntime } = options;
+    const observer = onRequest === undefined ? null : { onRequest, warn };
+    const send: Fetch = observer === null ? own : observed(own, observer);
+    const hasOwnFetch = options.fetch !== undefined && local === null;
+    const signal =
+      options.signal === undefined ? closing : AbortSignal.any([closing, options.signal]);
+    const connection = {
+      // A browser's `fetch` throws if it is called as a method of another object than the window.
+      fetch: (url: string, init: FetchInit) => send(url, init),
+      direct: local ?? (hasOwnFetch ? null : DirectRequests.open(observer, signal)),
+      endpoints: new Endpoints(addresses, { nowMs: () => performance.now(), warn }),
+      token: new TokenSource(options.token ?? null),
+      signal,
+    };
+    this.signal = signal;
+    this.warn = warn;
+    this.timeoutMs = millisecondsOf(options.timeout ?? timeoutMsDefault, "timeout");
+    this.idempotencyKeys = options.idempotencyKeys ?? true;
+    this.eachNodeOnce = options.eachNodeOnce ?? false;
+    this.sharesRequests = () => !hasOwnFetch && (local !== null || !isFetchReplaced());
+    this.#endpoints = connection.endpoints;
+    this.#ways = {
+      ...{ ...connection, isInProcess: local !== null },
+      eachNodeOnce: this.eachNodeOnce,
+      discovery: options.discover === false ? null : new Discovery(connection),
+      timeoutMs: this.timeoutMs,
+    };
+  }
+
+  /** Sends the requests of one client, until `signal` aborts. */
+  requestsOf(name: string, signal: AbortSignal): RequestLoop {
+    const { direct } = this.#ways;
+    const isShared = direct === null || signal === this.signal;
+    const ways = { ...this.#ways, signal, direct: isShared ? direct : endedBy(signal, direct) };
+    if (name === nameOfDefault) {
+      return new RequestLoop({ ...ways, endpoints: this.#endpoints, keyspace: null });
+    }
+    const endpoints = new KeyspaceEndpoints(this.#endpoints, () => performance.now());
+    return new RequestLoop({ ...ways, endpoints, keyspace: new KeyspaceRoute(name, endpoints) });
+  }
+
+  /** Calls `make` unless the keyspace has an open client. Throws `bad_request` if the name is invalid. */
+  clientOf(name: string, make: () => C): C {
+    const open = this.#clients.get(name);
+    if (open !== undefined) return open;
+    checkKeyspaceName(name);
+    const client = make();
+    this.#clients.set(name, client);
+    return client;
+  }
+
+  /** Called when a client is closed. */
+  forget(name: string, client: C): void {
+    if (this.#clients.get(name) === client) this.#clients.delete(name);
+  }
+}
+
+/** The sockets stay open for the other keyspaces, so the requests of a closed client are ended one by one. */
+function endedBy(closing: AbortSignal, direct: DirectPort): DirectPort {
+  const running = new Set<Exchange>();
+  closing.addEventListener("abort", () => running.forEach((exchange) => exchange.giveUp()));
+  return {
+    ask(origin, request, options) {
+      const exchange = direct.ask(origin, request, options);
+      if (exchange === null || options.isUncut === true) return exchange;
+      running.add(exchange);
+      void exchange.ended.then(() => running.delete(exchange));
+      return exchange;
+    },
+  };
+}
