@@ -51,6 +51,8 @@ export interface EmbeddedNodeOptions {
   readonly allowedHosts?: readonly string[];
   /** Web origins whose pages may use the HTTP interface. */
   readonly allowedOrigins?: readonly string[];
+  /** The zone of this node, such as its rack. The replicas of a keyspace are spread over zones. */
+  readonly zone?: string;
   /** Copy the data of another cluster, whose nodes have these HTTP addresses, until the node is promoted. */
   readonly follow?: string;
   /** The maximum bytes a second for `follow`. */

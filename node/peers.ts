@@ -8,6 +8,9 @@ import { formatAddress, parseAddress } from "../server/socket/address.ts";
 import { knownFeatures } from "../server/state/keys/known-features.ts";
 import { Formation, judgePeer, type Formed } from "../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../server/peer-identity.ts";
+import type { PeerMessage } from "../server/peer-message.ts";
+import type { ReplicaRoute } from "../server/ports.ts";
+import type { RelayMessage } from "../server/relay-message.ts";
 import type { PeerRejection } from "../server/replica/members/rejection-reasons.ts";
 import type { Node } from "../server/replica/loop/node.ts";
 import type { Configurations } from "../server/raft/configuration.ts";
@@ -54,6 +57,12 @@ export interface PeersOptions extends NodeContext {
   readonly secretsChanged: () => void;
   /** Whether this node rejects requests without a token. */
   readonly asksForTokens: () => boolean;
+  /** Gets a message for a replica of a shard. */
+  readonly replicaMessage?: (from: NodeId, route: ReplicaRoute, message: PeerMessage) => void;
+  /** Gets a message of the relay. */
+  readonly relayMessage?: (from: NodeId, message: RelayMessage) => void;
+  /** Called when the connection for this node's messages to `peer` breaks. */
+  readonly disconnected?: (peer: NodeId) => void;
 }
 
 export class Peers {
@@ -165,7 +174,7 @@ export class Peers {
   }
 
   #createTransport(): PeerTransport {
-    const { nodeId, plan, raftListen } = this.#options.config;
+    const { nodeId, plan, raftListen, zone } = this.#options.config;
     const peers = new Map(
       plan
         .filter(({ id }) => id !== nodeId)
@@ -180,7 +189,7 @@ export class Peers {
       random: systemRandom,
       identity: () => {
         const access = this.#options.asksForTokens() ? ({ asksForTokens: true } as const) : {};
-        return { ...this.#identity(), ...access };
+        return { ...this.#identity(), ...access, ...(zone && { zone }) };
       },
       events: {
         admit: (peer) => this.#admit(peer),
@@ -188,8 +197,12 @@ export class Peers {
         connected: (peer) => this.#connected(peer),
         disconnected: (peer) => this.#disconnected(peer),
         rejected: (peer, rejected, at) => this.#rejected(peer, rejected, at),
-        message: (from, message, incarnation) =>
-          this.#options.node()?.receive(from, message, incarnation),
+        message: (from, message, incarnation) => {
+          if (message.type === "relay") this.#options.relayMessage?.(from, message);
+          else this.#options.node()?.receive(from, message, incarnation);
+        },
+        replicaMessage: (from, route, message) =>
+          this.#options.replicaMessage?.(from, route, message),
         onBug: this.#options.onBug,
         warn: (text) => this.#options.log.warn(text),
       },
@@ -268,6 +281,7 @@ export class Peers {
     this.#options.hooks?.call("disconnected", peer);
     this.#formation?.disconnected(peer);
     this.#options.node()?.unreachable(peer);
+    this.#options.disconnected?.(peer);
   }
 
   #rejected(peer: NodeId, rejected: RejectedHandshake, at: SocketAddress): void {

@@ -41,7 +41,11 @@ export interface PeerIdentity {
    * yet does the same.
    */
   readonly asksForTokens?: true;
+  /** The node's `--zone`: a group of machines that may fail together. */
+  readonly zone?: string;
 }
+
+export const isZoneName = (text: string): boolean => /^[a-z0-9_.-]{1,63}$/.test(text);
 
 const hexId = v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/));
 const address = v.pipe(v.string(), v.check(isAddressText));
@@ -60,15 +64,16 @@ const identityShape = v.object({
   revision: v.custom<number>(isCount),
   features: v.optional(v.array(v.string())),
   asksForTokens: v.optional(v.unknown()),
+  zone: v.optional(v.pipe(v.string(), v.check(isZoneName))),
 });
 
 /** Returns null if `value` is not a valid `PeerIdentity`. */
 export function readPeerIdentity(value: unknown): PeerIdentity | null {
   const found = shaped(identityShape, value);
   if (found === null) return null;
-  const { features, asksForTokens, ...identity } = found;
+  const { features, asksForTokens, zone, ...identity } = found;
   const access = asksForTokens === true ? ({ asksForTokens } as const) : {};
-  return { ...identity, ...access, ...(features && { features }) };
+  return { ...identity, ...access, ...(features && { features }), ...(zone && { zone }) };
 }
 
 /** Copies exactly the fields that are sent, without other properties that the objects may have. */
@@ -80,6 +85,7 @@ export function identityFields({
   revision,
   features,
   asksForTokens,
+  zone,
 }: PeerIdentity): PeerIdentity {
   const listed = members.map((member) => ({
     id: member.id,
@@ -89,5 +95,5 @@ export function identityFields({
   }));
   const access = asksForTokens === true ? { asksForTokens } : {};
   const identity = { nodeId: id, incarnation, clusterId, members: listed, revision, ...access };
-  return features === undefined ? identity : { ...identity, features };
+  return { ...identity, ...(features && { features }), ...(zone && { zone }) };
 }

@@ -1,11 +1,12 @@
 /**
  * All messages between nodes: the messages of Raft, and those of the node itself. The node's own messages
  * pass writes on to the leader, transfer the files of snapshots, report full disks, renew the read lease,
- * and carry requests about the cluster.
+ * carry requests about the cluster, and relay requests of clients.
  */
 
 import type { Term } from "./raft/entry.ts";
 import type { Message, Snapshot } from "./raft/message.ts";
+import type { RelayMessage } from "./relay-message.ts";
 
 /** A follower forwards commands of its clients to the leader. It gets the results by applying the log. */
 export interface Forward {
@@ -130,4 +131,5 @@ export type PeerMessage =
   | AskReport
   | MemberReport
   | LeaseRequest
-  | LeaseGrant;
+  | LeaseGrant
+  | RelayMessage;

@@ -68,6 +68,22 @@ export interface Network {
   identityOf(peer: NodeId): PeerIdentity | null;
 }
 
+/** Names the two replicas of a shard between which a message travels. */
+export interface ReplicaRoute {
+  /** The Raft group of the shard. It is not 0. */
+  readonly group: number;
+  /** Incarnation of the sending replica, 32 hex digits. */
+  readonly from: string;
+  /** Incarnation of the receiving replica, 32 hex digits. */
+  readonly to: string;
+}
+
+/** The network of group 0, whose connections also carry the messages of all shards. */
+export interface SharedNetwork extends Network {
+  /** Works as `send` does, for a replica on the node `to`. */
+  sendToReplica(to: NodeId, route: ReplicaRoute, message: PeerMessage): boolean;
+}
+
 /** The Raft log on disk. */
 export interface LogStore extends LogReader {
   /**

@@ -1,6 +1,7 @@
 /** Parsers for the values of flags. Each throws a `UsageError` that names the flag or variable of a wrong value. */
 
 import { isIP } from "node:net";
+import { isZoneName } from "../../server/peer-identity.ts";
 import { parseAddress } from "../../server/socket/address.ts";
 import type { SocketAddress } from "../../server/socket/socket.ts";
 import { UsageError } from "../process/exit.ts";
@@ -53,6 +54,13 @@ export function parseHostName({ text, from }: Setting): string {
   if (isName || isIP(bracketed?.[1] ?? "") === 6) return text.toLowerCase();
   if (isIP(text) === 6) return `[${text.toLowerCase()}]`;
   throw new UsageError(`${from}: "${text}" is not a host name, such as kv.example.org`);
+}
+
+export function parseZone({ text, from }: Setting): string {
+  if (isZoneName(text)) return text;
+  throw new UsageError(
+    `${from}: "${text}" is not a zone; use 1 to 63 of a-z, 0-9, "-", "_" and ".", such as eu-west-1a`,
+  );
 }
 
 /** Returns the origin as browsers send it. */

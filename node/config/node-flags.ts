@@ -16,6 +16,7 @@ import {
   parseHostName,
   parseListen,
   parseOrigin,
+  parseZone,
   wholeNumber,
 } from "./flag-parsers.ts";
 import type { FlagDeclaration, FlagValues, Setting } from "./flag.ts";
@@ -76,6 +77,13 @@ export const nodeFlags = {
     default: builtInCluster,
     defaultName: "three nodes on 127.0.0.1",
     parse: parseCluster,
+  },
+  zone: {
+    value: "NAME",
+    help: "Zone of this node, such as its rack; the replicas of a keyspace are spread over zones",
+    parse: parseZone,
+    field: "zone",
+    isPerNode: true,
   },
   "log-level": {
     value: "LEVEL",

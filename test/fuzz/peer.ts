@@ -205,6 +205,7 @@ class Acceptor {
           this.isAuthenticated = true;
         },
         message: (_, message) => void this.messages.push(message),
+        replicaMessage: (_, __, message) => void this.messages.push(message),
         closed: () => void this.closedCount++,
         onBug: (error) => {
           throw error;

@@ -7,6 +7,7 @@ import {
   type Member,
 } from "../../server/raft/configuration.ts";
 import { index, nodeId, term, type LogEntry, type EntryKind } from "../../server/raft/entry.ts";
+import type { RelayContent } from "../../server/relay-message.ts";
 
 export const entryAt = (at: number, dataBytes = 3, kind: EntryKind = "command"): LogEntry => ({
   index: index(at),
@@ -44,6 +45,30 @@ const memberList = (at: number): LogEntry => ({
 
 const largest = 2 ** 48;
 const last = { lastLogIndex: index(12), lastLogTerm: term(6) };
+
+const exchange = { session: 2 ** 53 - 1, id: 5 };
+const headers = [
+  ["content-type", "text/plain"],
+  ["x-name", "ü"],
+] as const;
+const data = Uint8Array.of(1, 2, 3);
+const request = { group: 2 ** 32 - 1, method: "PUT", target: "/v1/kv/a?b", headers, data };
+const answer = { kind: "answer", ...exchange, status: 200, headers, bodyBytes: 0 } as const;
+
+export const everyRelayContent: readonly RelayContent[] = [
+  { kind: "hello", nonce: 3 },
+  { kind: "welcome", nonce: 3, session: 4 },
+  { kind: "noSession", session: 4 },
+  { kind: "request", ...exchange, ...request, address: "::1", isTrusted: false, bodyBytes: 3 },
+  { kind: "request", ...exchange, ...request, address: null, isTrusted: true, bodyBytes: 9 },
+  { kind: "rejection", ...exchange },
+  { ...answer, body: "bytes", bodyBytes: 9, data },
+  { ...answer, body: "stream", data: new Uint8Array(0) },
+  { ...answer, body: "none", data: new Uint8Array(0) },
+  { kind: "part", ...exchange, isFromCaller: true, offset: 3, data },
+  { kind: "progress", session: 4, isFromCaller: false, exchanges: [{ id: 5, sent: 6, credit: 7 }] },
+  { kind: "abort", ...exchange, isFromCaller: true },
+];
 
 export const everyPeerMessage: readonly PeerMessage[] = [
   { type: "preVote", term: term(8), ...last },
@@ -95,4 +120,5 @@ export const everyPeerMessage: readonly PeerMessage[] = [
   { type: "leaseGrant", term: term(3), round: 7 },
   { type: "askReport" },
   { type: "report", body: Uint8Array.of(123, 125) },
+  ...everyRelayContent.map((content) => ({ type: "relay", content }) as const),
 ];

@@ -6,6 +6,7 @@ import type {
   RejectedHandshake,
 } from "../../server/replica/members/rejection-reasons.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
+import type { ReplicaRoute } from "../../server/ports.ts";
 import { must } from "../../server/raft/assert.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
 import { PeerTransport, type TransportOptions } from "../../server/replica/peers/transport.ts";
@@ -19,6 +20,7 @@ export class Station {
   readonly transport: PeerTransport;
   identity: PeerIdentity;
   readonly messages: PeerMessage[] = [];
+  readonly replicaMessages: [from: NodeId, route: ReplicaRoute, message: PeerMessage][] = [];
   readonly senders = new Set<NodeId>();
   readonly connected: PeerIdentity[] = [];
   readonly disconnected: NodeId[] = [];
@@ -47,6 +49,7 @@ export class Station {
           this.senders.add(from);
           this.messages.push(message);
         },
+        replicaMessage: (...received) => this.replicaMessages.push(received),
         onBug: (error) => this.bugs.push(error),
         warn: (text) => this.warnings.push(text),
       },

@@ -137,6 +137,9 @@ export class Dispatcher {
         if (message.type === "snapshotProgress" && !raft.isMember(from, incarnation)) break;
         maintenance.receive(from, message);
         break;
+      case "relay":
+        // The relay takes its messages before they reach a replica.
+        break;
       default:
         // While the disk is full, entries would pile up in memory. The leader sends them again.
         if (message.type === "append" && message.entries.length > 0 && raft.log.isHeld) break;

@@ -3,23 +3,30 @@
  * numbers are big-endian.
  *
  *     u32  payload bytes, at most `payloadBytesMax`
- *     u32  crc32 of the payload
- *     u16  Raft group, 0 today
- *     u16  zero
+ *     u32  crc32 of the payload. The checksum starts from the group, so that it covers the group too
+ *     u32  Raft group
  *
- * A frame without payload is a ping. The receiver answers with the same twelve bytes.
+ * The payload of group 0 is a message. The payload of a shard, which is any other group, begins with a route:
+ *
+ *     16 bytes  incarnation of the sending replica
+ *     16 bytes  incarnation of the receiving replica
+ *
+ * A frame of group 0 without payload is a ping. The receiver answers with the same twelve bytes.
  */
 
+import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
+import type { ReplicaRoute } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
 
 export const frameHeaderBytes = 12;
 export const payloadBytesMax = 8 << 20;
+export const groupMax = 2 ** 32 - 1;
 
-/** A node has one Raft group today. */
-const onlyGroup = 0;
+const incarnationBytes = 16;
+export const routeBytes = 2 * incarnationBytes;
 
-/** The header of a frame whose payload is `head` followed by `tail`. */
+/** The header of a frame of group 0 whose payload is `head` followed by `tail`. */
 export function frameHeader(head: Uint8Array, tail: Uint8Array | null): Uint8Array {
   const length = head.byteLength + (tail?.byteLength ?? 0);
   assert(length <= payloadBytesMax, "a payload fits into a frame");
@@ -28,8 +35,36 @@ export function frameHeader(head: Uint8Array, tail: Uint8Array | null): Uint8Arr
   const headSum = crc32(head);
   view.setUint32(0, length);
   view.setUint32(4, tail === null ? headSum : crc32(tail, headSum));
-  view.setUint16(8, onlyGroup);
   return header;
+}
+
+/** The header and the route of a frame of a shard, whose message is `head` followed by `tail`. */
+export function shardFrameHeader(
+  route: ReplicaRoute,
+  head: Uint8Array,
+  tail: Uint8Array | null,
+): Uint8Array {
+  const { group, from, to } = route;
+  const length = routeBytes + head.byteLength + (tail?.byteLength ?? 0);
+  assert(length <= payloadBytesMax, "a payload fits into a frame");
+  assert(Number.isInteger(group) && group > 0 && group <= groupMax, "a shard has a group");
+  // The buffer comes from a pool, which is much faster. All of its bytes are written below.
+  const header = Buffer.allocUnsafe(frameHeaderBytes + routeBytes);
+  const written = header.write(from + to, frameHeaderBytes, "hex");
+  const hasBoth = from.length === 2 * incarnationBytes && to.length === from.length;
+  assert(hasBoth && written === routeBytes, "an incarnation has 32 hex digits");
+  const headSum = crc32(head, crc32(header.subarray(frameHeaderBytes), group));
+  header.writeUInt32BE(length, 0);
+  header.writeUInt32BE(tail === null ? headSum : crc32(tail, headSum), 4);
+  header.writeUInt32BE(group, 8);
+  return header;
+}
+
+/** Reads the route at the start of a shard's payload. The message follows after `routeBytes`. */
+export function readRoute(payload: Uint8Array, group: number): ReplicaRoute {
+  const bytes = Buffer.from(payload.buffer, payload.byteOffset, routeBytes);
+  const from = bytes.toString("hex", 0, incarnationBytes);
+  return { group, from, to: bytes.toString("hex", incarnationBytes) };
 }
 
 export const emptyFrame: Uint8Array = frameHeader(new Uint8Array(0), null);
@@ -40,6 +75,7 @@ export const emptyFrame: Uint8Array = frameHeader(new Uint8Array(0), null);
  */
 export class FrameAssembler {
   readonly #payloadBytesMax: number;
+  readonly #acceptsShards: boolean;
   readonly #header = new Uint8Array(frameHeaderBytes);
   readonly #headerView = new DataView(this.#header.buffer);
   #headerFilled = 0;
@@ -48,7 +84,8 @@ export class FrameAssembler {
   #violation: string | null = null;
 
   /** `limit` is the maximum size of a payload. It is 0 if only pings are expected. */
-  constructor(limit = payloadBytesMax) {
+  constructor(limit = payloadBytesMax, { acceptsShards = false } = {}) {
+    this.#acceptsShards = acceptsShards;
     this.#payloadBytesMax = limit;
   }
 
@@ -56,7 +93,7 @@ export class FrameAssembler {
    * Passes every payload that `chunk` completes to `take`, in order. `take` returns false to stop. Returns what is wrong
    * with the stream, or null. After an error, further chunks are ignored.
    */
-  push(chunk: Uint8Array, take: (payload: Uint8Array) => boolean): string | null {
+  push(chunk: Uint8Array, take: (payload: Uint8Array, group: number) => boolean): string | null {
     let offset = 0;
     while (this.#violation === null && offset < chunk.byteLength) {
       if (this.#payload === null) {
@@ -67,9 +104,13 @@ export class FrameAssembler {
       }
       offset = this.#fillPayload(chunk, offset);
       const complete = this.#takeComplete();
-      if (complete !== null && !take(complete)) break;
+      if (complete !== null && !take(complete, this.#group)) break;
     }
     return this.#violation;
+  }
+
+  get #group(): number {
+    return this.#headerView.getUint32(8);
   }
 
   #fillHeader(chunk: Uint8Array, offset: number): number {
@@ -84,11 +125,11 @@ export class FrameAssembler {
     if (length > this.#payloadBytesMax) {
       return `it sent a frame of ${length} bytes; the maximum is ${this.#payloadBytesMax}`;
     }
-    const group = this.#headerView.getUint16(8);
-    if (group !== onlyGroup)
-      return `it sent a frame for group ${group}, which this node does not have`;
-    if (this.#headerView.getUint16(10) !== 0)
-      return "it sent a frame header whose last field is not zero";
+    const group = this.#group;
+    if (group !== 0 && !this.#acceptsShards)
+      return `it sent a frame for group ${group}, but this stream carries only group 0`;
+    if (group !== 0 && length <= routeBytes)
+      return `it sent a frame for group ${group} without a message`;
     this.#payload = new Uint8Array(length);
     this.#payloadFilled = 0;
     return null;
@@ -108,7 +149,7 @@ export class FrameAssembler {
     if (payload === null || this.#payloadFilled < payload.byteLength) return null;
     this.#payload = null;
     this.#headerFilled = 0;
-    if (crc32(payload) === this.#headerView.getUint32(4)) return payload;
+    if (crc32(payload, this.#group) === this.#headerView.getUint32(4)) return payload;
     this.#violation = "it sent a frame whose checksum does not match its payload";
     return null;
   }

@@ -1,11 +1,11 @@
 /** A connection that another node has opened to this one: first a handshake, then the messages of that node. */
 
-import { emptyFrame, FrameAssembler } from "./frame.ts";
+import { emptyFrame, FrameAssembler, payloadBytesMax, readRoute, routeBytes } from "./frame.ts";
 import { AcceptorHandshake, type AcceptorOptions } from "./handshake.ts";
 import type { PeerIdentity } from "../../peer-identity.ts";
 import { decodePeerMessage } from "./peer-codec.ts";
 import type { PeerMessage } from "../../peer-message.ts";
-import type { Clock, Timer } from "../../ports.ts";
+import type { Clock, ReplicaRoute, Timer } from "../../ports.ts";
 import { must } from "../../raft/assert.ts";
 import type { RuntimeSocket, SocketEvents, TlsServer } from "../../socket/socket.ts";
 import type { TransportLimits } from "./transport-limits.ts";
@@ -23,6 +23,7 @@ export interface InboundEvents {
   /** The handshake has succeeded. Messages follow. */
   authenticated(inbound: Inbound, peer: PeerIdentity): void;
   message(from: PeerIdentity, message: PeerMessage): void;
+  replicaMessage(from: PeerIdentity, route: ReplicaRoute, message: PeerMessage): void;
   /** Called exactly once. */
   closed(inbound: Inbound): void;
   /** Gets an exception that has closed the connection. */
@@ -38,7 +39,7 @@ export class Inbound implements SocketEvents {
   readonly #socket: RuntimeSocket;
   readonly #options: InboundOptions;
   readonly #handshake: AcceptorHandshake;
-  readonly #frames = new FrameAssembler();
+  readonly #frames = new FrameAssembler(payloadBytesMax, { acceptsShards: true });
   readonly #deadline: Timer;
   readonly #origin: string;
   #peer: PeerIdentity | null = null;
@@ -169,23 +170,27 @@ export class Inbound implements SocketEvents {
   }
 
   #readFrames(from: PeerIdentity, chunk: Uint8Array): void {
-    const violation = this.#frames.push(chunk, (payload) => this.#take(from, payload));
+    const violation = this.#frames.push(chunk, (payload, group) =>
+      this.#take(from, payload, group),
+    );
     if (violation !== null) this.#abort(from, violation);
   }
 
   /** Returns false if the connection was closed: an event may do that. */
-  #take(from: PeerIdentity, payload: Uint8Array): boolean {
+  #take(from: PeerIdentity, payload: Uint8Array, group: number): boolean {
     if (payload.byteLength === 0) {
       if (this.#socket.waitingBytes < pongBytesMax) this.#socket.write(emptyFrame);
       return true;
     }
-    const decoded = decodePeerMessage(payload);
+    const decoded = decodePeerMessage(group === 0 ? payload : payload.subarray(routeBytes));
     if (!decoded.ok) {
       this.#abort(from, `it sent an invalid message: ${decoded.detail}`);
       return false;
     }
+    const route = group === 0 ? null : readRoute(payload, group);
     this.#isInNode = true;
-    this.#options.events.message(from, decoded.message);
+    if (route === null) this.#options.events.message(from, decoded.message);
+    else this.#options.events.replicaMessage(from, route, decoded.message);
     this.#isInNode = false;
     return !this.#isClosed;
   }

@@ -47,6 +47,17 @@ export class MessageFields {
     return readBytes(this.#take());
   }
 
+  text(): string {
+    const value = this.#take();
+    if (typeof value !== "string") throw new MalformedMessage("a field is not a text");
+    return value;
+  }
+
+  /** The fields of a tuple inside this one. */
+  tuple(what: string): MessageFields {
+    return new MessageFields(this.#take(), what);
+  }
+
   list(lengthMax: number): unknown[] {
     const value = this.#take();
     if (!Array.isArray(value)) throw new MalformedMessage("a field is not a list");
@@ -70,6 +81,13 @@ export class MessageFields {
     if (this.#next >= this.#values.length) throw new MalformedMessage("a tuple has too few fields");
     return this.#values[this.#next++];
   }
+}
+
+/** Makes the argument of `MessageFields.oneOf`. */
+export function namesByNumber<Name extends string>(
+  numbers: Record<Name, number>,
+): ReadonlyMap<unknown, Name> {
+  return new Map((Object.entries(numbers) as [Name, number][]).map(([name, n]) => [n, name]));
 }
 
 export function readInteger(value: unknown): number {

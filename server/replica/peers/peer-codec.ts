@@ -14,10 +14,12 @@ import {
   readInteger,
   readBytes,
   MalformedMessage,
+  namesByNumber,
   positionMax,
 } from "./message-fields.ts";
 import { refuseUnsafe, type GuardLimits } from "./msgpack-guard.ts";
 import { MsgpackReader, headBytesMax, MsgpackWriter, uintBytesMax } from "./append-msgpack.ts";
+import { readRelayContent, relayTuple } from "./relay-codec.ts";
 import type { PeerMessage } from "../../peer-message.ts";
 import { assert } from "../../raft/assert.ts";
 import {
@@ -68,17 +70,12 @@ const typeNumbers = {
   report: 25,
   leaseRequest: 26,
   leaseGrant: 27,
+  relay: 28,
 } as const satisfies Record<PeerMessage["type"], number>;
 
 const typeNames = namesByNumber<PeerMessage["type"]>(typeNumbers);
 const kindNumbers = { command: 1, noop: 2, configuration: 3 } as const;
 const kinds = namesByNumber<keyof typeof kindNumbers>(kindNumbers);
-
-function namesByNumber<Name extends string>(
-  numbers: Record<Name, number>,
-): ReadonlyMap<unknown, Name> {
-  return new Map((Object.entries(numbers) as [Name, number][]).map(([name, n]) => [n, name]));
-}
 
 // ------------------------------------------------------------------ fields
 
@@ -150,6 +147,7 @@ const layouts: { readonly [M in Tabled as M["type"]]: Layout<M> } = {
   report: { body: someBytes },
   leaseRequest: { term: aTerm, round: anInteger },
   leaseGrant: { term: aTerm, round: anInteger },
+  relay: { content: { read: (f) => readRelayContent(f.tuple("relay")), write: relayTuple } },
 };
 
 /** The entries of each layout. They are listed once, and not for each message. */
@@ -175,38 +173,40 @@ export class PeerEncoder {
   /** Encoded lists of entries that are kept. If there are more, the oldest is dropped. */
   static readonly entryListsMax = 16;
 
-  encode(message: PeerMessage): EncodedMessage {
+  /** `group` is the Raft group whose log has the entries of `message`. */
+  encode(message: PeerMessage, group = 0): EncodedMessage {
     if (message.type !== "append")
       return { head: this.#encoder.encode(tuple(message)), tail: null };
     const head = encodeAppendHead(message);
     return message.entries.length === 0
       ? { head, tail: null }
-      : { head, tail: this.#encodeEntries(message.entries) };
+      : { head, tail: this.#encodeEntries(message.entries, group) };
   }
 
   forgetEntries(): void {
     if (this.#known.length > 0) this.#known = [];
   }
 
-  #encodeEntries(entries: readonly LogEntry[]): Uint8Array {
+  #encodeEntries(entries: readonly LogEntry[], group: number): Uint8Array {
     const first = entries[0];
     const last = entries[entries.length - 1];
     assert(first !== undefined && last !== undefined, "the list has entries");
     assert(entries.length <= listLengthMax, "an append holds no more entries than may be sent");
     for (const known of this.#known) {
-      // (index, term) of the last entry determines all before it (log matching, Raft §5.3).
+      // In one group, (index, term) of the last entry determines all before it (log matching, Raft §5.3).
       const isSame = known.first === first.index && known.last === last.index;
-      if (isSame && known.term === last.term) return known.bytes;
+      if (isSame && known.term === last.term && known.group === group) return known.bytes;
     }
     const bytes = encodeEntries(entries);
     if (this.#known.length >= PeerEncoder.entryListsMax) this.#known.shift();
-    this.#known.push({ first: first.index, last: last.index, term: last.term, bytes });
+    this.#known.push({ group, first: first.index, last: last.index, term: last.term, bytes });
     return bytes;
   }
 }
 
 /** The entries from `first` to `last`, encoded. `term` is the term of the last one. */
 interface EncodedEntries {
+  readonly group: number;
   readonly first: Index;
   readonly last: Index;
   readonly term: Term;

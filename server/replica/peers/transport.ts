@@ -16,7 +16,7 @@
  * Delivery is best effort: if the queue is full or the connection breaks, messages are lost. Raft sends them again.
  */
 
-import { frameHeader, payloadBytesMax } from "./frame.ts";
+import { frameHeader, payloadBytesMax, routeBytes, shardFrameHeader } from "./frame.ts";
 import { equal, nonceBytes } from "./handshake-bytes.ts";
 import { createCertificate, derOf } from "../../socket/certificates/certificate.ts";
 import type { PeerIdentity } from "../../peer-identity.ts";
@@ -26,7 +26,7 @@ import { Inbounds } from "./inbounds.ts";
 import { PeerEncoder } from "./peer-codec.ts";
 import { PeerLink } from "./peer-link.ts";
 import type { PeerMessage } from "../../peer-message.ts";
-import type { Clock, Network, Random, Timer } from "../../ports.ts";
+import type { Clock, Random, ReplicaRoute, SharedNetwork, Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { RepeatedWarnings } from "./repeated-warnings.ts";
 import { formatAddress } from "../../socket/address.ts";
@@ -78,6 +78,8 @@ export interface TransportEvents {
   rejected(peer: NodeId, rejected: RejectedHandshake, at: SocketAddress): void;
   /** `incarnation` names the data directory of the peer. The handshake has proved it. */
   message(from: NodeId, message: PeerMessage, incarnation: string): void;
+  /** A message for a replica of a shard. Default: it is dropped. */
+  replicaMessage?(from: NodeId, route: ReplicaRoute, message: PeerMessage): void;
   /** Gets an exception that has closed a connection. Default: the exception is thrown. */
   onBug?(error: unknown): void;
   /** Logs a sentence. The number of warnings is limited. */
@@ -91,7 +93,7 @@ export interface PeerCounters {
   readonly dropped: number;
 }
 
-export class PeerTransport implements Network {
+export class PeerTransport implements SharedNetwork {
   readonly #options: TransportOptions;
   readonly #limits: TransportLimits;
   readonly #encoder = new PeerEncoder();
@@ -157,15 +159,24 @@ export class PeerTransport implements Network {
   // ------------------------------------------------------------------ sending
 
   send(to: NodeId, message: PeerMessage): boolean {
+    return this.#send(to, null, message);
+  }
+
+  sendToReplica(to: NodeId, route: ReplicaRoute, message: PeerMessage): boolean {
+    return this.#send(to, route, message);
+  }
+
+  #send(to: NodeId, route: ReplicaRoute | null, message: PeerMessage): boolean {
     const link = this.#links.get(to);
     if (!link?.isConnected) return false;
-    const { head, tail } = this.#encoder.encode(message);
-    const bytes = head.byteLength + (tail?.byteLength ?? 0);
+    const { head, tail } = this.#encoder.encode(message, route?.group ?? 0);
+    const bytes = (route === null ? 0 : routeBytes) + head.byteLength + (tail?.byteLength ?? 0);
     if (bytes > payloadBytesMax) {
       this.#warn(`a ${message.type} of ${bytes} bytes is too large to be sent`);
       return false;
     }
-    return link.send([frameHeader(head, tail), head, tail]);
+    const header = route === null ? frameHeader(head, tail) : shardFrameHeader(route, head, tail);
+    return link.send([header, head, tail]);
   }
 
   flush(): void {
@@ -290,6 +301,8 @@ export class PeerTransport implements Network {
     authenticated: (inbound, peer) => this.#inbounds.authenticated(inbound, peer),
     message: ({ nodeId, incarnation }, message) =>
       this.#options.events.message(nodeId, message, incarnation),
+    replicaMessage: ({ nodeId }, route, message) =>
+      this.#options.events.replicaMessage?.(nodeId, route, message),
     closed: (inbound) => this.#inbounds.closed(inbound),
     onBug: (error) => this.#bug(error),
     warn: (text) => this.#warn(text),

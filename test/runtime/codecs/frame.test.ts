@@ -6,6 +6,9 @@ import {
   emptyFrame,
   FrameAssembler,
   frameHeader,
+  readRoute,
+  routeBytes,
+  shardFrameHeader,
   payloadBytesMax,
 } from "../../../server/replica/peers/frame.ts";
 
@@ -78,12 +81,46 @@ test("any flipped bit of a frame is noticed, or leaves it incomplete", () => {
   }
 });
 
-test("another group and a last field that is not zero are refused", () => {
+test("a stream for group 0 rejects other groups", () => {
   for (const offset of [8, 10]) {
     const bytes = frame(payload(5));
     bytes[offset + 1] = 1;
     assert.ok(collect([bytes]).violation !== null);
   }
+});
+
+const route = { group: 0x01020304, from: "0a".repeat(16), to: "f1".repeat(16) };
+const withShards = () => new FrameAssembler(payloadBytesMax, { acceptsShards: true });
+const shardFrame = (group: number, bytes: Uint8Array): Uint8Array =>
+  Uint8Array.of(
+    ...shardFrameHeader({ ...route, group }, bytes.subarray(0, 2), bytes.subarray(2)),
+    ...bytes,
+  );
+
+test("a frame of a shard has its group and both incarnations", () => {
+  for (const group of [1, route.group, 2 ** 32 - 1]) {
+    const found: unknown[] = [];
+    const violation = withShards().push(shardFrame(group, payload(5)), (bytes, of) => {
+      found.push(readRoute(bytes, of), bytes.slice(routeBytes));
+      return true;
+    });
+    assert.equal([violation, ...found], [null, { ...route, group }, payload(5)]);
+  }
+  assert.equal([...shardFrame(route.group, payload(5)).subarray(8, 13)], [1, 2, 3, 4, 0x0a]);
+});
+
+test("no flipped bit moves a frame to another group or replica", () => {
+  for (const whole of [frame(payload(40)), shardFrame(1, payload(5))]) {
+    for (let bit = 0; bit < 8 * whole.byteLength; bit++) {
+      const damaged = whole.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte));
+      assert.equal(collect([damaged], withShards()).payloads, [], `bit ${bit}`);
+    }
+  }
+});
+
+test("a frame of a shard needs a message after its route", () => {
+  const { violation } = collect([shardFrame(7, payload(0))], withShards());
+  assert.is(violation, "it sent a frame for group 7 without a message");
 });
 
 test("after a violation nothing more comes out", () => {

@@ -11,7 +11,7 @@ import { nodeId } from "../../../server/raft/entry.ts";
 import { meaningOf } from "../../../server/replica/members/rejection-reasons.ts";
 import type { TransportOptions } from "../../../server/replica/peers/transport.ts";
 import { systemClock, systemRandom } from "../../../node/process/system.ts";
-import { identityOf } from "../../server/peer-identities.ts";
+import { hexId, identityOf } from "../../server/peer-identities.ts";
 import { appendMessage, entryAt, everyPeerMessage, heartbeat } from "../../server/peer-messages.ts";
 import { DeafPeer, dialAs, RawSocket } from "../../server/raw-peer.ts";
 import { closeStations, pair, secretOf, station, Station } from "../../server/station.ts";
@@ -99,6 +99,30 @@ test("appends with the same entries reach several peers, each with its own commi
   await untilHolds("both", () => two.messages.length === 1 && three.messages.length === 1);
   assert.equal(two.messages, [message]);
   assert.equal(three.messages, [{ ...message, commitIndex: 0 }]);
+});
+
+test("groups with equal indexes and terms each get their own entries, with their route", async () => {
+  const [one, two] = await pair();
+  const appendOf = (bytes: number): PeerMessage => appendMessage(3, [entryAt(3, bytes)]);
+  const routeOf = (group: number) => ({ group, from: hexId(group), to: hexId(group + 2) });
+  one.transport.send(two.id, appendOf(1));
+  one.transport.sendToReplica(two.id, routeOf(1), appendOf(2));
+  one.transport.sendToReplica(two.id, routeOf(2), appendOf(70_000));
+  one.transport.flush();
+  await untilHolds("all three", () => two.replicaMessages.length === 2);
+  assert.equal(two.messages, [appendOf(1)]);
+  assert.equal(two.replicaMessages, [
+    [one.id, routeOf(1), appendOf(2)],
+    [one.id, routeOf(2), appendOf(70_000)],
+  ]);
+});
+
+test("a peer learns the zone of a node", async () => {
+  const [one, two] = [await station(1), await station(2)];
+  two.identity = { ...two.identity, zone: "eu-1.a_b" };
+  one.knows(two);
+  await one.reaches(2);
+  assert.is(one.transport.identityOf(two.id)?.zone, "eu-1.a_b");
 });
 
 test("many large messages arrive in order although the socket cannot take them at once", async () => {
