@@ -93,6 +93,11 @@ export interface LogStore extends LogReader {
    */
   append(entries: readonly LogEntry[]): "written" | "full";
   sync(): void;
+  /**
+   * Like `sync`, but does not block. `done` is called once, perhaps before this call returns, but not after the log was
+   * closed. Until then the log is only read. After an error, the log is not used again.
+   */
+  syncInBackground?(done: (error: Error | null) => void): void;
   /** To be called often: within a second of a write it is durably noted how far the log is synced. */
   tick(nowMs: number): void;
   /** Deletes old entries up to `through`. Entries are deleted in whole files, so some of them may remain. */

@@ -25,7 +25,7 @@ export interface Observed {
 }
 
 export function observedIn(id: NodeId, node: Node, durableIndex: number): Observed {
-  const { term, role } = node.leadership;
+  const { term, role } = node.pausedAs ?? node.leadership;
   const { configuration } = node;
   return {
     id,

@@ -18,7 +18,8 @@ export interface NodeClockOptions {
 export function simulatedNodeClock({ clock, tickMs, coverage, life }: NodeClockOptions): Clock {
   const ticked = (count: number): void => {
     const running = life();
-    if (!running) return;
+    // A node that waits for its disk cannot act on a tick.
+    if (!running || running.node.pausedAs) return;
     const { leadership, configuration } = running.node;
     if (count > 1) coverage.add(`a ${leadership.role} rested`);
     running.contact.ticked(leadership, voters(configuration), count);

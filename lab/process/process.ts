@@ -52,7 +52,8 @@ import { observedIn, type Observed } from "../checks/observed.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { simulatedNodeClock } from "./node-clock.ts";
 import { claim } from "../world/trace.ts";
-import { simulatedGroup, WatchedHardState, WatchedLog, watchedNote } from "./watched.ts";
+import { simulatedGroup, WatchedHardState, WatchedLog } from "./watched.ts";
+import { watchedNote, watchWarning } from "./watched.ts";
 import { versionFeatures, type Version } from "../state/versions.ts";
 import { Watching } from "./watching.ts";
 
@@ -413,6 +414,9 @@ export class SimProcess {
       formed,
     });
     const isCurrent = this.#inThisLife;
+    const { backgroundSyncs } = this.#world;
+    const clock = this.#clock();
+    this.disk.inBackground = (sync) => void clock.after(backgroundSyncs?.begin(this) ?? 0, sync);
     return new Node({
       self: this.id,
       incarnation,
@@ -432,6 +436,7 @@ export class SimProcess {
       random: { fraction: () => this.#random.float(), bytes: (count) => new Uint8Array(count) },
       network: this.#network(isCurrent),
       log,
+      syncsInBackground: () => backgroundSyncs?.isUsed() ?? false,
       hardState: new WatchedHardState({ file: hardState, id: this.id, checks, disk: this.disk }),
       machine,
       repairs: watchedNote(note, { id: this.id, checks, coverage }),
@@ -439,12 +444,7 @@ export class SimProcess {
       space: new ReservedSpace(this.disk, directory),
       ...(watching?.history && { history: watching.history }),
       fatal: (error) => this.#ended(error),
-      warn: (text) => {
-        if (text.startsWith("the disk ")) coverage.add(text.replace(/ \(.*/, ""));
-        if (!text.startsWith("rejected a message")) return;
-        coverage.add("a message was refused");
-        claim(this.#world.isAnythingDamaged(), () => `node ${this.id}: ${text}`);
-      },
+      warn: (text) => watchWarning(this.#world, this.id, text),
       leadershipChanged: ({ role, term }) => {
         coverage.add(`became ${role}`);
         this.#world.trace.note(this.#world.time.nowMs, `${role} in term`, this.id, term);
@@ -475,6 +475,9 @@ export class SimProcess {
     );
     const name = error instanceof DiskError ? error.code : error.name;
     coverage.add(`ended by ${name}`);
+    if (life?.node.pausedAs) {
+      coverage.add(`${this.crashLosesPower ? "lost power" : "ended"} during a background sync`);
+    }
     // A leader may have committed entries in the event that ends it. Other nodes are skipped, because in the
     // middle of an event their log in memory may differ from the log that the checks know.
     const seen = life && this.#observed(life);

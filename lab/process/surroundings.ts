@@ -12,6 +12,14 @@ import type { Coverage, Trace } from "../world/trace.ts";
 import type { ProcessOptions } from "./options.ts";
 import type { Life, SimProcess } from "./process.ts";
 
+/** Decides about syncs of the log in the background. */
+export interface BackgroundSyncs {
+  /** Whether the next sync of a node is one. */
+  isUsed(): boolean;
+  /** Called when a sync begins. Returns its duration in milliseconds. */
+  begin(process: SimProcess): number;
+}
+
 export interface Surroundings {
   readonly options: ProcessOptions;
   readonly time: SimTime;
@@ -37,6 +45,8 @@ export interface Surroundings {
    */
   readonly isAnythingDamaged: () => boolean;
   readonly interfere: (process: SimProcess, operation: DiskOperation, path: string) => Interference;
+  /** Default: all syncs block. */
+  readonly backgroundSyncs?: BackgroundSyncs;
   readonly started: (process: SimProcess) => void;
   /** Called when a process has ended. `life` is null if it ended during its start or as a newcomer. */
   readonly died: (process: SimProcess, life: Life | null) => void;

@@ -19,7 +19,8 @@ import type { RaftLog } from "../../storage/log/raft-log.ts";
 import type { Checks } from "../checks/checks.ts";
 import type { SimDisk } from "../world/disk.ts";
 import type { SimMachine } from "../state/machine.ts";
-import { SimFailure, type Coverage } from "../world/trace.ts";
+import { claim, SimFailure, type Coverage } from "../world/trace.ts";
+import type { Surroundings } from "./surroundings.ts";
 
 /** Directory of the Raft group on every simulated disk. */
 export const simulatedGroup = "node/group-0";
@@ -103,8 +104,20 @@ export class WatchedLog implements LogStore {
   }
 
   sync(): void {
-    const { id, checks, disk } = this.#watched;
     this.#log.sync();
+    this.#synced();
+  }
+
+  syncInBackground(done: (error: Error | null) => void): void {
+    this.#log.syncInBackground((error) => {
+      this.#watched.coverage.add(`a background sync ${error === null ? "ended" : "failed"}`);
+      if (error === null) this.#synced();
+      done(error);
+    });
+  }
+
+  #synced(): void {
+    const { id, checks, disk } = this.#watched;
     if (!disk.isSynced(`${simulatedGroup}/log/`))
       throw new SimFailure(`node ${id} left its log unsynced`);
     checks.synced(id);
@@ -153,4 +166,16 @@ export function watchedNote(
       coverage.add("what was damaged is whole again");
     },
   };
+}
+
+/** Counts a warning of a node. Only damage may explain a message that cannot be true. */
+export function watchWarning(
+  { coverage, isAnythingDamaged }: Pick<Surroundings, "coverage" | "isAnythingDamaged">,
+  id: NodeId,
+  text: string,
+): void {
+  if (text.startsWith("the disk ")) coverage.add(text.replace(/ \(.*/, ""));
+  if (!text.startsWith("rejected a message")) return;
+  coverage.add("a message was refused");
+  claim(isAnythingDamaged(), () => `node ${id}: ${text}`);
 }

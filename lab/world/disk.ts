@@ -61,6 +61,7 @@ export type DiskOperation =
   | "create"
   | "write"
   | "sync"
+  | "backgroundSync"
   | "truncate"
   | "rename"
   | "remove"
@@ -94,6 +95,8 @@ export class SimDisk implements Disk {
   /** Changes when the process ends. An open file of the ended process can no longer be changed or synced. */
   #life = 0;
   interfere: (operation: DiskOperation, path: string) => Interference = () => ({ kind: "none" });
+  /** Decides when a background sync takes effect and ends. Until then, nothing of it is durable. */
+  inBackground: (sync: () => void) => void = (sync) => queueMicrotask(sync);
 
   constructor(random: SeededRandom) {
     this.#random = random;
@@ -232,10 +235,10 @@ export class SimDisk implements Disk {
     inode.pending.push({ kind: "size", bytes: target.bytes });
   }
 
-  sync(inode: Inode, target: { path: string; life: number }): void {
+  sync(inode: Inode, target: { path: string; life: number; isInBackground?: boolean }): void {
     this.#checkLife(target.life);
     try {
-      this.#before("sync", target.path);
+      this.#before(target.isInBackground ? "backgroundSync" : "sync", target.path);
     } catch (error) {
       if (error instanceof DiskError) this.#failWriteback(inode);
       throw error;
@@ -452,6 +455,18 @@ class SimFile implements DiskFile {
 
   sync(): void {
     this.#disk.sync(this.#inode, { path: this.path, life: this.#life });
+  }
+
+  syncInBackground(done: (error: Error | null) => void): void {
+    this.#disk.inBackground(() => {
+      let error: Error | null = null;
+      try {
+        this.#disk.sync(this.#inode, { path: this.path, life: this.#life, isInBackground: true });
+      } catch (thrown) {
+        error = thrown as Error;
+      }
+      done(error);
+    });
   }
 
   truncate(bytes: number): void {

@@ -35,6 +35,7 @@ export interface RunningNodeOptions extends Pick<
   | "oldestCallMs"
   | "report"
   | "self"
+  | "syncsInBackground"
 > {
   readonly clock: Clock;
   readonly formed: Formed;
@@ -71,6 +72,8 @@ export class RunningNode {
       commits: group.commits,
       formed: formedConfiguration(formed),
       log: logStore?.(group.log) ?? group.log,
+      // A custom log may inherit `syncInBackground` from the node's own, which would bypass its `sync`.
+      ...(logStore && { syncsInBackground: () => false }),
       configurationChanged: (now) => {
         members.update(now.committed);
         options.configurationChanged(now);

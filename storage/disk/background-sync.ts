@@ -1,12 +1,16 @@
 /**
  * Syncs a file on another thread.
  *
+ * The runtime has few such threads: four on Node.js, and one for each core on Bun. A sync of a large file can take
+ * seconds. So once a log is synced here, other syncs wait in a queue and leave half of the threads to the logs.
+ *
  * On Deno, `fdatasync` of `node:fs` works on a duplicate of the descriptor and closes it. That drops
  * SQLite's locks on the file (see `held-files.ts`), so there the function of the C library is called
  * directly.
  */
 
 import { fdatasync, fdatasyncSync } from "node:fs";
+import { availableParallelism } from "node:os";
 
 /** Calls `done` after the sync. The call may come before the function returns. */
 export type BackgroundSync = (descriptor: number, done: (error: Error | null) => void) => void;
@@ -20,7 +24,52 @@ interface Deno {
   ): { readonly symbols: { fdatasync(descriptor: number): Promise<number> } };
 }
 
-export const syncInBackground: BackgroundSync = "Deno" in globalThis ? syncOnDeno : fdatasync;
+const syncOnThread: BackgroundSync = "Deno" in globalThis ? syncOnDeno : fdatasync;
+
+/** Runs syncs of two kinds: urgent ones at once, and the others in their order, a few at a time. */
+export class SyncQueue {
+  readonly #sync: BackgroundSync;
+  readonly #threads: () => number;
+  readonly #waiting: Parameters<BackgroundSync>[] = [];
+  #running = 0;
+  /** Limit for syncs that are not urgent. There is none before the first urgent sync. */
+  #runningMax = Infinity;
+
+  constructor(sync: BackgroundSync, threads: () => number) {
+    this.#sync = sync;
+    this.#threads = threads;
+  }
+
+  readonly urgently: BackgroundSync = (descriptor, done) => {
+    if (this.#runningMax === Infinity) this.#runningMax = Math.max(1, this.#threads() >> 1);
+    this.#sync(descriptor, done);
+  };
+
+  readonly inTurn: BackgroundSync = (descriptor, done) => {
+    if (this.#running >= this.#runningMax) {
+      this.#waiting.push([descriptor, done]);
+      return;
+    }
+    this.#running++;
+    this.#sync(descriptor, (error) => {
+      this.#running--;
+      const next = this.#running < this.#runningMax ? this.#waiting.shift() : undefined;
+      if (next) this.inTurn(...next);
+      done(error);
+    });
+  };
+}
+
+const queue = new SyncQueue(syncOnThread, () => {
+  const given = Number(process.env["UV_THREADPOOL_SIZE"]);
+  if (given >= 1) return given;
+  return "Bun" in globalThis ? availableParallelism() : 4;
+});
+
+/** For a sync that no request waits for. */
+export const syncInBackground: BackgroundSync = queue.inTurn;
+/** For the sync of a log. */
+export const syncUrgently: BackgroundSync = queue.urgently;
 
 /** Null before the first sync. */
 let denoSync: BackgroundSync | null = null;

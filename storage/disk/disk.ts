@@ -69,6 +69,11 @@ export interface DiskFile {
   /** Returns after everything that was written before is durable (fdatasync). */
   sync(): void;
   /**
+   * Like `sync`, but on another thread. `done` is called once, perhaps before this call returns. At most one such sync is
+   * pending. The file may be closed meanwhile.
+   */
+  syncInBackground(done: (error: Error | null) => void): void;
+  /**
    * From now on, starts a background sync after each megabyte. For large files, which would otherwise be
    * written to the disk all at once. Does not replace `sync`.
    */

@@ -17,6 +17,7 @@ import {
   type StatsFs,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { syncUrgently } from "./background-sync.ts";
 import { syncDirectory } from "./directory-sync.ts";
 import { DiskError, type Disk, type DiskFile, type OpenMode } from "./disk.ts";
 import { freeInSteps, removeLarge, WriteBack } from "./large-file.ts";
@@ -50,6 +51,8 @@ class NodeDiskFile implements DiskFile {
   readonly path: string;
   readonly #fd: number;
   #writeBack: WriteBack | null = null;
+  /** Set during a background sync. The descriptor stays open until its end, or the system could reuse its number. */
+  #pendingSync: { isClosed: boolean } | null = null;
 
   constructor(path: string, mode: OpenMode) {
     this.path = path;
@@ -88,12 +91,33 @@ class NodeDiskFile implements DiskFile {
     call(this.path, "fdatasync", () => fdatasyncSync(this.#fd));
   }
 
+  syncInBackground(done: (error: Error | null) => void): void {
+    const pending = { isClosed: false };
+    this.#pendingSync = pending;
+    syncUrgently(this.#fd, (error: NodeJS.ErrnoException | null) => {
+      this.#pendingSync = null;
+      if (pending.isClosed) this.#closeQuietly();
+      done(
+        error && diskError(this.path, "fdatasync", { code: error.code, message: error.message }),
+      );
+    });
+  }
+
+  #closeQuietly(): void {
+    try {
+      this.close();
+    } catch {
+      // The caller of `close` has returned, and relies on nothing that was not synced.
+    }
+  }
+
   truncate(bytes: number): void {
     call(this.path, "truncate", () => ftruncateSync(this.#fd, bytes));
   }
 
   close(): void {
-    if (this.#writeBack === null) call(this.path, "close", () => closeSync(this.#fd));
+    if (this.#pendingSync !== null) this.#pendingSync.isClosed = true;
+    else if (this.#writeBack === null) call(this.path, "close", () => closeSync(this.#fd));
     else this.#writeBack.close();
   }
 

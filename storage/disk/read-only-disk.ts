@@ -129,6 +129,10 @@ class ReadOnlyFile implements DiskFile {
 
   sync(): void {}
 
+  syncInBackground(done: (error: null) => void): void {
+    done(null);
+  }
+
   writeBack(): void {}
 
   syncSoon(): void {}

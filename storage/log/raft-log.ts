@@ -11,7 +11,7 @@
  * - *Owner*: each segment says to which node it belongs (`storage/disk/owner.ts`).
  *
  * Writing takes two steps. `append` writes all entries of a turn, and `sync` makes them durable with one
- * sync. The node promises nothing about an entry before its sync.
+ * sync, or `syncInBackground` does. The node promises nothing about an entry before its sync.
  *
  * At the start, `recovery.ts` reads the segments that the state machine still needs. After a crash, the
  * last records may be incomplete. They were never acknowledged, so they are dropped. All other differences
@@ -86,6 +86,8 @@ export class RaftLog implements LogReader {
   #syncedOffset: number;
   /** A write or sync failed. The content of the disk is unknown, so this object must not be used again. */
   #isBroken = false;
+  /** A background sync is pending. It covers the last segment as it is, so the log must not change. */
+  #isSyncing = false;
 
   private constructor(options: Required<RaftLogOptions>, segments: Segment[]) {
     this.#options = options;
@@ -181,7 +183,7 @@ export class RaftLog implements LogReader {
    * throws, the log cannot be used again.
    */
   append(entries: readonly LogEntry[]): "written" | "full" {
-    assert(!this.#isBroken, "a log that failed is not used again");
+    this.#assertWritable();
     const first = must(entries[0], "an append has entries").index;
     assert(first >= this.firstIndex && first <= this.#lastIndex + 1, "an append leaves no gap");
     return this.#breakOnError(() => {
@@ -202,12 +204,30 @@ export class RaftLog implements LogReader {
   }
 
   sync(): void {
-    assert(!this.#isBroken, "a log that failed is not used again");
-    this.#breakOnError(() => {
-      this.#activeFile.sync();
-      this.#options.synced?.synced(endOf(this.#active));
+    this.#assertWritable();
+    this.#breakOnError(() => this.#activeFile.sync());
+    this.#noteSynced();
+  }
+
+  /**
+   * Like `sync`, on another thread. Until `done` is called, the log may only be read or closed. After `close`, `done` is
+   * not called, and the next start treats the entries like those of a process that crashed before its sync.
+   */
+  syncInBackground(done: (error: Error | null) => void): void {
+    this.#assertWritable();
+    this.#isSyncing = true;
+    this.#activeFile.syncInBackground((failure) => {
+      if (!this.#isSyncing) return;
+      this.#isSyncing = false;
+      let error = failure;
+      try {
+        if (error === null) this.#noteSynced();
+      } catch (thrown) {
+        error = thrown as Error;
+      }
+      if (error !== null) this.#isBroken = true;
+      done(error);
     });
-    this.#syncedOffset = this.#end;
   }
 
   tick(nowMs: number): void {
@@ -219,7 +239,7 @@ export class RaftLog implements LogReader {
    * machine must have these entries durably.
    */
   compact(through: Index): void {
-    assert(!this.#isBroken, "a log that failed is not used again");
+    this.#assertWritable();
     const { disk, directory } = this.#options;
     while (this.#oldestEnd <= through) {
       const oldest = this.#segments.first;
@@ -257,7 +277,7 @@ export class RaftLog implements LogReader {
    * the log stays as it is.
    */
   prepareReset(base: LogBase): void {
-    assert(!this.#isBroken, "a log that failed is not used again");
+    this.#assertWritable();
     const { disk, directory } = this.#options;
     this.#breakOnError(() => {
       // The new log may end before the noted end.
@@ -269,7 +289,7 @@ export class RaftLog implements LogReader {
 
   /** Deletes all entries. The log continues after `base`, which was given to `prepareReset`. */
   reset(base: LogBase): void {
-    assert(!this.#isBroken, "a log that failed is not used again");
+    this.#assertWritable();
     const { disk, directory } = this.#options;
     this.close();
     this.#breakOnError(() => {
@@ -295,6 +315,7 @@ export class RaftLog implements LogReader {
   }
 
   close(): void {
+    this.#isSyncing = false;
     this.#segments.close();
   }
 
@@ -324,6 +345,16 @@ export class RaftLog implements LogReader {
 
   get #activeTable(): SegmentTable {
     return must(this.#active.table, "the last segment has a table");
+  }
+
+  #assertWritable(): void {
+    assert(!this.#isBroken, "a log that failed is not used again");
+    assert(!this.#isSyncing, "a log does not change during a background sync");
+  }
+
+  #noteSynced(): void {
+    this.#breakOnError(() => this.#options.synced?.synced(endOf(this.#active)));
+    this.#syncedOffset = this.#end;
   }
 
   /** Runs `run`. If it throws, the log cannot be used again. */

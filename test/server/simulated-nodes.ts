@@ -113,6 +113,8 @@ export class SimulatedNodes {
   followedIndex: (id: NodeId) => Index | null = () => null;
   /** When the oldest call of an object on a node began. */
   oldestCallMs: (id: NodeId) => number | null = () => null;
+  /** Whether a node syncs its log in the background. `inBackground` of its disk decides when. */
+  syncsInBackground: (id: NodeId) => boolean = () => false;
   readonly warnings: string[] = [];
   readonly #hosts = new Map<NodeId, SimulatedHost>();
   readonly #members: readonly Member[];
@@ -168,6 +170,7 @@ export class SimulatedNodes {
       random: this.#random(),
       network: this.#network(id),
       log: files.log,
+      syncsInBackground: () => this.syncsInBackground(id),
       hardState: files.hardState,
       machine: files.machine,
       repairs: files.note,

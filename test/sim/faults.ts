@@ -127,7 +127,8 @@ export class Faults {
   }
 
   /** What happens to a disk operation. */
-  interfere(process: SimProcess, operation: DiskOperation, path: string): Interference {
+  interfere(process: SimProcess, given: DiskOperation, path: string): Interference {
+    const operation = given === "backgroundSync" ? "sync" : given;
     const trouble = must(this.#trouble.get(process.id), "every disk is known");
     const { random } = this.#world;
     const counts = trouble.crashAt === "any" || trouble.crashAt === operation;
@@ -139,10 +140,7 @@ export class Faults {
       trouble.failNext = null;
       return { kind: "error", code: "EIO" };
     }
-    if (operation === "sync") {
-      const takesMs = trouble.syncMs * (0.5 + random.float());
-      if (process.nowMs < trouble.slowUntilMs) process.stall(takesMs);
-    }
+    if (given === "sync") process.stall(this.slowSyncMs(process));
     if (trouble.crashesAtNames) this.#considerName(process, operation, path);
     if (operation === "write" && trouble.rotSnapshotIn > 0 && path.includes("/snapshots/")) {
       trouble.rotSnapshotIn--;
@@ -156,6 +154,18 @@ export class Faults {
       return { kind: "misdirect", offset: 512 * random.below(8) };
     }
     return { kind: "none" };
+  }
+
+  /** The time that a slow disk adds to a sync that begins now. */
+  slowSyncMs(process: SimProcess): number {
+    const { syncMs, slowUntilMs } = must(this.#trouble.get(process.id), "every disk is known");
+    const takesMs = syncMs * (0.5 + this.#world.random.float());
+    return process.nowMs < slowUntilMs ? takesMs : 0;
+  }
+
+  /** Strikes `process` after `ms`, unless the faults have ended by then. */
+  strikeLater(ms: number, kind: SimFault, process: SimProcess): void {
+    this.#later(ms, () => this.#strike(kind, process));
   }
 
   /** A power loss soon after the change of a name: some was made durable, and some was not. */
@@ -190,9 +200,8 @@ export class Faults {
     });
   }
 
-  #strike(kind: SimFault): void {
+  #strike(kind: SimFault, process = this.#target()): void {
     const { random, processes, trace, time, options } = this.#world;
-    const process = this.#target();
     const lastsMs = options.limits.electionTimeoutMs * random.pick([0.2, 1, 3, 8]) * random.float();
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     trace.note(time.nowMs, `fault: ${kind}`, process.id, Math.round(lastsMs));

@@ -90,6 +90,9 @@ export interface SimOptions extends QuietOptions, ProcessOptions {
   readonly repeatsRequests: boolean;
   /** How much of what the clients do is in batches. */
   readonly batchShare: number;
+  /** Share of the syncs of the log that run in the background, and their mean duration. */
+  readonly backgroundSyncShare: number;
+  readonly backgroundSyncMs: number;
 }
 
 /** Every draw is made whether or not it is used, so that leaving a fault out changes nothing else. */
@@ -134,6 +137,9 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
   // Nor do the clients have batches there.
   const batchShare = new Random(seed ^ 0x3814c731).pick([0, 0, 0, 0.3]);
   const remembering = new Random(seed ^ 0x5a827999);
+  // The seeds that have failed before draw no background syncs.
+  const syncing = new Random(seed ^ 0x3b0a4f15);
+  const backgroundSyncShare = syncing.pick([0, 0, 0, 0, 0.5, 1]);
   for (const [i, kind] of simFaults.entries()) {
     if (kind === "silentChange") {
       if (areCompared && comparing.float() < 0.7 && !without.has(kind)) faults.add(kind);
@@ -248,6 +254,8 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     // Where clocks run apart, nobody's time is held against another's. A read lease allows no leap.
     leaps: callers > 0 && mayLeap && !hasReadLease && faults.has("clockDrift"),
     batchShare,
+    backgroundSyncShare,
+    backgroundSyncMs: tickMs * syncing.pick([0.01, 0.1, 0.5]),
     repeatsRequests,
   };
 }

@@ -67,23 +67,40 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "acknowledged before the sync",
-    file: "server/replica/loop/node.ts",
+    file: "server/replica/loop/ready-handler.ts",
     find: "    this.#send(ready.messages);\n    if (ready.hardState)",
     replace:
       "    this.#send([...ready.messages, ...ready.messagesAfterSync]);\n    if (ready.hardState)",
   },
   {
+    name: "acknowledged before the background sync",
+    file: "server/replica/loop/ready-handler.ts",
+    find: "          this.#paused = ready;\n",
+    replace: "          this.#paused = ready;\n          this.#send(ready.messagesAfterSync);\n",
+  },
+  {
+    name: "a failed background sync counts as done",
+    file: "server/replica/loop/node.ts",
+    find: "      if (error !== null) throw error;\n",
+    replace: "",
+  },
+  {
     name: "the log is not synced",
     file: "storage/log/raft-log.ts",
-    find: "      this.#activeFile.sync();\n      this.#options.synced?.synced(",
-    replace: "      this.#options.synced?.synced(",
+    find: "    this.#breakOnError(() => this.#activeFile.sync());\n",
+    replace: "",
   },
   {
     name: "the leader counts itself before its sync",
-    file: "server/replica/loop/node.ts",
-    find: "        this.#syncLog(ready.entries);\n        this.#raft.persisted(last.index, last.term);",
-    replace:
-      "        this.#raft.persisted(last.index, last.term);\n        this.#apply();\n        this.#syncLog(ready.entries);",
+    file: "server/replica/loop/ready-handler.ts",
+    find: "        log.sync();\n        this.#persisted(ready);\n",
+    replace: "        this.#persisted(ready);\n        log.sync();\n",
+  },
+  {
+    name: "the leader counts itself before its background sync",
+    file: "server/replica/loop/ready-handler.ts",
+    find: "          this.#paused = ready;\n",
+    replace: "          this.#paused = ready;\n          this.#persisted(ready);\n",
   },
   {
     name: "entries of an older term are committed by counting",

@@ -48,9 +48,9 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "read lease: a broken connection ends the promise",
     file: "server/replica/loop/node.ts",
-    find: "    this.#raft.unreachable(peer);\n",
+    find: "    else this.#raft.unreachable(peer);\n",
     replace:
-      "    this.#raft.unreachable(peer);\n" +
+      "    else this.#raft.unreachable(peer);\n" +
       '    this.#promise.holdsBack({ message: { type: "timeoutNow", term: this.#raft.term } });\n',
   },
   {

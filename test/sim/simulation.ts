@@ -12,6 +12,7 @@ import type { HistoryRecorder } from "../linearizability/history.ts";
 import type { Model } from "../linearizability/model.ts";
 import { compareAndSet, counterModel, extremes } from "../linearizability/models.ts";
 import { Random } from "../raft/random.ts";
+import { SimBackgroundSyncs } from "./background-syncs.ts";
 import { callers } from "./callers.ts";
 import { CommittedChanges } from "../../lab/state/changes.ts";
 import { Checks } from "../../lab/checks/checks.ts";
@@ -25,6 +26,7 @@ import { Operator } from "./operator.ts";
 import { type SimFault, type SimOptions } from "./options.ts";
 import { incarnationOf, memberNamed } from "../../lab/process/directories.ts";
 import { OtherAppends } from "./other-appends.ts";
+import { describeNode } from "./describe-node.ts";
 import { endDoubt } from "./doubts.ts";
 import { SimProcess, type Life } from "../../lab/process/process.ts";
 import { PromisedClients } from "./promised-clients.ts";
@@ -85,6 +87,7 @@ class Simulation {
   readonly #promised = new PromisedClients();
   readonly #changes: CommittedChanges | null;
   readonly #faults: Faults;
+  readonly #backgroundSyncs: SimBackgroundSyncs;
   readonly #meetings: Meetings;
   readonly #operator: Operator;
   readonly #upgrades: Upgrades;
@@ -127,6 +130,7 @@ class Simulation {
       random: this.#random,
       coverage: this.#coverage,
     });
+    this.#backgroundSyncs = new SimBackgroundSyncs(options, () => this.#faults);
     this.#processes = ids.map(
       (id) => new SimProcess(id, this.#surroundings(), this.#random.below(2 ** 32)),
     );
@@ -551,6 +555,7 @@ class Simulation {
         this.#processes.some(({ isDamaged, hadDamage }) => isDamaged || hadDamage),
       interfere: (...operation: Parameters<Faults["interfere"]>) =>
         this.#faults.interfere(...operation),
+      backgroundSyncs: this.#backgroundSyncs,
       started: (process: SimProcess) => this.#faults.started(process),
       died: (process: SimProcess, life: Life | null) => this.#died(process, life),
     };
@@ -586,15 +591,4 @@ class Simulation {
       });
     }
   }
-}
-
-function describeNode({ id, life, refusal }: SimProcess): string {
-  if (!life) return `node ${id} is down (${refusal ?? "not started"})`;
-  const { role, term, leaderId } = life.node.leadership;
-  const { appliedIndex } = life.node.machine.applied;
-  const { commitIndex, lastLogIndex } = life.node.info;
-  return (
-    `node ${id}: ${role}, term ${term}, leader ${leaderId}, log to ${lastLogIndex}, ` +
-    `committed ${commitIndex}, applied ${appliedIndex}`
-  );
 }

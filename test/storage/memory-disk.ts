@@ -26,6 +26,8 @@ export function seeded(seed: number): () => number {
 }
 
 export class MemoryDisk implements Disk {
+  /** Decides when a background sync happens. */
+  inBackground: (sync: () => void) => void = (sync) => queueMicrotask(sync);
   #names = new Map<string, Inode>();
   #durableNames = new Map<string, Inode>();
   readonly #directories = new Set<string>();
@@ -142,6 +144,10 @@ export class MemoryDisk implements Disk {
   }
 
   #file(path: string, inode: Inode): DiskFile {
+    const sync = (): void => {
+      this.#operation("sync", path);
+      inode.durable = inode.bytes.slice();
+    };
     return {
       path,
       size: () => inode.bytes.byteLength,
@@ -152,10 +158,16 @@ export class MemoryDisk implements Disk {
         return part.byteLength;
       },
       write: (offset, bytes) => this.#write(path, inode, { offset, bytes }),
-      sync: () => {
-        this.#operation("sync", path);
-        inode.durable = inode.bytes.slice();
-      },
+      sync,
+      syncInBackground: (done) =>
+        this.inBackground(() => {
+          try {
+            sync();
+          } catch (error) {
+            return done(error as Error);
+          }
+          done(null);
+        }),
       truncate: (bytes) => {
         this.#operation("truncate", path);
         inode.bytes = resized(inode.bytes, bytes);

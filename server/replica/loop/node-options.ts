@@ -32,6 +32,11 @@ export interface NodeOptions {
   readonly random: Random;
   readonly network: Network;
   readonly log: LogStore;
+  /**
+   * Whether the log is synced in the background, so that other replicas use the thread meanwhile. It is asked in each
+   * turn. A log without `syncInBackground` always blocks. Default: false.
+   */
+  readonly syncsInBackground?: () => boolean;
   readonly hardState: HardStateStore;
   readonly machine: StateMachine;
   readonly space: DiskSpace;

@@ -11,6 +11,10 @@
  * A turn runs without `await`, so no other code sees the node between two steps. If a step throws, the disk
  * has failed or the program has a bug: the node stops, and `fatal` ends the process.
  *
+ * There is one exception. If several replicas share a thread, the log is synced in the background, and the turn
+ * *pauses* between steps 3 and 4. Meanwhile nothing changes the Raft core or the log: all input is queued, so the core
+ * sees the same order as with a blocking sync. Applied rows can still be read, and late requests time out.
+ *
  * While the node is idle, several ticks pass as one (`ticker.ts`), because each wake-up costs more than the
  * work that an idle node does.
  */
@@ -24,10 +28,8 @@ import { NodeReports } from "../members/node-reports.ts";
 import { Membership, type ClusterAnswer, type ClusterRequest } from "../members/membership.ts";
 import type { PeerMessage } from "../../peer-message.ts";
 import type { Configuration, Configurations } from "../../raft/configuration.ts";
-import type { Index, LogEntry, NodeId } from "../../raft/entry.ts";
-import type { Envelope } from "../../raft/message.ts";
+import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { Ready } from "../../raft/ready.ts";
 import type { TraceAnswer } from "../../store/trace.ts";
 import { Tracer } from "../trace/tracer.ts";
 import { Maintenance } from "../snapshots/maintenance.ts";
@@ -48,7 +50,9 @@ import { NodeInfo, NodeMeasures } from "./node-info.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
 import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
+import { Postponed } from "./postponed.ts";
 import { ReadLease } from "./read-lease.ts";
+import { ReadyHandler } from "./ready-handler.ts";
 import { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
 import { Ticker } from "./ticker.ts";
 import { WriteRouter } from "./write-router.ts";
@@ -71,7 +75,8 @@ export class Node {
   readonly #promise: LeasePromise;
   readonly #disk: DiskMonitor;
   readonly #logTime: LogTime;
-  readonly #logWriter: LogWriter;
+  readonly #ready: ReadyHandler;
+  readonly #postponed = new Postponed();
   readonly #applier: Applier;
   readonly #marks = new AppliedMarks();
   readonly #comparison: ReplicaComparison;
@@ -143,7 +148,6 @@ export class Node {
     };
     this.#lease = new ReadLease(parts);
     this.#promise = new LeasePromise(parts);
-    this.#logWriter = new LogWriter(parts);
     this.#router = new WriteRouter(parts);
     this.#commitSaver = new CommitSaver(options, this.#raft);
     this.#damageMarker = new DamageMarker(parts);
@@ -165,6 +169,16 @@ export class Node {
       ...parts,
       wantCheckpoint: () => this.#applier.wantCheckpoint(),
       isCompared: (snapshot) => this.#comparison.isCompared(snapshot),
+    });
+    this.#ready = new ReadyHandler({
+      ...parts,
+      logWriter: new LogWriter(parts),
+      maintenance: this.#maintenance,
+      comparison: this.#comparison,
+      reads: this.#reads,
+      measures: this.measures,
+      schedule: () => this.#schedule(),
+      syncEnded: (error) => this.#resumeTurn(error),
     });
     this.#membership = new Membership({
       ...parts,
@@ -215,7 +229,8 @@ export class Node {
 
   /** Called when the connection to `peer` breaks. */
   unreachable(peer: NodeId): void {
-    this.#raft.unreachable(peer);
+    if (this.#ready.isPaused) this.#postponed.unreachable.add(peer);
+    else this.#raft.unreachable(peer);
     this.#schedule();
   }
 
@@ -294,7 +309,9 @@ export class Node {
       answeredMs: (id) => this.#freshness.answeredMs(id),
       freshMs: this.#nowMs() - 2 * this.#options.limits.restHeartbeatMs,
     });
-    if (successor === null || !this.#raft.transferLeadership(successor)) return null;
+    if (successor === null) return null;
+    if (this.#ready.isPaused) this.#postponed.successor = successor;
+    else if (!this.#raft.transferLeadership(successor)) return null;
     this.#schedule();
     return successor;
   }
@@ -306,6 +323,11 @@ export class Node {
   /** The newest entry that the state machine has applied. A local read sees the state at this index. */
   get appliedIndex(): Index {
     return this.#options.machine.applied.appliedIndex;
+  }
+
+  /** While a turn waits for a background sync: the role that the node has after that turn. Otherwise null. */
+  get pausedAs(): RoleStatus | null {
+    return this.#ready.isPaused ? leadershipOf(this.#raft) : null;
   }
 
   /** See `Ticker`. */
@@ -344,7 +366,7 @@ export class Node {
 
   /**
    * Ends the loop, unless an error has ended it, and answers all pending requests. The node writes nothing
-   * afterwards.
+   * afterwards, and the files may be closed even if a background sync is pending.
    */
   stop(): void {
     if (this.#isClosed) return;
@@ -367,6 +389,10 @@ export class Node {
 
   #schedule(): void {
     if (this.#isScheduled || this.#isStopped) return;
+    if (this.#ready.isPaused) {
+      this.#postponed.wantsTurn = true;
+      return;
+    }
     this.#isScheduled = true;
     this.#options.clock.soon(() => this.#turn());
   }
@@ -391,6 +417,15 @@ export class Node {
       deadlineMs: limits.requestDeadlineMs,
       hasLeader: this.#raft.leaderId !== null,
     };
+    if (this.#ready.isPaused) {
+      this.#postponed.tick(count);
+      this.#guarded(() => {
+        this.#writes.expire(times);
+        this.#reads.tick(times);
+        this.#reads.applied(this.appliedIndex);
+      });
+      return;
+    }
     // Messages come first: they are older than this tick, and after a stall they show that the leader lives.
     this.#guarded(() => {
       this.#tickRaft(count - 1);
@@ -402,7 +437,8 @@ export class Node {
       if (this.#disk.tick(times.nowMs)) this.#retryDisk();
       this.#applier.tick(times.nowMs);
       this.#askAgain(times.nowMs);
-      this.#maintenance.tick(() => this.#handleReady());
+      // A tick cannot pause. It handles work of the core only to install a snapshot, which blocks anyway.
+      this.#maintenance.tick(() => void this.#ready.run(false));
       if (!this.#isRejecting) this.#expiry.tick();
       this.#clusterRequests.tick();
       this.#comparison.tick(this.#maintenance.snapshotIndex);
@@ -421,6 +457,8 @@ export class Node {
 
   #turn(): void {
     this.#isScheduled = false;
+    this.#postponed.wantsTurn = this.#ready.isPaused;
+    if (this.#ready.isPaused) return;
     // A message of the leader has woken an idle node: the tick is done in the same wake-up.
     const isAwaited = !this.#reads.isEmpty || this.#writes.count > 0;
     if (!isAwaited && this.#raft.role.kind !== "leader" && this.#ticker.tickEarly()) return;
@@ -430,18 +468,36 @@ export class Node {
       this.#router.route();
       this.#lease.renew();
       if (this.#raft.leaderId !== null) this.#askForReads();
-      this.#handleReady();
-      // Cluster requests are answered before the configuration changes: a node that asked for its own
-      // removal is disconnected then.
-      this.#clusterRequests.settle();
-      this.#noteConfigurations();
-      this.#noteLeadership();
-      this.#apply();
-      this.#barriers.settle();
-      this.#damageMarker.update();
-      this.#commitSaver.update();
-      if (this.#restTicks === 1) this.#ticker.wake();
+      this.#finishTurn();
     });
+  }
+
+  /** Steps 2 to 5 of a turn. If the turn pauses, `resumeTurn` calls this again. */
+  #finishTurn(): void {
+    if (this.#ready.run(this.#options.syncsInBackground?.() ?? false) === "paused") return;
+    // Cluster requests are answered before the configuration changes: a node that asked for its own
+    // removal is disconnected then.
+    this.#clusterRequests.settle();
+    this.#noteConfigurations();
+    this.#noteLeadership();
+    this.#apply();
+    this.#barriers.settle();
+    this.#damageMarker.update();
+    this.#commitSaver.update();
+    if (this.#restTicks === 1) this.#ticker.wake();
+  }
+
+  /** Called when the background sync has ended. Finishes the turn, and then handles what has arrived meanwhile. */
+  #resumeTurn(error: Error | null): void {
+    this.#guarded(() => {
+      if (error !== null) throw error;
+      this.#ready.resume();
+      this.#finishTurn();
+    });
+    if (this.#isStopped || this.#ready.isPaused) return;
+    const ticks = this.#postponed.takeTicks();
+    if (ticks > 0) this.#tick(ticks);
+    else if (this.#postponed.wantsTurn) this.#schedule();
   }
 
   /** After an error in the loop the node keeps no more promises: it stops, and the process must end. */
@@ -458,64 +514,9 @@ export class Node {
 
   #stepInbox(): void {
     for (const received of this.#inbox.takeAll()) this.#dispatcher.deliver(received);
+    this.#postponed.passTo(this.#raft);
     if (!this.#promise.isHolding) return;
     for (const received of this.#promise.takeDue()) this.#dispatcher.deliver(received);
-  }
-
-  #handleReady(): void {
-    for (let ready = this.#raft.ready(); ready; ready = this.#raft.ready()) this.#handle(ready);
-  }
-
-  /** Steps 2 to 4 of a turn. */
-  #handle(ready: Ready): void {
-    const { hardState, machine, network } = this.#options;
-    this.#send(ready.messages);
-    if (ready.hardState) hardState.save(ready.hardState);
-    if (ready.snapshot) {
-      this.#maintenance.install(ready.snapshot);
-      this.#tracer.installed(ready.snapshot.lastIndex);
-      this.#marks.note(machine);
-      this.#logTime.observe(machine.applied.appliedTimeMs);
-    }
-    const last = ready.entries[ready.entries.length - 1];
-    if (last) {
-      if (this.#logWriter.append(ready.entries) === "full") this.#raft.holdWrites();
-      else {
-        this.#syncLog(ready.entries);
-        this.#raft.persisted(last.index, last.term);
-      }
-    }
-    this.#send(this.#raft.withoutHeld(ready.messagesAfterSync));
-    network.flush();
-    for (const { requestId, readIndex } of ready.reads) {
-      this.#reads.confirm(requestId, readIndex);
-      this.#freshness.confirmed(requestId, readIndex);
-    }
-    for (const to of ready.snapshotNeededBy) {
-      // If the state may be wrong, nothing is sent. The core asks again.
-      if (!this.#comparison.isContradicted) this.#maintenance.provideSnapshot(to);
-    }
-    // Reads that have gathered meanwhile share the next request. It leaves in the next turn, so that the reads
-    // of this turn join it.
-    if (ready.reads.length > 0 && this.#reads.hasGathered) this.#schedule();
-  }
-
-  /** `entries` were just written. */
-  #syncLog(entries: readonly LogEntry[]): void {
-    const startMs = this.#nowMs();
-    this.#options.log.sync();
-    const endMs = this.#nowMs();
-    this.measures.logSync.add(endMs - startMs);
-    this.#tracer.stored(entries, startMs, endMs);
-  }
-
-  #send(envelopes: readonly Envelope[]): void {
-    if (envelopes.length === 0) return;
-    for (const { to, message } of envelopes) {
-      if (message.type === "snapshot") this.#maintenance.send(to, message);
-      else this.#options.network.send(to, message);
-    }
-    this.#options.network.flush();
   }
 
   /** Retries writes that found the disk full. A follower reports a disk with little space to the leader. */

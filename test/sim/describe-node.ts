@@ -1,0 +1,14 @@
+/** The state of a node in one line, for the message of a failed check. */
+
+import type { SimProcess } from "../../lab/process/process.ts";
+
+export function describeNode({ id, life, refusal }: SimProcess): string {
+  if (!life) return `node ${id} is down (${refusal ?? "not started"})`;
+  const { role, term, leaderId } = life.node.leadership;
+  const { appliedIndex } = life.node.machine.applied;
+  const { commitIndex, lastLogIndex } = life.node.info;
+  return (
+    `node ${id}: ${role}, term ${term}, leader ${leaderId}, log to ${lastLogIndex}, ` +
+    `committed ${commitIndex}, applied ${appliedIndex}`
+  );
+}
