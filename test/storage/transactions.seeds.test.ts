@@ -148,6 +148,7 @@ test("puts and deletes that cannot fail do the same in a transaction that could 
       for (let at = 0; at < 80; at++) {
         const conditions = several(random, 1, drawCondition);
         const [then, otherwise] = [several(random, 5, drawWrite), several(random, 5, drawWrite)];
+        if (random.float() < 0.5) then.push({ op: "get", key: drawn(random, names) });
         const plain = scene.do({ op: "transaction", conditions, then, otherwise }, at);
         // A transaction with any other operation is executed on an overlay of the rows.
         const look: TransactionOperation = { op: "revision", key: "none" };

@@ -46,7 +46,7 @@ export function transact(
     const done = operations.map((operation) => write(rows, operation, revision));
     return { op: "transaction", succeeded, results: done, revision };
   }
-  const overlay = needsOverlay(operations) ? new Overlay(rows) : null;
+  const overlay = needsOverlay(operations, options) ? new Overlay(rows) : null;
   const run = new Run(overlay ?? rows, options);
   const results: TransactionOperationResult[] = [];
   for (const operation of operations) {
@@ -62,11 +62,25 @@ export function transact(
  * Whether the transaction may fail after a change. Reads change nothing, and a put or an increment fails before it changes
  * its row, so one of these may follow the reads.
  */
-function needsOverlay(operations: readonly TransactionOperation[]): boolean {
+function needsOverlay(operations: readonly TransactionOperation[], options: RunOptions): boolean {
   const first = operations.findIndex((operation) => !isReadOperation(operation));
   const op = operations[first]?.op;
   if (op === undefined) return false;
-  return first < operations.length - 1 || (op !== "put" && op !== "incr");
+  if (first === operations.length - 1) return op !== "put" && op !== "incr";
+  return !endsWithOwnRow(operations, options);
+}
+
+/** Whether plain puts and deletes are followed by a get of one of these puts, which fits into the result. Jobs are moved so. */
+function endsWithOwnRow(
+  operations: readonly TransactionOperation[],
+  { resultBytesMax }: RunOptions,
+): boolean {
+  const last = operations.at(-1);
+  if (last?.op !== "get") return false;
+  const writes: readonly TransactionOperation[] = operations.slice(0, -1);
+  if (!areInfallible(writes)) return false;
+  const own = writes.find(({ key }) => key === last.key);
+  return own?.op === "put" && own.key.length + own.value.byteLength <= resultBytesMax;
 }
 
 /** A put without a deadline or a lease, or a delete. */

@@ -55,6 +55,14 @@ function machine() {
   return { rows, requests, run };
 }
 
+test("a transaction that reads more of its own put than a batch allows changes nothing", () => {
+  const { rows, run } = machine();
+  const then = [put("a"), put("b", 5_000), get("b")].flatMap((each) => each.then);
+  const result = run(batch([{ ...get("b"), then }]));
+  assert.is(result.op === "batch" && result.results[0]?.op, "failed");
+  assert.equal([rows.get("a"), rows.get("b")], [null, null]);
+});
+
 test("a transaction goes into the first entry that keeps the order on its keys", () => {
   assert.equal(entriesOf([incr("a"), put("b"), incr("a"), incr("a"), put("c")]), [0, 0, 1, 2, 0]);
   assert.equal(entriesOf([get("a"), ifExists("a", put("b")), put("a"), get("a")]), [0, 0, 1, 2]);
