@@ -51,7 +51,7 @@ import {
   tokenInResults,
   valueKeyOfJob,
 } from "./job-moves.ts";
-import { dueMsOf, isUsedUp, jobStateIn } from "./job-state.ts";
+import { dueMsOf, freeJobs, isUsedUp, jobStateIn } from "./job-state.ts";
 import { untilDue } from "./until-due.ts";
 
 /** Makes ids. Jobs that one node adds in the same millisecond are taken in the order of their ids. */
@@ -191,10 +191,7 @@ export class JobQueues {
       if (typeof nowMs !== "number") return nowMs;
       if (gone.aborted) return null;
       endMs ??= nowMs + waitMs;
-      const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
-      const free = listed.rows.filter(
-        ({ key }, at) => (times[at] ?? Infinity) <= nowMs && !this.#claiming.has(key),
-      );
+      const free = freeJobs(queue, listed.rows, { nowMs, claiming: this.#claiming });
       // Takers on other nodes begin with the oldest job too.
       const due = free[wasSlower ? this.#below(free.length) : 0];
       if (due !== undefined) {
@@ -203,6 +200,7 @@ export class JobQueues {
         wasSlower = true;
         continue;
       }
+      const times = listed.rows.map(({ key }) => dueMsOf(queue, key));
       const areAllDue = times.every((dueMs) => dueMs <= nowMs);
       // Other takers of this node are claiming all listed jobs. The next listing is longer.
       if (areAllDue && listed.more) continue;

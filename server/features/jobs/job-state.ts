@@ -1,6 +1,7 @@
 /** Reads the state of a job. Its row is an ordinary key, so a program may have written anything there. */
 
 import { partsOfToken, tokenOfDueKey, type JobState } from "../../state/commands/job-rows.ts";
+import type { Row } from "../../state/commands/row.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
 
 const isCount = (value: unknown): value is number =>
@@ -34,3 +35,10 @@ export const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>
 /** Infinity for keys that are not those of jobs. */
 export const dueMsOf = (queue: string, key: string): number =>
   partsOfToken(tokenOfDueKey(queue, key))?.dueMs ?? Infinity;
+
+/** The listed jobs that a taker may choose: they are due, and no other taker of this node is claiming them. */
+export const freeJobs = (
+  queue: string,
+  rows: readonly Row[],
+  { nowMs, claiming }: { readonly nowMs: number; readonly claiming: ReadonlySet<string> },
+): Row[] => rows.filter(({ key }) => !claiming.has(key) && dueMsOf(queue, key) <= nowMs);
