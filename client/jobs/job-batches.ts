@@ -23,6 +23,8 @@ import { gaveBack, heldJobOf } from "./taking.ts";
 export const jobsPerRequestMax = 60;
 /** A job with more UTF-16 code units of JSON has a request of its own. So a batch always fits into a log entry. */
 const jobUnitsMax = 16 << 10;
+/** A request costs the nodes as much as a dozen jobs. So of 64 calls of `add`, the last four join the next request. */
+const restShareMax = 0.15;
 
 export interface JobBatchPort extends JobPort {
   /** The maximum time of a call. */
@@ -56,7 +58,7 @@ interface Finishing {
 /** The queue of a job, and the time of its lease. */
 type JobTerms = Pick<HeldJob, "path" | "ttlMs">;
 
-type JobSender<T, R> = Omit<Sender<T, R>, "isWrite" | "timeoutMs">;
+type JobSender<T, R> = Omit<Sender<T, R>, "isWrite" | "timeoutMs" | "restShareMax">;
 
 /** A queue of calls for each name. It exists as long as it has calls, because a program may use any number of names. */
 class NamedCalls<T, R> {
@@ -69,7 +71,12 @@ class NamedCalls<T, R> {
 
   async call(name: string, item: T, senderOf: () => JobSender<T, R>): Promise<R> {
     const known = this.#queues.get(name) ?? {
-      queue: new CallQueue({ ...senderOf(), isWrite: true, timeoutMs: this.#timeoutMs }),
+      queue: new CallQueue({
+        ...senderOf(),
+        isWrite: true,
+        restShareMax,
+        timeoutMs: this.#timeoutMs,
+      }),
       calls: 0,
     };
     this.#queues.set(name, known);

@@ -28,6 +28,8 @@ interface Taking {
   readonly waitMs: number;
   /** Aborts when the caller aborts or the client is closed. */
   readonly signal: AbortSignal;
+  /** Is called whenever a claim has got no job. */
+  readonly onNone?: () => void;
 }
 
 /** The time between two claims, if the first has failed or the node cannot wait for a job without taking it. */
@@ -40,6 +42,7 @@ export async function takeJob(port: TakingPort, taking: Taking): Promise<HeldJob
     try {
       const job = await claim(port, taking);
       if (job !== undefined) return job;
+      taking.onNone?.();
     } catch (error) {
       // The wait lasts until a node serves again.
       if (!isOutage(error) || performance.now() >= endMs) throw error;

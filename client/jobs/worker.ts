@@ -2,7 +2,8 @@
  * One call of `work`. It has a *place* for each job that may be done at the same time, and takes jobs only for free places.
  *
  *   1. A *taker* reserves one free place, and waits for a single job (`taking.ts`). So an idle worker writes nothing.
- *   2. More jobs may be due then. The taker takes batches for the other free places, until one is not full.
+ *   2. If the takers get two jobs in a row, more may be due. The taker of the second one takes batches for the other free
+ *      places, until one is not full. A single job is no reason for that, because an empty batch is a write too.
  *   3. The request that finishes the job of a place also takes its next job. If no job is due, the place is free.
  *   4. A job of a batch may have to wait for the handlers before it. Just before its own handler, it gets a new lease if
  *      the old one has aged, or is given back if the worker has stopped.
@@ -62,6 +63,8 @@ export class JobWorker {
   readonly #waiting: (() => void)[] = [];
   /** The number of handlers that have been called. */
   #begun = 0;
+  /** The number of jobs that the takers have got since one of them found none. */
+  #inRow = 0;
 
   constructor(options: JobWorkerOptions) {
     const { port, signal, concurrency } = options;
@@ -88,7 +91,7 @@ export class JobWorker {
       const [job] = await this.#takeFor(1, () => this.#awaitJob());
       if (job === undefined) continue;
       this.#occupy(this.#do(job));
-      await this.#takeBatches();
+      if (++this.#inRow > 1) await this.#takeBatches();
     }
   }
 
@@ -126,7 +129,8 @@ export class JobWorker {
     const { port, path, ttlMs, onTaken, onTakeError } = this.#options;
     const signal = this.#until;
     try {
-      const job = await takeJob(port, { path, ttlMs, waitMs: outageMsMax, signal });
+      const onNone = (): void => void (this.#inRow = 0);
+      const job = await takeJob(port, { path, ttlMs, waitMs: outageMsMax, signal, onNone });
       onTaken();
       return job === undefined ? [] : [job];
     } catch (error) {

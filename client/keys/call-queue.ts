@@ -38,6 +38,11 @@ export interface Sender<T, R> {
    * must fit. `isBehind`: the call before it has the same lane.
    */
   readonly newRequest: () => (item: T, isBehind: boolean) => boolean;
+  /**
+   * Calls that do not fit into the requests of a turn wait for the next answer or call, if their number is at most this
+   * share of the calls that were sent. Default: 0.
+   */
+  readonly restShareMax?: number;
   /** Finds out whether the nodes take these calls in one request. Null if that is known. */
   readonly prepare?: (items: readonly T[]) => Promise<void> | null;
   /** Resolves to the results in the order of the calls, or to null if each call needs a request of its own. */
@@ -136,7 +141,15 @@ export class CallQueue<T, R> {
     if (this.#isDue || this.#requests >= requestsMax || this.#ready.length === 0) return;
     this.#isDue = true;
     soon(() => {
-      while (this.#requests < requestsMax && this.#ready.length > 0) this.#start(this.#take());
+      const { restShareMax = 0 } = this.#sender;
+      for (
+        let sent = 0;
+        this.#requests < requestsMax && this.#ready.length > sent * restShareMax;
+      ) {
+        const calls = this.#take();
+        sent += calls.length;
+        this.#start(calls);
+      }
       this.#isDue = false;
     });
   }

@@ -70,6 +70,27 @@ story("a worker finishes and takes hundreds of jobs with few requests", async (l
   await assertEmpty(lab);
 });
 
+story("a few calls that do not fit into a request join the next one", async (lab) => {
+  const { kv, requests } = sharing(lab);
+  await lab.times(64, async () => {
+    for (const value of numbers(10)) await kv.jobs("mail").add(value);
+  });
+  assert.ok(requests.length <= 16, `${requests.length} requests`);
+  assert.equal(await kv.jobs("mail").count(), { due: 640, later: 0 });
+});
+
+story("a single job costs an idle worker with many places no empty write", async (lab) => {
+  const working = worked(sharing(lab).kv, 3, 16);
+  const revisions = [];
+  for (const value of numbers(3)) {
+    await lab.sleep("100ms");
+    revisions.push((await lab.kv.jobs("mail").add(value)).revision);
+  }
+  await working;
+  const [first = 0] = revisions;
+  assert.equal(revisions, [first, first + 3, first + 6]);
+});
+
 story("a worker holds no more jobs than it has places", async (lab) => {
   const { kv } = sharing(lab);
   await addAll(kv, numbers(60));
