@@ -19,14 +19,14 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "cases: values of the same length are the same",
     file: transact,
-    find: "return a.byteLength === b.byteLength && a.every((byte, at) => byte === b[at]);",
-    replace: "return a.byteLength === b.byteLength;",
+    find: "areEqualBytes(row.value, condition.value)",
+    replace: "row.value.byteLength === condition.value.byteLength",
   },
   {
     name: "cases: a key without a row has an empty value",
     file: transact,
-    find: "return row !== null && areEqual(row.value, condition.value);",
-    replace: "return areEqual(row?.value ?? new Uint8Array(), condition.value);",
+    find: "return row !== null && areEqualBytes(row.value, condition.value);",
+    replace: "return areEqualBytes(row?.value ?? new Uint8Array(), condition.value);",
   },
   {
     name: "cases: a condition on who created a row looks at who wrote it",
@@ -251,8 +251,8 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "once: another request under the key is given the first one's answer",
     file: once,
-    find: 'if (!areEqual(known.fingerprint, fingerprint)) return { op: "mismatch", why: "other request" };',
-    replace: "",
+    find: "if (!areEqualBytes(known.fingerprint, fingerprint))",
+    replace: "if (false)",
   },
   {
     name: "once: what is asked for does not tell a request from another",

@@ -28,6 +28,9 @@ export interface Row {
 /** The value of a row that was read without its value. */
 export const noBytes = new Uint8Array();
 
+export const areEqualBytes = (a: Uint8Array, b: Uint8Array): boolean =>
+  a.byteLength === b.byteLength && a.every((byte, at) => byte === b[at]);
+
 /** The revisions of a row, which can be read without its value. */
 export interface RowRevisions {
   readonly revision: number;

@@ -24,6 +24,7 @@ import { must } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { CommandResult, LargeResult, OnceCommand } from "../commands/command.ts";
 import { decodeResult, encodeResult } from "../commands/result-codec.ts";
+import { areEqualBytes } from "../commands/row.ts";
 import { isReadOperation, type TransactionCommandResult } from "../commands/transaction.ts";
 import {
   dayLife,
@@ -81,7 +82,8 @@ export function executeOnce<Inner>(
   const known = requests.find(key);
   const ageMs = timeMs - (known?.timeMs ?? -Infinity);
   if (known !== null && ageMs < requestKnownMs) {
-    if (!areEqual(known.fingerprint, fingerprint)) return { op: "mismatch", why: "other request" };
+    if (!areEqualBytes(known.fingerprint, fingerprint))
+      return { op: "mismatch", why: "other request" };
     if (ageMs >= requestKeptMs) return { op: "mismatch", why: "expired" };
     return storedResult(requests, known);
   }
@@ -103,7 +105,7 @@ const isResultKept = (
   timeMs: number,
 ): boolean =>
   record !== null &&
-  areEqual(record.fingerprint, fingerprint) &&
+  areEqualBytes(record.fingerprint, fingerprint) &&
   timeMs - record.timeMs < requestKeptMs;
 
 /** Returns a `LargeResult` if the result itself was deleted. */
@@ -197,8 +199,4 @@ function exceeds(requests: RequestStore, queue: RequestQueue, bytes: number): bo
   if (oldest === null || newest === null) return false;
   // The bytes of the oldest record are missing in the difference. The limit does not need to be exact.
   return newest.bytesEver - oldest.bytesEver > bytes;
-}
-
-function areEqual(a: Uint8Array, b: Uint8Array): boolean {
-  return a.byteLength === b.byteLength && a.every((byte, at) => byte === b[at]);
 }

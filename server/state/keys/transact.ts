@@ -10,7 +10,7 @@
 import { unreachable } from "../../raft/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { DeleteCommand, PutCommand } from "../commands/command.ts";
-import { valueBytesMax, type Row } from "../commands/row.ts";
+import { areEqualBytes, valueBytesMax, type Row } from "../commands/row.ts";
 import { holderToken } from "./hidden-rows.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
 import type { KeyRange } from "../commands/key-range.ts";
@@ -124,17 +124,13 @@ function isTrue(reader: RowReader, condition: TransactionCondition): boolean {
       return (reader.revisions(key)?.createRevision ?? 0) === condition.revision;
     case "value": {
       const row = reader.get(key);
-      return row !== null && areEqual(row.value, condition.value);
+      return row !== null && areEqualBytes(row.value, condition.value);
     }
     case "holder":
       return holderToken(reader, key) === condition.token;
     default:
       return unreachable(kind);
   }
-}
-
-function areEqual(a: Uint8Array, b: Uint8Array): boolean {
-  return a.byteLength === b.byteLength && a.every((byte, at) => byte === b[at]);
 }
 
 interface RunOptions {
