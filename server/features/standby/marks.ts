@@ -3,14 +3,13 @@
 import * as v from "valibot";
 import type { PeerMessage } from "../../peer-message.ts";
 import { index, type Index } from "../../raft/entry.ts";
+import type { Marks } from "../../replica/loop/replica-comparison.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import { decodeJson, encodeJson, isCount, shaped } from "../../peer-json.ts";
 
 /** Checksums of a state machine after the entry `index`. */
-export interface StateMarks {
+export interface StateMarks extends Marks {
   readonly index: Index;
-  readonly entryChain: number;
-  readonly state: number;
 }
 
 export const marksOf = ({
@@ -49,6 +48,3 @@ export const readSuspended = (body: Uint8Array): Index | null =>
 /** Null if `body` has no checksums. A later version of the source may send something else. */
 export const readMarks = (body: Uint8Array): StateMarks | null =>
   shaped(marksShape, decodeJson(body));
-
-export const areEqualMarks = (a: StateMarks, b: StateMarks): boolean =>
-  a.entryChain === b.entryChain && a.state === b.state;

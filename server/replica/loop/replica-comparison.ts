@@ -35,14 +35,14 @@ import type { StateMachine } from "../../state/keys/port.ts";
 import { decodeJson, encodeJson, isCount, objectOf } from "../../peer-json.ts";
 
 /** Two checksums of 32 bits as of one index. Equal replicas have equal marks at equal indexes. */
-interface Marks {
+export interface Marks {
   /** Over every entry ever applied, in order. */
   readonly entryChain: number;
   /** Over the state that the entries led to. */
   readonly state: number;
 }
 
-const areEqualMarks = (a: Marks, b: Marks): boolean =>
+export const areEqualMarks = (a: Marks, b: Marks): boolean =>
   a.entryChain === b.entryChain && a.state === b.state;
 
 /** Maximum entries whose marks are kept. A power of two. At 30,000 entries a second it covers half a second. */
