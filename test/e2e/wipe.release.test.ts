@@ -19,12 +19,12 @@ async function stoppedWithData(scope: Scope): Promise<Cluster> {
   const cluster = await Cluster.start(scope);
   await cluster.node(1).mustPut("kept", "value");
   await cluster.assertSameState();
-  // In order, so that each has what it has applied in its files too.
+  // An orderly stop makes each node write its applied entries to its database.
   await cluster.stopAll();
   return cluster;
 }
 
-/** A node may answer with the value, or say that it cannot; never that there is none. */
+/** Reads the stored key. The node may return its value, fail with 503 or 504, or not answer. It must not return 404. */
 async function assertNeverLost(node: ClusterNode): Promise<void> {
   if (!node.isRunning) return;
   try {
