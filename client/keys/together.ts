@@ -7,12 +7,12 @@
  *   batch.ts          the form of requests and answers
  *
  * Plain puts and deletes of different keys go to `/v1/batch`, which older nodes know too. Other writes need
- * `/v1/batch/calls`. The client asks once whether the cluster takes that, before it sends a write there: if a silent node
- * had the write and the next one rejected it, the outcome would be unknown.
+ * `/v1/batch/calls` (`calls-support.ts`).
  */
 
 import { calledIn, entriesIn, readsBody, writesBody, writtenIn } from "./batch.ts";
 import { type again, CallQueue, type SharedResult } from "./call-queue.ts";
+import { callsPath, CallsSupport } from "./calls-support.ts";
 import { isPlainKey, isPlainWrite, type SharedWrite } from "./shared-write.ts";
 import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
@@ -20,7 +20,7 @@ import type { CallOptions, GetOptions, WaitOptions } from "../requests/options.t
 import { newIdempotencyKey } from "../requests/idempotency-key.ts";
 import type { Value } from "../values/bytes.ts";
 import { Entry } from "../values/entry.ts";
-import { isOutage, KvError } from "../values/error.ts";
+import { KvError } from "../values/error.ts";
 
 /** The limits of a request are those of the nodes. */
 const operationsMax = 128;
@@ -28,8 +28,6 @@ const requestBytesMax = 1 << 20;
 /** The maximum bytes of an operation in JSON, without its key, and of a UTF-16 code unit of the key. */
 const operationBytes = 32;
 const unitBytes = 6;
-
-const callsPath = "/v1/batch/calls";
 
 export interface TogetherPort {
   /** Whether writes get an idempotency key. */
@@ -63,10 +61,8 @@ export class Together {
   readonly #localReads: ReadQueue;
   /** Whether the nodes take `/v1/batch` and `/v1/batch/read`. */
   readonly #plainSupport = new BatchSupport();
-  readonly #callsSupport = new BatchSupport();
+  readonly #callsSupport = new CallsSupport();
   readonly #localSupport = new BatchSupport();
-  /** Whether the cluster has said that it takes `/v1/batch/calls`. A promise while the client asks. */
-  #takesCalls: boolean | Promise<void> = false;
 
   constructor(port: TogetherPort) {
     this.#port = port;
@@ -121,35 +117,16 @@ export class Together {
 
   /** Asks whether the cluster takes `/v1/batch/calls`, if these writes need it. */
   #prepare(queued: readonly QueuedWrite[]): Promise<void> | null {
-    if (this.#takesCalls === true || !this.#sharesCalls()) return null;
+    if (this.#callsSupport.isConfirmed || !this.#sharesCalls()) return null;
     if (arePlain(queued.map(({ write }) => write))) return null;
-    if (this.#takesCalls === false) this.#takesCalls = this.#askForCalls();
-    return this.#takesCalls;
-  }
-
-  async #askForCalls(): Promise<void> {
-    const body = writesBody([]);
-    try {
-      await this.#port.ask({
-        method: "POST",
-        path: callsPath,
-        body,
-        write: false,
-        repeatable: true,
-      });
-      this.#takesCalls = true;
-    } catch (error) {
-      this.#takesCalls = false;
-      if (!KvError.is(error) || isOutage(error) || error.code === "aborted") throw error;
-      this.#callsSupport.refused();
-    }
+    return this.#callsSupport.confirm(this.#port.ask);
   }
 
   async #write(writes: readonly SharedWrite[]): Promise<SharedResult<unknown>[] | null> {
     const { hasIdempotencyKeys: repeatable, timeoutMs, ask } = this.#port;
     const isPlain = arePlain(writes);
     const support = isPlain ? this.#plainSupport : this.#callsSupport;
-    if (support.isRefused || (!isPlain && this.#takesCalls !== true)) return null;
+    if (support.isRefused || (!isPlain && !this.#callsSupport.isConfirmed)) return null;
     const path = isPlain ? "/v1/batch" : callsPath;
     const headers = repeatable ? { "Idempotency-Key": newIdempotencyKey(timeoutMs) } : {};
     const body = writesBody(writes);
@@ -166,7 +143,6 @@ export class Together {
       });
     } catch (error) {
       if (!support.isForSome(error)) throw error;
-      if (this.#callsSupport.isRefused) this.#takesCalls = false;
       return null;
     }
     return isPlain ? writtenIn(reply, writes.length) : calledIn(reply, writes);
