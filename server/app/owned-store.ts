@@ -1,6 +1,6 @@
 /**
  * The store as the programs with one token see it. Rights are checked before (`server/api/access/`). Here a token gets what
- * belongs to its name alone: leases (`owned-sessions.ts`) and idempotency keys. And what waits ends with the token.
+ * belongs to its name alone: leases (`owned-sessions.ts`, `owned-leases.ts`) and idempotency keys. And what waits ends with the token.
  */
 
 import { scopedTo } from "../api/access/key-scope.ts";
@@ -27,7 +27,15 @@ import type { PutAnswer, Store, TransactEachAnswer, TransactionAnswer } from "..
 import type { SeriesPort } from "../store/series.ts";
 import type { TokenInfo, TokenPort } from "../store/tokens.ts";
 import type { WatchAnswer, WatchOptions, WatchOver } from "../store/watching.ts";
+import { must } from "../raft/assert.ts";
 import type { NodeId } from "../raft/entry.ts";
+import {
+  lacksLease,
+  noLease,
+  refusedLeases,
+  withoutLeases,
+  withSentLease,
+} from "./owned-leases.ts";
 import { ownedSessions, type OwnedSessions } from "./owned-sessions.ts";
 import type { StoreSessions } from "../features/leases/sessions.ts";
 import { noStateHash } from "../replica/requests/status.ts";
@@ -142,29 +150,43 @@ export class OwnedStore implements Store {
   async put(key: string, value: Uint8Array, options: WriteOptions = {}): Promise<PutAnswer> {
     const { lease } = options;
     const refused = lease === undefined ? null : await this.sessions.refused(lease);
-    return refused ?? this.#store.put(key, value, this.#owner.scoped(options));
+    const scoped = this.#owner.scoped(options);
+    if (refused === null) return this.#store.put(key, value, scoped);
+    if (!lacksLease(refused) || scoped.idempotencyKey === undefined) return refused;
+    const answer = await this.#store.put(key, value, { ...scoped, lease: noLease });
+    return lacksLease(answer) ? refused : answer;
   }
 
   async transact(
     transaction: TransactionCommand,
     options?: WriteOptions,
   ): Promise<TransactionAnswer> {
-    for (const lease of leasesIn([transaction])) {
-      const refused = await this.sessions.refused(lease);
-      if (refused !== null) return refused;
-    }
-    return this.#store.transact(transaction, this.#owner.scoped(options));
+    const refused = await refusedLeases(this.sessions, [transaction]);
+    if (!refused.ok) return refused;
+    const scoped = this.#owner.scoped(options);
+    const [first] = refused.leases.values();
+    if (first === undefined) return this.#store.transact(transaction, scoped);
+    if (scoped.idempotencyKey === undefined) return first;
+    const answer = await this.#store.transact(withoutLeases(transaction, refused.leases), scoped);
+    return lacksLease(answer) ? first : answer;
   }
 
   async transactEach(
     transactions: readonly TransactionCommand[],
     options?: OnceOptions,
   ): Promise<TransactEachAnswer> {
-    for (const lease of leasesIn(transactions)) {
-      const refused = await this.sessions.refused(lease);
-      if (refused !== null) return refused;
-    }
-    return this.#store.transactEach(transactions, this.#owner.scoped(options));
+    const refused = await refusedLeases(this.sessions, transactions);
+    if (!refused.ok) return refused;
+    const { leases } = refused;
+    const scoped = this.#owner.scoped(options);
+    if (leases.size === 0) return this.#store.transactEach(transactions, scoped);
+    const allowed = transactions.map((each) => withoutLeases(each, leases));
+    const answer = await this.#store.transactEach(allowed, scoped);
+    if (!answer.ok) return answer;
+    const results = answer.results.map((result, at) =>
+      withSentLease(result, must(transactions[at], "each result has its transaction"), leases),
+    );
+    return { ok: true, results };
   }
 
   delete(key: string, options?: WriteOptions) {
@@ -232,17 +254,6 @@ export class OwnedStore implements Store {
   compact(revision?: number) {
     return this.#store.compact(revision);
   }
-}
-
-/** The leases to which the transactions attach keys. */
-function leasesIn(transactions: readonly TransactionCommand[]): Set<number> {
-  const leases = new Set<number>();
-  for (const { then, otherwise } of transactions) {
-    for (const each of [...then, ...otherwise]) {
-      if (each.op === "put" && each.lease !== undefined) leases.add(each.lease);
-    }
-  }
-  return leases;
 }
 
 /** The answer to a read. It fails if the node cannot tell any more whether the token is valid. */

@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, Entry, KvError, type Client } from "../../client/client.ts";
+import { jsonHeaders } from "../../client/requests/request-parts.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 import type { MapStore } from "../server/map-store.ts";
 import { kvErrorOf } from "./errors.ts";
@@ -219,6 +220,11 @@ const endingsOf = (calls: readonly Promise<unknown>[]) =>
 const textsOf = ({ rows }: MapStore, ...keys: string[]) =>
   keys.map((key) => rows.get(key)?.value).map((value) => value && Buffer.from(value).toString());
 
+async function posted(kv: Client, path: string, body: string, idempotencyKey: string) {
+  const request = { method: "POST", path, body, headers: jsonHeaders } as const;
+  return Buffer.from((await kv.request(request, { idempotencyKey })).bytes).toString();
+}
+
 async function tokenForMine(store: MapStore) {
   await store.tokens.create({ name: "root", rights: { admin: true } });
   const made = await store.tokens.create({ name: "app", rights: { write: ["mine/"] } });
@@ -253,6 +259,36 @@ test("a put with the lease of another token fails alone, and later calls share r
     await Promise.all([kv.incr("mine/n"), kv.incr("mine/n")]);
     assert.equal(paths, ["/v1/batch/calls"]);
     assert.equal(textsOf(store, "mine/n", "mine/leased"), ["3", undefined]);
+  }, tokenForMine));
+
+test("after the lease of a token has ended, each repeated call gets its first result", () =>
+  withPaths(async ({ kv, store }) => {
+    const granted = await posted(kv, "/v1/leases", '{"ttl":"1m"}', "grant");
+    const own = (JSON.parse(granted) as { id: number }).id;
+    const items = [
+      ["put", "mine/a", 0, { lease: own }],
+      ["incr", "mine/n"],
+    ];
+    const batch = (key: string) => posted(kv, "/v1/batch/calls", `${JSON.stringify(items)}\n`, key);
+    const put = { op: "put", key: "mine/c", value: "v", lease: own } as const;
+    const all = async () => [
+      await batch("batch"),
+      await kv.put("mine/b", "v", { lease: own, idempotencyKey: "put" }),
+      await kv.txn().do(put).commit({ idempotencyKey: "txn" }),
+    ];
+    const first = await all();
+    assert.ok((await store.sessions.revokeLease(own)).ok);
+    assert.equal(await all(), first);
+    const [failed, counted] = JSON.parse(await batch("new")) as [Record<string, string>, number[]];
+    assert.equal([failed["code"], failed["outcome"], counted[1]], ["not_found", "not_applied", 2]);
+    for (const message of [
+      failed["detail"] ?? "",
+      (await kvErrorOf(kv.put("mine/b", "v", { lease: own }))).message,
+      (await kvErrorOf(kv.txn().do(put).commit())).message,
+    ]) {
+      assert.match(message, `there is no lease ${own}:`);
+    }
+    assert.equal(textsOf(store, "mine/a", "mine/b", "mine/c"), Array(3).fill(undefined));
   }, tokenForMine));
 
 test("after its token is revoked, no call of a batch is executed", () =>
