@@ -1,6 +1,6 @@
 /**
- * The form of `/v1/batch`, `/v1/batch/calls` and `/v1/batch/read`. Requests and answers are one line of JSON, and then the bytes of all
- * values, one after the other. The line has the length of each value.
+ * The form of the batches below `/v1/batch`. Requests and answers are one line of JSON, and then the bytes of all values, one
+ * after the other. The line has the length of each value.
  */
 
 import { again, apart, type SharedResult } from "./call-queue.ts";
@@ -8,8 +8,8 @@ import type { SharedWrite } from "./shared-write.ts";
 import type { Reply } from "../requests/call.ts";
 import { notOfNode } from "../requests/reply.ts";
 import { bytesOf, joined, textOf } from "../values/bytes.ts";
-import { Entry } from "../values/entry.ts";
-import { errorOf } from "../values/error.ts";
+import { bytesOfJson, Entry, isJsonRow } from "../values/entry.ts";
+import { errorOf, type KvError } from "../values/error.ts";
 import { integerOf } from "../values/integer.ts";
 
 export interface Written {
@@ -17,7 +17,23 @@ export interface Written {
   readonly deleted: boolean;
 }
 
+/** The limits of a request are those of the nodes. */
+export const batchItemsMax = 128;
+const requestBytesMax = 1 << 20;
+
 const lineFeed = 10;
+
+/** Begins a request. The function that it returns adds an item of at most so many bytes, or returns false if that does not fit. */
+export function roomForItems(): (itemBytes: number) => boolean {
+  let count = 0;
+  let bytes = 0;
+  return (itemBytes) => {
+    if (count === batchItemsMax || bytes + itemBytes > requestBytesMax) return false;
+    count++;
+    bytes += itemBytes;
+    return true;
+  };
+}
 
 export function writesBody(writes: readonly SharedWrite[]): Uint8Array {
   // ASCII text has a byte for each character, so all values can be encoded at once.
@@ -33,7 +49,7 @@ export function writesBody(writes: readonly SharedWrite[]): Uint8Array {
 
 function writesLine(writes: readonly SharedWrite[]): string {
   const items = writes.map(({ op, key, value, json }) => {
-    if (op === "txn") return `["txn",${json}]`;
+    if (op === "txn" || op === "getdel") return `["txn",${json}]`;
     const bytes = op === "put" ? `,${value.length}` : "";
     return `["${op}",${JSON.stringify(key)}${bytes}${json === "" ? "" : ","}${json}]`;
   });
@@ -55,25 +71,45 @@ function writtenOf(item: unknown): Written {
   return { revision, deleted: (item as unknown[])[1] === 1 };
 }
 
-/** The result or the error of each write to `/v1/batch/calls`, in the form that it has after a request of its own. */
-export function calledIn(reply: Reply, writes: readonly SharedWrite[]): SharedResult<object>[] {
-  return lineIn(reply.bytes, writes.length, "unknown").items.map((item, at) => {
+/** The result or the error of each item of a batch of calls or queries, in the form that it has after a request of its own. */
+export function calledIn(reply: Reply, writes: readonly SharedWrite[]): SharedResult<unknown>[] {
+  return itemsOfAnswer(reply, writes.length).map((item, at) => {
     const op = writes[at]?.op;
+    const isTransaction = op === "txn" || op === "getdel";
     if (!Array.isArray(item)) {
-      const { status, code } = (item ?? {}) as Readonly<Record<string, unknown>>;
-      if (!isCount(status)) throw notOfNode("unknown");
+      // The answer has no room for the result of this query.
+      if (item === 0 && op === "txn") return again;
+      const error = errorOfItem(item, reply);
       // A transaction may read more with a request of its own.
-      if (op === "txn" && code === "too_large") return apart;
-      return errorOf({ status, headers: reply.headers, body: JSON.stringify(item) }, true);
+      return isTransaction && error.code === "too_large" ? apart : error;
     }
     const written = writtenOf(item);
     const { revision } = written;
     if (op === "incr") return { value: integerOf(item[1]), revision };
-    if (op !== "txn") return written;
+    if (!isTransaction) return written;
     const [, succeeded, results] = item as unknown[];
     if (!Array.isArray(results)) throw notOfNode("unknown");
-    return { succeeded, results, revision };
+    return op === "txn" ? { succeeded, results, revision } : deletedEntry(results[0], revision);
   });
+}
+
+export const itemsOfAnswer = ({ bytes }: Reply, count: number): readonly unknown[] =>
+  lineIn(bytes, count, "unknown").items;
+
+/** The error that an item of `reply` describes. */
+export function errorOfItem(item: unknown, { headers }: Reply): KvError {
+  const { status } = (item ?? {}) as Readonly<Record<string, unknown>>;
+  if (!isCount(status)) throw notOfNode("unknown");
+  return errorOf({ status, headers, body: JSON.stringify(item) }, true);
+}
+
+/** The result of `getAndDelete` with the fields that `?op=getdel` gives. There the content type is a header. */
+function deletedEntry(row: unknown, revision: number): Entry | undefined {
+  if (row === null) return undefined;
+  if (!isJsonRow(row)) throw notOfNode("unknown");
+  const { key, contentType: stored = "" } = row;
+  const contentType = /^[ -~]+$/.test(stored) ? stored.trim() : "application/octet-stream";
+  return new Entry({ key, value: bytesOfJson(row), revision, contentType });
 }
 
 /** The entries of `keys`. */

@@ -7,11 +7,18 @@
 import { additionUse, CallOrder, textOfKey, type Use } from "./call-order.ts";
 import type { Written } from "./batch.ts";
 import { isDotKey } from "./dot-keys.ts";
+import { KeyedWrites } from "./keyed-writes.ts";
 import { pagesOf, type Page, type PageOptions } from "./listing.ts";
 import { partsOfKey, partsOfTxn } from "./part-names.ts";
 import { readKey } from "./read-key.ts";
-import { claimsOf, transactionSender } from "./send-transaction.ts";
-import { sharedIncrement, sharedPut, type SharedWrite } from "./shared-write.ts";
+import { claimsOf, transactionSender, type TransactionPort } from "./send-transaction.ts";
+import {
+  isPlainKey,
+  sharedGetAndDelete,
+  sharedIncrement,
+  sharedPut,
+  type SharedWrite,
+} from "./shared-write.ts";
 import { Together, type TogetherPort } from "./together.ts";
 import { plainView, Transaction, type TransactionView } from "./transaction.ts";
 import { isPromised, update, type ChangeOf, type UpdateOptions } from "./update.ts";
@@ -33,7 +40,7 @@ import { checkOptions } from "../requests/option-names.ts";
 import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
 import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
 import { bytesOf, type Value } from "../values/bytes.ts";
-import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
+import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
 import type { Selection } from "../values/selection.ts";
@@ -52,6 +59,7 @@ export class KeyCalls {
   readonly #port: KeyCallsPort;
   readonly #order: CallOrder;
   readonly #together: Together;
+  readonly #transactions: TransactionPort;
   /** Sends the requests of a call whose turn has come. */
   readonly #writes: WritePort;
 
@@ -63,11 +71,14 @@ export class KeyCalls {
       ...port,
       read: async (key, options) => (await readKey(read, key, options)) ?? undefined,
     });
-    const send = transactionSender(request, this.#together, partsOfKey);
+    const keyed = new KeyedWrites(port);
+    this.#transactions = { request, together: this.#together, keyed };
+    const send = transactionSender(this.#transactions, partsOfKey);
     this.#writes = {
       request,
+      keyed,
       updates: {
-        row: (key, options) => this.#row(key, options),
+        row: (key, options) => this.#sharedRow(key, options),
         txn: () => new Transaction(send, plainView),
         closing,
       },
@@ -140,6 +151,16 @@ export class KeyCalls {
     return undefined;
   }
 
+  /** Reads a key with its lifetime, in one request with other reads if it can. A batch of gets does not tell the lease. */
+  async #sharedRow(key: string, options: CallOptions): Promise<JsonEntry | undefined> {
+    if (!isPlainKey(key)) return this.#row(key, options);
+    const json = JSON.stringify({ then: [{ op: "get", key }] });
+    const alone = async () => ({ results: [(await this.#row(key, options)) ?? null] });
+    const [row] = (await this.#together.query(json, options, alone)).results;
+    if (row !== null && !isJsonRow(row)) throw notOfNode();
+    return row ?? undefined;
+  }
+
   update(
     key: string,
     change: ChangeOf<Entry | undefined, Value>,
@@ -174,11 +195,14 @@ export class KeyCalls {
   }
 
   getAndDelete(key: string, options: WriteCallOptions): Promise<Entry | undefined> {
-    return this.#inOrder(key, "write", options, () => getAndDeleteKey(this.#writes, key, options));
+    const write = sharedGetAndDelete(key, options);
+    return this.#inOrder(key, "write", options, () =>
+      this.#together.write(write, options, () => getAndDeleteKey(this.#writes, key, options)),
+    );
   }
 
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E> {
-    const send = transactionSender(this.#port.request, this.#together, partsOfTxn);
+    const send = transactionSender(this.#transactions, partsOfTxn);
     const { warn } = this.#port;
     const operation: typeof view.operation = (given) => {
       // A node refuses unknown fields of the other operations.

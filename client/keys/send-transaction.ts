@@ -4,41 +4,59 @@ import type { IncrementOptions, RequestOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import { withPartNames, type PartNames } from "./part-names.ts";
-import { sharedTransaction } from "./shared-write.ts";
+import type { KeyedWrites } from "./keyed-writes.ts";
+import { isSmallTransaction, sharedTransaction } from "./shared-write.ts";
 import type { Together } from "./together.ts";
 import type { Operation, TransactionJson } from "./transaction.ts";
 import { additionUse, type Claim, type Use } from "./call-order.ts";
+import { KvError } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
 import type { Selection } from "../values/selection.ts";
 import type { RequestPort } from "../requests/port.ts";
 
+export interface TransactionPort extends Pick<RequestPort, "request"> {
+  readonly together: Together;
+  readonly keyed: KeyedWrites;
+}
+
 /** `names` are the parts of a transaction that the caller knows. */
 export const transactionSender =
-  (send: RequestPort["request"], together: Together, names: PartNames) =>
+  (port: TransactionPort, names: PartNames) =>
   async (json: TransactionJson, options: RequestOptions): Promise<unknown> => {
-    const [body, readsOnly] = [JSON.stringify(json), hasOnlyReads(json)];
-    const alone = async (): Promise<unknown> => {
-      const request = {
-        method: "POST",
-        path: "/v1/txn",
-        headers: jsonHeaders,
-        body,
-        readsOnly,
-      } as const;
-      const answer = jsonOf(await send(request, options));
-      if (!Array.isArray(answer["results"])) throw notOfNode("unknown");
-      return answer;
-    };
     try {
-      return await together.write(
-        readsOnly ? null : sharedTransaction(json, body, options),
-        options,
-        alone,
-      );
+      return await send(port, json, options);
     } catch (error) {
-      throw withPartNames(error, names);
+      // The errors of a shared read have no outcome, but those of `commit` always have one.
+      const lacksOutcome = KvError.is(error) && error.outcome === undefined && hasOnlyReads(json);
+      throw withPartNames(lacksOutcome ? error.withOutcome("not_applied") : error, names);
     }
   };
+
+function send(
+  port: TransactionPort,
+  json: TransactionJson,
+  options: RequestOptions,
+): Promise<unknown> {
+  const [body, readsOnly] = [JSON.stringify(json), hasOnlyReads(json)];
+  const through = async (sender: Pick<RequestPort, "request">): Promise<unknown> => {
+    const request = { method: "POST", path: "/v1/txn", headers: jsonHeaders, body } as const;
+    const answer = jsonOf(await sender.request({ ...request, readsOnly }, options));
+    if (!Array.isArray(answer["results"])) throw notOfNode("unknown");
+    return answer;
+  };
+  const alone = (): Promise<unknown> => through(port);
+  const isEmpty = json.if.length + json.then.length + json.else.length === 0;
+  if (isEmpty || !isSmallTransaction(json, body)) return alone();
+  if (options.idempotencyKey !== undefined)
+    return returnsValues(json) ? alone() : through(port.keyed);
+  if (readsOnly) return port.together.query(body, options, alone);
+  return port.together.write(sharedTransaction(body), options, alone);
+}
+
+const withValues: ReadonlySet<unknown> = new Set<Operation["op"]>(["get", "touch", "append"]);
+
+const returnsValues = ({ then, else: otherwise }: TransactionJson): boolean =>
+  [...then, ...otherwise].some((operation) => "op" in operation && withValues.has(operation.op));
 
 /** Whether a node answers the transaction like a read, without an entry in the log. */
 const hasOnlyReads = ({ then, else: otherwise }: TransactionJson): boolean =>

@@ -1,5 +1,5 @@
 /**
- * Describes a write as an item of a batch, if it may be one. A node must then do with the item what it would do with the
+ * Describes a write as an item of a batch of calls, if it may be one. A node must then do with the item what it would do with the
  * request of that call. So a call with an unusual argument stays alone, and gets the error that it always gets.
  */
 
@@ -12,19 +12,19 @@ import type { Integer } from "../values/integer.ts";
 import type { Duration } from "../values/time.ts";
 
 /** Larger values and transactions have requests of their own. */
-const valueBytesMax = 16 << 10;
+export const sharedBytesMax: number = 16 << 10;
 /** A key with at most this many UTF-16 code units has at most 2,048 bytes. */
 const keyUnitsMax = 682;
 /** The maximum number of conditions and operations of a transaction in a batch. */
 const partsMax = 16;
 
 export interface SharedWrite {
-  readonly op: "put" | "delete" | "incr" | "txn";
+  readonly op: "put" | "delete" | "incr" | "txn" | "getdel";
   /** Empty for a transaction. */
   readonly key: string;
   /** The value of a put, otherwise empty. */
   readonly value: Value;
-  /** The options or the transaction, as JSON. Empty if there are no options. */
+  /** The options, or the transaction of `txn` and `getdel`, as JSON. Empty if there are no options. */
   readonly json: string;
 }
 
@@ -40,7 +40,7 @@ export const isPlainKey = (key: unknown): key is string =>
   key.isWellFormed();
 
 /** A header loses the spaces around its text. */
-const contentTypeForm = /^[!-~](?:[ -~]{0,253}[!-~])?$/;
+export const plainHeaderForm: RegExp = /^[!-~](?:[ -~]{0,253}[!-~])?$/;
 
 const isAbsentOrCount = (given: unknown, min: number): boolean =>
   given === undefined || (Number.isSafeInteger(given) && Number(given) >= min);
@@ -57,7 +57,7 @@ export function sharedPut(
   const { ifMatch, ifNoneMatch, idempotencyKey } = options;
   const { ttl, lease, contentType } = value === null ? ({} as PutOptions) : options;
   const op = value === null ? "delete" : "put";
-  if (!isPlainKey(key) || (value?.length ?? 0) > valueBytesMax || idempotencyKey !== undefined)
+  if (!isPlainKey(key) || (value?.length ?? 0) > sharedBytesMax || idempotencyKey !== undefined)
     return null;
   const isUnconditional = ifMatch === undefined && ifNoneMatch === undefined;
   if (isUnconditional && ttl === undefined && lease === undefined && contentType === undefined)
@@ -67,7 +67,7 @@ export function sharedPut(
     (ifNoneMatch === "*" || isAbsentOrCount(ifNoneMatch, 0)) &&
     (lease === undefined || (ttl === undefined && isAbsentOrCount(lease, 1))) &&
     (contentType === undefined ||
-      (typeof contentType === "string" && contentTypeForm.test(contentType)));
+      (typeof contentType === "string" && plainHeaderForm.test(contentType)));
   const lives = isUsual ? ttlOf(ttl) : null;
   if (lives === null) return null;
   const json = JSON.stringify({ ifMatch, ifNoneMatch, ttl: lives, lease, contentType });
@@ -92,21 +92,33 @@ export function sharedIncrement(
   return { op: "incr", key, value: "", json };
 }
 
-/** `text` is `json` as text. Returns null if the transaction has to be sent alone. */
-export function sharedTransaction(
-  json: TransactionJson,
-  text: string,
+/** Returns null if the call has to be sent alone. */
+export function sharedGetAndDelete(
+  key: string,
   { idempotencyKey }: RequestOptions,
 ): SharedWrite | null {
+  if (!isPlainKey(key) || idempotencyKey !== undefined) return null;
+  const then = ["get", "delete"].map((op) => ({ op, key }));
+  return { op: "getdel", key, value: "", json: JSON.stringify({ then }) };
+}
+
+/** Whether a batch may have the transaction. `text` is `json` as text. */
+export function isSmallTransaction(json: TransactionJson, text: string): boolean {
   const operations = [...json.then, ...json.else];
-  const isSmall = text.length <= valueBytesMax && json.if.length + operations.length <= partsMax;
   const hasRange = operations.some(
     (operation) =>
       "op" in operation && (operation.op === "range" || operation.op === "deleteRange"),
   );
-  if (!isSmall || hasRange || idempotencyKey !== undefined) return null;
-  return { op: "txn", key: "", value: "", json: text };
+  const parts = json.if.length + operations.length;
+  return text.length <= sharedBytesMax && parts <= partsMax && !hasRange;
 }
+
+export const sharedTransaction = (json: string): SharedWrite => ({
+  op: "txn",
+  key: "",
+  value: "",
+  json,
+});
 
 /** Null if `ttl` is not a duration, such as `keep`. */
 function ttlOf(ttl: Duration | undefined): string | undefined | null {

@@ -5,15 +5,26 @@
  *   shared-write.ts   which writes can share a request
  *   call-queue.ts     when a request is sent
  *   batch.ts          the form of requests and answers
+ *   keyed-writes.ts   a third request, for writes with an idempotency key of the caller
+ *
+ * Transactions that only read share a request of their own, which needs no log entry.
  *
  * Plain puts and deletes of different keys go to `/v1/batch`, which older nodes know too. Other writes need
  * `/v1/batch/calls` (`calls-support.ts`).
  */
 
-import { calledIn, entriesIn, readsBody, writesBody, writtenIn } from "./batch.ts";
+import {
+  batchItemsMax,
+  calledIn,
+  entriesIn,
+  readsBody,
+  roomForItems,
+  writesBody,
+  writtenIn,
+} from "./batch.ts";
 import { type again, CallQueue, type SharedResult } from "./call-queue.ts";
 import { callsPath, CallsSupport } from "./calls-support.ts";
-import { isPlainKey, isPlainWrite, type SharedWrite } from "./shared-write.ts";
+import { isPlainKey, isPlainWrite, sharedTransaction, type SharedWrite } from "./shared-write.ts";
 import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { CallOptions, GetOptions, WaitOptions } from "../requests/options.ts";
@@ -22,9 +33,6 @@ import type { Value } from "../values/bytes.ts";
 import { Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 
-/** The limits of a request are those of the nodes. */
-const operationsMax = 128;
-const requestBytesMax = 1 << 20;
 /** The maximum bytes of an operation in JSON, without its key, and of a UTF-16 code unit of the key. */
 const operationBytes = 32;
 const unitBytes = 6;
@@ -59,10 +67,12 @@ export class Together {
   readonly #writes: CallQueue<QueuedWrite, unknown>;
   readonly #reads: ReadQueue;
   readonly #localReads: ReadQueue;
+  readonly #queries: CallQueue<QueuedWrite, unknown>;
   /** Whether the nodes take `/v1/batch` and `/v1/batch/read`. */
   readonly #plainSupport = new BatchSupport();
   readonly #callsSupport = new CallsSupport();
   readonly #localSupport = new BatchSupport();
+  readonly #queriesSupport = new BatchSupport();
 
   constructor(port: TogetherPort) {
     this.#port = port;
@@ -76,6 +86,13 @@ export class Together {
     });
     this.#reads = this.#readQueue("", this.#plainSupport);
     this.#localReads = this.#readQueue("?level=local", this.#localSupport);
+    this.#queries = new CallQueue({
+      isWrite: false,
+      timeoutMs: port.timeoutMs,
+      newRequest: () => roomForWrites(false),
+      together: (queued) => this.#query(queued.map(({ write }) => write)),
+      alone: ({ alone }) => alone(),
+    });
   }
 
   /** Whether the write can share a request at this moment. */
@@ -105,6 +122,12 @@ export class Together {
       return this.#reads.call({ key, options }, signal);
     const isLocal = level === "local" && !this.#localSupport.isRefused;
     return isLocal ? this.#localReads.call({ key, options }, signal) : null;
+  }
+
+  /** Sends a small transaction that only reads, with others if it can. `json` is its text. `alone` ends with the signal. */
+  query<R>(json: string, { signal }: CallOptions, alone: () => Promise<R>): Promise<R> {
+    if (!this.#shares(this.#queriesSupport)) return alone();
+    return this.#queries.call({ write: sharedTransaction(json), alone }, signal) as Promise<R>;
   }
 
   #shares(support: BatchSupport): boolean {
@@ -148,6 +171,19 @@ export class Together {
     return isPlain ? writtenIn(reply, writes.length) : calledIn(reply, writes);
   }
 
+  async #query(queries: readonly SharedWrite[]): Promise<SharedResult<unknown>[] | null> {
+    if (this.#queriesSupport.isRefused) return null;
+    const [path, body] = ["/v1/batch/queries", writesBody(queries)];
+    let reply: Reply;
+    try {
+      reply = await this.#port.ask({ method: "POST", path, body, write: false, repeatable: true });
+    } catch (error) {
+      if (this.#queriesSupport.isForSome(error)) return null;
+      throw error;
+    }
+    return calledIn(reply, queries);
+  }
+
   #readQueue(query: string, support: BatchSupport): ReadQueue {
     const { timeoutMs, ask, read } = this.#port;
     const path = `/v1/batch/read${query}`;
@@ -187,22 +223,16 @@ const bytesMaxOf = (value: Value): number => (typeof value === "string" ? 3 : 1)
 function roomForWrites(
   mayRepeatKeys: boolean,
 ): (queued: QueuedWrite, isBehind: boolean) => boolean {
-  let count = 0;
-  let bytes = 0;
-  return ({ write: { key, value, json } }, isBehind) => {
-    const more = operationBytes + unitBytes * key.length + bytesMaxOf(json) + bytesMaxOf(value);
-    if ((isBehind && !mayRepeatKeys) || count === operationsMax || bytes + more > requestBytesMax)
-      return false;
-    count++;
-    bytes += more;
-    return true;
-  };
+  const fits = roomForItems();
+  return ({ write: { key, value, json } }, isBehind) =>
+    (mayRepeatKeys || !isBehind) &&
+    fits(operationBytes + unitBytes * key.length + bytesMaxOf(json) + bytesMaxOf(value));
 }
 
 /** Several reads of one key have one answer. */
 function roomForReads(): (queued: QueuedRead) => boolean {
   const keys = new Set<string>();
-  return ({ key }) => (keys.size < operationsMax ? keys.add(key) : keys).has(key);
+  return ({ key }) => (keys.size < batchItemsMax ? keys.add(key) : keys).has(key);
 }
 
 /** The results for `keys`, in which some of the `different` ones are more than once. */

@@ -1,4 +1,4 @@
-/** Writes one key with a request of its own. */
+/** Writes one key with the request of that call. */
 
 import type { Written } from "./batch.ts";
 import { isDotKey, writeDotKey } from "./dot-keys.ts";
@@ -24,11 +24,13 @@ import type { RequestPort } from "../requests/port.ts";
 
 /** The parts of the client that writes use. */
 export interface WritePort extends Pick<RequestPort, "request"> {
+  /** For requests whose answers have no value. */
+  readonly keyed: Pick<RequestPort, "request">;
   readonly updates: UpdatePort;
 }
 
 export async function putKey(
-  { request, updates }: WritePort,
+  { keyed, updates }: WritePort,
   { key, value: body }: { readonly key: string; readonly value: Uint8Array },
   options: PutOptions,
 ): Promise<Written> {
@@ -51,12 +53,12 @@ export async function putKey(
   };
   const path = keyPath(key, "not_applied");
   const query = queryText({ ttl: ttlText(ttl), lease: lease?.toString() });
-  const reply = await request({ method: "PUT", path: path + query, headers, body }, options);
+  const reply = await keyed.request({ method: "PUT", path: path + query, headers, body }, options);
   return { revision: revisionOf(reply, "unknown"), deleted: false };
 }
 
 export async function deleteKey(
-  { request, updates }: WritePort,
+  { keyed, updates }: WritePort,
   key: string,
   options: DeleteOptions,
 ): Promise<Written> {
@@ -66,12 +68,15 @@ export async function deleteKey(
     return { revision, deleted: results[0]?.op === "delete" && results[0].deleted === 1 };
   }
   const path = keyPath(key, "not_applied");
-  const reply = await request({ method: "DELETE", path, headers: matchHeaders(options) }, options);
+  const reply = await keyed.request(
+    { method: "DELETE", path, headers: matchHeaders(options) },
+    options,
+  );
   return { revision: revisionOf(reply, "unknown"), deleted: jsonOf(reply)["deleted"] === 1 };
 }
 
 export async function incrementKey(
-  { request, updates }: WritePort,
+  { keyed, updates }: WritePort,
   { key, by }: { readonly key: string; readonly by: Integer },
   options: IncrementOptions,
 ): Promise<{ readonly value: Integer; readonly revision: number }> {
@@ -94,7 +99,7 @@ export async function incrementKey(
     ttl: ttlText(ttl),
   });
   const path = keyPath(key, "not_applied") + query;
-  const reply = await request({ method: "POST", path }, options);
+  const reply = await keyed.request({ method: "POST", path }, options);
   return { value: integerOf(jsonOf(reply)["value"]), revision: revisionOf(reply, "unknown") };
 }
 

@@ -21,6 +21,10 @@ export interface Call {
   readonly isBatch?: boolean;
   /** The path concerns the node, so it is the same for all keyspaces. */
   readonly isOfNode?: boolean;
+  /** The time for which the request may be sent again. Default: what its `Idempotency-Key` allows. */
+  readonly sendingMs?: number;
+  /** Called for each try that may have been executed without giving the result. */
+  readonly onDoubt?: () => void;
   /** Statuses other than 2xx that are answers and not errors. */
   readonly also?: readonly number[];
   readonly signal?: AbortSignal | undefined;
@@ -45,7 +49,10 @@ export interface Call {
 }
 
 /** A request of the HTTP interface. The client adds the rest of a `Call`. */
-export type RawRequest = Omit<Call, "write" | "repeatable" | "signal" | "isBatch" | "isOfNode"> & {
+export type RawRequest = Omit<
+  Call,
+  "write" | "repeatable" | "signal" | "isBatch" | "isOfNode" | "sendingMs" | "onDoubt"
+> & {
   /** Set it for a request that only reads but is no `GET`. It needs no idempotency key to be sent again. */
   readonly readsOnly?: boolean;
 };

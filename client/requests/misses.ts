@@ -1,7 +1,7 @@
 /** The tries of one call that brought no result, and the one error that the caller gets for all of them. */
 
 import type { Call } from "./call.ts";
-import { KvError, type KvErrorCode, type Outcome } from "../values/error.ts";
+import { isPassing, KvError, type KvErrorCode, type Outcome } from "../values/error.ts";
 import type { Silence } from "../sockets/silence.ts";
 import type { Limit } from "./limit.ts";
 
@@ -28,6 +28,12 @@ const errorsOfOneNode: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
   ...(["no_space", "internal", "protocol", "no_keyspace"] as const),
 ]);
 
+/** The error of a write with an idempotency key, if an earlier try may have been executed. */
+export const afterDoubt = (error: KvError): KvError =>
+  isPassing(error) || error.code === "aborted" || errorsOfOneNode.has(error.code)
+    ? error.withOutcome("unknown")
+    : error;
+
 /** A node without a leader holds a request for two seconds before it rejects it. */
 const heldMs = 2_500;
 /** Within this time the client learns that a connection is refused. */
@@ -52,6 +58,7 @@ export class Misses {
     const { url, error, silence, perhapsDone } = miss;
     this.#perhapsDone ||= perhapsDone;
     this.keyspaceId ??= miss.keyspaceId ?? null;
+    if (perhapsDone) this.#call.onDoubt?.();
     this.#last = miss;
     if (silence === null) this.#answered = error;
     else this.#silences.set(url, silence);

@@ -118,7 +118,8 @@ export class RequestLoop {
     // Set at the first try, because the function that returns the token may take any time.
     let lastWallMs: number | undefined;
     const ask = (): Promise<Reply> => {
-      lastWallMs ??= Date.now() + sendingMsOf(call.headers?.["Idempotency-Key"]);
+      lastWallMs ??=
+        Date.now() + (call.sendingMs ?? sendingMsOf(call.headers?.["Idempotency-Key"]));
       return this.#ask(call, effort, lastWallMs);
     };
     return this.#withToken(ask, () => Date.now() < (lastWallMs ?? Infinity));
@@ -263,6 +264,7 @@ export class RequestLoop {
           limit,
         });
         const result = "error" in got ? null : longest.add(got);
+        if (running.size > 0) call.onDoubt?.();
         if (result !== null) return result;
         if (!("error" in got) || hasResult || gaps.add(got)) {
           // If one endpoint was given, the client may not know the other nodes yet.

@@ -98,7 +98,7 @@ import { writeChain } from "../replica/requests/batch-chain.ts";
 import { compactNode } from "../replica/requests/compacting.ts";
 import { KeyCounting } from "../replica/requests/key-counting.ts";
 import { getAnswer } from "../replica/requests/get-answer.ts";
-import { readRows } from "../replica/requests/many-rows.ts";
+import { readResults, readRows, type AnswerOfQuery } from "../replica/requests/many-rows.ts";
 import {
   traceAt,
   whenCurrent,
@@ -279,17 +279,12 @@ export class NodeStore implements Store, DenoBase {
     );
   }
 
-  async getMany(keys: readonly string[]): Promise<GetManyAnswer> {
-    const node = await this.#node();
-    if (!node) return this.#noLeader();
-    if (this.#standbyFailure !== null) return this.#standbyFailure;
-    const { batchReadBytesMax } = this.#options.limits;
-    const look = (key: string): QueryAnswer => this.#lookUp(node, { type: "get", key }, newest);
-    return new Promise((resolve) => {
-      node.read((answer) => {
-        resolve(answer.ok ? readRows(keys, look, batchReadBytesMax) : readFailure(answer, node));
-      });
-    });
+  getMany(keys: readonly string[]): Promise<GetManyAnswer> {
+    return this.#readTogether((look, bytesMax) => readRows(keys, look, bytesMax));
+  }
+
+  queryEach(transactions: readonly TransactionCommand[]): Promise<TransactEachAnswer> {
+    return this.#readTogether((look, bytesMax) => readResults(transactions, look, bytesMax));
   }
 
   async watch(options: WatchOptions): Promise<WatchAnswer> {
@@ -528,6 +523,14 @@ export class NodeStore implements Store, DenoBase {
       return this.#readNewest(waiting, query, level);
     }
     return this.#readAsAsked(waiting, query, options);
+  }
+
+  /** Runs all queries of `read` at one moment, after one linearizable read. */
+  async #readTogether<T>(read: (look: AnswerOfQuery, bytesMax: number) => T): Promise<T | Failure> {
+    const failure = (await this.refresh()) ?? this.#standbyFailure;
+    return (
+      failure ?? read((query) => this.lookUpNow(query), this.#options.limits.batchReadBytesMax)
+    );
   }
 
   #readPast<T>(read: (past: PastNode) => Result<T>): Result<T> {

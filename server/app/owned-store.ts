@@ -209,6 +209,10 @@ export class OwnedStore implements Store {
     return this.#store.getMany(keys);
   }
 
+  queryEach(transactions: readonly TransactionCommand[]) {
+    return this.#store.queryEach(transactions);
+  }
+
   list(options: ListRowsOptions) {
     return whileKnown(options, this.#store.list(options));
   }

@@ -85,6 +85,11 @@ export interface Store extends ClusterPort {
     transactions: readonly TransactionCommand[],
     options?: OnceOptions,
   ): Promise<TransactEachAnswer>;
+  /**
+   * Runs transactions that only read, all at one moment and without a log entry. If the values are large, the answer has only
+   * the results of the first ones.
+   */
+  queryEach(transactions: readonly TransactionCommand[]): Promise<TransactEachAnswer>;
   deleteRange(selection: RowSelection, options?: DeleteRowsOptions): Promise<DeleteRangeAnswer>;
   /** A watch that has ended can be continued after the last revision of which all changes were received. */
   watch(options: WatchOptions): Promise<WatchAnswer>;

@@ -16,8 +16,8 @@ export class BatchStore {
   answer({ line, body }: ServedRequest): RawAnswer {
     const [method = "", path = ""] = line.split(" ");
     if (path === "/v1/batch") return this.#write(body);
-    if (path === "/v1/batch/calls") return rawProblem(404, "not_found");
     if (path === "/v1/batch/read") return this.#read(body);
+    if (path.startsWith("/v1/batch/")) return rawProblem(404, "not_found");
     const key = decodeURIComponent(path.replace("/v1/kv/", ""));
     if (method === "GET") {
       const row = this.rows.get(key);

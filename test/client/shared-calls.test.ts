@@ -75,6 +75,8 @@ function drawCall(
     { op: "get", key },
   ] as const);
   const exists = random.below(2) === 0;
+  const odd = random.below(20) === 0 ? random.pick([" ", "é"]) : "";
+  const once = { idempotencyKey: `${key} ${random.below(8)}${odd}` };
   return random.pick<(kv: Client, revision: number) => Promise<unknown>>([
     (kv, revision) => kv.put(key, value, { ...matching(revision), ...life, ...type }),
     (kv) => kv.put(key, value, { ...life, ...type }),
@@ -83,13 +85,19 @@ function drawCall(
     (kv) => kv.touch(key, "1m"),
     (kv) => kv.txn().when({ key, exists }).do(operation, { op: "touch", key, ttl: 9 }).commit(),
     (kv) => kv.update(key, (entry) => `${entry?.value.length}`),
+    (kv) => kv.getAndDelete(key),
+    (kv) => kv.txn().when({ key, exists }).do({ op: "get", key }).commit(),
+    (kv, revision) => kv.put(key, value, { ...matching(revision), ...life, ...type, ...once }),
+    (kv, revision) => kv.delete(key, { ...matching(revision), ...once }),
+    (kv) => kv.incr(key, by, { ...bounds, ...ttl, ...once }),
+    (kv) => kv.txn().when({ key, exists }).do(operation).commit(once),
   ]);
 }
 
 /** The results, errors and rows of some rounds of calls. In place of each revision stands the round that made it. */
 async function transcript(seed: number, isTogether: boolean) {
   const lines: string[] = [];
-  let sharedCount = 0;
+  let batches: string[] = [];
   await withPaths(async ({ kv, store, paths }) => {
     const random = new SeededRandom(seed);
     await store.sessions.grantLease(60_000);
@@ -108,7 +116,7 @@ async function transcript(seed: number, isTogether: boolean) {
     };
     for (let round = 0; round < 12; round++) {
       const endings: Promise<unknown>[] = [];
-      for (const key of times(12, (at) => `k${at}`)) {
+      for (const key of times(20, (at) => `k${at}`)) {
         const ending = drawCall(random, key)(kv, store.rows.get(key)?.revision ?? 0);
         endings.push(ending.catch((error: unknown) => (KvError.is(error) ? error : String(error))));
         if (!isTogether) await endings.at(-1);
@@ -120,15 +128,16 @@ async function transcript(seed: number, isTogether: boolean) {
       lines.push(...[...ended, ...rows].map((each) => JSON.stringify(each, shown)));
       ends.push((await kv.delete("mark")).revision);
     }
-    sharedCount = paths.filter((path) => path === "/v1/batch/calls").length;
+    batches = [...new Set(paths)].filter((path) => path.startsWith("/v1/batch/")).toSorted();
   });
-  return { lines, sharedCount };
+  return { lines, batches };
 }
 
 test("a call in a batch has the result, the error and the effect that it has alone", async () => {
   for (let seed = 1; seed <= 3; seed++) {
     const [together, alone] = [await transcript(seed, true), await transcript(seed, false)];
-    assert.equal([together.sharedCount > 12, alone.sharedCount], [true, 0]);
+    const kinds = ["calls", "queries", "requests"].map((kind) => `/v1/batch/${kind}`);
+    assert.equal([together.batches, alone.batches], [kinds, []]);
     for (const [at, line] of alone.lines.entries())
       assert.is(together.lines[at], line, `seed ${seed}`);
   }
@@ -312,6 +321,20 @@ test("while a disk is full, the deletes of a batch are executed, each in its tur
     assert.equal([store.rows.size, paths[2]], [0, "/v1/batch/calls"]);
   }));
 
+test("while a disk is full, no part of a chain is executed, so each call has a certain outcome", () =>
+  withPaths(async ({ kv, store }) => {
+    await Promise.all([kv.put("a", "old"), kv.put("b", "old"), kv.put("c", "old")]);
+    store.isFull = true;
+    const taken = kv.getAndDelete("b");
+    const full = "no_space not_applied";
+    const endings = await endingsOf([
+      ...[kv.delete("a"), kv.put("a", "new"), taken],
+      ...[kv.delete("c", { idempotencyKey: "c" }), kv.put("d", "v", { idempotencyKey: "d" })],
+    ]);
+    assert.equal(endings, ["ok", full, "ok", "ok", full]);
+    assert.equal([(await taken)?.text(), store.rows.size], ["old", 0]);
+  }));
+
 test("calls for ten full requests are executed once each, and in order on each key", () =>
   withPaths(async ({ kv, store, paths }) => {
     const rounds = times(320, (at) =>
@@ -336,11 +359,107 @@ test("calls for ten full requests are executed once each, and in order on each k
     assert.ok(paths.length < 16, `${paths.length} requests`);
   }));
 
-test("a call with its own idempotency key can be repeated alone", () =>
+test("an idempotency key of the caller means the same alone and in any batch", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    const callsOf = (name: string): (() => Promise<unknown>)[] => {
+      const once = (kind: string) => ({ idempotencyKey: `${name} ${kind}` });
+      const count = { op: "incr", key: `${name}/t` } as const;
+      return [
+        () => kv.incr(`${name}/n`, 2, { max: 9, ...once("incr") }),
+        () => kv.put(`${name}/ä?`, "é", { ifNoneMatch: "*", ttl: "1h", ...once("put") }),
+        () => kv.delete(`${name}/none`, once("delete")),
+        () => kv.txn().do(count).commit(once("txn")),
+      ];
+    };
+    const [first, second] = [callsOf("first"), callsOf("second")];
+    const together = (calls: typeof first) => Promise.all(calls.map((call) => call()));
+    const alone = async (calls: typeof first) => {
+      const results: unknown[] = [];
+      for (const call of calls) results.push(await call());
+      return results;
+    };
+    const results = [...(await together(first)), ...(await alone(second))];
+    assert.equal(await together([...first, ...second]), results);
+    assert.equal(await alone([...first, ...second]), results);
+    assert.is(paths.filter((path) => path === "/v1/batch/requests").length, 2);
+    assert.is(paths.length, 2 + 12);
+    assert.equal(textsOf(store, "first/n", "first/t", "second/n", "second/t"), [
+      "2",
+      "1",
+      "2",
+      "1",
+    ]);
+    const other = [
+      kv.incr("n", 1, { idempotencyKey: "first incr" }),
+      ...first.map((call) => call()),
+    ];
+    const mismatch = "idempotency_mismatch not_applied";
+    assert.equal(await endingsOf(other), [mismatch, "ok", "ok", "ok", "ok"]);
+  }));
+
+test("a token's own idempotency keys share a request, and a forbidden call fails alone", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    const count = (key: string) => kv.incr(key, 1, { idempotencyKey: key });
+    const forbidden = "forbidden not_applied";
+    assert.equal(await endingsOf([count("mine/n"), count("other")]), ["ok", forbidden]);
+    assert.equal(paths, ["/v1/batch/requests"]);
+    assert.equal(await endingsOf([count("other"), count("another")]), [forbidden, forbidden]);
+    assert.is((await count("mine/n")).value, 1);
+    assert.equal(textsOf(store, "mine/n", "other"), ["1", undefined]);
+  }, tokenForMine));
+
+test("calls of getAndDelete share a log entry, unless a value is large", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    const large = "x".repeat(5_000);
+    await Promise.all([kv.put("a", "1"), kv.put("b", "2"), kv.put("c", large)]);
+    paths.length = 0;
+    const taken = await Promise.all(["a", "b", "c", "none"].map((key) => kv.getAndDelete(key)));
+    assert.equal(
+      taken.map((entry) => entry && [entry.text(), entry.revision]),
+      [["1", 2], ["2", 2], [large, 3], undefined],
+    );
+    assert.equal(paths, ["/v1/batch/calls", "/v1/batch/calls", "/v1/kv/c?op=getdel"]);
+    assert.is(store.rows.size, 0);
+  }));
+
+const read = (kv: Client, key: string, options = {}) =>
+  kv.txn().do({ op: "get", key }).commit(options);
+
+test("transactions that only read share requests without a write, also for large values", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    await kv.put("k", new Uint8Array(1 << 20));
+    const { writes } = store;
+    const found = await Promise.all(times(6, () => read(kv, "k")));
+    assert.equal(
+      found.map(({ results }) => results[0].entry?.value.length),
+      Array(6).fill(1 << 20),
+    );
+    assert.equal([paths.slice(1), store.writes], [Array(2).fill("/v1/batch/queries"), writes]);
+  }));
+
+test("a transaction that only reads fails alone, and its error has an outcome", () =>
   withPaths(async ({ kv }) => {
-    const count = () => kv.incr("n", 1, { idempotencyKey: "mine" });
-    const [first] = await Promise.all([count(), kv.incr("a"), kv.incr("b")]);
-    assert.equal(await count(), first);
+    const stop = new AbortController();
+    const reads = [
+      read(kv, "mine/a"),
+      read(kv, "other"),
+      read(kv, "mine/b", { signal: stop.signal }),
+    ];
+    stop.abort();
+    assert.equal(await endingsOf(reads), ["ok", "forbidden not_applied", "aborted not_applied"]);
+  }, tokenForMine));
+
+test("the reads of updates share a request, and each key keeps its lifetime", () =>
+  withPaths(async ({ kv, store, paths }) => {
+    await store.sessions.grantLease(60_000);
+    await Promise.all([kv.put("leased", "1", { lease }), kv.put("timed", "1", { ttl: "1m" })]);
+    paths.length = 0;
+    const keys = ["leased", "timed", "new"];
+    await Promise.all(keys.map((key) => kv.update(key, (entry) => `${entry?.text() ?? ""}2`)));
+    assert.equal(paths, ["/v1/batch/queries", "/v1/batch/calls"]);
+    assert.equal(textsOf(store, ...keys), ["12", "12", "2"]);
+    const { rows } = store;
+    assert.equal([rows.get("leased")?.lease, rows.get("timed")?.expiresMs], [lease, 60_000]);
   }));
 
 test("local reads share a request of their own", () =>

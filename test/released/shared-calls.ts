@@ -23,6 +23,17 @@ export async function assertServed(kv: Client, name: string): Promise<void> {
   assert.equal((await Promise.all(firsts)).toSorted(), ["condition_failed", "written"]);
   assert.equal(await Promise.all(local), [undefined, undefined]);
   assert.is((await kv.get(`${name}/count`))?.text(), "10");
+  const keys = times(3, (at) => `${name}/${at}`);
+  const each = <T>(call: (key: string) => Promise<T>): Promise<T[]> => Promise.all(keys.map(call));
+  const countOnce = (key: string) => kv.incr(key, 1, { idempotencyKey: key });
+  assert.equal(await each(countOnce), await each(countOnce));
+  await each((key) => kv.update(key, (entry) => `${entry?.text()}2`));
+  const found = await each((key) => kv.txn().do({ op: "get", key }).commit());
+  const taken = await each((key) => kv.getAndDelete(key));
+  assert.equal(
+    [...found.map(({ results }) => results[0].entry), ...taken].map((entry) => entry?.text()),
+    Array(6).fill("12"),
+  );
 }
 
 /** Makes these calls with a new client of the node. Returns the statuses of its requests to `/v1/batch/calls`. */

@@ -64,6 +64,7 @@ import type { DenoBase } from "../../server/features/deno/databases.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Rows } from "../../server/state/keys/rows.ts";
 import { QueueWaits } from "../../server/features/leases/queue-waits.ts";
+import { readResults } from "../../server/replica/requests/many-rows.ts";
 import { writeChain } from "../../server/replica/requests/batch-chain.ts";
 import { openWatch } from "../../server/replica/requests/watching.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
@@ -227,6 +228,11 @@ export class RowsClient implements DenoBase {
 
   async getMany(keys: readonly string[]): Promise<GetManyAnswer> {
     return this.failure ?? { ok: true, rows: keys.map((key) => this.#reader.get(key)) };
+  }
+
+  async queryEach(transactions: readonly TransactionCommand[]) {
+    const look = (query: Query) => this.#lookUp(query, {});
+    return this.failure ?? readResults(transactions, look, defaultLimits.batchReadBytesMax);
   }
 
   async list(options: ListRowsOptions): Promise<ListAnswer> {

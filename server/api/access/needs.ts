@@ -91,6 +91,7 @@ export const storeNeeds: NeedsOf<Store> = {
     { kind: "anyWrite" },
     ...transactions.flatMap(needsOfTransaction),
   ]),
+  queryEach: reads((transactions) => transactions.flatMap(needsOfTransaction)),
   deleteRange: writes(onRange("write")),
   watch: streams((options) =>
     options.key === undefined ? onRange("watch")(options) : onKey("watch")(options.key),

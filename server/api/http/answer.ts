@@ -29,8 +29,8 @@ export interface Requester {
   readonly receivedMs?: number;
 }
 
-/** Requests that are a POST only because what they read is in the body: a batch of reads, and reads of Deno KV. */
-const readPaths = /^\/v1\/batch\/read$|\/v2\/(?:snapshot_read|watch)$/;
+/** Requests that are a POST only because what they read is in the body: batches of reads and of queries, and reads of Deno KV. */
+const readPaths = /^\/v1\/batch\/(?:read|queries)$|\/v2\/(?:snapshot_read|watch)$/;
 
 /** Whether a request can change something. */
 export function isWrite(method: string, target: string): boolean {

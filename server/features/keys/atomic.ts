@@ -8,6 +8,7 @@ import * as v from "valibot";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { durationField, isNot, valueField } from "../../api/operations/common-fields.ts";
+import type { HttpOperation } from "../../api/operations/operation.ts";
 import { badRequest } from "../../store/failure.ts";
 import { documented, needsWord, optionalField, withTraits } from "../../store/field.ts";
 import { durationForm } from "../../store/format/duration.ts";
@@ -23,7 +24,7 @@ import { tableOf } from "../../store/format/row-text.ts";
 import { renderValue } from "../../store/format/terminal-text.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 import { definedIn, integerField } from "./fields.ts";
-import { inPlace } from "./in-place.ts";
+import { changeInPlace, inPlace } from "./in-place.ts";
 import { deletedValueAnswer } from "./key.ts";
 
 /** `revision` is that of the row. */
@@ -201,3 +202,5 @@ const touch = inPlace({
 });
 
 export const inPlaceOperations = [incr, raise, lower, append, getdel, touch];
+
+export const changeOperation: HttpOperation = changeInPlace(inPlaceOperations);

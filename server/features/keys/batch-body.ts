@@ -18,7 +18,8 @@
  * - In an answer, `createRevision` is 0 if it is equal to `revision`. A missing row is `null`. A row that has
  *   no room in the answer is `0`: the client has to read it again.
  *
- * `batch-calls.ts` has a third form, for writes that can fail by themselves. `batches.ts` answers the requests.
+ * `batch-calls.ts` has the form for writes that can fail by themselves, and for transactions that only read.
+ * `batch-requests.ts` has the form for writes with idempotency keys of their own. `batches.ts` answers the requests.
  */
 
 import { Buffer } from "node:buffer";

@@ -4,6 +4,8 @@
  *
  *     calls     [["put","a",5,{"ttl":"30s"}],["incr","n"],["incr","n"],["delete","c",{"ifMatch":7}]]⏎hello
  *     answer    [[12],[12,1],[13,2],{"status":412,"code":"condition_failed",…}]⏎
+ *
+ * `POST /v1/batch/queries` has the same form. Its items are transactions that only read.
  */
 
 import { failedCondition, type Conditions } from "../../api/headers.ts";
@@ -17,7 +19,11 @@ import {
   transactionAnswer,
 } from "../../replica/requests/command-answers.ts";
 import { batchPartsMax, fitsInBatch, type BatchedResult } from "../../state/commands/batch.ts";
-import { transactionOf, type TransactionCommand } from "../../state/commands/transaction.ts";
+import {
+  readsOnly,
+  transactionOf,
+  type TransactionCommand,
+} from "../../state/commands/transaction.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
 import { Fields, reading } from "../../store/format/json-fields.ts";
 import { integerJson } from "../../store/format/json-row.ts";
@@ -56,6 +62,15 @@ export function callsIn(body: Uint8Array): Result<{ readonly calls: readonly Bat
     calls.push(call);
   }
   return end === body.byteLength ? { ok: true, calls } : wrongLength(body, line.end, end);
+}
+
+/** Reads a batch of queries. */
+export function queriesIn(body: Uint8Array): ReturnType<typeof callsIn> {
+  const batch = callsIn(body);
+  const at = batch.ok ? batch.calls.findIndex(({ transaction }) => !readsOnly(transaction)) : -1;
+  if (at < 0) return batch;
+  const problem = "is not a transaction that only reads; send it to /v1/batch/calls";
+  return badRequest(`\`[${at}]\` ${problem}`, `[${at}]`);
 }
 
 /** `name` is the path to the item. */
@@ -134,12 +149,12 @@ function transactionCall(json: unknown, name: string): BatchCall | Failure {
   return badRequest(`\`${name}\` ${problem}; send it to /v1/txn`, name);
 }
 
-/** The answer to a batch of calls. */
+/** The answer to a batch of calls or queries. A query has no result if the answer has no room for it. */
 export function callsBody(calls: readonly BatchCall[], results: readonly BatchedResult[]): string {
   const items = calls.map((call, at) => {
     const result = results[at];
-    assert(result !== undefined, "each call has a result");
-    return itemOf(call, result);
+    assert(result !== undefined || readsOnly(call.transaction), "each write has a result");
+    return result === undefined ? "0" : itemOf(call, result);
   });
   return `[${items.join(",")}]\n`;
 }

@@ -1,4 +1,4 @@
-/** Answers batches of writes and reads. `batch-body.ts` and `batch-calls.ts` describe their form. */
+/** Answers batches of writes and reads. `batch-body.ts`, `batch-calls.ts` and `batch-requests.ts` describe their form. */
 
 import * as v from "valibot";
 import { guardedHeaders, type HttpAnswer } from "../../api/http/answer.ts";
@@ -10,11 +10,13 @@ import type { Admitted } from "../../api/operations/operation.ts";
 import { parseQuery } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import type { Row } from "../../state/commands/row.ts";
+import { badRequest } from "../../store/failure.ts";
 import { optionalField } from "../../store/field.ts";
 import { queryOf } from "../../store/format/key-path.ts";
 import type { GetManyAnswer, Store } from "../../store/store.ts";
 import { keysIn, operationsIn, rowsBody, writtenBody } from "./batch-body.ts";
-import { callForms, callsBody, callsIn } from "./batch-calls.ts";
+import { callForms, callsBody, callsIn, queriesIn } from "./batch-calls.ts";
+import { answerOfItem, failureOfAll, requestForm, requestsInBatch } from "./batch-requests.ts";
 
 const { batchOperationsMax, batchBytesMax, batchReadBytesMax } = defaultLimits;
 
@@ -74,6 +76,54 @@ export const callBatch = operation({
   isData: true,
   bodyBytesMax: batchBytesMax,
   handle: answerCalls,
+});
+
+const keyOfItems = "this batch takes no `Idempotency-Key`; give each item one of its own";
+
+export const requestBatch = operation({
+  id: "requestBatch",
+  summary: "Executes many small writes, each with its own idempotency key",
+  description:
+    "For client libraries. Each item is a request that could be sent alone, and is its own log entry. " +
+    "The batch takes no idempotency key, and can be sent again.",
+  route: "POST /v1/batch/requests",
+  ownBody: {
+    description: `${lineAndValues}${requestForm}.`,
+    types: anyBytesTypes,
+    isRequired: true,
+  },
+  ownAnswers: {
+    200: { description: "A line of JSON: the body of the answer to each request.", types },
+  },
+  errors: tooLarge,
+  isData: true,
+  bodyBytesMax: batchBytesMax,
+  refusesKey: keyOfItems,
+  handle: answerRequests,
+});
+
+export const queryBatch = operation({
+  id: "queryBatch",
+  summary: "Executes many small transactions that only read",
+  description: "For client libraries. All of them read at one moment, without a log entry.",
+  route: "POST /v1/batch/queries",
+  ownBody: {
+    description: 'A line of JSON: an array of `["txn", TRANSACTION]`.',
+    types: anyBytesTypes,
+    isRequired: true,
+  },
+  ownAnswers: {
+    200: {
+      description:
+        "A line of JSON: `[REVISION, SUCCEEDED, RESULTS]` for each transaction, a problem document if it has failed, " +
+        `or \`0\` if the answer already has ${batchReadBytesMax} bytes of values: send this transaction again.`,
+      types,
+    },
+  },
+  errors: tooLarge,
+  isData: true,
+  bodyBytesMax: batchBytesMax,
+  handle: answerQueries,
 });
 
 const readQuery = {
@@ -143,6 +193,26 @@ async function answerCalls(call: Admitted): Promise<HttpAnswer> {
   const transactions = batch.calls.map(({ transaction }) => transaction);
   const answer = await call.port.store.transactEach(transactions, read.once);
   if (!answer.ok) return problemAnswer(answer, { write: true });
+  return batchAnswer(callsBody(batch.calls, answer.results));
+}
+
+async function answerRequests(call: Admitted): Promise<HttpAnswer> {
+  const hasKey = call.head.headers.has("idempotency-key");
+  const read = hasKey ? badRequest(keyOfItems, "idempotency-key") : batchIn(call);
+  const batch = read.ok ? requestsInBatch(read.body) : read;
+  if (!batch.ok) return problemAnswer(batch, { write: true });
+  const answers = await Promise.all(batch.requests.map((each) => answerOfItem(each, call)));
+  const failure = failureOfAll(answers);
+  if (failure !== null) return problemAnswer(failure, { write: true });
+  return batchAnswer(`[${answers.map(({ body }) => body as string).join(",")}]\n`);
+}
+
+async function answerQueries(call: Admitted): Promise<HttpAnswer> {
+  const read = batchIn(call);
+  const batch = read.ok ? queriesIn(read.body) : read;
+  if (!batch.ok) return problemAnswer(batch);
+  const answer = await call.port.store.queryEach(batch.calls.map(({ transaction }) => transaction));
+  if (!answer.ok) return problemAnswer(answer);
   return batchAnswer(callsBody(batch.calls, answer.results));
 }
 

@@ -1,10 +1,10 @@
 /** The operations and commands on keys: one key, ranges and folders, transactions, batches, watches, versions, and the paths for unstorage. */
 
 import type { Declaration } from "../../api/operations/command.ts";
-import { inPlaceOperations } from "./atomic.ts";
-import { callBatch, readBatch, writeBatch } from "./batches.ts";
+import { changeOperation, inPlaceOperations } from "./atomic.ts";
+import { callBatch, queryBatch, readBatch, requestBatch, writeBatch } from "./batches.ts";
 import { deleteBelow, keysBelow } from "./folder.ts";
-import { changeInPlace, inPlaceCommand } from "./in-place.ts";
+import { inPlaceCommand } from "./in-place.ts";
 import { delCommand, getCommand, putCommand } from "./key-commands.ts";
 import { historyCommand, keyHistory } from "./key-history.ts";
 import { deleteOperation, getOperation, putOperation } from "./key.ts";
@@ -16,9 +16,10 @@ import { unstorageOperations } from "./unstorage.ts";
 import { watchKeys } from "./watch.ts";
 
 export const keyDeclarations: readonly Declaration[] = [
-  ...[getOperation, putOperation, deleteOperation, changeInPlace(inPlaceOperations)],
+  ...[getOperation, putOperation, deleteOperation, changeOperation],
   ...[keysBelow, deleteBelow, ...unstorageOperations],
-  ...[listRange, deleteRange, transactOperation, writeBatch, callBatch, readBatch],
+  ...[listRange, deleteRange, transactOperation],
+  ...[writeBatch, callBatch, requestBatch, readBatch, queryBatch],
   ...[watchKeys, keyHistory],
   ...[putCommand, getCommand, delCommand, listCommand, countCommand].flat(),
   ...inPlaceOperations.flatMap(inPlaceCommand),

@@ -40,6 +40,16 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   writeBatch: { right: writes, body: `[["delete","${own}"]]\n`, headers: batch },
   callBatch: { right: writes, body: `[["delete","${own}"]]\n`, headers: batch },
   readBatch: { right: reads, body: `["${own}"]\n`, headers: batch },
+  queryBatch: {
+    right: reads,
+    body: `[["txn",{"then":[{"op":"get","key":"${own}"}]}]]\n`,
+    headers: batch,
+  },
+  requestBatch: {
+    right: writes,
+    body: `[["DELETE","/v1/kv/${own}",0,{"Idempotency-Key":"k"}]]\n`,
+    headers: batch,
+  },
   watch: { right: watches, query: prefix },
   history: { right: reads, query: `?key=${own}` },
   grantLease: { right: writes, body: { ttl: "1m" } },

@@ -1,4 +1,4 @@
-/** `/v1/batch/calls`: small writes of any kind in one request. */
+/** `/v1/batch/calls`: small writes of any kind in one request. `/v1/batch/queries`: transactions that only read. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -71,6 +71,24 @@ test("a malformed call rejects the whole batch, and the answer names it", async 
     const { status, json } = await post(ask, [["incr", "n"], item]);
     const found = [status, json["field"], json["outcome"]];
     assert.equal(found, [400, field, "not_applied"], JSON.stringify(item));
+  }
+  assert.is(store.writes, 0);
+});
+
+test("a batch of queries has only transactions that read, and writes nothing", async () => {
+  const { ask, store } = client();
+  const query = (...items: unknown[]) =>
+    ask("POST", "/v1/batch/queries", { body: `${JSON.stringify(items)}\n` });
+  const get = ["txn", { if: [{ key: "a", exists: true }], else: [{ op: "get", key: "a" }] }];
+  assert.is((await query(get, get)).text, "[[0,false,[null]],[0,false,[null]]]\n");
+  for (const item of [
+    ["incr", "a"],
+    ["txn", { else: [{ op: "delete", key: "a" }] }],
+    ["txn", { then: [{ op: "range", prefix: "a" }] }],
+    ["txn", {}],
+  ]) {
+    const { status, json } = await query(get, item);
+    assert.equal([status, json["field"], json["outcome"]], [400, "[1]", undefined]);
   }
   assert.is(store.writes, 0);
 });

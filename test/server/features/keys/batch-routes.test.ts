@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { keyBytesMax } from "../../../../server/state/commands/row.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { readRows } from "../../../../server/replica/requests/many-rows.ts";
+import type { Query } from "../../../../server/state/commands/command.ts";
 import type { Index } from "../../../../server/raft/entry.ts";
 import { client, type Answered } from "../../asker.ts";
 import { exchange, requestText, serveRows, statusOfText } from "../../raw-http.ts";
@@ -192,11 +193,11 @@ test("a failure of the store concerns the whole batch", async () => {
 function readLengths(lengths: readonly number[]): (number | undefined)[] {
   const revision = 1 as Index;
   const found = readRows(lengths.map(String), look, 10);
-  function look(key: string) {
+  function look(query: Query) {
+    const key = query.type === "get" ? query.key : "";
     const value = new Uint8Array(Number(key));
     const row = { key, value, contentType: null, revision, createRevision: revision };
-    const meta = { level: "linearizable" } as const;
-    return { ok: true, answer: { type: "get", row }, meta, revision } as const;
+    return { ok: true, answer: { type: "get", row } } as const;
   }
   assert.ok(found.ok);
   return found.rows.map((row) => row?.value.byteLength);

@@ -1,0 +1,117 @@
+/**
+ * Small writes with an idempotency key of the caller share a request to `/v1/batch/requests`. Each item is the request that the
+ * call would send alone. So its key means the same alone, in this batch and in any later one.
+ *
+ * The batch can be sent again, and so can each write alone, for example to an older node. But once a try may have been
+ * executed, a later error that concerns only one try leaves the outcome `unknown`.
+ */
+
+import { errorOfItem, itemsOfAnswer, roomForItems } from "./batch.ts";
+import { CallQueue, type SharedResult } from "./call-queue.ts";
+import { plainHeaderForm, sharedBytesMax } from "./shared-write.ts";
+import type { TogetherPort } from "./together.ts";
+import { BatchSupport } from "../requests/batch-support.ts";
+import type { RawRequest, Reply } from "../requests/call.ts";
+import { sendingMsOf } from "../requests/idempotency-key.ts";
+import { afterDoubt } from "../requests/misses.ts";
+import type { RequestOptions } from "../requests/options.ts";
+import type { RequestPort } from "../requests/port.ts";
+import { bytesOf, joined } from "../values/bytes.ts";
+import { KvError } from "../values/error.ts";
+
+/** A longer path goes alone, and gets the error that it always gets. */
+const pathLengthMax = 2_048;
+
+export type KeyedWritesPort = Pick<RequestPort, "request"> &
+  Pick<TogetherPort, "ask" | "sharesRequests" | "timeoutMs">;
+
+interface KeyedWrite {
+  readonly idempotencyKey: string;
+  /** The item of the batch, as JSON. It is ASCII. */
+  readonly item: string;
+  readonly body: Uint8Array;
+  readonly alone: () => Promise<Reply>;
+  /** Whether a try may have been executed. */
+  isDoubted: boolean;
+}
+
+export class KeyedWrites {
+  readonly #port: KeyedWritesPort;
+  readonly #queue: CallQueue<KeyedWrite, Reply>;
+  readonly #support = new BatchSupport();
+
+  constructor(port: KeyedWritesPort) {
+    this.#port = port;
+    this.#queue = new CallQueue({
+      isWrite: true,
+      timeoutMs: port.timeoutMs,
+      newRequest() {
+        const fits = roomForItems();
+        // An item is followed by a comma, or has the brackets and the end of the line.
+        return ({ item, body }) => fits(item.length + 3 + body.length);
+      },
+      together: (writes) => this.#send(writes),
+      alone: (write) =>
+        write.alone().catch((error: unknown) => {
+          throw errorFor(write, error);
+        }),
+    });
+  }
+
+  /**
+   * Sends a put, a delete, an `incr`, or a small transaction whose results have no values. It shares a request if it has an
+   * idempotency key of the caller. Of the headers of its answer, only `X-KV-Revision` is certain.
+   */
+  request(request: RawRequest, options: RequestOptions): Promise<Reply> {
+    const { idempotencyKey, signal } = options;
+    const alone = (): Promise<Reply> => this.#port.request(request, options);
+    if (typeof idempotencyKey !== "string") return alone();
+    const { method, path } = request;
+    const headers = { ...request.headers, "Idempotency-Key": idempotencyKey };
+    const isShared =
+      !this.#support.isRefused &&
+      this.#port.sharesRequests() &&
+      path.length <= pathLengthMax &&
+      (request.body?.length ?? 0) <= sharedBytesMax &&
+      Object.values(headers).every((value) => plainHeaderForm.test(value));
+    if (!isShared) return alone();
+    const body = bytesOf(request.body ?? "");
+    const item = JSON.stringify([method, path, body.length, headers]);
+    return this.#queue.call({ idempotencyKey, item, body, alone, isDoubted: false }, signal);
+  }
+
+  async #send(writes: readonly KeyedWrite[]): Promise<SharedResult<Reply>[] | null> {
+    if (this.#support.isRefused) return null;
+    const line = bytesOf(`[${writes.map(({ item }) => item).join(",")}]\n`);
+    let reply: Reply;
+    try {
+      reply = await this.#port.ask({
+        method: "POST",
+        path: "/v1/batch/requests",
+        body: joined([line, ...writes.map(({ body }) => body)]),
+        write: true,
+        repeatable: true,
+        sendingMs: Math.min(...writes.map(({ idempotencyKey }) => sendingMsOf(idempotencyKey))),
+        onDoubt() {
+          for (const write of writes) write.isDoubted = true;
+        },
+      });
+    } catch (error) {
+      // A node that has rejected the batch may take its writes alone, whatever an earlier try has done.
+      const isRejected = KvError.is(error) && (error.status ?? 500) < 500;
+      if (isRejected && this.#support.isForSome(error.withOutcome("not_applied"))) return null;
+      throw errorFor(writes[0], error);
+    }
+    return itemsOfAnswer(reply, writes.length).map((item, at) => {
+      const { status, revision } = (item ?? {}) as Readonly<Record<string, unknown>>;
+      if (status !== undefined || typeof revision !== "number") {
+        return errorFor(writes[at], errorOfItem(item, reply));
+      }
+      const headers = new Headers({ "X-KV-Revision": String(revision) });
+      return { status: 200, headers, bytes: bytesOf(JSON.stringify(item)) };
+    });
+  }
+}
+
+const errorFor = <E>(write: KeyedWrite | undefined, error: E): E | KvError =>
+  write?.isDoubted === true && KvError.is(error) ? afterDoubt(error) : error;

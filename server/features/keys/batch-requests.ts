@@ -1,0 +1,152 @@
+/**
+ * The form of `POST /v1/batch/requests`: small writes that each have an idempotency key of their own. The body is that of every
+ * batch (`batch-body.ts`). Each item is a whole HTTP request, and the answer has the body of each answer:
+ *
+ *     requests   [["PUT","/v1/kv/a?ttl=30s",5,{"Idempotency-Key":"k1"}],["DELETE","/v1/kv/c",0,{"Idempotency-Key":"k2"}]]⏎hello
+ *     answer     [{"key":"a","revision":12},{"deleted":1,"revision":13}]⏎
+ *
+ * A key is stored with a fingerprint of the method, the target and the body of its request, and a log entry has one key. So
+ * each item goes to the operation that would get it alone, and becomes its own entry. An equal request is then a repeat,
+ * whether it comes alone or in any batch, and to a node of any version.
+ *
+ * Only writes whose results have no values are allowed, so that the answer is small.
+ */
+
+import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
+import { jsonOfBody, runOperation } from "../../api/operations/input.ts";
+import type { Admitted, HttpOperation } from "../../api/operations/operation.ts";
+import { assert } from "../../raft/assert.ts";
+import { batchPartsMax, fitsInBatch } from "../../state/commands/batch.ts";
+import type { TransactionOperation } from "../../state/commands/transaction.ts";
+import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
+import { keyPathPrefix, queryOf } from "../../store/format/key-path.ts";
+import { transactionOfJson } from "../../store/format/transaction-json.ts";
+import { changeOperation } from "./atomic.ts";
+import { batchLineOf, isByteCount, wrongLength } from "./batch-body.ts";
+import { deleteOperation, putOperation } from "./key.ts";
+import { transactOperation } from "./transaction.ts";
+
+export interface BatchedRequest {
+  readonly operation: HttpOperation;
+  readonly head: RequestHead;
+  readonly target: string;
+  readonly body: Uint8Array;
+}
+
+export const requestForm = "`[METHOD, TARGET, BYTES, HEADERS]`";
+
+const headerNames = ["idempotency-key", "content-type", "if-match", "if-none-match"];
+/** HTTP removes the spaces around the value of a header. The later entries of a chain rely on that (`batch-chain.ts`). */
+const headerValueForm = /^[!-~](?:[ -~]{0,253}[!-~])?$/;
+
+const withoutValues: ReadonlySet<TransactionOperation["op"]> = new Set([
+  ...(["put", "delete", "incr", "max", "min"] as const),
+]);
+
+/** Reads a batch of requests. Their bodies are views of `body`. */
+export function requestsInBatch(
+  body: Uint8Array,
+): Result<{ readonly requests: readonly BatchedRequest[] }> {
+  const line = batchLineOf(body);
+  if (!line.ok) return line;
+  const requests: BatchedRequest[] = [];
+  let end = line.end;
+  const nextBody = (bytes: number): Uint8Array => body.subarray(end, (end += bytes));
+  for (const item of line.items) {
+    const request = requestOf(item, `[${requests.length}]`, nextBody);
+    if ("ok" in request) return request;
+    requests.push(request);
+  }
+  return end === body.byteLength ? { ok: true, requests } : wrongLength(body, line.end, end);
+}
+
+/** `name` is the path to the item. */
+function requestOf(
+  item: unknown,
+  name: string,
+  nextBody: (bytes: number) => Uint8Array,
+): BatchedRequest | Failure {
+  const parts: readonly unknown[] = Array.isArray(item) && item.length === 4 ? item : [];
+  const [method, target, bytes, given] = parts;
+  if (typeof method !== "string" || typeof target !== "string" || !isByteCount(bytes)) {
+    return invalidValue(name, item, requestForm);
+  }
+  const headers = headersOf(given);
+  if (headers === null) {
+    const others = headerNames.slice(1).join(", ");
+    const form = `an object with an idempotency-key and perhaps ${others}, each 1 to 255 printable ASCII characters without spaces around them`;
+    return invalidValue(`${name}[3]`, given, form);
+  }
+  const operation = operationOf(method, target);
+  if (operation === null) {
+    const problem = "is not a put, a delete, an `incr` or a transaction; send it alone";
+    return badRequest(`\`${name}\` ${problem}`, name);
+  }
+  const request = { operation, head: { method, headers }, target, body: nextBody(bytes) };
+  if (operation !== transactOperation || isSmallTransaction(request)) return request;
+  const problem = `returns values, or has a range or more than ${batchPartsMax} conditions and operations`;
+  return badRequest(`\`${name}\` ${problem}; send it to /v1/txn`, name);
+}
+
+function headersOf(given: unknown): RequestHead["headers"] | null {
+  const values = new Map<string, string>();
+  for (const [name, value] of Object.entries(typeof given === "object" ? (given ?? {}) : {})) {
+    const known = name.toLowerCase();
+    const isValid = typeof value === "string" && headerValueForm.test(value);
+    if (!isValid || !headerNames.includes(known) || values.has(known)) return null;
+    values.set(known, value);
+  }
+  if (!values.has("idempotency-key")) return null;
+  return {
+    get: (name) => values.get(name.toLowerCase()) ?? null,
+    has: (name) => values.has(name.toLowerCase()),
+  };
+}
+
+/** Null if a batch may not have the request. */
+function operationOf(method: string, target: string): HttpOperation | null {
+  if (target === "/v1/txn") return method === "POST" ? transactOperation : null;
+  if (!target.startsWith(keyPathPrefix)) return null;
+  if (method === "PUT") return putOperation;
+  if (method === "DELETE") return deleteOperation;
+  return method === "POST" && /^op=incr(?:&|$)/.test(queryOf(target)) ? changeOperation : null;
+}
+
+/** True for an invalid transaction too, which fails by itself. */
+function isSmallTransaction({ head, body }: BatchedRequest): boolean {
+  const json = jsonOfBody(head, body);
+  const read = json.ok ? transactionOfJson(json.value) : json;
+  if (!read.ok) return true;
+  const { then, otherwise } = read.value;
+  return (
+    fitsInBatch(read.value) && [...then, ...otherwise].every(({ op }) => withoutValues.has(op))
+  );
+}
+
+/** Answers an item with the rights of its batch. */
+export async function answerOfItem(
+  { operation, head, target, body }: BatchedRequest,
+  { requester, port, node }: Admitted,
+): Promise<HttpAnswer> {
+  const call = { head, target, body, requester, port, node };
+  const answer = await (operation.handle?.(call) ?? runOperation(operation, call));
+  assert(!(answer instanceof Response) && typeof answer.body === "string", "the answer is JSON");
+  return answer;
+}
+
+/** After these, a client sends the request again: to another node, later, or with another token. */
+const repeatedStatuses: ReadonlySet<number> = new Set([401, 429, 503, 504]);
+
+/**
+ * The failure of the whole batch: if all items are forbidden, or if one has a failure after which a client tries again. The
+ * other items then get their stored results. The outcome is `not_applied` only if that is true of all items.
+ */
+export function failureOfAll(answers: readonly HttpAnswer[]): Failure | null {
+  const isForbidden = answers.every(({ status }) => status === 403);
+  const failure = answers.find(
+    ({ status }) => isForbidden || repeatedStatuses.has(status),
+  )?.failure;
+  if (failure === undefined) return null;
+  const isUntouched = answers.every((each) => each.failure?.outcome === "not_applied");
+  return isUntouched ? failure : { ...failure, outcome: "unknown" };
+}
