@@ -13,6 +13,7 @@ const seeds = [...Array.from({ length: 20 }, (_, at) => at + 1), 25, 41, 53, 57]
 const places = [
   ...clientFaults.map((fault) => `fault: ${fault}`),
   ...["POST /v1/batch", "POST /v1/batch/calls", "POST /v1/batch/read", "a socket is opened"],
+  ...["POST /v1/batch/queries", "POST /v1/batch/requests"],
   ...["a call fails: aborted, not_applied", "a call fails: aborted, unknown"],
   ...["a wait ends with a change", "a lock is held", "a job is done", "a series has its sum"],
   ...["add", "next", "back"].map((batch) => `POST /v1/jobs/*/${batch}`),

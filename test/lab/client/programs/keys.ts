@@ -92,6 +92,7 @@ class KeyCaller {
     const number = ++this.#calls;
     const kind = scene.random.pick(key === counter ? counterKinds : keyKinds);
     const options: Changeable<PutOptions> = scene.sometimesAborted(0.1);
+    if (kind.endsWith("own key")) options.idempotencyKey = `call ${number}`;
     const signal = AbortSignal.any(options.signal ? [options.signal, closing] : [closing]);
     const put = kind.startsWith("put") ? this.#planPut(number, key, kind) : null;
     const bytes = this.#buffer.subarray(0, put?.text.length ?? 0);
@@ -105,7 +106,7 @@ class KeyCaller {
       if (put !== null) checkPut(name, put, ending);
       return ending;
     });
-    return { name, key, commutes: kind === "incr", ended };
+    return { name, key, commutes: kind.startsWith("incr"), ended };
   }
 
   #planPut(number: number, key: string, kind: Kind): Put {
@@ -125,6 +126,7 @@ class KeyCaller {
     switch (kind) {
       case "put":
       case "put large":
+      case "put own key":
         return kv.put(key, bytes, options);
       case "put ttl":
         return kv.put(key, bytes, Object.assign(options, { ttl: "1h" }));
@@ -145,6 +147,7 @@ class KeyCaller {
       case "delete":
         return kv.delete(key, options);
       case "incr":
+      case "incr own key":
         this.#incrementCalls++;
         return kv.incr(key, 1, options);
       case "get":
@@ -246,7 +249,8 @@ const keyKinds = [
     "put in txn",
     "put if",
     "put unless",
+    "put own key",
   ] as const),
 ];
-const counterKinds = ["put", "incr", "incr", "get"] as const;
+const counterKinds = ["put", "incr", "incr", "incr own key", "get"] as const;
 type Kind = (typeof keyKinds | typeof counterKinds)[number];
