@@ -41,13 +41,13 @@ import { RequestBugs } from "./request-bugs.ts";
 import { portError } from "./start-errors.ts";
 import { finishRequests, untilTrue } from "./running/last-requests.ts";
 import { NodeKeeper } from "./node-keeper.ts";
-import type { LocalReader, NodeObjects, NodeServerOptions } from "./server-options.ts";
+import type { LocalReader } from "./running/group-keeper.ts";
+import { NodeShards } from "./shards/node-shards.ts";
+import type { NodeObjects, NodeServerOptions } from "./server-options.ts";
 import { PromptStore } from "./running/prompt-store.ts";
 import { systemClock, systemRandom } from "./process/system.ts";
 import { version } from "./process/version.ts";
 import type { NodeContext } from "./running/node-context.ts";
-
-const leaveQueuesMs = 500;
 
 const unsyncedNames =
   "the file system of the data directory cannot sync directories: a power loss may remove new files, and " +
@@ -59,6 +59,7 @@ export class NodeServer {
   readonly log: Log;
   readonly store: PromptStore;
   readonly http: HttpService;
+  readonly shards: NodeShards;
   readonly #options: NodeServerOptions;
   readonly #config: NodeConfig;
   readonly #context: NodeContext;
@@ -118,6 +119,7 @@ export class NodeServer {
       parts: () => ({
         ...{ backups: this.#backups, following: this.#following, http: this.http },
         ...{ offer: this.#offer, peers: this.#peers, store: this.store },
+        catalog: this.shards.catalog.table,
       }),
       opened: () => this.#logFirstLines(),
       leadershipChanged: (now) => this.#leadershipChanged(now),
@@ -132,27 +134,34 @@ export class NodeServer {
       isStandby: () => this.#following.isActive,
       secretsChanged: () => this.http.gate.secretsChanged(),
       asksForTokens: () => !this.http.gate.isOpen,
+      replicaMessage: (from, route, message) => this.shards.replicas.receive(from, route, message),
+      disconnected: (peer) => this.shards.replicas.unreachable(peer),
     });
+    const ofStores = {
+      ...{ self: config.nodeId, version, limits: config.limits, clock, random: systemRandom },
+      otherLimits: { ...shownHttp1Limits(limits), ...admissionLimits, ...programLimits },
+      onBug: bugs.report,
+    };
     this.store = new PromptStore(
       {
-        self: config.nodeId,
-        version,
-        limits: config.limits,
-        otherLimits: {
-          ...shownHttp1Limits(limits),
-          ...admissionLimits,
-          ...programLimits,
-        },
-        clock,
+        ...ofStores,
         plan: config.plan,
         identityOf: (peer) => this.#peers.transport.identityOf(peer),
         failed: (error) => this.#keeper.failed(error),
-        onBug: bugs.report,
-        random: systemRandom,
         standbyFailure: () => this.#following.failure,
       },
       () => this.http.reach,
     );
+    this.shards = new NodeShards({
+      ...context,
+      ofStores,
+      network: this.#peers.transport,
+      cluster: () => {
+        const { running } = this.#keeper;
+        if (running === null || this.#following.link !== null) return null;
+        return { node: running.node, clusterId: running.formed.clusterId };
+      },
+    });
     this.#offer = new Offer({
       clock,
       running: () => this.#keeper.offered,
@@ -172,6 +181,7 @@ export class NodeServer {
         try {
           const clusterId = this.#keeper.promote(own, promotedAt);
           this.#keepClosed();
+          this.shards.start();
           return clusterId;
         } catch (error) {
           // A request has asked for it, but the files of the node may be changed in part.
@@ -228,6 +238,7 @@ export class NodeServer {
     }
     if (identity.clusterId !== null) {
       this.#keeper.start({ clusterId: identity.clusterId, members: identity.members });
+      this.shards.start();
     } else {
       this.#logFirstLines();
       this.#peers.seek(identity.incarnation);
@@ -249,6 +260,7 @@ export class NodeServer {
     await this.http.listener?.close(0);
     this.http.certificates?.stop();
     this.#peers.close();
+    this.shards.close();
     this.#directory?.close();
   }
 
@@ -292,15 +304,14 @@ export class NodeServer {
     this.#isOver = true;
     this.log.info("stopping");
     this.http.listener?.drain();
-    const node = this.#keeper.node;
-    // Requests that wait for a lock leave their queues while this node can still write.
-    const { waits } = this.store;
-    waits.stop();
-    await untilTrue(() => waits.count === 0, leaveQueuesMs);
-    if (node) await finishRequests(node, { listener: this.http.listener, log: this.log });
-    this.store.endWatches();
+    const groups = [{ node: this.#keeper.node, store: this.store, log: this.log }];
+    const { listener } = this.http;
+    await Promise.all(
+      [...groups, ...this.shards.freeze()].map((each) => finishRequests(each, listener)),
+    );
     this.#offer.end();
     this.#keeper.running?.stop();
+    this.shards.halt();
     await this.http.listener?.close(200);
     this.http.certificates?.stop();
     this.#peers.close();
@@ -309,7 +320,11 @@ export class NodeServer {
     this.#following.close();
     const unsaved = this.#keeper.running?.saveHistory() ?? null;
     if (unsaved !== null) this.log.warn(`${unsaved}; watchers of this node must start again`);
-    this.#directory?.close();
+    try {
+      this.shards.close();
+    } finally {
+      this.#directory?.close();
+    }
   }
 
   async #openPorts(): Promise<void> {
@@ -340,6 +355,7 @@ export class NodeServer {
       this.#directory.saveFormation(formed, asks ? { asksForTokens: true } : {});
       this.log.info(`cluster ${formed.clusterId} has formed`);
       this.#keeper.start(formed);
+      this.shards.start();
       // New connections carry the new identity, which tells nodes that still wait that the cluster has formed.
       this.#peers.transport.redial();
     } catch (error) {
@@ -387,6 +403,7 @@ export class NodeServer {
     this.store.waits.stop();
     this.store.endWatches();
     this.#keeper.running?.stop();
+    this.shards.halt();
     void this.http.listener?.close(0);
     this.http.certificates?.stop();
     this.#peers.close();

@@ -1,7 +1,6 @@
 /** The options and the events of `NodeServer`. */
 
 import type { NodeConfig } from "./config/node-config.ts";
-import type { Query, QueryResult } from "../server/state/commands/command.ts";
 import type { Clock, LogStore, Network } from "../server/ports.ts";
 import type { Sample } from "../server/api/metrics/metrics.ts";
 import type { ObjectPort } from "../server/store/objects.ts";
@@ -41,14 +40,4 @@ export interface NodeObjects {
   readonly port: ObjectPort;
   /** Times of the methods. Null without methods. */
   readonly durations: () => readonly Sample[] | null;
-}
-
-export interface LocalReader {
-  /** Throws if the data is damaged. */
-  readonly lookup: (query: Query) => QueryResult;
-  /** Log time of the newest entry that this node has applied. */
-  readonly appliedTimeMs: number;
-  readonly wallMs: number;
-  /** The number of rows that count against `deadlinesMax`. Throws if the data is damaged. */
-  readonly limitedDeadlines: () => number;
 }

@@ -11,6 +11,7 @@
  * | `Network` | `server/replica/peers/`: connections to the other nodes |
  * | `LogStore` | `storage/log/`: the Raft log |
  * | `HardStateStore`, `RepairStore` | `storage/directory/`: small files of a node |
+ * | `ReplicaDirectories` | `storage/directory/`: one directory for each replica of a shard |
  * | `SnapshotStore`, `BackupStore` | `storage/snapshots/` |
  * | `DiskSpace` | `storage/disk/`: free space |
  *
@@ -22,9 +23,10 @@
 
 import type { PeerIdentity } from "./peer-identity.ts";
 import type { PeerMessage } from "./peer-message.ts";
-import type { Configuration } from "./raft/configuration.ts";
+import type { Configuration, Member } from "./raft/configuration.ts";
 import type { LogEntry, HardState, Index, NodeId, Term } from "./raft/entry.ts";
 import type { LogReader } from "./raft/log-view.ts";
+import type { ShardStart } from "./state/catalog/catalog.ts";
 
 export interface Timer {
   cancel(): void;
@@ -242,4 +244,36 @@ export interface CommittedEntry {
 export interface CommitStore {
   read(): CommittedEntry | null;
   save(entry: CommittedEntry): void;
+}
+
+/** The directory of a replica. `clusterId` is null until it is formed. `detail` names the damage and its repair. */
+export type ReplicaDirectory =
+  | {
+      readonly kind: "found";
+      readonly incarnation: string;
+      readonly clusterId: string | null;
+      readonly members: readonly Member[];
+    }
+  | { readonly kind: "damaged"; readonly detail: string };
+
+export interface ReplicaForming {
+  readonly clusterId: string;
+  /** The founders of the shard. */
+  readonly members: readonly Member[];
+  /** The beginning of the log, if this replica is a founder. Null: it begins empty. */
+  readonly start: ShardStart | null;
+}
+
+/** The directories of the replicas on this node, by their groups. Each change is durable on return, and atomic. */
+export interface ReplicaDirectories {
+  groups(): readonly number[];
+  /** For messages. */
+  pathOf(group: number): string;
+  read(group: number): ReplicaDirectory;
+  /** Makes an empty directory with a new incarnation. */
+  create(group: number): "made" | "full";
+  /** Gives an empty directory the files of the group. */
+  form(group: number, forming: ReplicaForming): "made" | "full";
+  /** Its files must be closed. */
+  remove(group: number): void;
 }

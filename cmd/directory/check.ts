@@ -14,13 +14,10 @@ import { readIdentity } from "../../storage/directory/identity.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
 import { compareNodes, type ComparedNode } from "./comparison.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
-import {
-  adviceAlone,
-  groupDirectory,
-  groupIn,
-  inDirectory,
-  type DiskPlace,
-} from "../../node/directory/node-directory.ts";
+import { adviceAlone } from "../../node/directory/directory-errors.ts";
+import { groupDirectory } from "../../storage/directory/replica-directories.ts";
+import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
+import { inDirectory } from "../../node/directory/node-directory.ts";
 
 /** Checks every `node-N` in `dataDir`, or `dataDir` itself if it is the directory of a node. */
 export async function check(dataDir: string): Promise<Report> {

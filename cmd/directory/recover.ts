@@ -11,13 +11,10 @@ import { readIdentity, type Identity } from "../../storage/directory/identity.ts
 import { advised } from "./check.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { becomeCluster } from "../../node/directory/new-cluster.ts";
-import {
-  groupDirectory,
-  isLogFile,
-  groupIn,
-  inDirectory,
-  type DiskPlace,
-} from "../../node/directory/node-directory.ts";
+import { groupDirectory } from "../../storage/directory/replica-directories.ts";
+import { isLogFile } from "../../node/directory/directory-errors.ts";
+import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
+import { inDirectory } from "../../node/directory/node-directory.ts";
 
 export interface RecoverOptions {
   readonly nodeId: number;

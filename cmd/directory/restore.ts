@@ -21,10 +21,9 @@ import { whyNoDatabase } from "./file-access.ts";
 import {
   createDirectory,
   drawIncarnation,
-  groupIn,
   inDirectory,
-  type DiskPlace,
 } from "../../node/directory/node-directory.ts";
+import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
 import { pausesForSignals, cleanOnSignal } from "../process/interruption.ts";
 import { withTemporaryFile } from "../process/temporary-file.ts";
 import { systemClock } from "../../node/process/system.ts";

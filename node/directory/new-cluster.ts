@@ -5,7 +5,8 @@ import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { recoverGroup } from "../../storage/directory/group-making.ts";
 import { writeIdentity, type Identity } from "../../storage/directory/identity.ts";
 import { systemClock } from "../process/system.ts";
-import { drawIncarnation, groupIn, type DiskPlace } from "./node-directory.ts";
+import { groupIn, type DiskPlace } from "./group-directory.ts";
+import { drawIncarnation } from "./node-directory.ts";
 
 /** `path` is the directory of the node. No process may use its files. */
 export interface SurvivorOptions extends DiskPlace {

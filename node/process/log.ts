@@ -47,6 +47,13 @@ export function createLog(options: {
   };
 }
 
+/** A log whose lines begin with the name of a part of the node, which may change. */
+export function labelledLog(log: Log, label: () => string): Log {
+  const at = (rank: keyof Log) => (text: string, fields?: LogFields) =>
+    log[rank](`${label()}: ${text}`, fields);
+  return { ...log, debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
+}
+
 /** A value with spaces or control characters is quoted, so that no key can look like another field or line. */
 const fieldText = (value: string | number | boolean | null): string =>
   typeof value !== "string" || /^[!#-~]*$/.test(value) ? String(value) : JSON.stringify(value);

@@ -1,6 +1,7 @@
 /** The end of a node without failed requests: another node takes over, and pending requests are answered. */
 
 import type { Listener } from "../../server/api/http/server.ts";
+import type { NodeStore } from "../../server/app/node-store.ts";
 import type { Node } from "../../server/replica/loop/node.ts";
 import type { Log } from "../process/log.ts";
 import { systemClock } from "../process/system.ts";
@@ -8,13 +9,32 @@ import { systemClock } from "../process/system.ts";
 /** Maximum time for the transfer of the leadership, and for the answers to pending requests. */
 const transferMs = 1_000;
 const drainMs = 1_000;
+const leaveQueuesMs = 500;
 /** Time for clients to learn that this node stops. */
 const lingerMs = 300;
 /** Time between two checks of a condition. */
 const pollMs = 10;
 
-/** Transfers the leadership, and waits until no write is pending. Takes at most two seconds. */
+/** One Raft group of a node. `node` is null before the cluster has formed. */
+export interface EndingGroup {
+  readonly node: Node | null;
+  readonly store: Pick<NodeStore, "waits" | "endWatches">;
+  readonly log: Log;
+}
+
+/** Ends the waits, transfers the leadership, waits until no write is pending, and ends the watches. Takes at most 2.5 s. */
 export async function finishRequests(
+  { node, store, log }: EndingGroup,
+  listener: Listener | null,
+): Promise<void> {
+  // Requests that wait for a lock leave their queues while this node can still write.
+  store.waits.stop();
+  await untilTrue(() => store.waits.count === 0, leaveQueuesMs);
+  if (node) await finishWrites(node, { listener, log });
+  store.endWatches();
+}
+
+async function finishWrites(
   node: Node,
   { listener, log }: { readonly listener: Listener | null; readonly log: Log },
 ): Promise<void> {

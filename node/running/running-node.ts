@@ -12,8 +12,9 @@ import type { Clock, LogStore } from "../../server/ports.ts";
 import type { OfferedNode } from "../../server/features/standby/offer.ts";
 import type { Hooks } from "../../server/replica/trace/hooks.ts";
 import type { Watches } from "../../server/replica/watch/watches.ts";
+import type { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import type { HistoryStore } from "../../server/state/history/port.ts";
-import type { OpenedGroup } from "../directory/node-directory.ts";
+import type { OpenedGroup } from "../directory/group-directory.ts";
 import type { Log } from "../process/log.ts";
 import { systemRandom } from "../process/system.ts";
 import { BackgroundChecks } from "./background-checks.ts";
@@ -36,6 +37,7 @@ export interface RunningNodeOptions extends Pick<
   | "report"
   | "self"
   | "syncsInBackground"
+  | "steer"
 > {
   readonly clock: Clock;
   readonly formed: Formed;
@@ -45,7 +47,9 @@ export interface RunningNodeOptions extends Pick<
   readonly log: Log;
   /** Makes the log that takes the place of the node's own. */
   readonly logStore: ((own: LogStore) => LogStore) | undefined;
-  readonly tokens: TokenTable;
+  /** Only group 0 has tokens and a catalog. */
+  readonly tokens?: TokenTable;
+  readonly catalog?: CatalogTable;
 }
 
 export class RunningNode {
@@ -57,7 +61,7 @@ export class RunningNode {
   #checks: BackgroundChecks | null = null;
 
   constructor(options: RunningNodeOptions) {
-    const { group, hooks, log, logStore, tokens, ...given } = options;
+    const { group, hooks, log, logStore, tokens, catalog, ...given } = options;
     const { clock, formed, history: stored, limits } = given;
     const { hardState, watchHistory, machine, members, note, snapshots, space, verdict } = group;
     this.#options = options;
@@ -82,8 +86,8 @@ export class RunningNode {
       ...(hooks && { hooks }),
     });
     members.update(this.node.configurations.committed);
-    this.watches = watchesOf(this.node, { clock, limits, savedHistory, stored, tokens });
-    tokens.awaitFrom(group.log, machine.applied.appliedIndex);
+    this.watches = watchesOf(this.node, { clock, limits, savedHistory, stored, tokens, catalog });
+    tokens?.awaitFrom(group.log, machine.applied.appliedIndex);
   }
 
   start(): void {

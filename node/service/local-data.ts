@@ -7,7 +7,7 @@ import type { ObjectData, RowRange, StoredRow } from "../../client/objects/objec
 import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import type { LocalReader } from "../server-options.ts";
+import type { LocalReader } from "../running/group-keeper.ts";
 
 const listBytesMax = 32 << 20;
 const minuteMs = 60_000;

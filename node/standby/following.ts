@@ -218,10 +218,10 @@ export class Following implements StandbyPort {
     let own = "data of its own";
     if (clusterId !== null && since !== undefined) {
       const formed = formedConfiguration({ members });
-      const { log } = directory.openGroup(formed, { limits: this.#options.config.limits });
+      const { log } = directory.group.open(formed, { limits: this.#options.config.limits });
       const count = counted(Math.max(0, log.lastIndex - since), "entry", "entries");
       own = `${count} after ${since} that the source lacks`;
-      directory.leaveGroup();
+      directory.group.leave();
     }
     const detail = `${this.#options.config.directory} belongs to cluster ${clusterId} and has ${own}`;
     return new StartError(

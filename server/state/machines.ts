@@ -3,7 +3,8 @@
  * (`command-header.ts`), and this table says which one that is:
  *
  *   log entry ─► number ─┬─ 1 ─► the keys      `server/state/keys/`
- *                        └─ 2 ─► the series    `series.ts`
+ *                        ├─ 2 ─► the series    `series.ts`
+ *                        └─ 3 ─► the catalog   `catalog-command.ts`
  *
  * All machines have their rows in the same table. So one hash covers all of them, and snapshots, backups and
  * standbys contain them without knowing them.
@@ -12,6 +13,7 @@
  * machine needs a feature (`server/replica/members/features.ts`), and commands are refused until it is in force.
  */
 
+import { decodeCatalogCommand, runCatalogCommand } from "./catalog/catalog-command.ts";
 import { isNewerCommand, isOnce, takesRoom } from "./commands/command-codec.ts";
 import {
   commandHeaderBytes,
@@ -103,9 +105,18 @@ const series: Machine = {
   },
 };
 
+const catalog: Machine = {
+  execute: ({ watched }, entry) => runCatalogCommand(watched, entry),
+  isNewer: (data, start) => decodeCatalogCommand(data, start) === "newer",
+  // The rows are small, and to delete a keyspace is a way to free a disk.
+  takesRoom: () => false,
+  isRepeatable: () => false,
+};
+
 export const machines: Readonly<Record<MachineNumber, Machine>> = {
   [machineNumbers.keys]: keys,
   [machineNumbers.series]: series,
+  [machineNumbers.catalog]: catalog,
 };
 
 /** Executes the command of an entry. Throws `NewerEntry` if only a later version knows it. */

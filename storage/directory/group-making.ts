@@ -1,15 +1,20 @@
 /**
- * Creates the files of a new cluster that begins with existing data: from a backup (`kv restore`), or from
- * the files of one remaining node (`kv recover`). The new log is empty and continues after the state, as
- * after a snapshot.
+ * Creates the files of a group whose log does not begin with entry 1: from a backup (`kv restore`), from the
+ * files of one remaining node (`kv recover`), or for a founder of a shard. The new log is empty and continues
+ * after the state, as after a snapshot.
  */
 
-import { encodeConfiguration, type Configuration } from "../../server/raft/configuration.ts";
+import {
+  configuration,
+  encodeConfiguration,
+  type Configuration,
+} from "../../server/raft/configuration.ts";
+import { indexByClock, type ShardStart } from "../../server/state/catalog/catalog.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { frameCommand } from "../../server/state/commands/command-header.ts";
 import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { index, nodeId, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
-import type { AppliedState } from "../../server/state/keys/port.ts";
+import type { AppliedState, StateMachine } from "../../server/state/keys/port.ts";
 import { DiskError } from "../disk/disk.ts";
 import type { BackupReader } from "../snapshots/backup-file.ts";
 import type { SqliteDriver } from "../sqlite/port.ts";
@@ -41,9 +46,6 @@ const applyBytes = 2 << 20;
 
 /** A cluster cannot lose more entries than this with its nodes. */
 const lostEntriesMax = 2 ** 32;
-/** A cluster writes fewer entries than this in a second, on average. */
-const entriesPerSecondMax = 2 ** 16;
-const leapEpochMs = Date.UTC(2026);
 /**
  * Maximum index that follows from the clock. A wrong clock must not use up all indexes, which end at 2^48.
  */
@@ -55,8 +57,7 @@ const clockIndexMax = 2 ** 47;
  * one backup is restored a second time, because the first restored cluster has assigned indexes too.
  */
 export function indexAfterLoss(last: Index, wallMs: number): Index {
-  const byClock = Math.floor((wallMs - leapEpochMs) / 1000) * entriesPerSecondMax;
-  return index(Math.max(last + lostEntriesMax, Math.min(byClock, clockIndexMax)));
+  return index(Math.max(last + lostEntriesMax, Math.min(indexByClock(wallMs), clockIndexMax)));
 }
 
 type Files = GroupFiles<KeyValueStore>;
@@ -111,29 +112,53 @@ function applyChange(machine: KeyValueStore, change: TransactionCommand): void {
  */
 export function recoverGroup(options: NewClusterOptions): void {
   using({ ...options, cutsLog: true }, (files) => {
-    const { log, machine, hardState, note, members } = files;
+    const { log, machine, note, members } = files;
     members.save(options.members);
     while (machine.applied.appliedIndex < log.lastIndex) {
       const from = index(machine.applied.appliedIndex + 1);
       for (const entry of log.entries(from, log.lastIndex, applyBytes)) machine.apply(entry);
       makeDurable(options, machine);
     }
-    const { appliedIndex, appliedTimeMs } = machine.applied;
-    const lastIndex = indexAfterLoss(appliedIndex, options.wallMs);
-    const base = { lastIndex, lastTerm: term(hardState.current.term + 1) };
-    hardState.save({ term: base.lastTerm, vote: null });
-    const data = encodeConfiguration(options.members);
-    const place = { index: base.lastIndex, term: base.lastTerm, timeMs: appliedTimeMs };
-    const entry: LogEntry = { ...place, kind: "configuration", data };
-    // The note comes before the state is ahead of the log. After a crash in between, the next start
-    // completes the change or ignores it.
-    log.prepareReset(base);
-    machine.skipTo(index(lastIndex - 1));
-    machine.apply(entry);
-    makeDurable(options, machine);
-    log.reset(base);
+    const { appliedIndex, appliedTimeMs: timeMs } = machine.applied;
+    beginLogAfter(files, {
+      ...options,
+      index: indexAfterLoss(appliedIndex, options.wallMs),
+      timeMs,
+    });
     note.clear();
   });
+}
+
+/** Creates the files of a founder of a shard. They are equal on all founders. */
+export function foundGroup(options: Omit<NewClusterOptions, "wallMs">, start: ShardStart): void {
+  const members = configuration(options.members.members, { ...start, revision: start.index });
+  createGroup(options);
+  using(options, (files) => beginLogAfter(files, { ...options, ...start, members }));
+}
+
+/** An entry with the members of a new group, which counts as committed. */
+interface FirstEntry extends Pick<NewClusterOptions, "directory" | "members"> {
+  readonly index: number;
+  readonly timeMs: number;
+}
+
+/** Applies `first` in a new term, and replaces the log by an empty one that continues after it. */
+export function beginLogAfter(
+  { log, machine, hardState }: GroupFiles<StateMachine & Pick<KeyValueStore, "skipTo">>,
+  first: FirstEntry,
+): void {
+  const base = { lastIndex: index(first.index), lastTerm: term(hardState.current.term + 1) };
+  hardState.save({ term: base.lastTerm, vote: null });
+  const data = encodeConfiguration(first.members);
+  const place = { index: base.lastIndex, term: base.lastTerm, timeMs: first.timeMs };
+  const entry: LogEntry = { ...place, kind: "configuration", data };
+  // The note comes before the state is ahead of the log. After a crash in between, the next start
+  // completes the change or ignores it.
+  log.prepareReset(base);
+  machine.skipTo(index(first.index - 1));
+  machine.apply(entry);
+  makeDurable(first, machine);
+  log.reset(base);
 }
 
 function using(options: Opening, run: (files: Files) => void): void {
@@ -164,7 +189,7 @@ function abandon({ machine, log, hardState }: Files): void {
   }
 }
 
-type Opening = NewClusterOptions & Pick<OpenGroupOptions<KeyValueStore>, "cutsLog">;
+type Opening = Omit<NewClusterOptions, "wallMs"> & Pick<OpenGroupOptions<KeyValueStore>, "cutsLog">;
 
 function open(options: Opening): Files {
   const { driver } = options;
@@ -178,7 +203,7 @@ function open(options: Opening): Files {
   return opened.files;
 }
 
-function makeDurable({ directory }: NewClusterOptions, machine: KeyValueStore): void {
+function makeDurable({ directory }: Pick<GroupOptions, "directory">, machine: StateMachine): void {
   const { appliedIndex } = machine.applied;
   if (machine.sync() === appliedIndex) return;
   throw new DiskError(directory, "write", "ENOSPC", "no space for the applied entries");

@@ -25,6 +25,7 @@ interface Pending {
   readonly untilMs: number;
 }
 
+type OperatorRequest = Exclude<ClusterRequest, { kind: "enable" }>;
 type Change = (ClusterRequest & { kind: "change" })["change"];
 
 /** A voter is not sent away before there are more than so many. */
@@ -123,7 +124,7 @@ export class Operator {
     return count >= votersMin && this.#world.couldLive(left);
   }
 
-  #ask(asked: SimProcess, request: ClusterRequest, base: Configuration): void {
+  #ask(asked: SimProcess, request: OperatorRequest, base: Configuration): void {
     const { life } = asked;
     if (!life) return;
     const { time, options } = this.#world;
@@ -150,7 +151,7 @@ export class Operator {
     );
   }
 
-  #answered(request: ClusterRequest, answer: ClusterAnswer): void {
+  #answered(request: OperatorRequest, answer: ClusterAnswer): void {
     const { coverage, checks } = this.#world;
     const what = request.kind === "change" ? request.change.kind : "transfer";
     coverage.add(`members: ${what}: ${answer.ok ? "done" : `${answer.code}, ${answer.outcome}`}`);

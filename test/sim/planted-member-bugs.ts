@@ -61,7 +61,8 @@ export const plantedMemberBugs: readonly PlantedBug[] = [
   {
     name: "members: a feature comes into force when most members know it",
     file: "server/replica/members/features.ts",
-    find: "lists.every((list) => list.includes(name))",
-    replace: "2 * lists.filter((list) => list.includes(name)).length > lists.length",
+    find: "membersLacking(name, configuration, survey).length === 0",
+    replace:
+      "2 * membersLacking(name, configuration, survey).length < configuration.members.length",
   },
 ];

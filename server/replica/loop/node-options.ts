@@ -16,6 +16,7 @@ import type { Configuration, Configurations } from "../../raft/configuration.ts"
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
+import type { Steer } from "../members/membership.ts";
 import type { Hooks } from "../trace/hooks.ts";
 import type { RoleStatus } from "./leadership.ts";
 
@@ -27,6 +28,8 @@ export interface NodeOptions {
   readonly features?: readonly string[];
   /** The members that the cluster was formed with. A later configuration in the state or the log wins. */
   readonly formed: Configuration;
+  /** For a replica of a shard: decides its members in place of an operator. */
+  readonly steer?: Steer;
   readonly limits: Limits;
   readonly clock: Clock;
   readonly random: Random;

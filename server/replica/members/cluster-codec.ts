@@ -4,6 +4,7 @@ import * as v from "valibot";
 import { isFailureCode } from "../../store/failure.ts";
 import type { ClusterAnswer, ClusterRequest } from "./membership.ts";
 import { decodeConfiguration } from "../../raft/configuration.ts";
+import { knownFeatures } from "../../state/keys/known-features.ts";
 import { nodeIdShape, shaped, decodeJson, encodeJson } from "../../peer-json.ts";
 
 const changeShape = v.union([
@@ -18,6 +19,7 @@ const changeShape = v.union([
 
 const requestShape = v.union([
   v.strictObject({ kind: v.literal("transfer"), to: nodeIdShape }),
+  v.strictObject({ kind: v.literal("enable"), feature: v.picklist(knownFeatures) }),
   v.strictObject({ kind: v.literal("change"), change: changeShape, revision: v.number() }),
 ]);
 

@@ -6,7 +6,7 @@
  *
  *   1. Nodes tell each other which features their version knows when they connect (`PeerIdentity`).
  *   2. When the leader is connected to every member, and all know a feature, it adds the name to the
- *      configuration, by an entry.
+ *      configuration, by an entry. A few features wait for a request that needs them (`isOnRequest`).
  *   3. From that entry on the feature is in force, at the same place of the log on every replica. It is
  *      never taken back.
  *   4. From then on a node that does not know the feature is refused by the others, and a node that finds it
@@ -27,7 +27,7 @@ import type { PeerIdentity } from "../../peer-identity.ts";
 import type { Network } from "../../ports.ts";
 import type { Configuration, Member } from "../../raft/configuration.ts";
 import { index, type NodeId } from "../../raft/entry.ts";
-import { knownFeatures } from "../../state/keys/known-features.ts";
+import { isOnRequest, knownFeatures } from "../../state/keys/known-features.ts";
 import { NewerEntry } from "../../state/keys/newer-entry.ts";
 
 /** Features in force that a node with these does not know. */
@@ -83,14 +83,28 @@ export function withAgreedFeatures(
   survey: FeatureSurvey,
 ): Configuration | null {
   const { features = [] } = configuration;
-  const isOpen = survey.known.some((name) => !features.includes(name));
-  if (!isOpen) return null;
-  const members = configuration.members.filter(({ incarnation }) => incarnation !== "");
-  const lists = members.map((member) => featuresOf(member, survey) ?? []);
-  const agreed = survey.known.filter((name) => lists.every((list) => list.includes(name)));
-  const added = agreed.filter((name) => !features.includes(name));
-  return added.length === 0 ? null : { ...configuration, features: [...features, ...added].sort() };
+  const open = survey.known.filter((name) => !features.includes(name) && !isOnRequest(name));
+  const added = open.filter((name) => membersLacking(name, configuration, survey).length === 0);
+  return added.length === 0 ? null : withAddedFeatures(configuration, added);
 }
+
+export const withAddedFeatures = (
+  configuration: Configuration,
+  added: readonly string[],
+): Configuration => ({
+  ...configuration,
+  features: [...(configuration.features ?? []), ...added].sort(),
+});
+
+/** The members that do not know the feature, or are not connected. */
+export const membersLacking = (
+  feature: string,
+  { members }: Configuration,
+  survey: FeatureSurvey,
+): NodeId[] =>
+  members
+    .filter((member) => member.incarnation !== "" && !featuresOf(member, survey)?.includes(feature))
+    .map(({ id }) => id);
 
 export interface MemberFeatures {
   /** Features that the member's version knows; left out if this node is not connected to it. */
@@ -106,7 +120,7 @@ export function featuresByMember(
 ): ReadonlyMap<NodeId, MemberFeatures> {
   const lists = new Map(members.map((member) => [member.id, featuresOf(member, survey)]));
   const known = new Set([...lists.values()].flatMap((list) => list ?? []));
-  const wanted = [...known].filter((name) => !features.includes(name)).sort();
+  const wanted = [...known].filter((name) => !features.includes(name) && !isOnRequest(name)).sort();
   return new Map(
     members.map(({ id, incarnation }): [NodeId, MemberFeatures] => {
       const own = lists.get(id) ?? null;

@@ -155,7 +155,7 @@ const enfranchise = (before: Configuration, promoted: Member): Configuration =>
   configuration([...others(before.members, promoted.id), { ...promoted, role: "voter" }], before);
 
 /** Removes a member for good. The next steps add `successor`. */
-function retire(before: Configuration, id: NodeId, successor: Member | null): Changed {
+export function retire(before: Configuration, id: NodeId, successor: Member | null): Changed {
   const rest = others(before.members, id);
   if (!rest.some(({ role }) => role === "voter")) {
     return impossible(`node ${id} is the only voter; promote another member first`);

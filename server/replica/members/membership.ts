@@ -15,7 +15,12 @@
 
 import type { Failure, Result } from "../../store/failure.ts";
 import type { Limits } from "../../limits.ts";
-import { featureSurvey, withAgreedFeatures } from "./features.ts";
+import {
+  featureSurvey,
+  membersLacking,
+  withAddedFeatures,
+  withAgreedFeatures,
+} from "./features.ts";
 import {
   changed,
   nextStep,
@@ -30,12 +35,15 @@ import { memberOf, voters, type Configuration } from "../../raft/configuration.t
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
+import { isActive, type Feature } from "../../state/keys/known-features.ts";
 import { setNewest } from "../../newest-entries.ts";
 
 /** A change applies only to the configuration with that revision. If the members have changed since, it fails. */
 export type ClusterRequest =
   | { readonly kind: "change"; readonly change: MemberChange; readonly revision: number }
-  | { readonly kind: "transfer"; readonly to: NodeId };
+  | { readonly kind: "transfer"; readonly to: NodeId }
+  /** Brings a feature into force that waits for a request. */
+  | { readonly kind: "enable"; readonly feature: Feature };
 
 export type ClusterAnswer = Result<{ readonly configuration: Configuration }>;
 
@@ -53,6 +61,20 @@ export type Verdict =
   | { readonly kind: "later" }
   | { readonly kind: "moved" };
 
+/** The leader's knowledge about the other members. */
+export interface MemberView extends Pick<LeaderView, "isConnected" | "isCaughtUp"> {
+  /** The member has answered within an election timeout. */
+  isAnswering(id: NodeId): boolean;
+}
+
+/** A transfer that is not urgent waits until it has been asked for during an election timeout. */
+export type SteeringStep =
+  | { readonly kind: "propose"; readonly next: Configuration }
+  | { readonly kind: "transfer"; readonly to: NodeId; readonly isUrgent: boolean };
+
+/** Decides the next step of a leader whose configuration is committed. Null: there is none. */
+export type Steer = (current: Configuration, view: MemberView) => SteeringStep | null;
+
 export interface MembershipOptions {
   readonly self: NodeId;
   readonly limits: Limits;
@@ -68,7 +90,12 @@ export interface MembershipOptions {
   readonly isDoubted: () => boolean;
   /** Features that this version knows. Default: `knownFeatures`. */
   readonly features?: readonly string[];
+  /** For a shard: decides its members, its features and its leader. */
+  readonly steer?: Steer;
 }
+
+/** A leader accepts no writes during a transfer, so a failed one is repeated only after this time. */
+const transferPauseMs = 5_000;
 
 /** Gives the entry the time stamp of the entry before it, because the time of the log never goes back. */
 const sameTime = 0;
@@ -84,11 +111,13 @@ interface Remembered {
   readonly sinceMs: number;
 }
 
-export class Membership implements LeaderView {
+export class Membership implements LeaderView, MemberView {
   readonly #options: MembershipOptions;
   readonly #joinRequests = new Map<NodeId, Remembered>();
   /** The commit index at `atMs`, and an election timeout before. A member that has caught up has the earlier one. */
   #commits = { atMs: -Infinity, newer: 0, older: 0 };
+  /** The transfer that `steer` asks for, and when it may begin. */
+  #transfer: { readonly to: NodeId; readonly dueMs: number } | null = null;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -111,12 +140,14 @@ export class Membership implements LeaderView {
 
   /** Makes the next automatic step, if there is one. */
   tick(): void {
-    const { raft, limits } = this.#options;
+    const { raft, limits, steer } = this.#options;
     const { atMs, newer } = this.#commits;
     if (this.#nowMs() - atMs >= limits.electionTimeoutMs)
       this.#commits = { atMs: this.#nowMs(), newer: raft.log.commitIndex, older: newer };
     const { current, committed } = raft.configurations.newest;
+    if (raft.role.kind !== "leader") this.#transfer = null;
     if (raft.role.kind !== "leader" || current !== committed) return;
+    if (steer !== undefined) return this.#steer(current, steer);
     for (const { id, incarnation } of current.members) {
       // The directory has joined. If the member is removed now, this request must not bring the directory back.
       if (this.#joinRequests.get(id)?.request.incarnation === incarnation) {
@@ -135,12 +166,53 @@ export class Membership implements LeaderView {
     }
   }
 
+  #steer(current: Configuration, steer: Steer): void {
+    const { raft, limits } = this.#options;
+    const promotion = nextStep(current, this);
+    const step = promotion === null ? steer(current, this) : null;
+    if (step?.kind !== "transfer") {
+      const next = promotion ?? step?.next;
+      this.#transfer = null;
+      if (next !== undefined) raft.proposeConfiguration(next, sameTime);
+      return;
+    }
+    const { to, isUrgent } = step;
+    const nowMs = this.#nowMs();
+    if (this.#transfer?.to !== to) {
+      this.#transfer = { to, dueMs: nowMs + (isUrgent ? 0 : limits.electionTimeoutMs) };
+    }
+    if (nowMs < this.#transfer.dueMs || !raft.transferLeadership(to)) return;
+    this.#transfer = { to, dueMs: nowMs + transferPauseMs };
+  }
+
   /** Handles the request of an operator. */
   handle(request: ClusterRequest): Verdict {
     const raft = this.#options.raft;
     if (raft.role.kind !== "leader") return { kind: "moved" };
-    if (raft.role.transfer !== null && request.kind === "change") return { kind: "later" };
-    return request.kind === "change" ? this.#change(raft, request) : this.#transfer(raft, request);
+    if (request.kind === "transfer") return this.#startTransfer(raft, request);
+    if (raft.role.transfer !== null) return { kind: "later" };
+    return request.kind === "change" ? this.#change(raft, request) : this.#enable(request.feature);
+  }
+
+  /** Why the feature cannot come into force, as far as this node knows. Null if it can, or is in force. */
+  obstacleTo(feature: Feature): Failure | null {
+    const { configuration } = this.#options.raft;
+    if (isActive(configuration, feature)) return null;
+    const nodes = membersLacking(feature, configuration, featureSurvey(this.#options)).join(", ");
+    if (nodes === "") return null;
+    return conflict(
+      `these nodes do not run, or run a version that does not know ${feature}: ${nodes}; start or update them first`,
+    );
+  }
+
+  #enable(feature: Feature): Verdict {
+    const { raft } = this.#options;
+    const { current, committed } = raft.configurations.newest;
+    if (isActive(committed, feature)) return answered({ ok: true, configuration: committed });
+    if (isActive(current, feature)) return { kind: "later" };
+    const obstacle = this.obstacleTo(feature);
+    if (obstacle !== null) return { ...answered(obstacle), mayPass: true };
+    return this.#propose(raft, withAddedFeatures(current, [feature]));
   }
 
   #change(raft: Raft, { change, revision }: ClusterRequest & { kind: "change" }): Verdict {
@@ -198,7 +270,7 @@ export class Membership implements LeaderView {
       match < log.firstIndex - 1
         ? "it needs a copy of all data"
         : `it lacks ${Math.max(0, log.commitIndex - match)} of the committed entries`;
-    const reason = this.#isAnswering(id) ? lacks : "it does not answer";
+    const reason = this.isAnswering(id) ? lacks : "it does not answer";
     return conflict(`node ${id} has not caught up: ${reason}; check that it runs, and try again`);
   }
 
@@ -208,14 +280,14 @@ export class Membership implements LeaderView {
     return { kind: "proposed", index: proposed.firstIndex, term: proposed.term };
   }
 
-  #transfer(raft: Raft, { to }: ClusterRequest & { kind: "transfer" }): Verdict {
+  #startTransfer(raft: Raft, { to }: ClusterRequest & { kind: "transfer" }): Verdict {
     const done: Verdict = answered({ ok: true, configuration: raft.configuration });
     if (to === this.#options.self) return done;
     const member = memberOf(raft.configuration, to);
     if (!member) return answered(conflict(`node ${to} is not a member`));
     if (member.role !== "voter")
       return answered(conflict(`node ${to} is a learner; promote it first`));
-    if (!this.#isAnswering(to)) {
+    if (!this.isAnswering(to)) {
       return {
         ...answered(conflict(`node ${to} does not answer; check that it runs`)),
         mayPass: true,
@@ -255,17 +327,17 @@ export class Membership implements LeaderView {
   isCaughtUp(id: NodeId): boolean {
     const { role, log } = this.#options.raft;
     const progress = role.kind === "leader" ? role.progress.get(id) : undefined;
-    if (progress?.flow.kind !== "replicate" || !this.#isAnswering(id)) return false;
+    if (progress?.flow.kind !== "replicate" || !this.isAnswering(id)) return false;
     // A count of entries alone would not do, because a few hundred large ones take many seconds.
     if (progress.match < this.#commits.older) return false;
     return progress.match + this.#options.limits.caughtUpEntries >= log.commitIndex;
   }
 
   isMajorityThere(ids: readonly NodeId[]): boolean {
-    return ids.filter((id) => this.#isAnswering(id)).length >= majority(ids.length);
+    return ids.filter((id) => this.isAnswering(id)).length >= majority(ids.length);
   }
 
-  #isAnswering(id: NodeId): boolean {
+  isAnswering(id: NodeId): boolean {
     if (id === this.#options.self) return true;
     if (!this.isConnected(id)) return false;
     const answeredMs = this.#options.answeredMs(id) ?? -Infinity;

@@ -5,6 +5,7 @@ import type { Node } from "../loop/node.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
 import { index } from "../../raft/entry.ts";
+import type { Feature } from "../../state/keys/known-features.ts";
 import { notApplied, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import { hasShortLife, type OnceOptions } from "../../store/options.ts";
 import type { TraceAnswer } from "../../store/trace.ts";
@@ -16,6 +17,12 @@ export type ExecutedWrite = Result<{ readonly result: Executed }>;
 /** Resolves when the node has applied every write that was acknowledged before. */
 export const whenCurrent = (node: Node): Promise<ReadAnswer> =>
   new Promise((resolve) => node.read(resolve));
+
+/** Brings a feature into force that waits for a request. Returns why that has failed, otherwise null. */
+export const bringIntoForce = (node: Node, feature: Feature): Promise<Failure | null> =>
+  new Promise((resolve) => {
+    node.changeCluster({ kind: "enable", feature }, (answer) => resolve(answer.ok ? null : answer));
+  });
 
 export async function traceAt(node: Node, revision: number): Promise<TraceAnswer> {
   if (revision > node.appliedIndex) {

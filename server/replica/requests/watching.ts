@@ -12,6 +12,7 @@ import type { Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
+import { isHidden } from "../../state/keys/hidden-rows.ts";
 import { rangeOf } from "../../store/options.ts";
 import type { SavedHistory, StateMachine } from "../../state/keys/port.ts";
 import { Watches, type Opened, type WatchLimits } from "../watch/watches.ts";
@@ -26,8 +27,8 @@ function watchedOf(options: WatchOptions): Watched {
   return { kind: "range", range: rangeOf(options) };
 }
 
-/** Keeps a copy of the tokens in the state. */
-interface TokenFollower {
+/** Keeps a copy of some hidden rows of the state. */
+interface RowFollower {
   load(machine: StateMachine): void;
   changed(change: RowChanged): void;
 }
@@ -41,27 +42,29 @@ export function watchesOf(
     readonly savedHistory?: SavedHistory | null;
     readonly stored?: HistoryStore;
     /** Follows the tokens in the state. */
-    readonly tokens?: TokenFollower;
+    readonly tokens?: RowFollower | undefined;
+    /** Follows the catalog in the state. */
+    readonly catalog?: RowFollower | undefined;
   },
 ): Watches {
   const { machine } = node;
   const { appliedIndex } = machine.applied;
   const hasLeader = (): boolean => node.leadership.leaderId !== null;
   const watches = new Watches({ ...options, appliedIndex, hasLeader });
-  const { tokens } = options;
-  tokens?.load(machine);
-  machine.watch(tokens === undefined ? watches : new TokenSink(tokens, watches, machine));
+  const followers = [options.tokens, options.catalog].filter((each) => each !== undefined);
+  for (const follower of followers) follower.load(machine);
+  machine.watch(followers.length === 0 ? watches : new FollowedSink(followers, watches, machine));
   return watches;
 }
 
-/** Reports changes to the table of tokens before the watches, so that a revoked token gets no event. */
-class TokenSink implements ChangeSink {
-  readonly #tokens: TokenFollower;
+/** Reports changes to the followers before the watches, so that a revoked token gets no event. */
+class FollowedSink implements ChangeSink {
+  readonly #followers: readonly RowFollower[];
   readonly #watches: Watches;
   readonly #machine: StateMachine;
 
-  constructor(tokens: TokenFollower, watches: Watches, machine: StateMachine) {
-    this.#tokens = tokens;
+  constructor(followers: readonly RowFollower[], watches: Watches, machine: StateMachine) {
+    this.#followers = followers;
     this.#watches = watches;
     this.#machine = machine;
   }
@@ -79,7 +82,7 @@ class TokenSink implements ChangeSink {
   }
 
   changed(change: RowChanged): void {
-    this.#tokens.changed(change);
+    if (isHidden(change.key)) for (const follower of this.#followers) follower.changed(change);
     this.#watches.changed(change);
   }
 
@@ -88,7 +91,7 @@ class TokenSink implements ChangeSink {
   }
 
   replaced(index: Index): void {
-    this.#tokens.load(this.#machine);
+    for (const follower of this.#followers) follower.load(this.#machine);
     this.#watches.replaced(index);
   }
 }

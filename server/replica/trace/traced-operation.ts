@@ -18,6 +18,7 @@ type TracedOperation = Pick<WriteTrace, "operation" | "keys">;
 export function operationOf(entry: LogEntry | undefined): TracedOperation {
   if (entry?.kind !== "command") return nothing;
   if (machineIn(entry.data) === machineNumbers.series) return ofSeries(entry);
+  if (machineIn(entry.data) === machineNumbers.catalog) return { operation: "catalog", keys: [] };
   const command = commandOf(entry);
   return command.op === "refused" ? nothing : nameOf(command);
 }

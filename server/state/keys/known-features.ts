@@ -28,9 +28,14 @@ export const knownFeatures = [
   "read-leases",
   /** New values of series are appended in blocks and merged later, and pages are packed. */
   "series-blocks",
+  /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
+  "keyspaces",
 ] as const satisfies readonly string[];
 
 export type Feature = (typeof knownFeatures)[number];
+
+/** Whether the feature waits until a request needs it. Until then, the cluster can go back to an earlier version. */
+export const isOnRequest = (name: string): boolean => name === "keyspaces";
 
 /** Whether the feature is in force. `configuration` is null if the log has no configuration entry yet. */
 export const isActive = (

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
 import type { AnyKind } from "../../../client/objects/object-run.ts";
 import { systemClock } from "../../../node/process/system.ts";
-import type { LocalReader } from "../../../node/server-options.ts";
+import type { LocalReader } from "../../../node/running/group-keeper.ts";
 import { localData } from "../../../node/service/local-data.ts";
 import { object } from "../../../node/service/object.ts";
 import { ObjectRegistry } from "../../../node/service/object-registry.ts";

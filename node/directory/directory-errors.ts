@@ -1,0 +1,67 @@
+/** Turns damaged files and disk errors into one line for the user. */
+
+import { dirname } from "node:path";
+import { adviceForReplica } from "../../storage/directory/replica-directories.ts";
+import { NoRoomForCopy } from "../../storage/directory/state-copy.ts";
+import type { FileDamage } from "../../storage/disk/disk.ts";
+import { exitCodes, StartError } from "../process/exit.ts";
+import { diskErrorIn } from "../process/fatal-error.ts";
+import { whyNotWritable } from "../process/permission.ts";
+
+/**
+ * How to repair a damaged file. Never advise to restore an older copy: with an old term and vote, the node
+ * could vote twice in one term, which nothing would detect.
+ */
+function adviceFor({ path, isRepairable }: FileDamage, hasPeers: boolean): string {
+  if (isRepairable === false) return "start the node with the version of kv that wrote the file";
+  if (!hasPeers) return `no other node has the data: ${adviceAlone(path)}`;
+  return (
+    "delete the directory of this node and start it; the other nodes send it all data while a " +
+    "majority is running"
+  );
+}
+
+/** Whether the file belongs to the log. `kv recover` can use the undamaged part of a log. */
+export const isLogFile = (path: string): boolean => /\/group-\d+\/(?:log\/|synced$)/.test(path);
+
+/** Advice for the repair of a node if no other node has the data. */
+export const adviceAlone = (path: string): string =>
+  isLogFile(path)
+    ? "restore a backup (kv restore), or continue without the lost writes (kv recover)"
+    : "restore a backup (kv restore)";
+
+export function damagedError(damage: FileDamage, hasPeers = true): StartError {
+  const { path, detail } = damage;
+  const [replica] = /^.*\/group-[1-9]\d*(?=\/)/.exec(path) ?? [];
+  if (replica !== undefined && damage.isRepairable !== false) {
+    const stopped = `${path} is damaged: ${detail}; this replica does not run`;
+    return new StartError(`${stopped}; ${adviceForReplica(replica)}`, exitCodes.damaged);
+  }
+  const advice = adviceFor(damage, hasPeers);
+  return new StartError(
+    `${path} is damaged: ${detail}; the node does not start, so that it does not serve wrong data; ${advice}`,
+    exitCodes.damaged,
+  );
+}
+
+/** Turns a disk error into a `StartError`. Other errors are returned unchanged. */
+export function explainDiskError(directory: string, error: unknown): unknown {
+  if (error instanceof NoRoomForCopy) {
+    const megabytes = Math.ceil(error.bytes / 1e6);
+    const where = `${error.directory} has no room for a copy of ${error.path} (${megabytes} MB)`;
+    return new StartError(
+      `${where}, which must be checked; set TMPDIR to a directory with more space`,
+    );
+  }
+  const trouble = diskErrorIn(error);
+  if (!trouble) return error;
+  const { path, what, code } = trouble;
+  if (what.startsWith("mkdtemp")) {
+    const where = `the temporary directory ${dirname(path)} cannot be used (${code})`;
+    return new StartError(`${where}; set TMPDIR to a writable directory`);
+  }
+  const where = path.startsWith(directory) ? path : `${directory}: ${path}`;
+  const reason = whyNotWritable(path, code);
+  const advice = reason ?? "see --data-dir";
+  return new StartError(`${where} cannot be used (${what}); ${advice}`);
+}

@@ -1,0 +1,99 @@
+/**
+ * The catalog and the replicas of this process, on real files. `server/replica/shards/replicas.ts` decides which replicas
+ * exist. If the files of one cannot be repaired, only that replica stops. A failing disk ends the process.
+ */
+
+import type { SharedNetwork } from "../../server/ports.ts";
+import { must } from "../../server/raft/assert.ts";
+import type { FormedNode } from "../../server/replica/requests/status.ts";
+import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
+import { Replicas, type ReplicaWiring } from "../../server/replica/shards/replicas.ts";
+import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
+import { adviceForReplica } from "../../storage/directory/replica-directories.ts";
+import type { NodeDirectory } from "../directory/node-directory.ts";
+import { StartError } from "../process/exit.ts";
+import { labelledLog } from "../process/log.ts";
+import { systemRandom } from "../process/system.ts";
+import { suspectOf } from "../running/group-keeper.ts";
+import type { NodeContext } from "../running/node-context.ts";
+import { ReplicaKeeper, type ReplicaKeeperOptions } from "./replica-keeper.ts";
+
+export interface NodeShardsOptions extends NodeContext, Pick<ReplicaKeeperOptions, "ofStores"> {
+  readonly network: SharedNetwork;
+  /** The node of group 0. Null until the cluster has formed, and on a standby. */
+  readonly cluster: () => FormedNode | null;
+}
+
+export class NodeShards {
+  readonly catalog: CatalogAccess;
+  readonly replicas: Replicas<ReplicaKeeper>;
+  readonly #options: NodeShardsOptions;
+
+  constructor(options: NodeShardsOptions) {
+    const { clock, cluster, config, failed, log, network } = options;
+    this.#options = options;
+    this.catalog = new CatalogAccess({
+      table: new CatalogTable(() => this.replicas.follow()),
+      ...{ clock, random: systemRandom },
+      node: () => cluster()?.node ?? null,
+    });
+    this.replicas = new Replicas({
+      ...{ self: config.nodeId, zone: config.zone, clock, network, cluster },
+      catalog: this.catalog,
+      directories: () => this.#directory.replicas,
+      run: (wiring) => this.#run(wiring),
+      warn: (text) => log.warn(text),
+      fatal: failed,
+    });
+  }
+
+  get #directory(): NodeDirectory {
+    return must(this.#options.directory(), "the directory is open");
+  }
+
+  /** Call it when group 0 runs as a member of a cluster. */
+  start(): void {
+    this.#directory.replicas.removeUnfinished();
+    this.replicas.start();
+  }
+
+  #run(wiring: ReplicaWiring): ReplicaKeeper | null {
+    const { place, replicas } = this.#directory;
+    const isConfined = (error: unknown): boolean => {
+      const { message } = error as Error;
+      if (error instanceof StartError) wiring.damaged(message);
+      else if (suspectOf(error) === null) return false;
+      else wiring.damaged(`${message}; ${adviceForReplica(replicas.pathOf(wiring.group))}`);
+      return true;
+    };
+    const keeper = new ReplicaKeeper({
+      ...{ ...this.#options, wiring, place },
+      log: labelledLog(this.#options.log, wiring.label),
+      failed: (error) => void (isConfined(error) || this.#options.failed(error)),
+    });
+    try {
+      keeper.start(wiring);
+      return keeper;
+    } catch (error) {
+      if (!isConfined(error)) throw error;
+      keeper.abandon();
+      return null;
+    }
+  }
+
+  /** From now on no replica starts or is deleted. Returns those that run. */
+  freeze(): ReplicaKeeper[] {
+    this.replicas.stop();
+    return [...this.replicas.running.values()];
+  }
+
+  /** Ends all replicas at once. Their files stay open. */
+  halt(): void {
+    for (const replica of this.freeze()) replica.halt();
+  }
+
+  /** Throws if the last flush of a replica fails. */
+  close(): void {
+    for (const replica of this.freeze()) replica.close();
+  }
+}

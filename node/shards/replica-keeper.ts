@@ -1,0 +1,106 @@
+/** One replica of a shard in this process: its files, its Raft node, and the store that requests use. */
+
+import { NodeStore, type NodeStoreOptions } from "../../server/app/node-store.ts";
+import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
+import { Backups } from "../../server/replica/requests/backups.ts";
+import type { ReplicaWiring, RunningReplica } from "../../server/replica/shards/replicas.ts";
+import type { Suspect } from "../../storage/directory/group-files.ts";
+import { GroupDirectory, type DiskPlace } from "../directory/group-directory.ts";
+import type { Log } from "../process/log.ts";
+import { GroupKeeper } from "../running/group-keeper.ts";
+import type { NodeContext } from "../running/node-context.ts";
+import { RunningNode } from "../running/running-node.ts";
+
+export interface ReplicaKeeperOptions extends Pick<
+  NodeContext,
+  "clock" | "config" | "failed" | "log"
+> {
+  readonly wiring: ReplicaWiring;
+  /** The directory of the node. */
+  readonly place: DiskPlace;
+  /** The options that the stores of all groups have in common. */
+  readonly ofStores: Omit<NodeStoreOptions, "plan" | "identityOf" | "failed">;
+}
+
+export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
+  readonly store: NodeStore;
+  readonly backups: Backups;
+  readonly log: Log;
+  readonly #options: ReplicaKeeperOptions;
+  readonly #directory: GroupDirectory;
+
+  constructor(options: ReplicaKeeperOptions) {
+    super({ ...options, hooks: null });
+    const { clock, config, ofStores, place, wiring } = options;
+    const { group, incarnation, clusterId, members, network } = wiring;
+    const identity = { nodeId: config.nodeId, incarnation, clusterId, members };
+    this.#options = options;
+    this.#directory = new GroupDirectory(place, { group, identity: () => identity });
+    this.log = options.log;
+    this.store = new NodeStore({
+      ...ofStores,
+      plan: [],
+      identityOf: (peer) => network.identityOf(peer),
+      failed: (error) => this.failed(error),
+    });
+    this.backups = new Backups({
+      clock,
+      source: () => this.running && { node: this.running.node, store: this.running.group.backups },
+    });
+  }
+
+  protected override open(formed: Formed, suspect: Suspect | undefined): RunningNode {
+    const { clock, config, log, wiring } = this.#options;
+    const { nodeId: self, limits } = config;
+    const { incarnation, network, steer, changed } = wiring;
+    const warn = (message: string): void => log.warn(message);
+    const group = this.#directory.open(formedConfiguration(formed), { limits, suspect, warn });
+    const history = this.#directory.openHistory({ limits, wallMs: () => clock.wallMs(), warn });
+    return new RunningNode({
+      ...{ self, incarnation, limits, formed, group, history, clock, log, network, steer },
+      hooks: null,
+      logStore: undefined,
+      fatal: (error) => this.failed(error),
+      configurationChanged: changed,
+      leadershipChanged: ({ role, term, leaderId }) => {
+        log.debug(
+          `${role}, term ${term}, ${leaderId === null ? "no leader" : `leader ${leaderId}`}`,
+        );
+        changed();
+      },
+    });
+  }
+
+  protected override serve(running: RunningNode): void {
+    running.start();
+    this.store.formed(running.node, running.formed.clusterId, running.watches);
+  }
+
+  protected override leave(): void {
+    this.running?.stop();
+    this.backups.closeAll();
+    this.#directory.leave();
+  }
+
+  /** Ends all requests and the node. The files stay open. */
+  halt(): void {
+    this.isEnded = true;
+    this.store.waits.stop();
+    this.store.endWatches();
+    this.running?.stop();
+  }
+
+  abandon(): void {
+    this.halt();
+    this.leave();
+  }
+
+  /** Closes the files at the end of the process. Throws if the last flush fails. */
+  close(): void {
+    this.halt();
+    this.backups.closeAll();
+    const unsaved = this.isReplacing ? null : (this.running?.saveHistory() ?? null);
+    if (unsaved !== null) this.log.warn(`${unsaved}; watchers of this node must start again`);
+    this.#directory.close();
+  }
+}

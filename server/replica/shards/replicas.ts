@@ -1,0 +1,367 @@
+/**
+ * # The replicas of a node
+ *
+ * Besides group 0, a node has a replica of some shards (`server/state/catalog/catalog.ts`). A replica is a `Node` with a
+ * directory, a log and a state machine of its own. This file makes the replicas of one node follow the catalog:
+ *
+ *   1. wanted     the node makes an empty directory, and draws its incarnation
+ *   2. recorded   the node writes the incarnation into the catalog (`records.ts`)
+ *   3. formed     when all wanted nodes have done so, they are the *founders*, and begin with equal files. Every later
+ *                 directory begins empty, and without a vote
+ *   4. voting     the leader of the shard adds, promotes and removes replicas (`steering.ts`), and records the result
+ *   5. deleted    when the catalog says that this incarnation is retired, or that its keyspace is deleted
+ *
+ * Each step follows from the catalog and the disk alone, so it continues after a crash. The catalog of a node may be old.
+ * That is safe, because steps 3 and 5 need a record with the incarnation, which is never used twice. A formed directory
+ * that the catalog does not name is kept, and reported.
+ *
+ * Formed replicas start without the catalog, so shards elect and commit while group 0 has no majority.
+ */
+
+import type { PeerMessage } from "../../peer-message.ts";
+import type { Clock, ReplicaDirectories, ReplicaRoute, SharedNetwork, Timer } from "../../ports.ts";
+import { memberOf, type Member } from "../../raft/configuration.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import {
+  isSameReplica,
+  recordOn,
+  votesOn,
+  type Catalog,
+  type Shard,
+} from "../../state/catalog/catalog.ts";
+import { isActive } from "../../state/keys/known-features.ts";
+import type { NodeOptions } from "../loop/node-options.ts";
+import type { Node } from "../loop/node.ts";
+import type { FormedNode } from "../requests/status.ts";
+import type { CatalogAccess } from "./catalog-access.ts";
+import { withFindings, type OwnReplica } from "./records.ts";
+import { ReplicaNetwork } from "./replica-network.ts";
+import { memberOfShard, steeringStep } from "./steering.ts";
+
+/** A replica with open files. */
+export interface RunningReplica {
+  /** Null while it starts. It is another object after a repair. */
+  readonly node: Node | null;
+  /** Ends it, and closes its files without a flush, because they are deleted or damaged. */
+  abandon(): void;
+}
+
+/** Everything that the `Node` of a replica gets from here. */
+export interface ReplicaWiring extends Required<Pick<NodeOptions, "network" | "steer">> {
+  readonly group: number;
+  readonly incarnation: string;
+  readonly clusterId: string;
+  /** The founders. */
+  readonly members: readonly Member[];
+  /** The name of the shard for the log. */
+  readonly label: () => string;
+  /** The part of the keyspace's quota for this shard. Null: no quota. */
+  readonly quotaBytes: () => number | null;
+  /** Call it when the configuration or the leader has changed. */
+  readonly changed: () => void;
+  /** Call it if the files are damaged, and cannot be repaired. The other replicas continue. */
+  readonly damaged: (detail: string) => void;
+}
+
+export interface ReplicasOptions<Running extends RunningReplica> {
+  readonly self: NodeId;
+  readonly zone: string | null;
+  readonly clock: Clock;
+  readonly network: SharedNetwork;
+  readonly catalog: CatalogAccess;
+  /** Called after `start` only. */
+  readonly directories: () => ReplicaDirectories;
+  /** The node of group 0. Null until the cluster has formed, and on a standby. */
+  readonly cluster: () => FormedNode | null;
+  /** Opens the files of a replica, and starts it. Null if it has called `damaged`. */
+  readonly run: (wiring: ReplicaWiring) => Running | null;
+  readonly warn: (text: string) => void;
+  /** Called when the disk fails or an assertion does. The process must end. */
+  readonly fatal: (error: unknown) => void;
+}
+
+/** A directory of a replica on this node. */
+type Held<Running> =
+  | { readonly kind: "empty"; readonly incarnation: string }
+  | {
+      readonly kind: "running";
+      readonly incarnation: string;
+      readonly replica: Running;
+      readonly network: ReplicaNetwork;
+    }
+  /** It is damaged, or belongs to another cluster. `incarnation` is null if it cannot be read. */
+  | { readonly kind: "unusable"; readonly incarnation: string | null; readonly detail: string };
+
+/** Time between two attempts at a step that has failed or had to wait. */
+const retryMs = 500;
+/** The catalog is *recent* if this node has known group 0's newest state at most this long ago. */
+const recentMs = 2_000;
+
+export class Replicas<Running extends RunningReplica> {
+  readonly #options: ReplicasOptions<Running>;
+  readonly #held = new Map<number, Held<Running>>();
+  /** Texts that were logged, so that each is logged once. */
+  readonly #warned = new Set<string>();
+  /** Runs only if the cluster has keyspaces. */
+  #retries: Timer | null = null;
+  #phase: "new" | "started" | "stopped" = "new";
+  #isScheduled = false;
+  #isRecording = false;
+
+  constructor(options: ReplicasOptions<Running>) {
+    this.#options = options;
+  }
+
+  /** Starts the replicas on the disk. Call it when group 0 runs. Further calls do nothing. */
+  start(): void {
+    if (this.#phase !== "new" || this.#options.cluster() === null) return;
+    this.#phase = "started";
+    for (const group of this.#options.directories().groups()) this.open(group);
+    this.follow();
+  }
+
+  /** No replica starts or ends any more. The caller ends those that run. */
+  stop(): void {
+    this.#phase = "stopped";
+    this.#retries?.cancel();
+  }
+
+  /** Call it when the catalog or the members of group 0 have changed. It acts later. */
+  follow(): void {
+    if (this.#isScheduled || this.#phase !== "started") return;
+    this.#isScheduled = true;
+    this.#options.clock.soon(() => {
+      this.#isScheduled = false;
+      try {
+        this.#follow();
+      } catch (error) {
+        this.#options.fatal(error);
+      }
+    });
+  }
+
+  // ------------------------------------------------------------------ messages and requests
+
+  /** A message for a directory that this node does not have is dropped. */
+  receive(from: NodeId, route: ReplicaRoute, message: PeerMessage): void {
+    const held = this.#held.get(route.group);
+    if (held?.kind !== "running" || held.incarnation !== route.to) return;
+    held.network.heard(from, route.from);
+    held.replica.node?.receive(from, message, route.from);
+  }
+
+  /** Called when the connection to `peer` breaks. */
+  unreachable(peer: NodeId): void {
+    for (const { node } of this.running.values()) node?.unreachable(peer);
+  }
+
+  /** The running replicas by their groups, also those without a vote. */
+  get running(): ReadonlyMap<number, Running> {
+    const found = new Map<number, Running>();
+    for (const [group, held] of this.#held) {
+      if (held.kind === "running") found.set(group, held.replica);
+    }
+    return found;
+  }
+
+  /** The replica of the group if it votes. Others may lack most of the data, or hear nothing more. */
+  serving(group: number): Running | null {
+    const held = this.#held.get(group);
+    if (held?.kind !== "running" || held.replica.node === null) return null;
+    const member = memberOf(held.replica.node.configuration, this.#options.self);
+    return member?.role === "voter" && member.incarnation === held.incarnation
+      ? held.replica
+      : null;
+  }
+
+  /** The replica of the shard if it is the best one to ask: it votes, it is wanted, and it has caught up. */
+  preferred(shard: Shard): Running | null {
+    const replica = this.serving(shard.group);
+    const isCaughtUp = replica?.node?.info.isCaughtUp === true;
+    return isCaughtUp && shard.wanted.includes(this.#options.self) ? replica : null;
+  }
+
+  /** The reachable nodes that may serve the shard, the best first. This node is among them if its replica votes. */
+  nodesFor(shard: Shard): NodeId[] {
+    const { self, network } = this.#options;
+    const staying = shard.wanted.filter((id) => id !== self && votesOn(shard, id));
+    const own = this.serving(shard.group) === null ? [] : [self];
+    const best = this.preferred(shard) === null ? [...staying, ...own] : [...own, ...staying];
+    const others = shard.replicas.filter(({ node, isRetired }) => node !== self && !isRetired);
+    const all = new Set([...best, ...others.map(({ node }) => node)]);
+    return [...all].filter((id) => id === self || network.isConnected(id));
+  }
+
+  /** One sentence for each directory that an operator has to look at. */
+  get problems(): string[] {
+    const { catalog, directories, self } = this.#options;
+    return [...this.#held].flatMap(([group, held]) => {
+      if (held.kind === "unusable") return [held.detail];
+      const shard = catalog.table.shard(group);
+      const isNamed = shard !== null && recordOn(shard, self)?.incarnation === held.incarnation;
+      if (isNamed || held.kind === "empty" || !this.#isRecent) return [];
+      const path = directories().pathOf(group);
+      return [
+        `${path} is unknown to the cluster, and is kept; stop the node and delete it if it is not needed`,
+      ];
+    });
+  }
+
+  // ------------------------------------------------------------------ following the catalog
+
+  get #isRecent(): boolean {
+    return this.#options.cluster()?.node.info.isOlderThan(recentMs) === false;
+  }
+
+  #follow(): void {
+    const { catalog, clock, directories } = this.#options;
+    const cluster = this.#options.cluster();
+    if (this.#phase !== "started" || cluster === null) return;
+    const hasFeature = isActive(cluster.node.configurations.committed, "keyspaces");
+    if (!hasFeature && this.#held.size === 0) return;
+    this.#retries ??= clock.every(retryMs, () => this.follow());
+    const shards = catalog.table.current.shards.filter(
+      ({ clusterId }) => clusterId === cluster.clusterId,
+    );
+    for (const [group, held] of this.#held) {
+      // An operator has deleted it, so that it is made again.
+      if (held.kind === "unusable" && !directories().groups().includes(group))
+        this.#held.delete(group);
+      if (held.kind === "empty" && this.#isNeedless(group, held.incarnation)) this.#delete(group);
+    }
+    for (const shard of shards) this.#followShard(shard);
+    for (const problem of this.problems) this.#warnOnce(problem);
+    if (hasFeature) this.#record(cluster);
+  }
+
+  /** Whether an empty directory was never recorded, and is not wanted any more. */
+  #isNeedless(group: number, incarnation: string): boolean {
+    const { catalog, self } = this.#options;
+    const shard = catalog.table.shard(group);
+    const isKnown =
+      shard !== null &&
+      (shard.wanted.includes(self) || recordOn(shard, self)?.incarnation === incarnation);
+    return !isKnown && this.#isRecent;
+  }
+
+  #followShard(shard: Shard): void {
+    const { directories, self } = this.#options;
+    const { group, founders, clusterId, start } = shard;
+    const [held, record] = [this.#held.get(group), recordOn(shard, self)];
+    if (held === undefined) {
+      if (shard.wanted.includes(self) && this.#isRecent)
+        this.#made(group, directories().create(group));
+      return;
+    }
+    if (record === undefined || record.incarnation !== held.incarnation) return;
+    if (record.isRetired || shard.isDeleted) this.#delete(group);
+    else if (held.kind === "empty" && founders !== null) {
+      const isFounder = founders.some((founder) => isSameReplica(founder, record));
+      const members = founders.map((founder) => memberOfShard(founder, "voter"));
+      const forming = { clusterId, members, start: isFounder ? start : null };
+      this.#made(group, directories().form(group, forming));
+    }
+  }
+
+  #made(group: number, result: "made" | "full"): void {
+    if (result === "made") this.open(group);
+    else this.#warnOnce(`the disk has no space for ${this.#options.directories().pathOf(group)}`);
+  }
+
+  /** Reads the directory of a group that does not run, and starts its replica if it is formed. */
+  open(group: number): void {
+    const { directories, run } = this.#options;
+    const found = directories().read(group);
+    if (found.kind === "damaged") {
+      this.#held.set(group, { kind: "unusable", incarnation: null, detail: found.detail });
+      return;
+    }
+    const { incarnation, clusterId, members } = found;
+    if (clusterId === null) {
+      this.#held.set(group, { kind: "empty", incarnation });
+      return;
+    }
+    if (clusterId !== this.#options.cluster()?.clusterId) {
+      const detail = `${directories().pathOf(group)} belongs to cluster ${clusterId}, and is kept; see kv keyspace restore`;
+      this.#held.set(group, { kind: "unusable", incarnation: null, detail });
+      return;
+    }
+    let replica: Running | null = null;
+    const node = (): Node | null => replica?.node ?? null;
+    const network = new ReplicaNetwork({ shared: this.#options.network, group, incarnation, node });
+    replica = run({ ...this.#wiringOf(group, incarnation), clusterId, members, network });
+    if (replica !== null) this.#held.set(group, { kind: "running", incarnation, replica, network });
+  }
+
+  #wiringOf(group: number, incarnation: string) {
+    const { catalog, cluster, self } = this.#options;
+    const { table } = catalog;
+    const keyspace = () => {
+      const id = table.shard(group)?.keyspace;
+      return table.current.keyspaces.find((each) => each.id === id);
+    };
+    const steer: ReplicaWiring["steer"] = (current, view) => {
+      const shard = table.shard(group);
+      const features = cluster()?.node.configurations.committed.features ?? [];
+      const isOwn = shard !== null && recordOn(shard, self)?.incarnation === incarnation;
+      return isOwn && this.#isRecent
+        ? steeringStep(current, { self, shard, features }, view)
+        : null;
+    };
+    return {
+      ...{ group, incarnation, steer },
+      label: () => (keyspace() ? `keyspace ${keyspace()?.name}` : `group ${group}`),
+      quotaBytes: () => keyspace()?.maxBytes ?? null,
+      changed: () => this.follow(),
+      damaged: (detail: string) => {
+        this.#abandon(group);
+        this.#held.set(group, { kind: "unusable", incarnation, detail });
+        this.#warnOnce(detail);
+      },
+    };
+  }
+
+  #abandon(group: number): void {
+    const held = this.#held.get(group);
+    this.#held.delete(group);
+    if (held?.kind === "running") held.replica.abandon();
+  }
+
+  #delete(group: number): void {
+    this.#abandon(group);
+    this.#options.directories().remove(group);
+  }
+
+  /** Writes the findings of this node into the catalog, one change at a time. */
+  #record(cluster: FormedNode): void {
+    const { catalog, fatal, self, zone } = this.#options;
+    const { node, clusterId } = cluster;
+    const replicaOf = (group: number): OwnReplica | null => ownReplica(this.#held.get(group));
+    const decide = (before: Catalog): Catalog =>
+      withFindings(before, { self, zone, clusterId, replicaOf, cluster: ledBy(node) });
+    const { current } = catalog.table;
+    if (this.#isRecording || decide(current) === current) return;
+    this.#isRecording = true;
+    catalog
+      .record((newest) => ({ ok: true, catalog: decide(newest) }))
+      .then(({ ok }) => {
+        this.#isRecording = false;
+        if (ok) this.follow();
+      }, fatal);
+  }
+
+  #warnOnce(text: string): void {
+    if (this.#warned.has(text)) return;
+    this.#warned.add(text);
+    this.#options.warn(text);
+  }
+}
+
+const ledBy = (node: Node | null) =>
+  node?.leadership.role === "leader" ? node.configurations.committed : null;
+
+function ownReplica(held: Held<RunningReplica> | undefined): OwnReplica | null {
+  if (held === undefined) return null;
+  const led = held.kind === "running" ? ledBy(held.replica.node) : null;
+  return { incarnation: held.incarnation, isFormed: held.kind !== "empty", led };
+}

@@ -1,0 +1,191 @@
+/**
+ * # The catalog
+ *
+ * A *keyspace* is a named set of keys. It consists of *shards*, and each shard is a Raft group. A *replica* is a shard on
+ * one node. The catalog lists them, in hidden rows of group 0, so every node has it on its disk:
+ *
+ * | key | JSON of |
+ * |---|---|
+ * | `\0catalog/head` | `CatalogHead` |
+ * | `\0catalog/keyspace/ID` | `Keyspace` |
+ * | `\0catalog/shard/GROUP` | `Shard` |
+ * | `\0catalog/node/ID` | `CatalogNode` |
+ *
+ * The state machine only writes these rows if they are unchanged (`catalog-command.ts`). Every decision is a function from
+ * one `Catalog` to the next, outside of the state machine, so a later version can decide differently. Such a function must
+ * keep the fields that it does not know.
+ *
+ * The catalog says where replicas are wanted. Only the log of a shard decides which of them vote.
+ * `server/replica/shards/replicas.ts` describes the life of a replica.
+ */
+
+import type { NodeId } from "../../raft/entry.ts";
+
+/** The name of the data of group 0. It is not in the catalog. */
+export const defaultKeyspace = "default";
+
+export const keyspaceNameForm = /^[a-z0-9][a-z0-9_-]{0,62}$/;
+
+export interface CatalogHead {
+  /** Numbers of groups are never used twice. */
+  readonly nextGroup: number;
+  /** The number of operators' changes. Each of them writes this row, so no two are based on the same plan. */
+  readonly plans: number;
+}
+
+export interface Keyspace {
+  /** The first group that it had. A keyspace that is created again has another id. */
+  readonly id: number;
+  readonly name: string;
+  /** The wanted number of replicas of each shard. */
+  readonly replicas: number;
+  /** Null: no quota. */
+  readonly maxBytes: number | null;
+  /** The zones that may have its replicas. Null: all. */
+  readonly zones: readonly string[] | null;
+  readonly createdMs: number;
+  /** The row stays until all replicas are deleted. */
+  readonly isDeleted: boolean;
+}
+
+/** One directory of a shard. A node that gets the shard again has another incarnation. */
+export interface ReplicaId {
+  readonly node: NodeId;
+  readonly incarnation: string;
+}
+
+export interface ReplicaRecord extends ReplicaId {
+  /** The shard has committed the removal of this replica, so its node deletes it. */
+  readonly isRetired: boolean;
+}
+
+/** The entry after which the log of a shard begins. It is equal on all founders. */
+export interface ShardStart {
+  readonly index: number;
+  readonly timeMs: number;
+  readonly features: readonly string[];
+}
+
+export interface Shard {
+  readonly group: number;
+  /** The id of its keyspace. */
+  readonly keyspace: number;
+  /** Its place in the keyspace, from 0. */
+  readonly number: number;
+  /** The cluster that has the replicas. A cluster that continues only group 0 has another id, and lacks the shard. */
+  readonly clusterId: string;
+  readonly start: ShardStart;
+  /** The nodes that should have a replica. The first should lead. Empty after a deletion. */
+  readonly wanted: readonly NodeId[];
+  /** The directories that exist, at most one on each node. */
+  readonly replicas: readonly ReplicaRecord[];
+  /** The first voters. Null until every wanted node has a directory. It never changes afterwards. */
+  readonly founders: readonly ReplicaId[] | null;
+  /** The voters that a leader of the shard has reported last. */
+  readonly voters: readonly ReplicaId[];
+  /** The revision of the configuration with `voters`. 0 until the shard has had a leader. */
+  readonly revision: number;
+  readonly isDeleted: boolean;
+}
+
+export interface CatalogNode {
+  readonly id: NodeId;
+  readonly zone: string | null;
+  /** The node gets no replicas. */
+  readonly isDrained: boolean;
+}
+
+/** Each list is sorted by the number in the keys of its rows. */
+export interface Catalog {
+  readonly head: CatalogHead;
+  readonly keyspaces: readonly Keyspace[];
+  readonly shards: readonly Shard[];
+  readonly nodes: readonly CatalogNode[];
+}
+
+export const emptyCatalog: Catalog = {
+  head: { nextGroup: 1, plans: 0 },
+  keyspaces: [],
+  shards: [],
+  nodes: [],
+};
+
+export const shardsOf = ({ shards }: Catalog, { id }: Keyspace): Shard[] =>
+  shards.filter(({ keyspace }) => keyspace === id);
+
+export const recordOn = ({ replicas }: Shard, id: NodeId): ReplicaRecord | undefined =>
+  replicas.find(({ node }) => node === id);
+
+export const isSameReplica = (a: ReplicaId, b: ReplicaId): boolean =>
+  a.node === b.node && a.incarnation === b.incarnation;
+
+/** Whether the present directory of the node is among the reported voters. */
+export function votesOn(shard: Shard, id: NodeId): boolean {
+  const record = recordOn(shard, id);
+  return record !== undefined && shard.voters.some((voter) => isSameReplica(voter, record));
+}
+
+/** Whether the shard has had a leader, and exactly the wanted nodes vote. */
+export const isSettled = (shard: Shard): boolean =>
+  shard.revision > 0 &&
+  shard.voters.length === shard.wanted.length &&
+  shard.wanted.every((id) => votesOn(shard, id));
+
+/**
+ * Whether the replicas that are left of a deleted shard may be enough to commit. Until then, its name must not be given to
+ * another keyspace. The voters may be one fewer than reported, because a lost one is removed before it is replaced.
+ */
+export function mayStillCommit({ replicas, voters }: Shard): boolean {
+  const fewestVoters = Math.max(1, voters.length - 1);
+  return replicas.filter(({ isRetired }) => !isRetired).length > fewestVoters / 2;
+}
+
+/** The catalog with `change` applied to each shard. It is the same object if no shard changes. */
+export function withEachShard(catalog: Catalog, change: (shard: Shard) => Shard): Catalog {
+  const shards = catalog.shards.map(change);
+  const isSame = shards.every((shard, at) => shard === catalog.shards[at]);
+  return isSame ? catalog : { ...catalog, shards };
+}
+
+/** The catalog with this row of a node, in place of an earlier one. */
+export const withCatalogNode = (catalog: Catalog, node: CatalogNode): Catalog => ({
+  ...catalog,
+  nodes: [...catalog.nodes.filter(({ id }) => id !== node.id), node].sort((a, b) => a.id - b.id),
+});
+
+/** Each shard of a keyspace has its own range of indexes, so that a revision or a lease names its shard. */
+const indexesOfShard = 2 ** 47;
+
+export interface NewShard extends Pick<
+  Shard,
+  "group" | "keyspace" | "number" | "clusterId" | "wanted"
+> {
+  readonly wallMs: number;
+  /** The features in force in group 0. */
+  readonly features: readonly string[];
+}
+
+/** The log begins at an index that follows from the clock, so a keyspace that is created again repeats no revision. */
+export function newShard({ wallMs, features, ...place }: NewShard): Shard {
+  const byClock = Math.min(Math.max(1, indexByClock(wallMs)), indexesOfShard / 2);
+  const start = { index: place.number * indexesOfShard + byClock, timeMs: wallMs, features };
+  const empty = { replicas: [], founders: null, voters: [], revision: 0, isDeleted: false };
+  return { ...place, start, ...empty };
+}
+
+/** A group writes fewer entries than this in a second, on average. */
+const entriesPerSecondMax = 2 ** 16;
+
+/** An index that no log has reached at this time. It is negative if the clock is before 2026. */
+export const indexByClock = (wallMs: number): number =>
+  Math.floor((wallMs - Date.UTC(2026)) / 1000) * entriesPerSecondMax;
+
+/** The catalog in which the keyspace is deleted. Each node then deletes its replicas. */
+export function withoutKeyspace(catalog: Catalog, id: number): Catalog {
+  const keyspaces = catalog.keyspaces.map((each) =>
+    each.id === id ? { ...each, isDeleted: true } : each,
+  );
+  return withEachShard({ ...catalog, keyspaces }, (shard) =>
+    shard.keyspace === id ? { ...shard, wanted: [], isDeleted: true } : shard,
+  );
+}

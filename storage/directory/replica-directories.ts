@@ -1,0 +1,112 @@
+/**
+ * The directories `group-G` of the replicas on one node. Each has an `identity` of its own, which is written first without a
+ * cluster, and again after the files of the group. So a crash leaves a directory that is either empty or complete.
+ */
+
+import type { ReplicaDirectories, ReplicaDirectory, ReplicaForming } from "../../server/ports.ts";
+import { must } from "../../server/raft/assert.ts";
+import type { NodeId } from "../../server/raft/entry.ts";
+import { isFullDisk, type Disk } from "../disk/disk.ts";
+import { readIdentity, writeIdentity, type Identity } from "./identity.ts";
+
+export interface ReplicaFilesOptions {
+  readonly disk: Disk;
+  /** The directory of the node. */
+  readonly path: string;
+  readonly nodeId: NodeId;
+  readonly drawIncarnation: () => string;
+  /** Creates the files of the group in its directory. Throws if the disk is full. */
+  readonly createFiles: (group: number, identity: Identity, start: ReplicaForming["start"]) => void;
+}
+
+export const groupDirectory = (path: string, group = 0): string => `${path}/group-${group}`;
+
+/** A directory has this ending while it is made or deleted, so that no part of one looks like a damaged replica. */
+const unfinished = ".unfinished";
+
+export class ReplicaFiles implements ReplicaDirectories {
+  readonly #options: ReplicaFilesOptions;
+
+  constructor(options: ReplicaFilesOptions) {
+    this.#options = options;
+  }
+
+  /** Deletes what a crash has left of directories that were made or deleted. Only the running node may call it. */
+  removeUnfinished(): void {
+    const { disk, path } = this.#options;
+    for (const name of disk.list(path)) {
+      if (name.startsWith("group-") && name.endsWith(unfinished)) disk.remove(`${path}/${name}`);
+    }
+  }
+
+  groups(): number[] {
+    const { disk, path } = this.#options;
+    const found = disk.list(path).map((name) => /^group-([1-9]\d{0,9})$/.exec(name)?.[1]);
+    return found.filter((text) => text !== undefined).map(Number);
+  }
+
+  pathOf(group: number): string {
+    return groupDirectory(this.#options.path, group);
+  }
+
+  read(group: number): ReplicaDirectory {
+    const path = this.pathOf(group);
+    const found = readIdentity(this.#options.disk, path);
+    const isOwn = found.kind === "found" && found.identity.nodeId === this.#options.nodeId;
+    if (isOwn) return { kind: "found", ...found.identity };
+    const reasons = { none: "is missing", damaged: "is damaged", found: "names another node" };
+    const detail = `${path}/identity ${reasons[found.kind]}; ${adviceForReplica(path)}`;
+    return { kind: "damaged", detail };
+  }
+
+  create(group: number): "made" | "full" {
+    const { disk, path, nodeId, drawIncarnation } = this.#options;
+    const temporary = this.pathOf(group) + unfinished;
+    const identity = { nodeId, incarnation: drawIncarnation(), clusterId: null, members: [] };
+    return unlessFull(() => {
+      disk.makeDirectory(temporary);
+      writeIdentity(disk, temporary, identity);
+      disk.rename(temporary, this.pathOf(group));
+      disk.syncDirectory(path);
+    });
+  }
+
+  form(group: number, { clusterId, members, start }: ReplicaForming): "made" | "full" {
+    const { disk, createFiles } = this.#options;
+    const path = this.pathOf(group);
+    const found = readIdentity(disk, path);
+    const empty = must(found.kind === "found" ? found.identity : null, "the identity was read");
+    // An earlier attempt has failed. The replica has never run, so these files contain no promises.
+    for (const name of disk.list(path)) if (name !== "identity") disk.remove(`${path}/${name}`);
+    const identity = { ...empty, clusterId, members };
+    return unlessFull(() => {
+      createFiles(group, identity, start);
+      writeIdentity(disk, path, identity);
+    });
+  }
+
+  remove(group: number): void {
+    const { disk, path } = this.#options;
+    const temporary = this.pathOf(group) + unfinished;
+    if (!disk.exists(this.pathOf(group))) return;
+    if (disk.exists(temporary)) disk.remove(temporary);
+    disk.rename(this.pathOf(group), temporary);
+    disk.syncDirectory(path);
+    disk.removeLarge(`${temporary}/state.sqlite`);
+    disk.remove(temporary);
+  }
+}
+
+/** How to repair a replica whose files cannot be used. */
+export const adviceForReplica = (path: string): string =>
+  `delete ${path} if most other replicas run, and they send all data again; otherwise see kv keyspace restore`;
+
+function unlessFull(write: () => void): "made" | "full" {
+  try {
+    write();
+    return "made";
+  } catch (error) {
+    if (isFullDisk(error)) return "full";
+    throw error;
+  }
+}
