@@ -2,6 +2,7 @@
 
 import type { CommandStore } from "../server/store/command-store.ts";
 import { executeLine, refusedLine, type ExecutedLine } from "./execute/execute.ts";
+import { UsedKeyspace, type PromptKeyspaces } from "./execute/keyspace.ts";
 import { defaultSettings, type ExecuteOptions } from "./execute/options.ts";
 import { endOfJson } from "./parse/transaction-line.ts";
 import { lineBytesMax, type Problem } from "./parse/words.ts";
@@ -9,6 +10,7 @@ import { lineBytesMax, type Problem } from "./parse/words.ts";
 const noOutput: ExecutedLine = { text: null, exit: false };
 
 export class LineExecutor {
+  readonly keyspace: UsedKeyspace;
   readonly #store: CommandStore;
   readonly #monotonicMs: (() => number) | undefined;
   readonly #settings = defaultSettings();
@@ -16,7 +18,8 @@ export class LineExecutor {
   #open: string | null = null;
 
   /** `monotonicMs` is the clock for `.timing`. */
-  constructor(store: CommandStore, monotonicMs?: () => number) {
+  constructor(store: CommandStore, monotonicMs?: () => number, keyspaces?: PromptKeyspaces) {
+    this.keyspace = new UsedKeyspace(store, keyspaces);
     this.#store = store;
     this.#monotonicMs = monotonicMs;
   }
@@ -62,7 +65,8 @@ export class LineExecutor {
 
   #execute(text: string, options: ExecuteOptions): Promise<ExecutedLine> {
     const clock = this.#monotonicMs === undefined ? {} : { monotonicMs: this.#monotonicMs };
-    return executeLine(this.#store, text, { ...options, ...clock, settings: this.#settings });
+    const state = { settings: this.#settings, keyspace: this.keyspace };
+    return executeLine(this.#store, text, { ...options, ...clock, ...state });
   }
 }
 

@@ -16,6 +16,7 @@ import { lineTooLong, type Problem } from "./parse/words.ts";
 import type { CommandStore } from "../server/store/command-store.ts";
 import type { Failure } from "../server/store/failure.ts";
 import type { ExecutedLine } from "./execute/execute.ts";
+import type { PromptKeyspaces } from "./execute/keyspace.ts";
 import { completer } from "./terminal/completion.ts";
 import { drained, type Drainable } from "./terminal/drained.ts";
 import { History } from "./terminal/history.ts";
@@ -28,7 +29,10 @@ import { TextInput } from "./parse/text-input.ts";
 export const waitingLinesMax = 1_000;
 
 export interface RunTerminalOptions {
+  /** The store of the cluster, and of the keyspace `default`. */
   readonly store: CommandStore;
+  /** The other keyspaces, for `use`. */
+  readonly keyspaces?: PromptKeyspaces;
   /** Returns the text before the line, such as `nodePrompt(…)`. It is called for each redraw. */
   readonly prompt: () => string;
   readonly input: TerminalInput;
@@ -86,14 +90,15 @@ class TerminalRunner {
       if (error === undefined) resolve("exit");
       else reject(error);
     };
-    this.#executor = new LineExecutor(options.store, options.monotonicMs);
+    this.#executor = new LineExecutor(options.store, options.monotonicMs, options.keyspaces);
+    const { keyspace } = this.#executor;
     this.#history = History.open(options.historyPath);
     this.terminal = new Terminal({
       input: options.input,
       output: options.output,
-      prompt: () => (this.#executor.isOpen ? "... " : options.prompt()),
+      prompt: () => (this.#executor.isOpen ? "... " : keyspace.shownIn(options.prompt())),
       history: this.#history.lines,
-      complete: completer(options.store),
+      complete: (before) => completer(keyspace.store)(before),
       onLine: (line) => this.#enter(line),
       onInterrupt: () => this.#interrupt(),
       onEndOfInput: () => {
@@ -163,7 +168,10 @@ export interface PipeOutput extends Drainable {
 }
 
 export interface RunPipeOptions {
+  /** The store of the cluster, and of the keyspace `default`. */
   readonly store: CommandStore;
+  /** The other keyspaces, for `use`. */
+  readonly keyspaces?: PromptKeyspaces;
   /** For example `process.stdin`. */
   readonly input: AsyncIterable<Uint8Array>;
   readonly output: PipeOutput;
@@ -194,7 +202,7 @@ export async function runPipe(options: RunPipeOptions): Promise<"exit" | "end"> 
   const splitter = new LineSplitter();
   const printer = new PipePrinter(options.output);
   const errors = options.errors === undefined ? printer : new PipePrinter(options.errors);
-  const executor = new LineExecutor(options.store, options.monotonicMs);
+  const executor = new LineExecutor(options.store, options.monotonicMs, options.keyspaces);
   const print = (shown: string): Promise<void> => printer.print(shown);
   const warn: (text: string) => unknown = options.warn ?? ((text) => errors.print(text));
   const show = async (executed: ExecutedLine): Promise<boolean> => {

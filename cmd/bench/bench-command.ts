@@ -1,6 +1,6 @@
 /** The declaration of `kv bench`. `bench.ts` runs it. */
 
-import { clientFlags } from "../../node/config/endpoints.ts";
+import { clientFlags, keyspaceFlags } from "../../node/config/endpoints.ts";
 import type { FlagValues } from "../../node/config/flag.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 
@@ -29,6 +29,7 @@ export const benchFlags = {
     help: "Requests per second, even if earlier ones are still pending (default: no fixed rate)",
   },
   duration: { value: "SECONDS", help: "Duration of the measurement", default: 10 },
+  ...keyspaceFlags,
 } as const;
 
 export type BenchFlags = FlagValues<typeof benchFlags & typeof clientFlags>;

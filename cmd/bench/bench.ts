@@ -7,6 +7,8 @@
  *   4. print rates, latencies and errors (`report.ts`)
  */
 
+import { nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
+import { requireKeyspace } from "../remote/keyspace-store.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { keyBytesMax, valueBytesMax } from "../../server/state/commands/row.ts";
 import { UsageError, exitCodeOf, exitCodes, StartError } from "../../node/process/exit.ts";
@@ -15,7 +17,7 @@ import { write } from "../../node/process/output.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { Load, type LoadOptions } from "./load.ts";
 import { benchReport, renderProgress, renderReport } from "./report.ts";
-import { endpointsOf, parseMode } from "../../node/config/endpoints.ts";
+import { dataTargetOf, parseMode, type DataTarget } from "../../node/config/endpoints.ts";
 import { benchFlags, type BenchFlags } from "./bench-command.ts";
 import type { FlagDeclaration } from "../../node/config/flag.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
@@ -56,9 +58,10 @@ function prefixOf(flags: BenchFlags): string {
   return prefix;
 }
 
-function loadOptions(flags: BenchFlags, endpoints: readonly string[]): LoadOptions {
+function loadOptions(flags: BenchFlags, { endpoints, keyspace }: DataTarget): LoadOptions {
   return {
     endpoints: endpoints.map(addressOfUrl),
+    ...(keyspace === nameOfDefault ? {} : { basePath: `/keyspaces/${keyspace}` }),
     clients: numberOf(flags, "clients", { least: 1, most: clientsMax }),
     valueBytes: numberOf(flags, "size", { least: 0, most: valueBytesMax }),
     keyCount: numberOf(flags, "keys", { least: 1, most: keyCountMax }),
@@ -108,19 +111,20 @@ async function run<T>(load: Load, what: string, ends: readonly Promise<T>[]): Pr
   return end;
 }
 
-/** Throws if no node answers. */
-async function assertReachable(endpoints: readonly string[]): Promise<void> {
+/** Throws if no node answers, or if there is no such keyspace. */
+async function assertReachable({ endpoints, keyspace }: DataTarget): Promise<void> {
   const status = await new RemoteStore(endpoints).status();
   if (!status.ok) throw new StartError(status.detail, exitCodeOf(status));
+  await requireKeyspace(endpoints, { keyspace });
 }
 
 /** Runs the measurement and ends the process. The exit code is 0 if at least one request succeeded. */
 export async function runBench(flags: BenchFlags): Promise<void> {
-  const endpoints = endpointsOf(flags.endpoints);
+  const target = dataTargetOf(flags);
   const mode = parseMode(flags.output);
-  const plan = loadOptions(flags, endpoints);
+  const plan = loadOptions(flags, target);
   const seconds = numberOf(flags, "duration", { least: 0.1, most: secondsMax, whole: false });
-  await assertReachable(endpoints);
+  await assertReachable(target);
   const interruption = interrupted();
   if (flags.fill === true) {
     const fill = new Load({ ...plan, isFill: true, perSecond: null });

@@ -27,6 +27,8 @@ const errorKindsMax = 32;
 export interface LoadOptions {
   /** The clients are distributed over the endpoints. After a failure, a client uses the next one. */
   readonly endpoints: readonly BenchEndpoint[];
+  /** The text before each path, for a keyspace other than `default`. */
+  readonly basePath?: string;
   readonly clients: number;
   readonly valueBytes: number;
   readonly keyCount: number;
@@ -192,10 +194,10 @@ export class Load {
 
   /** The path of the next key; null if a fill has no keys left. */
   drawPath(): string | null {
-    const { isFill, keyCount, keyPrefix, random } = this.options;
+    const { basePath = "", isFill, keyCount, keyPrefix, random } = this.options;
     if (isFill && this.#nextKey === keyCount) return null;
     const number = isFill ? this.#nextKey++ : Math.floor(keyCount * random.fraction());
-    return pathOfKey(keyPrefix + String(number).padStart(this.#keyDigits, "0"));
+    return basePath + pathOfKey(keyPrefix + String(number).padStart(this.#keyDigits, "0"));
   }
 
   drawOperation(): LoadOperation {
@@ -277,7 +279,7 @@ class Client {
     if (this.#isClosed || this.#askedMs === null) return;
     const elapsedMs = this.#load.options.clock.monotonicMs() - this.#askedMs;
     this.#askedMs = null;
-    const isMiss = status === 404 && this.#operation === "get";
+    const isMiss = status === 404 && this.#operation === "get" && !body.includes('"no_keyspace"');
     if (status < 400 || isMiss) {
       this.#path = null;
       this.#load.count(this.#operation, elapsedMs);

@@ -6,8 +6,8 @@ import { HttpTransport } from "../../node/outbound/http-transport.ts";
 
 export function directClient(
   endpoints: readonly string[],
-  options: Pick<ConnectOptions, "timeout" | "idempotencyKeys" | "eachNodeOnce"> = {},
-  { fetch } = new HttpTransport(),
+  options: Pick<ConnectOptions, "timeout" | "idempotencyKeys" | "eachNodeOnce" | "keyspace"> = {},
+  { fetch }: Pick<HttpTransport, "fetch"> = new HttpTransport(),
 ): Client {
   const token = accessToken();
   const given = token === null ? options : { ...options, token };

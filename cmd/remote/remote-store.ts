@@ -12,7 +12,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { Client, KvError, RawRequest, Reply } from "../../client/client.ts";
+import type { Client, Fetch, KvError, RawRequest, Reply } from "../../client/client.ts";
 import { errorOf } from "../../client/values/error.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
 import { headerText, timingOf } from "../../client/requests/request-parts.ts";
@@ -55,6 +55,10 @@ export interface RemoteOptions {
   readonly idempotencyKeys?: boolean;
   /** False: the nodes are asked again until the time is over. Default: true. */
   readonly eachNodeOnce?: boolean;
+  /** The keyspace of all requests except that for the status. Default: `default`. */
+  readonly keyspace?: string;
+  /** The way to a node in this process. Default: HTTP. */
+  readonly fetch?: Fetch;
 }
 
 export class RemoteStore implements CommandStore {
@@ -65,13 +69,17 @@ export class RemoteStore implements CommandStore {
   readonly #kv: Client;
   readonly #transport = new HttpTransport();
 
-  /** Throws a `TypeError` if an endpoint is not `http://HOST:PORT`. */
+  /** Throws a `TypeError` if an endpoint is not `http://HOST:PORT`, and a `KvError` if `keyspace` is invalid. */
   constructor(
     endpoints: readonly string[],
-    { timeoutMs, idempotencyKeys, eachNodeOnce = true }: RemoteOptions = {},
+    { timeoutMs, idempotencyKeys, eachNodeOnce = true, keyspace, fetch }: RemoteOptions = {},
   ) {
-    const options = { eachNodeOnce, ...definedIn({ timeout: timeoutMs, idempotencyKeys }) };
-    this.#kv = directClient(endpoints, options, this.#transport);
+    const options = {
+      eachNodeOnce,
+      keyspace,
+      ...definedIn({ timeout: timeoutMs, idempotencyKeys }),
+    };
+    this.#kv = directClient(endpoints, options, fetch ? { fetch } : this.#transport);
   }
 
   /** Closes the idle connections. The store can be used again. */

@@ -6,7 +6,13 @@ import { callObject } from "../../server/features/objects/operations.ts";
 import type { Result } from "../../server/store/failure.ts";
 import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
-import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
+import {
+  clientFlags,
+  dataTargetOf,
+  keyspaceFlags,
+  parseMode,
+  type DataTarget,
+} from "../../node/config/endpoints.ts";
 import { UsageError, exitCodes } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { subcommand } from "../command-line/subcommand.ts";
@@ -16,12 +22,12 @@ export const callCommand = subcommand({
   usage: "call <object> <method> [...arguments]",
   help: "Call a method of a replicated object, KIND/ID",
   group: "coordination",
-  flags: clientFlags,
+  flags: { ...keyspaceFlags, ...clientFlags },
   example: "kv call counter/visits add 5",
   footer: aboutRequests,
   async run({ words, flags }) {
     const mode = parseMode(flags.output);
-    const answer = await runCall(endpointsOf(flags.endpoints), words);
+    const answer = await runCall(dataTargetOf(flags), words);
     if (!answer.ok) refuse(answer, mode);
     const value: unknown = mode === "json" ? answer.json : JSON.parse(answer.json);
     const line = typeof value === "string" ? value : answer.json;
@@ -32,7 +38,7 @@ export const callCommand = subcommand({
 
 /** The JSON of the result. */
 export async function runCall(
-  endpoints: readonly string[],
+  { endpoints, keyspace }: DataTarget,
   [object = "", method = "", ...words]: readonly string[],
 ): Promise<Result<{ readonly json: string }>> {
   const [kind = "", id = "", ...more] = object.split("/");
@@ -41,7 +47,7 @@ export async function runCall(
   }
   const content = jsonContent(words.map(argumentOf));
   const request = { ...sentRequestOf(callObject, { kind, id, method }), ...content };
-  const answer = await answered(() => directClient(endpoints).request(request));
+  const answer = await answered(() => directClient(endpoints, { keyspace }).request(request));
   return answer.ok ? { ok: true, json: new TextDecoder().decode(answer.bytes) } : answer;
 }
 

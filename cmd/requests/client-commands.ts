@@ -6,6 +6,7 @@
  * `list` without a limit (`listing.ts`), and `lock acquire NAME -- COMMAND` (`hold.ts`).
  */
 
+import { nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
 import type { FlagTable } from "../../node/config/flag.ts";
 import type { Invocation, Subcommand } from "../command-line/subcommand.ts";
 import { usageOf } from "../../repl/parse/usage.ts";
@@ -24,7 +25,14 @@ import { renderReplyData, renderReply } from "../../repl/render/reply-text.ts";
 import { UsageError, exitCodeOf, exitCodes, type ExitCode } from "../../node/process/exit.ts";
 import { masterTokenIn, safeForSecrets } from "../command-line/master-token.ts";
 import { useAccessToken } from "../../node/outbound/access-token.ts";
-import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
+import {
+  clientFlags,
+  endpointsOf,
+  keyspaceFlags,
+  keyspaceOf,
+  parseMode,
+  type DataTarget,
+} from "../../node/config/endpoints.ts";
 import type { CommandWords } from "./child-command.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./job.ts";
@@ -71,6 +79,7 @@ const shellUsage = (usage: string): string =>
 function requestCommand({ family: name, subject, inShell }: Family): Subcommand {
   const { actions, flags, commands, ...atPrompt } = usageOf(name);
   const help = inShell?.help ?? atPrompt.help;
+  const isData = subject !== "cluster";
   const needsAction = commands.every((command) => command.name !== name);
   return {
     usage: shellUsage(atPrompt.usage),
@@ -78,10 +87,10 @@ function requestCommand({ family: name, subject, inShell }: Family): Subcommand 
     example: `kv ${atPrompt.example}`,
     ...inShell,
     help: needsAction ? `${help}: ${Object.keys(actions).join(", ")}` : help,
-    flags: { ...shellFlags[name], ...flags, ...clientFlags },
+    flags: { ...shellFlags[name], ...flags, ...(isData ? keyspaceFlags : {}), ...clientFlags },
     actions,
     footer: aboutRequests,
-    run: (given) => runClientCommand(name, given),
+    run: (given) => runClientCommand(name, given, isData),
   };
 }
 
@@ -97,11 +106,13 @@ const outcomes: Readonly<Record<WriteOutcome, string>> = {
 async function runClientCommand(
   name: string,
   { words, wordsBehind, flags }: Invocation,
+  isData: boolean,
 ): Promise<void> {
   const text = (flag: string): string | undefined => flags[flag]?.toString();
   const mode = parseMode(text("output"));
   const [secretFile, out] = [text("secret-file"), text("out")];
   const endpoints = (secretFile === undefined ? endpointsOf : safeForSecrets)(text("endpoints"));
+  const keyspace = isData ? keyspaceOf(text("keyspace")) : nameOfDefault;
   if (secretFile !== undefined) useAccessToken(masterTokenIn(secretFile));
   const own = Object.keys(usageOf(name).flags).flatMap((flag) =>
     flags[flag] === undefined ? [] : [[flag, flags[flag]] as const],
@@ -111,8 +122,9 @@ async function runClientCommand(
   const { own: before, command: held } = cutCommand(words, wordsBehind, name);
   const command = await givenCommand(name, before, options);
   if (name === "compact") process.exit(await askEach(endpoints, command, mode));
-  if (held !== null) return hold(command, held, { endpoints, mode, flags: options.flags });
-  const store = new RemoteStore(endpoints);
+  if (held !== null)
+    return hold(command, held, { endpoints, keyspace, mode, flags: options.flags });
+  const store = new RemoteStore(endpoints, { keyspace });
   const answer = await answerOf(store, command, mode);
   if (answer === null) process.exit(exitCodes.done);
   if (!answer.ok) refuse(answer, mode);
@@ -194,7 +206,7 @@ export function refuse(failure: Failure, mode: Mode): never {
 async function hold(
   question: DeclaredQuestion,
   command: CommandWords,
-  { endpoints, mode, flags }: { endpoints: readonly string[]; mode: Mode; flags: GivenFlags },
+  { mode, flags, ...target }: DataTarget & { mode: Mode; flags: GivenFlags },
 ): Promise<never> {
   const other = ["lease", "idempotency-key"].find((flag) => flags.has(flag));
   if (other !== undefined) {
@@ -208,8 +220,8 @@ async function hold(
   const [{ runHolding }, { runJob }] = await Promise.all([import("./hold.ts"), import("./job.ts")]);
   const ended =
     kind === "lock" || kind === "election"
-      ? await runHolding({ ...(values as EnterValues), kind }, command, endpoints)
-      : await runJob(values as TakeValues, command, endpoints);
+      ? await runHolding({ ...(values as EnterValues), kind }, command, target)
+      : await runJob(values as TakeValues, command, target);
   if (typeof ended !== "number") refuse(ended, mode);
   process.exit(ended);
 }

@@ -8,6 +8,7 @@ import {
   type EnterValues,
 } from "../../server/features/leases/entering.ts";
 import type { QueueKind } from "../../server/store/sessions.ts";
+import type { DataTarget } from "../../node/config/endpoints.ts";
 import { accessToken } from "../../node/outbound/access-token.ts";
 import { failureOf } from "../../node/outbound/answers.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
@@ -24,12 +25,13 @@ type HoldQuestion = EnterValues & { readonly kind: QueueKind };
 export async function runHolding(
   question: HoldQuestion,
   command: CommandWords,
-  endpoints: readonly string[],
+  { endpoints, keyspace }: DataTarget,
 ): Promise<number | Failure> {
   const heard = untilSignalled();
   const token = accessToken();
   const kv = connect(endpoints, {
     ...(token === null ? {} : { token }),
+    keyspace,
     warn: printStderr,
     fetch: new HttpTransport().fetch,
   });

@@ -2,6 +2,7 @@
 
 import type { jobTakeCommand } from "../../server/features/jobs/operations.ts";
 import type { Failure } from "../../server/store/failure.ts";
+import type { DataTarget } from "../../node/config/endpoints.ts";
 import { exitCodes } from "../../node/process/exit.ts";
 import { printStderr } from "../../node/process/output.ts";
 import type { ValuesOf } from "../../server/store/field.ts";
@@ -15,9 +16,9 @@ export type TakeValues = ValuesOf<typeof jobTakeCommand.fields>;
 export async function runJob(
   { queue, ttl, wait }: TakeValues,
   command: CommandWords,
-  endpoints: readonly string[],
+  { endpoints, keyspace }: DataTarget,
 ): Promise<number | Failure> {
-  const jobs = directClient(endpoints).jobs(queue);
+  const jobs = directClient(endpoints, { keyspace }).jobs(queue);
   // After a signal, a job that is on its way is given back.
   const signal = untilSignalled();
   const taken = await answered(async () => ({ job: await jobs.take({ ttl, wait, signal }) }));

@@ -7,17 +7,23 @@ import { standardInput } from "../../node/process/input.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
 import { OutputError, write } from "../../node/process/output.ts";
 import { systemClock } from "../../node/process/system.ts";
+import { keyspaceOpener, requireKeyspace } from "../remote/keyspace-store.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
-import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
+import {
+  connectionFlags,
+  dataTargetOf,
+  keyspaceFlags,
+  type DataTarget,
+} from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 
 export const shellCommand = subcommand({
   usage: "shell",
   help: "Open a prompt for a running cluster; from a pipe, each line is a command",
   group: "tools",
-  flags: connectionFlags,
+  flags: { ...keyspaceFlags, ...connectionFlags },
   example: "kv shell --endpoints 10.0.0.1:8001,10.0.0.2:8001",
-  run: ({ flags }) => runShell(endpointsOf(flags.endpoints)),
+  run: ({ flags }) => runShell(dataTargetOf(flags)),
 });
 
 /** In the home directory, like the histories of other shells. */
@@ -27,13 +33,15 @@ const historyName = ".kv_history";
  * Runs a prompt until the user leaves it. If standard input is not a terminal, its lines are commands.
  * The exit code is then the highest one of the commands that have failed. Throws a `StartError` if no node answers.
  */
-async function runShell(endpoints: readonly string[]): Promise<never> {
+async function runShell({ endpoints, keyspace }: DataTarget): Promise<never> {
   const { runPipe, runTerminal } = await import("../../repl/repl.ts");
   const store = new RemoteStore(endpoints);
   const answer = await store.status();
   if (!answer.ok) throw new StartError(answer.detail, exitCodeOf(answer));
+  const first = await requireKeyspace(endpoints, { keyspace });
   const talk = {
     store,
+    keyspaces: { first, open: keyspaceOpener(endpoints) },
     input: process.stdin,
     output: process.stdout,
     monotonicMs: () => systemClock.monotonicMs(),

@@ -11,7 +11,7 @@ import {
   type TerminalPrompt,
 } from "../../repl/repl.ts";
 
-interface PromptOptions extends Pick<RunTerminalOptions, "store" | "prompt"> {
+interface PromptOptions extends Pick<RunTerminalOptions, "store" | "keyspaces" | "prompt"> {
   /** The directory of the history file. */
   readonly directory: string;
 }
@@ -25,9 +25,9 @@ export class ServingPrompt {
   }
 
   /** Resolves when the user leaves the prompt. Never resolves without a prompt. */
-  async run({ store, prompt, directory }: PromptOptions): Promise<"exit"> {
+  async run({ prompt, directory, ...stores }: PromptOptions): Promise<"exit"> {
     const talk = {
-      store,
+      ...stores,
       input: process.stdin,
       output: process.stdout,
       monotonicMs: () => systemClock.monotonicMs(),

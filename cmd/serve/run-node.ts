@@ -3,6 +3,7 @@
  * a process of its own: the prompt, the signals that stop the node, and the exit code.
  */
 
+import { localFetch, localOrigin } from "../../node/local-fetch.ts";
 import { NodeServer } from "../../node/node-server.ts";
 import { lineBytesMax } from "../../repl/parse/words.ts";
 import { nodePrompt } from "../../repl/repl.ts";
@@ -12,6 +13,7 @@ import { endAtOnce, exitCodes } from "../../node/process/exit.ts";
 import { reportFatal } from "../../node/process/fatal-error.ts";
 import { lifelineEnd } from "../../node/process/input.ts";
 import { endsWithTerminal, signalled } from "../process/signals.ts";
+import { keyspaceOpener } from "../remote/keyspace-store.ts";
 import { ServingPrompt } from "./prompt.ts";
 
 export async function runNode(config: NodeConfig): Promise<void> {
@@ -56,5 +58,12 @@ async function runPrompt(
   // The first line waits for a leader, because lines may be written before the start has finished.
   if (prompt.input === "pipe") await server.ready();
   const { id, store } = server;
-  return prompt.run({ store, prompt: () => nodePrompt(id, server.role), directory });
+  // The node may have no replica of a keyspace. Its own routes relay the requests then.
+  const open = keyspaceOpener([localOrigin], { fetch: localFetch(() => server.http.own.app) });
+  return prompt.run({
+    store,
+    keyspaces: { open },
+    prompt: () => nodePrompt(id, server.role),
+    directory,
+  });
 }

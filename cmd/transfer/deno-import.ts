@@ -9,6 +9,7 @@ import { KvError, type Client, type RawRequest } from "../../client/client.ts";
 import { denoWriteBytes, failedChecksIn, type DenoWrite } from "../../client/deno/atomic-write.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { answered, failureOf } from "../../node/outbound/answers.ts";
+import type { DataTarget } from "../../node/config/endpoints.ts";
 import { directClient } from "../remote/direct-client.ts";
 import { exitCodeOf, exitCodes, StartError, type ExitCode } from "../../node/process/exit.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
@@ -24,14 +25,14 @@ const [batchRowsMax, batchBytesMax] = [100, 700_000];
 
 export interface DenoImport {
   readonly file: string;
-  readonly endpoints: readonly string[];
+  readonly target: DataTarget;
   /** The name of the database. Empty for the one at `/`. */
   readonly database: string;
   readonly isDry: boolean;
 }
 
 export async function runDenoImport(options: DenoImport): Promise<never> {
-  const { file, endpoints, database, isDry } = options;
+  const { file, target, database, isDry } = options;
   const source = await DenoFile.open(file);
   const queued = source.queued();
   const total = source.count;
@@ -42,7 +43,7 @@ export async function runDenoImport(options: DenoImport): Promise<never> {
     process.exit(exitCodes.done);
   }
   const progress = new TransferProgress();
-  const importer = new DenoImporter(await DenoTarget.find(endpoints, database), database);
+  const importer = new DenoImporter(await DenoTarget.find(target, database), database);
   const keep = cleanOnSignal(() => {
     progress.end();
     printStderr(`kv: stopped; ${importer.howToGoOn}`);
@@ -157,8 +158,8 @@ class DenoTarget {
   }
 
   /** Asks for the metadata of the database, as every client of KV Connect does. */
-  static async find(endpoints: readonly string[], database: string): Promise<DenoTarget> {
-    const kv = directClient(endpoints, { timeout: timeoutMs, eachNodeOnce: false });
+  static async find({ endpoints, keyspace }: DataTarget, database: string): Promise<DenoTarget> {
+    const kv = directClient(endpoints, { keyspace, timeout: timeoutMs, eachNodeOnce: false });
     const path = database === "" ? "/" : `/deno/${encodeURIComponent(database)}`;
     const call = jsonPost(path, { supportedVersions: [2, 3] });
     const answer = await answered(() => kv.request(call));

@@ -17,7 +17,12 @@ import { lineOf, type Exported } from "./entry.ts";
 import { ExportPages } from "./export-pages.ts";
 import { JobClock } from "./jobs.ts";
 import { TransferProgress } from "./progress.ts";
-import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
+import {
+  connectionFlags,
+  dataTargetOf,
+  keyspaceFlags,
+  type DataTarget,
+} from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 
 /** The last line of an export that cannot be completed. It is not JSON, so that no program takes the file for a whole one. */
@@ -30,12 +35,13 @@ export const exportCommand = subcommand({
   flags: {
     after: { value: "KEY", help: "Continue an export after this key" },
     revision: { value: "REVISION", help: "Export the keys as they were at this revision" },
+    ...keyspaceFlags,
     ...connectionFlags,
   },
   example: "kv export user/ > users.ndjson",
-  run({ words: [prefix = ""], flags: { after, revision: text, endpoints } }) {
+  run({ words: [prefix = ""], flags: { after, revision: text, ...flags } }) {
     const revision = text === undefined ? text : wholeNumber(0)({ text, from: "--revision" });
-    return runExport(prefix, { after, revision }, endpointsOf(endpoints));
+    return runExport(prefix, { after, revision }, dataTargetOf(flags));
   },
 });
 
@@ -45,12 +51,12 @@ async function runExport(
     after,
     revision,
   }: { readonly after: string | undefined; readonly revision: number | undefined },
-  endpoints: readonly string[],
+  target: DataTarget,
 ): Promise<never> {
   if (after !== undefined && !after.startsWith(prefix)) {
     throw new UsageError("--after does not begin with the prefix; use the last key of the export");
   }
-  const { store, statuses } = await patientStore(endpoints);
+  const { store, statuses } = await patientStore(target);
   const pages = new ExportPages({
     store,
     prefix,

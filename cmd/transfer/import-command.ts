@@ -1,6 +1,6 @@
 /** The declaration of `kv import`. `import.ts` runs it. */
 
-import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
+import { connectionFlags, dataTargetOf, keyspaceFlags } from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import type { FlagValues } from "../../node/config/flag.ts";
 
@@ -33,11 +33,11 @@ export const importCommand = subcommand({
   usage: "import [file]",
   help: "Store the keys of a file: an export, other JSON or CSV, or Deno KV",
   group: "data",
-  flags: { ...importFlags, ...connectionFlags },
+  flags: { ...importFlags, ...keyspaceFlags, ...connectionFlags },
   example: "kv import users.csv --key email --prefix user/ --dry-run",
   async run({ words: [file], flags }) {
     const { runImport } = await import("./import.ts");
-    return runImport(file, flags, endpointsOf(flags.endpoints));
+    return runImport(file, flags, dataTargetOf(flags));
   },
 });
 

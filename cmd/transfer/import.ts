@@ -21,6 +21,7 @@ import { EntryReader } from "./entry-reader.ts";
 import { InputProblem, lineOf, type EntryNames, type Exported } from "./entry.ts";
 import { JobWriter } from "./jobs.ts";
 import { jsonRecords, type InputRecord } from "./json-records.ts";
+import type { DataTarget } from "../../node/config/endpoints.ts";
 import { patientStore } from "./patient-store.ts";
 import { TransferProgress } from "./progress.ts";
 import { TextSource } from "./text-source.ts";
@@ -84,7 +85,7 @@ function causeOf(error: unknown, ending: InputProblem): unknown {
 export async function runImport(
   file: string | undefined,
   flags: ImportFlags,
-  endpoints: readonly string[],
+  target: DataTarget,
 ): Promise<never> {
   const isDry = flags["dry-run"] === true;
   const name = file ?? standardInputName;
@@ -97,7 +98,7 @@ export async function runImport(
     const { database: _database, "dry-run": _isDry, ...ofText } = importFlags;
     const other = Object.keys(ofText).find((flag) => flag in flags);
     if (other !== undefined) throw new UsageError(`--${other} is for text files, not for SQLite`);
-    return runDenoImport({ file: name, endpoints, database: flags.database ?? "", isDry });
+    return runDenoImport({ file: name, target, database: flags.database ?? "", isDry });
   }
   const shown = isStandard ? "standard input" : name;
   if (flags.database !== undefined) {
@@ -105,7 +106,7 @@ export async function runImport(
   }
   const options = recordOptions(flags, name);
   const source = new TextSource(bytesOf(name), encodingOf(flags));
-  const store = isDry ? null : (await patientStore(endpoints)).store;
+  const store = isDry ? null : (await patientStore(target)).store;
   const writer =
     store === null ? new Printer() : new JobWriter(store, new BatchWriter(store), Date.now);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);

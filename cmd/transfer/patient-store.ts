@@ -1,7 +1,9 @@
 /** The store for commands that send many requests: each waits until the cluster has a leader again. */
 
+import type { DataTarget } from "../../node/config/endpoints.ts";
 import { exitCodeOf, StartError } from "../../node/process/exit.ts";
 import type { Status } from "../../server/store/store.ts";
+import { requireKeyspace } from "../remote/keyspace-store.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 
 /** An election takes a second or two, and a restart of a node some seconds. */
@@ -9,10 +11,11 @@ const timeoutMs = 30_000;
 /** A node that is silent for this long is asked last. */
 const silentMs = 1_000;
 
-/** `statuses` are those of the nodes that answer now. Throws a `StartError` if none does. */
-export async function patientStore(
-  endpoints: readonly string[],
-): Promise<{ readonly store: RemoteStore; readonly statuses: readonly Status[] }> {
+/** `statuses` are those of the nodes that answer now. Throws a `StartError` if none does, or if there is no such keyspace. */
+export async function patientStore({
+  endpoints,
+  keyspace,
+}: DataTarget): Promise<{ readonly store: RemoteStore; readonly statuses: readonly Status[] }> {
   const answers = await Promise.all(
     endpoints.map((endpoint) => new RemoteStore([endpoint], { timeoutMs: silentMs }).status()),
   );
@@ -25,5 +28,6 @@ export async function patientStore(
   const those = (isWanted: boolean): string[] =>
     endpoints.filter((_, at) => answers[at]?.ok === isWanted);
   const ordered = [...those(true), ...those(false)];
-  return { store: new RemoteStore(ordered, { timeoutMs, eachNodeOnce: false }), statuses };
+  const { store } = await requireKeyspace(ordered, { keyspace, timeoutMs, eachNodeOnce: false });
+  return { store, statuses };
 }

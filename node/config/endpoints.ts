@@ -1,5 +1,6 @@
-/** `--endpoints` and `--output`: the flags of every command that talks to a running cluster. */
+/** `--endpoints`, `--keyspace` and `--output`: the flags of the commands that talk to a running cluster. */
 
+import { keyspaceNameProblem, nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
 import { modes, type Mode } from "../../server/store/format/mode.ts";
 import { formatAddress } from "../../server/socket/address.ts";
 import { UsageError } from "../process/exit.ts";
@@ -27,6 +28,34 @@ export const clientFlags = {
   },
 } as const;
 
+/** For commands about data. Commands about the cluster do not have it, and so ignore its variable. */
+export const keyspaceFlags = {
+  keyspace: { value: "NAME", help: "Use this keyspace instead of default (or KV_KEYSPACE)" },
+} as const;
+
+/** Where the data of a command is. */
+export interface DataTarget {
+  readonly endpoints: readonly string[];
+  readonly keyspace: string;
+}
+
+export const dataTargetOf = (flags: {
+  readonly endpoints?: string;
+  readonly keyspace?: string;
+}): DataTarget => ({
+  endpoints: endpointsOf(flags.endpoints),
+  keyspace: keyspaceOf(flags.keyspace),
+});
+
+/** The keyspace of the flag, else of `KV_KEYSPACE`, else `default`. */
+export function keyspaceOf(flag: string | undefined): string {
+  // An empty name is an error, because a script with a variable that is not set must not write into `default`.
+  const name = flag ?? process.env["KV_KEYSPACE"] ?? nameOfDefault;
+  const problem = keyspaceNameProblem(name);
+  if (problem === null) return name;
+  throw new UsageError(`${flag === undefined ? "KV_KEYSPACE" : "--keyspace"}: ${problem}`);
+}
+
 /** The endpoints of the flag, else of `KV_ENDPOINTS`, else of the built-in cluster. */
 export const endpointsOf = (flag: string | undefined): string[] =>
   flag === undefined
@@ -43,6 +72,9 @@ export function parseEndpoints(text: string | undefined, from: string): string[]
   if (/[@?]/.test(text)) {
     const detail = "an address has no user, password or query; pass a token in KV_TOKEN";
     throw new UsageError(`${from}: ${detail}`);
+  }
+  if (text.includes("/keyspaces/")) {
+    throw new UsageError(`${from}: an address has no path; name the keyspace with --keyspace`);
   }
   return text.split(",").map((part) => {
     const [, scheme = "http", inUrl] = /^(https?):\/\/([^/]*)\/?$/.exec(part.trim()) ?? [];

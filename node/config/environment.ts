@@ -1,7 +1,7 @@
 /** Environment variables: detects misspelled variables of kv, and ignores proxy settings. */
 
 import { editDistance } from "../../server/store/format/edit-distance.ts";
-import { connectionFlags } from "./endpoints.ts";
+import { connectionFlags, keyspaceFlags } from "./endpoints.ts";
 import { variableOf, type Environment } from "./flag.ts";
 import { nodeFlags } from "./node-flags.ts";
 import { lifelineVariable, localTokenVariable } from "../process/input.ts";
@@ -26,7 +26,7 @@ export function ignoreProxies(): void {
 }
 
 const variables: readonly string[] = [
-  ...Object.keys({ ...nodeFlags, ...connectionFlags }).map(variableOf),
+  ...Object.keys({ ...nodeFlags, ...connectionFlags, ...keyspaceFlags }).map(variableOf),
   ...["KV_SECRET", "KV_TOKEN", lifelineVariable, localTokenVariable],
   // kv sets these for a command that runs while a lock is held. The command may run kv.
   ...["KV_LOCK_TOKEN", "KV_LOCK_LEASE", "KV_ELECTION_TOKEN", "KV_ELECTION_LEASE"],

@@ -36,6 +36,8 @@ export function exitCodeOf(failure: Pick<Failure, "code">): ExitCode {
     case "bad_request":
     case "key_too_long":
     case "too_large":
+    // A script must not take a wrong keyspace for a missing key.
+    case "no_keyspace":
       return exitCodes.usage;
     case "no_leader":
     case "stale":

@@ -17,6 +17,7 @@ import type { Mode } from "../../server/store/format/mode.ts";
 import type { DeclaredQuestion } from "../parse/declared-words.ts";
 import { parseLine, type ReplCommand } from "../parse/parser.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
+import { UsedKeyspace } from "./keyspace.ts";
 import { listReply, printPages } from "./listing.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReply } from "../render/reply-text.ts";
@@ -56,17 +57,24 @@ export function refusedLine(problem: Problem, mode: Mode): ExecutedLine {
 }
 
 async function executeCommand(
-  store: CommandStore,
+  ofCluster: CommandStore,
   command: ReplCommand,
   options: ExecuteOptions,
 ): Promise<ExecutedLine> {
   const { settings = defaultSettings(), monotonicMs = () => 0 } = options;
+  const { keyspace = new UsedKeyspace(ofCluster) } = options;
   const { mode } = settings;
   switch (command.name) {
     case "exit":
       return { text: null, exit: true };
     case "help":
       return print(helpText(command.command));
+    case "use": {
+      const used = await keyspace.use(command.keyspace, options.signal);
+      if (!used.ok)
+        return failed(mode === "json" ? jsonLine(used) : renderFailure(used), used.code, mode);
+      return print(mode === "json" ? jsonLine({ keyspace: used.name }) : `keyspace ${used.name}`);
+    }
     case ".mode":
       settings.mode = command.mode ?? mode;
       return print(`mode ${settings.mode}`);
@@ -74,6 +82,7 @@ async function executeCommand(
       settings.showsTime = command.isOn ?? settings.showsTime;
       return print(`timing ${settings.showsTime ? "on" : "off"}`);
     case "declared": {
+      const store = command.family.subject === "cluster" ? ofCluster : keyspace.store;
       if (command.command.follow !== undefined) {
         const text = await printStream(store, command, { ...options, mode });
         // Without a signal, nothing would end the stream, so it was refused.

@@ -1,6 +1,7 @@
 /** Options for executing a line: the settings of a prompt, and the abilities of its terminal. */
 
 import type { Mode } from "../../server/store/format/mode.ts";
+import type { UsedKeyspace } from "./keyspace.ts";
 
 /** The values of `.mode` and `.timing`. */
 export interface Settings {
@@ -22,6 +23,8 @@ export interface ExecuteOptions {
   readonly columns: number | null;
   /** Commands such as `.mode` change this object. */
   readonly settings?: Settings;
+  /** `use` changes this object. Default: the keyspace `default`. */
+  readonly keyspace?: UsedKeyspace;
   /** The clock that `.timing` uses. */
   readonly monotonicMs?: () => number;
 }

@@ -19,6 +19,7 @@ const synonyms: ReadonlyMap<string, string> = new Map([
   ["pop", "getdel"],
   ["expire", "touch"],
   ["ttl", "get"],
+  ["select", "use"],
   ["mode", ".mode"],
   ["timing", ".timing"],
   ["multi", "txn"],

@@ -33,6 +33,8 @@ import {
 export type ReplCommand =
   | DeclaredQuestion
   | { readonly name: "help"; readonly command: string | null }
+  /** Null shows the current keyspace. */
+  | { readonly name: "use"; readonly keyspace: string | null }
   /** Null shows the current mode. */
   | { readonly name: ".mode"; readonly mode: Mode | null }
   /** Null shows the current setting. */
@@ -77,6 +79,7 @@ function parseCommand(words: WordArguments): Parsed {
   const { name, usage } = words;
   if (usage.family !== undefined) return parseDeclared(words, usage.family);
   if (name === ".mode" || name === ".timing") return parseSetting(words, name);
+  if (name === "use") return withAtMost(words, 1, { name, keyspace: words.texts()[0] ?? null });
   return name === "help" ? parseHelp(words) : withAtMost(words, 0, { name: "exit" });
 }
 

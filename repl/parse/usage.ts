@@ -113,6 +113,7 @@ const ofPrompt = (usage: string, help: string, example: string): PromptUsage => 
 /** By name, in the order of the help. */
 export const promptUsages: ReadonlyMap<string, PromptUsage> = new Map([
   ...declared.families.map((family) => [family.family, usageOfFamily(family)] as const),
+  ["use", ofPrompt("use [KEYSPACE]", "Change to a keyspace, or show the current one", "use mail")],
   [".mode", ofPrompt(".mode [MODE]", "Set the output format: text, json or table", ".mode table")],
   [".timing", ofPrompt(".timing [on|off]", "Show how long each command takes", ".timing on")],
   ["help", ofPrompt("help [COMMAND]", "Show this list, or one command with its flags", "help put")],

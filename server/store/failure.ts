@@ -11,6 +11,7 @@ const statuses = {
   unauthorized: 401,
   forbidden: 403,
   not_found: 404,
+  no_keyspace: 404,
   method_not_allowed: 405,
   conflict: 409,
   refused: 409,

@@ -301,9 +301,11 @@ test("each batch is one transaction, and a refused one counts none of its keys",
 });
 
 test("a text file is not imported into the ordinary keys if a database is named", async () => {
-  const error: unknown = await runImport("package.json", { database: "shop" }, []).catch(
-    (reason: unknown) => reason,
-  );
+  const error: unknown = await runImport(
+    "package.json",
+    { database: "shop" },
+    { endpoints: [], keyspace: "default" },
+  ).catch((reason: unknown) => reason);
   assert.instance(error, UsageError);
   assert.match((error as Error).message, "--database is for files of Deno KV, and package.json is");
 });

@@ -74,7 +74,10 @@ test("the time of a value can be relative to now", async () => {
 test("commands with many requests ask a node that is silent last", async () => {
   const frozen = await stub(() => {});
   const { port, listener } = await serveRows();
-  const { store } = await patientStore([url(frozen.port), url(port)]);
+  const { store } = await patientStore({
+    endpoints: [url(frozen.port), url(port)],
+    keyspace: "default",
+  });
   const { length } = frozen.sockets;
   assert.ok((await store.put("k", bytes("v"))).ok);
   assert.is(frozen.sockets.length, length);

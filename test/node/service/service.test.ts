@@ -382,7 +382,7 @@ scenario("clients call methods over HTTP, and do not see the errors of the servi
 scenario("`kv call` passes words and JSON as arguments", async () => {
   const { cluster = "" } = started().options[0];
   const endpoints = cluster.split(",").map((member) => `http://${member.split("/")[1]}`);
-  const call = (...words: string[]) => runCall(endpoints, words);
+  const call = (...words: string[]) => runCall({ endpoints, keyspace: "default" }, words);
   assert.equal(await call("counter/shell", "add", "5"), { ok: true, json: "5" });
   assert.equal(await call("cart/shell", "add", "plum", "30", "2"), { ok: true, json: "60" });
   const refused = await call("cart/shell", "remove", "7");

@@ -1,0 +1,54 @@
+/** The keyspace of a prompt, which `use` changes. Commands about the cluster do not depend on it. */
+
+import type { CommandStore } from "../../server/store/command-store.ts";
+import type { Result } from "../../server/store/failure.ts";
+
+export interface NamedStore {
+  /** The name of the keyspace. */
+  readonly name: string;
+  readonly store: CommandStore;
+}
+
+export interface PromptKeyspaces {
+  /** The keyspace with which the prompt begins. Default: `default`. */
+  readonly first?: NamedStore;
+  /** Fails if the name is invalid, or if there is no such keyspace. Aborting `signal` ends the wait. */
+  readonly open: (name: string, signal?: AbortSignal) => Promise<Result<NamedStore>>;
+}
+
+export class UsedKeyspace {
+  readonly #default: NamedStore;
+  readonly #keyspaces: PromptKeyspaces | undefined;
+  #current: NamedStore;
+
+  /** `store` is that of the keyspace `default`. Without `keyspaces`, there is no other one. */
+  constructor(store: CommandStore, keyspaces?: PromptKeyspaces) {
+    this.#default = { name: "default", store };
+    this.#keyspaces = keyspaces;
+    this.#current = keyspaces?.first ?? this.#default;
+  }
+
+  get store(): CommandStore {
+    return this.#current.store;
+  }
+
+  /** Adds the name to a prompt, as in `kv mail> `. The prompt does not show `default`. */
+  shownIn(prompt: string): string {
+    const { name } = this.#current;
+    return name === this.#default.name ? prompt : prompt.replace(/> $/, ` ${name}> `);
+  }
+
+  /** Resolves to the keyspace that is used afterwards. Null changes nothing, and neither does a failure. */
+  async use(name: string | null, signal?: AbortSignal): Promise<Result<NamedStore>> {
+    if (name === null) return { ok: true, ...this.#current };
+    const opened = await this.#open(name, signal);
+    if (opened.ok) this.#current = opened;
+    return opened;
+  }
+
+  async #open(name: string, signal?: AbortSignal): Promise<Result<NamedStore>> {
+    if (name === this.#default.name) return { ok: true, ...this.#default };
+    if (this.#keyspaces !== undefined) return this.#keyspaces.open(name, signal);
+    return { ok: false, code: "no_keyspace", detail: "this store has only the keyspace default" };
+  }
+}

@@ -1,0 +1,63 @@
+/** `use` at the prompt. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { PromptKeyspaces } from "../../repl/execute/keyspace.ts";
+import { LineExecutor } from "../../repl/line-executor.ts";
+import { MemoryStore } from "./memory-store.ts";
+
+function promptWithMail(isFirst = false) {
+  const [plain, mail] = [new MemoryStore(), { name: "mail", store: new MemoryStore() }];
+  const open: PromptKeyspaces["open"] = async (name) =>
+    name === "mail"
+      ? { ok: true, ...mail }
+      : { ok: false, code: "no_keyspace", detail: `no ${name}` };
+  const executor = new LineExecutor(plain, undefined, isFirst ? { first: mail, open } : { open });
+  const run = async (...lines: string[]): Promise<(string | null)[]> => {
+    const texts: (string | null)[] = [];
+    for (const line of lines) texts.push((await executor.execute(line, { columns: null })).text);
+    return texts;
+  };
+  const keys = (): string[][] => [plain, mail.store].map(({ rows }) => [...rows.keys()]);
+  return { executor, run, keys, mail: mail.store };
+}
+
+test("use changes the keyspace of later commands, and the prompt shows it", async () => {
+  const { executor, run, keys } = promptWithMail();
+  const shown = (): string => executor.keyspace.shownIn("kv[1 leader]> ");
+  assert.equal(await run("use", "use mail", "use"), [
+    "keyspace default",
+    "keyspace mail",
+    "keyspace mail",
+  ]);
+  assert.is(shown(), "kv[1 leader] mail> ");
+  await run(
+    "put a 1",
+    "txn {",
+    '"then": [{"op": "put", "key": "b", "value": ""}]}',
+    "use default",
+    "put c 1",
+  );
+  assert.is(shown(), "kv[1 leader]> ");
+  assert.equal(keys(), [["c"], ["a", "b"]]);
+});
+
+test("an unknown name is one line, and the keyspace stays", async () => {
+  const { executor, run, keys } = promptWithMail(true);
+  const { text, failure } = await executor.execute("use male", { columns: null });
+  assert.equal([text, failure], ["error: no male", "no_keyspace"]);
+  assert.match(String(await run("use default now")), /use takes one argument/);
+  await run("put a 1");
+  assert.equal(keys(), [[], ["a"]]);
+  assert.equal(await run(".mode json", "use"), ["mode json", '{"keyspace":"mail"}']);
+});
+
+test("commands about the cluster do not go to the keyspace", async () => {
+  const { run, mail } = promptWithMail(true);
+  const wrong = () => Promise.reject(new Error("the keyspace was asked"));
+  Object.assign(mail, { send: wrong, status: wrong });
+  const lines = ["status", "member list"];
+  assert.equal(await run(...lines), await promptWithMail().run(...lines));
+});
+
+test.run();
