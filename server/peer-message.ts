@@ -18,7 +18,7 @@ export interface Forward {
 /** The receiver of a `Forward` did not accept some commands. They were not applied. */
 export interface ForwardRefused {
   readonly type: "forwardRefused";
-  readonly reason: "notLeader" | "overloaded" | "noSpace";
+  readonly reason: "notLeader" | "overloaded" | "noSpace" | "overQuota";
   /**
    * The `runId` in the headers of the commands. After a restart of the node its sequence numbers start
    * again.

@@ -222,6 +222,10 @@ export class SimMachine implements StateMachine {
   unsyncedBytes = 0;
   stateBytes = 0;
   readonly reusableBytes = 0;
+
+  get dataBytes(): number {
+    return this.stateBytes;
+  }
   readonly scatteredPages = (): number => 0;
   readonly shrinkSome = (): number => 0;
 

@@ -34,6 +34,7 @@ export interface RunningNodeOptions extends Pick<
   | "limits"
   | "network"
   | "oldestCallMs"
+  | "quotaBytes"
   | "report"
   | "self"
   | "syncsInBackground"

@@ -33,6 +33,7 @@ export class RowBuffer {
   readonly #runs: string[][] = [];
   #recent: string[] = [];
   #replacing = 0;
+  #addedBytes = 0;
 
   get size(): number {
     return this.#rows.size;
@@ -41,6 +42,11 @@ export class RowBuffer {
   /** Number of rows that replace or delete a row of the table. Their pages are scattered over the table. */
   get replacing(): number {
     return this.#replacing;
+  }
+
+  /** About the bytes of the rows whose keys the table lacks. */
+  get addedBytes(): number {
+    return this.#addedBytes;
   }
 
   /** Undefined if the key was not changed. */
@@ -52,8 +58,16 @@ export class RowBuffer {
   add(key: string, waiting: WaitingRow): void {
     this.#rows.set(key, waiting);
     if (waiting.stored !== null) this.#replacing++;
+    else this.#addedBytes += bytesOf(waiting.row);
     this.#recent.push(key);
     if (this.#recent.length === recentMax) this.#sortRecent();
+  }
+
+  /** Changes a row of the buffer again. */
+  replace(waiting: WaitingRow, row: Row | null, checksum: number): void {
+    if (waiting.stored === null) this.#addedBytes += bytesOf(row) - bytesOf(waiting.row);
+    waiting.row = row;
+    waiting.checksum = checksum;
   }
 
   /** All rows, in any order. */
@@ -87,6 +101,9 @@ export class RowBuffer {
     this.#runs.push(run);
   }
 }
+
+const bytesOf = (row: Row | null): number =>
+  row === null ? 0 : row.key.length + row.value.byteLength;
 
 /** The rest of a run. */
 interface Cursor {

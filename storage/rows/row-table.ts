@@ -158,8 +158,7 @@ export class RowTable implements MachineRows {
       if (after?.expiresMs !== undefined) this.#deadlineScatter.add(after.expiresMs);
       this.#buffer.add(key, { stored: before, rowid, row: after, checksum });
     } else {
-      waiting.row = after;
-      waiting.checksum = checksum;
+      this.#buffer.replace(waiting, after, checksum);
     }
     if (before === null || after === null) this.#sparse.changed(key, after !== null);
     this.#deadlines.changed(key, before, after);
@@ -238,6 +237,11 @@ export class RowTable implements MachineRows {
   /** Number of rows that are not flushed. */
   get waitingCount(): number {
     return this.#buffer.size + (this.#frozen?.size ?? 0);
+  }
+
+  /** About the bytes of the new rows that are not flushed. */
+  get addedBytes(): number {
+    return this.#buffer.addedBytes + (this.#frozen?.addedBytes ?? 0);
   }
 
   /**

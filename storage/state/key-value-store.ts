@@ -247,6 +247,10 @@ export class KeyValueStore implements StateMachine {
     return this.#state.stateBytes;
   }
 
+  get dataBytes(): number {
+    return this.#state.dataBytes;
+  }
+
   get reusableBytes(): number {
     return this.#state.reusableBytes;
   }

@@ -39,6 +39,11 @@ export class StateShrinking {
     return count(this.#freeCount, "freelist_count");
   }
 
+  /** Number of pages with data, including those that are only in the write-ahead log. */
+  get usedPages(): number {
+    return count(this.#pageCount, "page_count") - this.freePages;
+  }
+
   /**
    * Runs one transaction. Returns the number of bytes that were freed. 0 if there is nothing to do, or the
    * disk is full.

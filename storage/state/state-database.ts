@@ -60,6 +60,8 @@ export class StateDatabase {
   #walBytes: number;
   /** Size of the database file. It changes only at a checkpoint. */
   #stateBytes: number;
+  /** Pages with data after the last flush. */
+  #usedPages: number;
   /** The open view of a snapshot. */
   #view: StateView | null = null;
 
@@ -74,6 +76,7 @@ export class StateDatabase {
     const { databaseBytes, walBytes } = this.#checkpoint.files.verify();
     this.#stateBytes = databaseBytes;
     this.#walBytes = walBytes;
+    this.#usedPages = this.#shrinking.usedPages;
   }
 
   get path(): string {
@@ -146,6 +149,10 @@ export class StateDatabase {
     return this.#stateBytes;
   }
 
+  get dataBytes(): number {
+    return pageBytes * this.#usedPages + this.current.rows.addedBytes;
+  }
+
   get unflushedBytes(): number {
     return this.#flushingBytes + this.current.appliedBytes;
   }
@@ -191,6 +198,7 @@ export class StateDatabase {
     this.#flushing = null;
     this.#flushingBytes = 0;
     this.current.flushed();
+    this.#usedPages = this.#shrinking.usedPages;
     this.#measureWal();
     return "done";
   }

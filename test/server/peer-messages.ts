@@ -115,6 +115,7 @@ export const everyPeerMessage: readonly PeerMessage[] = [
   { type: "forwardRefused", reason: "notLeader", runId: 2 ** 32 - 1, sequences: [4, 5] },
   { type: "forwardRefused", reason: "overloaded", runId: 0, sequences: [] },
   { type: "forwardRefused", reason: "noSpace", runId: 1, sequences: [1] },
+  { type: "forwardRefused", reason: "overQuota", runId: 1, sequences: [1] },
   { type: "diskReport", room: "full" },
   { type: "leaseRequest", term: term(3), round: 7 },
   { type: "leaseGrant", term: term(3), round: 7 },

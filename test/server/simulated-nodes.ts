@@ -115,6 +115,7 @@ export class SimulatedNodes {
   oldestCallMs: (id: NodeId) => number | null = () => null;
   /** Whether a node syncs its log in the background. `inBackground` of its disk decides when. */
   syncsInBackground: (id: NodeId) => boolean = () => false;
+  quotaBytes: number | null = null;
   readonly warnings: string[] = [];
   readonly #hosts = new Map<NodeId, SimulatedHost>();
   readonly #members: readonly Member[];
@@ -171,6 +172,7 @@ export class SimulatedNodes {
       network: this.#network(id),
       log: files.log,
       syncsInBackground: () => this.syncsInBackground(id),
+      quotaBytes: () => this.quotaBytes,
       hardState: files.hardState,
       machine: files.machine,
       repairs: files.note,

@@ -11,6 +11,7 @@
  */
 
 import type { DiskMonitor } from "./disk-monitor.ts";
+import type { Quota } from "./quota.ts";
 import type { AppliedMarks } from "./replica-comparison.ts";
 import type { Limits } from "../../limits.ts";
 import { must } from "../../raft/assert.ts";
@@ -25,6 +26,7 @@ export interface ApplierOptions {
   readonly raft: Raft;
   readonly limits: Limits;
   readonly disk: DiskMonitor;
+  readonly quota?: Pick<Quota, "needsFlush">;
   readonly marks: AppliedMarks;
   readonly history?: Pick<HistoryStore, "isBehind" | "catchUp">;
   readonly answer: (
@@ -209,6 +211,7 @@ export class Applier {
     return (
       this.#owesFlush ||
       this.#owesCheckpoint ||
+      this.#options.quota?.needsFlush === true ||
       machine.unflushedBytes >= limits.flushBytes ||
       machine.unsyncedBytes >= this.#checkpointBytes ||
       this.#nowMs - this.#flushedMs >= limits.flushMs

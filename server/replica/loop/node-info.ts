@@ -8,16 +8,20 @@ import type { Room } from "../../peer-message.ts";
 import type { Repairs, RepairStore } from "../../ports.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { StateMachine } from "../../state/keys/port.ts";
 import type { Maintenance } from "../snapshots/maintenance.ts";
 import type { DiskMonitor } from "./disk-monitor.ts";
 import type { Freshness } from "./freshness.ts";
 import type { RoleStatus } from "./leadership.ts";
+import type { Quota } from "./quota.ts";
 import type { ReplicaComparison } from "./replica-comparison.ts";
 
 export interface NodeInfoOptions {
   readonly raft: Raft;
   readonly repairs: RepairStore;
   readonly disk: DiskMonitor;
+  readonly machine: StateMachine;
+  readonly quota: Quota;
   readonly maintenance: Maintenance;
   readonly freshness: Freshness;
   readonly comparison: ReplicaComparison;
@@ -89,6 +93,16 @@ export class NodeInfo {
   get disk(): { readonly freeBytes: number; readonly neededBytes: number; readonly room: Room } {
     const { disk } = this.#options;
     return { freeBytes: disk.freeBytes, neededBytes: disk.neededBytes, room: disk.own };
+  }
+
+  /** Size of the data, as the quota counts it. */
+  get dataBytes(): number {
+    return this.#options.machine.dataBytes;
+  }
+
+  /** Null if there is no quota. */
+  get quotaBytes(): number | null {
+    return this.#options.quota.bytes;
   }
 
   /** Damaged parts that are still being repaired; null if there are none. */

@@ -43,6 +43,8 @@ export interface NodeOptions {
   readonly hardState: HardStateStore;
   readonly machine: StateMachine;
   readonly space: DiskSpace;
+  /** Maximum size of the data (`quota.ts`). It may change at any time. Default: null, which is no limit. */
+  readonly quotaBytes?: () => number | null;
   /** The history on disk. The node limits its size, and lets it copy old rows. Default: no history. */
   readonly history?: Pick<HistoryStore, "bytes" | "fit" | "isBehind" | "catchUp">;
   readonly snapshots: SnapshotStore;

@@ -51,6 +51,7 @@ import type { NodeOptions } from "./node-options.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
 import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
 import { Postponed } from "./postponed.ts";
+import { Quota } from "./quota.ts";
 import { ReadLease } from "./read-lease.ts";
 import { ReadyHandler } from "./ready-handler.ts";
 import { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
@@ -139,6 +140,7 @@ export class Node {
       raft,
       tracer,
       disk: this.#disk,
+      quota: new Quota(options),
       freshness: this.#freshness,
       logTime: this.#logTime,
       marks: this.#marks,

@@ -18,11 +18,17 @@ import {
 } from "../../state/commands/command-header.ts";
 import type { CommandResult } from "../../state/commands/command.ts";
 
+/** Reasons to reject a command that every leader would have, so the write is not sent again. */
+export type LackOfRoom = "noSpace" | "overQuota";
+
+export const isLackOfRoom = (reason: ForwardRefused["reason"]): reason is LackOfRoom =>
+  reason === "noSpace" || reason === "overQuota";
+
 export type WriteAnswer =
   | { readonly ok: true; readonly result: CommandResult }
   | {
       readonly ok: false;
-      readonly error: "noLeader" | "timeout" | "overloaded" | "noSpace" | "stopping" | "doubted";
+      readonly error: "noLeader" | "timeout" | "overloaded" | LackOfRoom | "stopping" | "doubted";
       readonly outcome: "not_applied" | "unknown";
     };
 
@@ -53,7 +59,7 @@ export interface PendingWrite {
   settled: boolean;
 }
 
-type CommandTest = (command: Uint8Array, machine: MachineNumber) => boolean;
+export type CommandTest = (command: Uint8Array, machine: MachineNumber) => boolean;
 
 export interface PendingWritesOptions {
   readonly self: NodeId;
@@ -195,16 +201,16 @@ export class PendingWrites {
         this.#byAttempt.delete(attempt);
         write.earlier = write.earlier.filter((other) => other !== attempt);
       } else if (write.place.kind === "forwarded") {
-        if (reason === "noSpace") this.#reject(write, "noSpace");
+        if (isLackOfRoom(reason)) this.#reject(write, reason);
         else this.returned(write);
       }
     }
   }
 
-  /** Rejects each waiting write for which `isRejected` returns true: a voter's disk has no space for it. */
-  rejectWhere(isRejected: CommandTest): void {
+  /** Rejects each waiting write for which `isRejected` returns true. */
+  rejectWhere(isRejected: CommandTest, reason: LackOfRoom): void {
     for (const write of this.#waiting) {
-      if (isRejected(write.command, write.machine)) this.#reject(write, "noSpace");
+      if (isRejected(write.command, write.machine)) this.#reject(write, reason);
     }
     this.#waiting = this.#waiting.filter((write) => !write.settled);
   }
@@ -267,7 +273,7 @@ export class PendingWrites {
   }
 
   /** Ends a write whose current attempt will never be applied. Earlier attempts may be. */
-  #reject(write: PendingWrite, error: "noLeader" | "overloaded" | "noSpace" | "stopping"): void {
+  #reject(write: PendingWrite, error: "noLeader" | "overloaded" | LackOfRoom | "stopping"): void {
     const outcome = mayBeApplied(write) ? "unknown" : "not_applied";
     this.#settle(write, { ok: false, error, outcome });
   }

@@ -8,7 +8,14 @@ import type { DiskMonitor } from "./disk-monitor.ts";
 import type { Limits } from "../../limits.ts";
 import type { LogTime } from "./log-time.ts";
 import type { ForwardRefused } from "../../peer-message.ts";
-import type { PendingWrite, PendingWrites } from "./pending-writes.ts";
+import {
+  isLackOfRoom,
+  type CommandTest,
+  type LackOfRoom,
+  type PendingWrite,
+  type PendingWrites,
+} from "./pending-writes.ts";
+import type { Quota } from "./quota.ts";
 import type { Clock, Network } from "../../ports.ts";
 import { must } from "../../raft/assert.ts";
 import type { LogEntry, NodeId, Term } from "../../raft/entry.ts";
@@ -32,6 +39,7 @@ export interface WriteRouterOptions {
   readonly raft: Raft;
   readonly writes: PendingWrites;
   readonly disk: DiskMonitor;
+  readonly quota: Quota;
   readonly logTime: LogTime;
 }
 
@@ -62,7 +70,7 @@ export class WriteRouter {
   rejectedBy(message: ForwardRefused): void {
     this.#options.writes.rejected(message);
     // An immediate retry would only add to the load of an overloaded leader.
-    if (message.reason !== "noSpace") this.#isHeldBack = true;
+    if (!isLackOfRoom(message.reason)) this.#isHeldBack = true;
   }
 
   /** Proposes the waiting commands if this node leads. Otherwise forwards them to the leader. */
@@ -95,11 +103,8 @@ export class WriteRouter {
     const { role } = this.#options.raft;
     if (role.kind !== "leader" || role.transfer !== null) return;
     const timeMs = this.#options.logTime.nowMs(role.logTimeMs);
-    const isRejected = this.#options.disk.rejectionRule(
-      this.#options.raft.voters,
-      this.#options.clock.monotonicMs(),
-    );
-    if (isRejected) this.#options.writes.rejectWhere(isRejected);
+    const rule = this.#rejectionRule();
+    if (rule) this.#options.writes.rejectWhere(rule.isRejected, rule.reason);
     const { writes, frames } = this.#options.writes.takeWaiting();
     if (frames.length === 0) return;
     const proposed = this.#options.raft.propose(frames.map((data) => ({ data, timeMs })));
@@ -109,6 +114,19 @@ export class WriteRouter {
     }
     for (const write of writes) this.#options.writes.returned(write);
     this.#isHeldBack = true;
+  }
+
+  /** Null if there is room for every command. A disk with little space rejects all that the quota does. */
+  #rejectionRule(): { readonly isRejected: CommandTest; readonly reason: LackOfRoom } | null {
+    const { disk, quota, raft, clock } = this.#options;
+    const isRejected = disk.rejectionRule(raft.voters, clock.monotonicMs());
+    if (isRejected) return { isRejected, reason: "noSpace" };
+    // The data of another node than the leader may be out of date.
+    if (raft.role.kind !== "leader" || !quota.isExceeded) return null;
+    return {
+      isRejected: (command, machine) => machines[machine].takesRoom(command),
+      reason: "overQuota",
+    };
   }
 
   #forwardWaiting(leaderId: NodeId): void {
@@ -162,14 +180,11 @@ export class WriteRouter {
     );
     if (newer.length > 0) this.reject(from, "notLeader", newer);
     const all = newer.length === 0 ? heard : heard.filter((frame) => !newer.includes(frame));
-    const isRejected = this.#options.disk.rejectionRule(
-      this.#options.raft.voters,
-      this.#options.clock.monotonicMs(),
-    );
-    const hasNoSpace = (frame: Uint8Array): boolean =>
-      isRejected?.(commandBytes(frame), machineIn(frame)) ?? false;
-    const fresh = isRejected ? all.filter((frame) => !hasNoSpace(frame)) : all;
-    if (fresh.length < all.length) this.reject(from, "noSpace", all.filter(hasNoSpace));
+    const rule = this.#rejectionRule();
+    const hasNoRoom = (frame: Uint8Array): boolean =>
+      rule?.isRejected(commandBytes(frame), machineIn(frame)) ?? false;
+    const fresh = rule ? all.filter((frame) => !hasNoRoom(frame)) : all;
+    if (rule && fresh.length < all.length) this.reject(from, rule.reason, all.filter(hasNoRoom));
     if (fresh.length === 0) return;
     const { role } = this.#options.raft;
     const timeMs = role.kind === "leader" ? this.#options.logTime.nowMs(role.logTimeMs) : 0;

@@ -128,7 +128,7 @@ const layouts: { readonly [M in Tabled as M["type"]]: Layout<M> } = {
   readIndexResponse: { term: aTerm, requestId: anInteger, readIndex: anIndex },
   forward: { commands: listOf(readBytes) },
   forwardRefused: {
-    reason: oneOf({ notLeader: 1, overloaded: 2, noSpace: 3 }),
+    reason: oneOf({ notLeader: 1, overloaded: 2, noSpace: 3, overQuota: 4 }),
     runId: anInteger,
     sequences: listOf(readInteger),
   },

@@ -63,6 +63,14 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): F
         "(disk in /v1/status shows which node)";
       return { ok: false, code: "no_space", detail, outcome };
     }
+    case "overQuota": {
+      const { quotaBytes } = node.info;
+      const quota = quotaBytes === null ? "its quota" : `its quota of ${quotaBytes} bytes`;
+      const detail =
+        `the keyspace is larger than ${quota}, so nothing was written: delete keys, or raise the quota ` +
+        "with kv keyspace set NAME --max-bytes SIZE";
+      return { ok: false, code: "no_space", detail, outcome };
+    }
     case "doubted":
       return { ...doubted, outcome };
     case "stopping":

@@ -196,6 +196,8 @@ export interface StateMachine {
   readonly unsyncedBytes: number;
   /** Approximate size of the database after the last `sync`, and so of a snapshot. */
   readonly stateBytes: number;
+  /** Bytes that the data uses in the database after the last flush, plus about those of the keys that were added since. */
+  readonly dataBytes: number;
   /** Bytes of the database file that hold no data and can be reused. */
   readonly reusableBytes: number;
   /**
