@@ -43,7 +43,7 @@ export interface RelayNoSession {
 
 interface OfExchange {
   readonly session: number;
-  /** The caller numbers the exchanges of a session from 1. */
+  /** The caller numbers its exchanges from 1. */
   readonly id: number;
 }
 

@@ -20,6 +20,7 @@ import { checkSeriesPage, checkSeriesRows } from "./series-rows.ts";
 import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
 import { checkState } from "./snapshot-state.ts";
+import { checkRelay } from "./relay.ts";
 import { checkReport } from "./reports.ts";
 import { checkMarks, checkOverlap } from "./standby.ts";
 import { Tape } from "./tape.ts";
@@ -48,6 +49,7 @@ export const targets: readonly Target[] = [
   onTape("peer-dialer", { tapeBytesMax: 128, testRuns: 400 }, peer.checkDialer),
   onTape("peer-session", { tapeBytesMax: 512, testRuns: 100 }, peer.checkSession),
   onTape("peer-node", { tapeBytesMax: 1024, testRuns: 20 }, checkNode),
+  onTape("relay", { tapeBytesMax: 1024, testRuns: 100 }, checkRelay),
   onTape("log-crashes", { tapeBytesMax: 512, testRuns: 20 }, record.checkCrashes),
   onTape("log-flips", { tapeBytesMax: 256, testRuns: 40 }, record.checkFlips),
   onTape("log-losses", { tapeBytesMax: 256, testRuns: 40 }, record.checkLosses),

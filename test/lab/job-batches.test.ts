@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError, type Client, type Job } from "../../client/client.ts";
 import { simulate, type Lab, type Story } from "../../lab/simulate.ts";
-import { refusal, relayedClient, type Relay } from "./relayed-client.ts";
+import { refusal, relayedClient, type ClientRelay } from "./relayed-client.ts";
 
 const story = (name: string, run: Story): void =>
   test(name, () => simulate({ nodes: 1, seeds: 1 }, run));
@@ -14,9 +14,9 @@ const firstTries = (values: readonly string[]): string[] => values.map((value) =
 const nameOf = (job: Job): string => `${job.text()} ${job.attempt}`;
 
 /** A client whose calls share requests. `requests` gets the method and the last word of each path. */
-function sharing(lab: Lab, relay: Relay = (_request, send) => send()) {
+function sharing(lab: Lab, relay: ClientRelay = (_request, send) => send()) {
   const requests: string[] = [];
-  const noting: Relay = (request, send) => {
+  const noting: ClientRelay = (request, send) => {
     requests.push(`${request.method} ${/\/(\w+)(?:\?.*)?$/.exec(request.path)?.[1] ?? "TOKEN"}`);
     return relay(request, send);
   };

@@ -3,13 +3,13 @@
 import { Client, KvError, type ConnectOptions, type RawRequest } from "../../client/client.ts";
 import type { Lab } from "../../lab/simulate.ts";
 
-export type Relay = (request: RawRequest, send: () => Promise<Response>) => Promise<Response>;
+export type ClientRelay = (request: RawRequest, send: () => Promise<Response>) => Promise<Response>;
 
 const statuses = Array.from({ length: 300 }, (_, at) => 300 + at);
 
 export function relayedClient(
   lab: Lab,
-  relay: Relay = (_request, send) => send(),
+  relay: ClientRelay = (_request, send) => send(),
   { sharesRequests = false } = {},
 ) {
   const warnings: string[] = [];

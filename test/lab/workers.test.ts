@@ -4,14 +4,14 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError, type Job } from "../../client/client.ts";
 import { simulate, type Lab, type Story } from "../../lab/simulate.ts";
-import { refusal, rejection, relayedClient, type Relay } from "./relayed-client.ts";
+import { refusal, rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
 
 const story = (name: string, run: Story): void =>
   test(name, () => simulate({ nodes: 1, seeds: 1 }, run));
 
 /** Calls `meanwhile` while an answer with a job is on its way. */
 const handingOver =
-  (meanwhile: () => unknown): Relay =>
+  (meanwhile: () => unknown): ClientRelay =>
   async ({ path }, send) => {
     const response = await send();
     const hasJob = path.endsWith("/take") && (await response.clone().text()).includes("token");
