@@ -59,7 +59,7 @@ export class NodeKeeper extends GroupKeeper {
   }
 
   protected override open(formed: Formed, suspect: Suspect | undefined): RunningNode {
-    const { clock, config, hooks, log, opened, replace, retired } = this.#options;
+    const { clock, config, hooks, log, opened, replace, retired, shared } = this.#options;
     const { catalog, following, http, offer, peers, store } = this.#options.parts();
     const { nodeId: self, limits } = config;
     const directory = must(this.#options.directory(), "the directory is open");
@@ -67,11 +67,11 @@ export class NodeKeeper extends GroupKeeper {
     const { clusterId } = formed;
     const warn = (message: string): void => log.warn(message);
     const group = directory.group.open(formedConfiguration(formed), { limits, suspect, warn });
-    const history = directory.group.openHistory({ limits, wallMs: () => clock.wallMs(), warn });
+    const history = directory.group.openHistory({ shared, wallMs: () => clock.wallMs(), warn });
     opened();
     const network = following.link ?? peers.transport;
     return new RunningNode({
-      ...{ self, incarnation, limits, formed, group, history, clock, hooks, log },
+      ...{ self, incarnation, shared, formed, group, history, clock, hooks, log },
       tokens: store.tokenTable,
       catalog,
       network: replace?.network?.(network) ?? network,

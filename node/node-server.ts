@@ -47,6 +47,7 @@ import type { NodeObjects, NodeServerOptions } from "./server-options.ts";
 import { PromptStore } from "./running/prompt-store.ts";
 import { systemClock, systemRandom } from "./process/system.ts";
 import { version } from "./process/version.ts";
+import { SharedResources } from "../server/replica/sharing/shared-resources.ts";
 import type { NodeContext } from "./running/node-context.ts";
 
 const unsyncedNames =
@@ -109,6 +110,7 @@ export class NodeServer {
       },
     });
     const context: NodeContext = {
+      shared: new SharedResources(config.limits),
       ...{ clock, config, failed, hooks: this.#hooks, log: this.log },
       directory: () => this.#directory,
     };

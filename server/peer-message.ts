@@ -73,8 +73,16 @@ export interface SnapshotProgress {
    * - `refused`: the receiver does not accept the snapshot now.
    * - `noRoom`: the receiver's disk has no space.
    * - `damaged`: the file does not match its checksums.
+   * - `waiting`: the receiver's node gets the snapshot of another group first. The sender repeats its offer.
    */
-  readonly phase: "receiving" | "building" | "installed" | "refused" | "noRoom" | "damaged";
+  readonly phase:
+    | "receiving"
+    | "building"
+    | "installed"
+    | "refused"
+    | "noRoom"
+    | "damaged"
+    | "waiting";
 }
 
 /** A request about the cluster to the leader. `server/replica/members/cluster-codec.ts` encodes `body`. */

@@ -4,6 +4,7 @@ import type { Limits } from "../../server/limits.ts";
 import type { DiskSpace } from "../../server/ports.ts";
 import { must } from "../../server/raft/assert.ts";
 import { hasOtherVoter, type Configuration } from "../../server/raft/configuration.ts";
+import type { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
 import { CommitNote } from "../../storage/directory/commit-note.ts";
 import {
   openGroup,
@@ -17,7 +18,6 @@ import { groupDirectory } from "../../storage/directory/replica-directories.ts";
 import { setStateAside } from "../../storage/directory/set-aside.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { ownerOf } from "../../storage/disk/owner.ts";
-import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { HistoryFiles, type HistoryFilesOptions } from "../../storage/history/history-files.ts";
 import { BackupFiles } from "../../storage/snapshots/backup-files.ts";
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";
@@ -53,6 +53,8 @@ interface Opening {
 
 interface GroupOwner {
   readonly group: number;
+  /** All groups of a node have one reserve. */
+  readonly space: DiskSpace;
   /** The identity of the node for group 0, and that of the replica for other groups. */
   readonly identity: () => Identity;
 }
@@ -87,8 +89,8 @@ export class GroupDirectory {
   }
 
   #open(formed: Configuration, { limits, suspect, warn = () => {} }: Opening): OpenedGroup {
-    const { disk, driver, path } = this.#place;
-    const { group } = this.#owner;
+    const { disk, driver } = this.#place;
+    const { group, space } = this.#owner;
     const identity = this.#owner.identity();
     // The source of a standby can send everything again.
     const hasPeers = (newest: Configuration | null): boolean =>
@@ -121,19 +123,21 @@ export class GroupDirectory {
       ...{ disk, driver, clusterId, machine, formed },
       directory: snapshots.directory,
     });
-    const space = new ReservedSpace(disk, path);
     const watchHistory = new HistoryFile({ disk, directory, clusterId });
     const commits = new CommitNote(disk, directory);
     return { ...opened.files, commits, snapshots, copies, backups, watchHistory, space };
   }
 
   /** Opens the history of the open group. It is closed with the group, after the last flush of the state. */
-  openHistory(options: Pick<HistoryFilesOptions, "limits" | "wallMs" | "warn">): HistoryFiles {
+  openHistory(
+    options: Pick<HistoryFilesOptions, "wallMs" | "warn"> & { readonly shared: SharedResources },
+  ): HistoryFiles {
     const { disk, path } = this.#place;
     const { machine } = must(this.#files, "the group is open");
     try {
       const directory = `${this.path}/history`;
-      this.#history = new HistoryFiles({ ...options, disk, directory, machine });
+      const { limits } = options.shared;
+      this.#history = new HistoryFiles({ ...options, limits, disk, directory, machine });
       return this.#history;
     } catch (error) {
       throw explainDiskError(path, error);

@@ -16,6 +16,7 @@ import {
   type StandbySettings,
 } from "../../storage/directory/identity.ts";
 import { groupDirectory, ReplicaFiles } from "../../storage/directory/replica-directories.ts";
+import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
@@ -34,13 +35,19 @@ export class NodeDirectory {
   #identity: Identity;
   /** The files of group 0. */
   readonly group: GroupDirectory;
+  readonly space: ReservedSpace;
   /** The directories of the other groups. */
   readonly replicas: ReplicaFiles;
 
   private constructor(parts: Parts) {
     this.#parts = parts;
     this.#identity = parts.identity;
-    this.group = new GroupDirectory(parts, { group: 0, identity: () => this.#identity });
+    this.space = new ReservedSpace(parts.disk, parts.path);
+    this.group = new GroupDirectory(parts, {
+      group: 0,
+      space: this.space,
+      identity: () => this.#identity,
+    });
     this.replicas = replicaFilesIn(parts, parts.identity.nodeId);
   }
 

@@ -10,6 +10,7 @@ import type { NodeOptions } from "../../server/replica/loop/node-options.ts";
 import { Node } from "../../server/replica/loop/node.ts";
 import type { Clock, LogStore } from "../../server/ports.ts";
 import type { OfferedNode } from "../../server/features/standby/offer.ts";
+import type { SharedResources, Sharer } from "../../server/replica/sharing/shared-resources.ts";
 import type { Hooks } from "../../server/replica/trace/hooks.ts";
 import type { Watches } from "../../server/replica/watch/watches.ts";
 import type { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
@@ -31,13 +32,11 @@ export interface RunningNodeOptions extends Pick<
   | "followedIndex"
   | "incarnation"
   | "leadershipChanged"
-  | "limits"
   | "network"
   | "oldestCallMs"
   | "quotaBytes"
   | "report"
   | "self"
-  | "syncsInBackground"
   | "steer"
 > {
   readonly clock: Clock;
@@ -48,6 +47,7 @@ export interface RunningNodeOptions extends Pick<
   readonly log: Log;
   /** Makes the log that takes the place of the node's own. */
   readonly logStore: ((own: LogStore) => LogStore) | undefined;
+  readonly shared: SharedResources;
   /** Only group 0 has tokens and a catalog. */
   readonly tokens?: TokenTable;
   readonly catalog?: CatalogTable;
@@ -59,11 +59,13 @@ export class RunningNode {
   readonly formed: Formed;
   readonly group: OpenedGroup;
   readonly #options: RunningNodeOptions;
+  readonly #sharer: Sharer;
   #checks: BackgroundChecks | null = null;
 
   constructor(options: RunningNodeOptions) {
     const { group, hooks, log, logStore, tokens, catalog, ...given } = options;
-    const { clock, formed, history: stored, limits } = given;
+    const { clock, formed, history: stored, shared } = given;
+    const { limits } = shared;
     const { hardState, watchHistory, machine, members, note, snapshots, space, verdict } = group;
     this.#options = options;
     this.formed = formed;
@@ -73,12 +75,13 @@ export class RunningNode {
     if (note.current.log !== null) log.warn(lostEntries);
     this.node = new Node({
       ...given,
+      limits,
       ...{ random: systemRandom, hardState, machine, space, snapshots, repairs: note },
       commits: group.commits,
       formed: formedConfiguration(formed),
       log: logStore?.(group.log) ?? group.log,
       // A custom log may inherit `syncInBackground` from the node's own, which would bypass its `sync`.
-      ...(logStore && { syncsInBackground: () => false }),
+      syncsInBackground: () => logStore === undefined && shared.hasSeveral,
       configurationChanged: (now) => {
         members.update(now.committed);
         options.configurationChanged(now);
@@ -87,12 +90,30 @@ export class RunningNode {
       ...(hooks && { hooks }),
     });
     members.update(this.node.configurations.committed);
-    this.watches = watchesOf(this.node, { clock, limits, savedHistory, stored, tokens, catalog });
+    this.watches = watchesOf(this.node, {
+      clock,
+      limits,
+      savedHistory,
+      shared,
+      stored,
+      tokens,
+      catalog,
+    });
     tokens?.awaitFrom(group.log, machine.applied.appliedIndex);
+    this.#sharer = {
+      watcherCount: () => this.watches.count,
+      historyBytes: () => stored.bytes,
+      resize: (part) => {
+        group.log.resize(part);
+        machine.resize(part);
+        this.watches.trim();
+      },
+    };
   }
 
   start(): void {
-    const { clock, fatal, group } = this.#options;
+    const { clock, fatal, group, shared } = this.#options;
+    shared.join(this.#sharer);
     this.node.start();
     this.#checks = new BackgroundChecks({ ...group, clock, failed: fatal });
   }
@@ -101,6 +122,7 @@ export class RunningNode {
   stop(): void {
     this.#checks?.stop();
     this.node.stop();
+    this.#options.shared.leave(this.#sharer);
   }
 
   /** Saves the changes for watchers that reconnect after a restart. Returns the error, or null. */

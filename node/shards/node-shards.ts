@@ -58,7 +58,7 @@ export class NodeShards {
   }
 
   #run(wiring: ReplicaWiring): ReplicaKeeper | null {
-    const { place, replicas } = this.#directory;
+    const { place, replicas, space } = this.#directory;
     const isConfined = (error: unknown): boolean => {
       const { message } = error as Error;
       if (error instanceof StartError) wiring.damaged(message);
@@ -67,7 +67,7 @@ export class NodeShards {
       return true;
     };
     const keeper = new ReplicaKeeper({
-      ...{ ...this.#options, wiring, place },
+      ...{ ...this.#options, wiring, place, space },
       log: labelledLog(this.#options.log, wiring.label),
       failed: (error) => void (isConfined(error) || this.#options.failed(error)),
     });

@@ -1,6 +1,7 @@
 /** One replica of a shard in this process: its files, its Raft node, and the store that requests use. */
 
 import { NodeStore, type NodeStoreOptions } from "../../server/app/node-store.ts";
+import type { DiskSpace } from "../../server/ports.ts";
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { Backups } from "../../server/replica/requests/backups.ts";
 import type { ReplicaWiring, RunningReplica } from "../../server/replica/shards/replicas.ts";
@@ -13,11 +14,12 @@ import { RunningNode } from "../running/running-node.ts";
 
 export interface ReplicaKeeperOptions extends Pick<
   NodeContext,
-  "clock" | "config" | "failed" | "log"
+  "clock" | "config" | "failed" | "log" | "shared"
 > {
   readonly wiring: ReplicaWiring;
   /** The directory of the node. */
   readonly place: DiskPlace;
+  readonly space: DiskSpace;
   /** The options that the stores of all groups have in common. */
   readonly ofStores: Omit<NodeStoreOptions, "plan" | "identityOf" | "failed">;
 }
@@ -31,11 +33,11 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
 
   constructor(options: ReplicaKeeperOptions) {
     super({ ...options, hooks: null });
-    const { clock, config, ofStores, place, wiring } = options;
+    const { clock, config, ofStores, place, space, wiring } = options;
     const { group, incarnation, clusterId, members, network } = wiring;
     const identity = { nodeId: config.nodeId, incarnation, clusterId, members };
     this.#options = options;
-    this.#directory = new GroupDirectory(place, { group, identity: () => identity });
+    this.#directory = new GroupDirectory(place, { group, space, identity: () => identity });
     this.log = options.log;
     this.store = new NodeStore({
       ...ofStores,
@@ -50,14 +52,15 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
   }
 
   protected override open(formed: Formed, suspect: Suspect | undefined): RunningNode {
-    const { clock, config, log, wiring } = this.#options;
+    const { clock, config, log, shared, wiring } = this.#options;
     const { nodeId: self, limits } = config;
     const { incarnation, network, steer, changed } = wiring;
     const warn = (message: string): void => log.warn(message);
     const group = this.#directory.open(formedConfiguration(formed), { limits, suspect, warn });
-    const history = this.#directory.openHistory({ limits, wallMs: () => clock.wallMs(), warn });
+    const history = this.#directory.openHistory({ shared, wallMs: () => clock.wallMs(), warn });
     return new RunningNode({
-      ...{ self, incarnation, limits, formed, group, history, clock, log, network, steer },
+      ...{ self, incarnation, shared, formed, group, history, clock, log, network, steer },
+      quotaBytes: wiring.quotaBytes,
       hooks: null,
       logStore: undefined,
       fatal: (error) => this.failed(error),

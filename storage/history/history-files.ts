@@ -44,6 +44,8 @@ export interface HistoryFilesOptions extends Pick<HistoryPlace, "disk" | "direct
     readonly historySegmentChanges: number;
     readonly historyTurnBytes: number;
   };
+  /** Divides the maximum size among the replicas of the node. Default: there are no others. */
+  readonly shared?: { historyBytesMax(bytesMax: number, ownBytes: number): number };
   readonly wallMs: () => number;
   readonly warn: (text: string) => void;
 }
@@ -308,11 +310,9 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   // ------------------------------------------------------------------ deleting
 
   fit({ spareBytes, totalBytes }: Parameters<HistoryStore["fit"]>[0]): void {
-    const { limits, wallMs } = this.#options;
-    const allowed = Math.min(
-      limits.historyBytesMax,
-      (totalBytes * limits.historyDiskPercent) / 100,
-    );
+    const { limits, shared, wallMs } = this.#options;
+    const ofNode = Math.min(limits.historyBytesMax, (totalBytes * limits.historyDiskPercent) / 100);
+    const allowed = shared?.historyBytesMax(ofNode, this.bytes) ?? ofNode;
     this.#bytesMax = Math.max(0, Math.min(allowed, this.bytes + spareBytes));
     if (this.#bytesMax === allowed) this.#isShortOfSpace = false;
     else if (this.bytes >= this.#bytesMax * (1 - generationSizePart)) this.#noteShortOfSpace();

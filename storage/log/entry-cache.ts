@@ -19,6 +19,8 @@ const deadMax = 1024;
  */
 export class EntryCache {
   readonly #bytesMax: number;
+  /** The limits count with this factor. */
+  #part = 1;
   #entries: (LogEntry | undefined)[] = [];
   /** Position of the first entry that is still cached. */
   #start = 0;
@@ -51,6 +53,16 @@ export class EntryCache {
   push(entry: LogEntry): void {
     this.#entries.push(entry);
     this.#bytes += entryBytes(entry);
+    this.#trim();
+  }
+
+  /** From now on, the cache has at most `part` of its limits. */
+  resize(part: number): void {
+    this.#part = part;
+    this.#trim();
+  }
+
+  #trim(): void {
     while (this.#isOver && this.#start < this.#entries.length - 1) {
       this.#bytes -= entryBytes(must(this.#entries[this.#start], "the entry is cached"));
       // Frees the entry now. The array itself may be copied much later.
@@ -64,7 +76,8 @@ export class EntryCache {
   }
 
   get #isOver(): boolean {
-    return this.#bytes > this.#bytesMax || this.#entries.length - this.#start > entriesMax;
+    const count = this.#entries.length - this.#start;
+    return this.#bytes > this.#part * this.#bytesMax || count > this.#part * entriesMax;
   }
 
   /** Removes all entries from `from` on. */

@@ -19,15 +19,23 @@ const longWriteBytes = 128 << 10;
  */
 const electionBytes = 16 << 10;
 
+/** All logs of the process use these zeros. */
+let zeros = new Uint8Array(0);
+
+function zerosOf(bytes: number): Uint8Array {
+  if (zeros.byteLength < bytes) zeros = new Uint8Array(bytes);
+  return zeros.subarray(0, bytes);
+}
+
 export class GrowingFile {
-  readonly #zeros: Uint8Array;
+  /** The number of zeros that are written at a time. */
+  stepBytes: number;
   readonly #keptBytes: number;
   /** Length of the file. After the last record, it contains zeros. */
   bytes: number;
 
-  /** `stepBytes` is the number of zeros that are written at a time. */
   constructor(stepBytes: number, bytes: number) {
-    this.#zeros = new Uint8Array(stepBytes);
+    this.stepBytes = stepBytes;
     this.#keptBytes = Math.min(electionBytes, stepBytes);
     this.bytes = bytes;
   }
@@ -65,7 +73,7 @@ export class GrowingFile {
   truncate(file: DiskFile, offset: number): void {
     let end = Math.min(file.size(), offset + this.#keptBytes);
     try {
-      writeFully(file, offset, this.#zeros.subarray(0, end - offset));
+      writeFully(file, offset, zerosOf(end - offset));
     } catch (error) {
       // Some file systems write to a new place each time, and need free space for that.
       if (!isFullDisk(error)) throw error;
@@ -77,15 +85,15 @@ export class GrowingFile {
 
   #fill(file: DiskFile, end: number): void {
     if (this.bytes >= end) return;
-    writeFully(file, this.bytes, this.#zeros.subarray(0, end - this.bytes));
+    writeFully(file, this.bytes, zerosOf(end - this.bytes));
     this.bytes = end;
   }
 
   #extend(file: DiskFile, end: number): void {
-    const stepBytes = this.#zeros.byteLength;
+    const { stepBytes } = this;
     while (this.bytes < end) {
       const target = (Math.floor(this.bytes / stepBytes) + 1) * stepBytes;
-      writeFully(file, this.bytes, this.#zeros.subarray(0, target - this.bytes));
+      writeFully(file, this.bytes, zerosOf(target - this.bytes));
       this.bytes = target;
     }
   }

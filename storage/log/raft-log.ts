@@ -75,11 +75,15 @@ const defaults = {
   synced: null,
 };
 
+/** Records are encoded here and written at once, so all logs of the process can use one buffer. */
+let scratch = Buffer.alloc(0);
+const scratchBytesMin = 256 << 10;
+
 export class RaftLog implements LogReader {
   readonly #options: Required<RaftLogOptions>;
   #segments: Segments;
   readonly #growing: GrowingFile;
-  #scratch = Buffer.alloc(256 << 10);
+  #segmentSize: Pick<Required<RaftLogOptions>, "segmentBytes" | "segmentEntries">;
   readonly #cache: EntryCache;
   #lastIndex: Index;
   /** End of the last record that was synced, in the last segment. */
@@ -91,6 +95,7 @@ export class RaftLog implements LogReader {
 
   private constructor(options: Required<RaftLogOptions>, segments: Segment[]) {
     this.#options = options;
+    this.#segmentSize = options;
     this.#segments = new Segments(options.disk, segments);
     this.#cache = new EntryCache(options.cacheBytes);
     const { header, table } = this.#active;
@@ -252,6 +257,21 @@ export class RaftLog implements LogReader {
     }
   }
 
+  /**
+   * From now on, uses `part` of the memory and of the preallocated space, because the node has other logs too. Segments
+   * stay fairly large, because each new one takes blocking syncs.
+   */
+  resize(part: number): void {
+    const { preallocateBytes, segmentBytes, segmentEntries } = this.#options;
+    const segmentPart = Math.max(part, 1 / 4);
+    this.#cache.resize(part);
+    this.#growing.stepBytes = Math.ceil(preallocateBytes * Math.max(part, 1 / 8));
+    this.#segmentSize = {
+      segmentBytes: Math.ceil(segmentBytes * segmentPart),
+      segmentEntries: Math.ceil(segmentEntries * segmentPart),
+    };
+  }
+
   /** Size of all segments. */
   get bytes(): number {
     let { bytes } = this.#growing;
@@ -372,7 +392,7 @@ export class RaftLog implements LogReader {
    * entry.
    */
   #writeRun(entries: readonly LogEntry[], start: number): number {
-    const { segmentBytes, segmentEntries } = this.#options;
+    const { segmentBytes, segmentEntries } = this.#segmentSize;
     const own = this.#activeTable;
     const offset = own.end;
     let end = start;
@@ -409,7 +429,7 @@ export class RaftLog implements LogReader {
   }
 
   #encode(run: readonly LogEntry[], bytes: number): { table: EncodedRun; data: Uint8Array } {
-    if (this.#scratch.byteLength < bytes) this.#scratch = Buffer.alloc(bytes);
+    if (scratch.byteLength < bytes) scratch = Buffer.alloc(Math.max(bytes, scratchBytesMin));
     const { header, table: own } = this.#active;
     const place = {
       offset: this.#end,
@@ -417,8 +437,8 @@ export class RaftLog implements LogReader {
       chain: own?.chains[own.chains.length - 1] ?? header.chain,
       syncedOffset: this.#syncedOffset,
     };
-    const table = encodeRun(run, place, this.#scratch);
-    return { table, data: this.#scratch.subarray(0, bytes) };
+    const table = encodeRun(run, place, scratch);
+    return { table, data: scratch.subarray(0, bytes) };
   }
 
   /**

@@ -74,7 +74,8 @@ export interface KeyedRingOptions {
 export type Place = number;
 
 export class KeyedRing {
-  readonly #chunksMax: number;
+  readonly #wholeChunks: number;
+  #chunksMax: number;
   readonly #chunks: Chunk[] = [];
   /** Index of the chunk that new items are added to. */
   #current = -1;
@@ -84,6 +85,7 @@ export class KeyedRing {
 
   constructor({ bytesMax }: KeyedRingOptions) {
     this.#chunksMax = bytesMax / chunkBytes;
+    this.#wholeChunks = this.#chunksMax;
     const isSound = Number.isInteger(this.#chunksMax) && this.#chunksMax > 1;
     assert(isSound && this.#chunksMax <= mostChunks, "a ring has 2 to 256 chunks");
   }
@@ -145,6 +147,12 @@ export class KeyedRing {
       this.#count--;
       return;
     }
+  }
+
+  /** From now on, the ring has at most `part` of its size. If it is larger than that, it is cleared. */
+  resize(part: number): void {
+    this.#chunksMax = Math.max(2, Math.floor(part * this.#wholeChunks));
+    if (this.#chunks.length > this.#chunksMax) this.clear();
   }
 
   clear(): void {

@@ -77,6 +77,11 @@ export class RowCache {
     if (row !== null) this.add(row);
   }
 
+  /** From now on, the cache has at most `part` of its size. */
+  resize(part: number): void {
+    this.#ring.resize(part);
+  }
+
   clear(): void {
     this.#ring.clear();
     this.#types.length = 0;

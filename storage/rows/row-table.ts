@@ -234,6 +234,12 @@ export class RowTable implements MachineRows {
 
   // ------------------------------------------------------------------ the database
 
+  /** From now on, the caches have at most `part` of their size. */
+  resize(part: number): void {
+    this.#cache.resize(part);
+    this.#versions.resize(part);
+  }
+
   /** Number of rows that are not flushed. */
   get waitingCount(): number {
     return this.#buffer.size + (this.#frozen?.size ?? 0);

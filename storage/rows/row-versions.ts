@@ -66,6 +66,11 @@ export class RowVersions {
     this.#ring.setNumber(place, createRevisionNumber, createRevision);
   }
 
+  /** From now on, the cache has at most `part` of its size. */
+  resize(part: number): void {
+    this.#ring.resize(part);
+  }
+
   clear(): void {
     this.#ring.clear();
   }

@@ -88,6 +88,7 @@ export class KeyValueStore implements StateMachine {
   #state: StateDatabase;
   #sink: ChangeSink | null = null;
   #recovery: StateRecovery | null = null;
+  #cachePart = 1;
 
   private constructor(engine: Engine, state: StateDatabase) {
     this.#engine = engine;
@@ -134,6 +135,13 @@ export class KeyValueStore implements StateMachine {
 
   #warnOf(obstacle: MigrationObstacle | null): void {
     if (obstacle !== null) this.#engine.warn(unmigratedWarning(this.#state.path, obstacle));
+  }
+
+  /** From now on, caches and buffers have at most `part` of their size, because the node has other databases too. */
+  resize(part: number): void {
+    if (part === this.#cachePart) return;
+    this.#cachePart = part;
+    this.#state.resize(part);
   }
 
   close(): void {
@@ -315,6 +323,7 @@ export class KeyValueStore implements StateMachine {
     const database = driver.open(path);
     configure(database);
     this.#state = new StateDatabase(database, meta, syncs);
+    this.#state.resize(this.#cachePart);
     if (this.#sink === null) return;
     this.#state.current.watch(this.#sink);
     this.#sink.replaced(this.applied.appliedIndex);

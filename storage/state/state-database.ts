@@ -15,7 +15,7 @@ import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port
 import { damageInRow } from "../tables/row-check.ts";
 import { asDamage, pageBytes, saveMeta, stateTables, type StateMeta } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
-import { prepareStatements, type Statements } from "../tables/statements.ts";
+import { prepareStatements, resizePageCache, type Statements } from "../tables/statements.ts";
 import { StateCheckpoint, type FileSyncs } from "./checkpoint.ts";
 import { CurrentState } from "./current-state.ts";
 import { StateShrinking } from "./shrinking.ts";
@@ -62,6 +62,8 @@ export class StateDatabase {
   #stateBytes: number;
   /** Pages with data after the last flush. */
   #usedPages: number;
+  /** The limits of applied bytes count with this factor. */
+  #bufferPart = 1;
   /** The open view of a snapshot. */
   #view: StateView | null = null;
 
@@ -87,7 +89,7 @@ export class StateDatabase {
   apply(entry: LogEntry): CommandResult | null {
     try {
       const result = this.current.apply(entry);
-      const bytesMax = this.#view === null ? appliedBytesMax : viewedBytesMax;
+      const bytesMax = this.#view === null ? this.#bufferPart * appliedBytesMax : viewedBytesMax;
       const isDue = this.current.appliedBytes - this.#triedBytes > bytesMax;
       if (isDue && this.flush() === "full") this.#triedBytes = this.current.appliedBytes;
       return result;
@@ -319,7 +321,7 @@ export class StateDatabase {
     assert(!this.#isInTransaction, "no checkpoint runs during a transaction");
     try {
       const keepsFile = hasRoom && this.unflushedBytes > 0;
-      const isUrgent = this.current.appliedBytes > patientBytesMax;
+      const isUrgent = this.current.appliedBytes > this.#bufferPart * patientBytesMax;
       if (this.#checkpoint.step(keepsFile, isUrgent) === "more") return "more";
     } catch (error) {
       if (isFullDatabase(error)) return "full";
@@ -338,6 +340,14 @@ export class StateDatabase {
   }
 
   // ------------------------------------------------------------------ maintenance
+
+  /** From now on, caches and buffers have at most `part` of their size. */
+  resize(part: number): void {
+    resizePageCache(this.#database, part);
+    this.current.rows.resize(part);
+    // A flush of everything at once blocks all replicas, so it has to stay rare.
+    this.#bufferPart = Math.max(part, 1 / 4);
+  }
 
   shrinkSome(bytesMax: number): number {
     // Shrinking needs a transaction of its own, and cannot run during a checkpoint.

@@ -19,6 +19,12 @@ import { TwinIndexes } from "./twin-indexes.ts";
  * measurable time.
  */
 const cacheKib = 4 << 10;
+const cacheKibMin = 256;
+
+/** From now on, the page cache has at most `part` of its size. */
+export function resizePageCache(database: SqliteDatabase, part: number): void {
+  database.exec(`PRAGMA cache_size = -${Math.max(cacheKibMin, Math.floor(part * cacheKib))}`);
+}
 
 export function configure(database: SqliteDatabase): void {
   // No other program may open the database: a reader would keep checkpoints from completing. This mode also
@@ -35,7 +41,7 @@ export function configure(database: SqliteDatabase): void {
   // When a transaction restarts the write-ahead log, it truncates the old rest. So the size of the file
   // shows how much it contains.
   database.prepare("PRAGMA journal_size_limit = 0").get();
-  database.exec(`PRAGMA cache_size = -${cacheKib}`);
+  resizePageCache(database, 1);
   database.prepare("PRAGMA mmap_size = 0").get();
   database.exec("PRAGMA cell_size_check = ON");
 }

@@ -3,6 +3,7 @@
 import { defaultLimits, type Limits } from "../../server/limits.ts";
 import { Node } from "../../server/replica/loop/node.ts";
 import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
+import type { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
 import type { Clock, Network, Random, Timer } from "../../server/ports.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import { must } from "../../server/raft/assert.ts";
@@ -101,7 +102,7 @@ const memberNamed = (id: NodeId, incarnation: string): Member => ({
 });
 
 export class SimulatedNodes {
-  readonly time = new VirtualTime();
+  readonly time: VirtualTime;
   /** Of all machines, members or not. */
   readonly ids: NodeId[];
   /**
@@ -122,6 +123,8 @@ export class SimulatedNodes {
   readonly #limits: Limits;
   readonly #logSizes: HostLogSizes | undefined;
   readonly #machine: () => MemoryMachine;
+  /** What a node shares with the replicas of other groups. */
+  readonly #sharedBy: ((id: NodeId) => SharedResources) | undefined;
   #seed: number;
 
   /** `logSizes`: small ones where nothing else is given, so that segments come and go. */
@@ -134,7 +137,12 @@ export class SimulatedNodes {
     machine?: () => MemoryMachine;
     /** Features that the version on every machine knows at first. */
     features?: readonly string[];
+    /** The time of another group on the same machines. */
+    time?: VirtualTime;
+    sharedBy?: (id: NodeId) => SharedResources;
   }) {
+    this.time = options.time ?? new VirtualTime();
+    this.#sharedBy = options.sharedBy;
     this.#seed = options.seed ?? 1;
     this.#limits = { ...defaultLimits, diskReserveBytes: 0, ...options.limits };
     this.#logSizes = options.logSizes;
@@ -161,7 +169,9 @@ export class SimulatedNodes {
   start(id: NodeId): void {
     const host = this.host(id);
     const { files, snapshots, formed } = host.open();
+    const shared = this.#sharedBy?.(id);
     host.node = new Node({
+      ...(shared && { shared }),
       self: id,
       incarnation: host.incarnation,
       features: host.features,

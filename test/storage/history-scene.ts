@@ -8,6 +8,7 @@ import { defaultLimits, type Limits } from "../../server/limits.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import { index, nodeId, term, type LogEntry } from "../../server/raft/entry.ts";
 import { lookUpAt, lookUpVersions } from "../../server/replica/requests/past-reads.ts";
+import type { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
 import { isWatched, type Watched } from "../../server/replica/watch/watch-index.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
@@ -57,7 +58,10 @@ export class HistoryScene {
   readonly #random: Random;
   #soon: (() => void)[] = [];
 
-  constructor(limits: Partial<Limits> = {}, seed = 1) {
+  readonly #shared: SharedResources | undefined;
+
+  constructor(limits: Partial<Limits> = {}, seed = 1, shared?: SharedResources) {
+    this.#shared = shared;
     this.#random = new Random(seed);
     this.disk = new SimDisk(this.#random);
     this.limits = { ...defaultLimits, watchChangesMax: 4, historySegmentChanges: 5, ...limits };
@@ -77,9 +81,10 @@ export class HistoryScene {
     const { disk, limits, model: changes } = this;
     this.machine = new SimMachine(this.file, { formed, onApplied() {}, changes, version: "older" });
     const { machine } = this;
+    const shared = this.#shared && { shared: this.#shared };
     if (keepsHistory) {
       this.history = new HistoryFiles({
-        ...{ disk, directory: historyDirectory, machine, limits },
+        ...{ disk, directory: historyDirectory, machine, limits, ...shared },
         wallMs: () => this.wallMs,
         warn: (text) => this.warnings.push(text),
       });
@@ -90,7 +95,7 @@ export class HistoryScene {
         every: () => ({ cancel() {} }),
       };
       const { appliedIndex } = machine.applied;
-      this.watches = new Watches({ clock, limits, appliedIndex, stored: this.history });
+      this.watches = new Watches({ clock, limits, appliedIndex, stored: this.history, ...shared });
       machine.watch(this.watches);
     }
     for (const entry of this.log.slice(this.revision)) machine.apply(entry);

@@ -46,4 +46,5 @@ export const failedCopies = {
   refused: "the transfer of the copy was interrupted",
   damaged: "the copy that arrived is damaged",
   noRoom: "the disk of this node has no space for a copy; free space on it",
+  waiting: "this node receives another copy first",
 } as const;

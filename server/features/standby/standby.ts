@@ -364,6 +364,7 @@ export class Standby implements Network {
       case "refused":
       case "damaged":
       case "noRoom":
+      case "waiting":
         this.#copy.part = null;
         this.#disconnect(failedCopies[phase]);
         return;

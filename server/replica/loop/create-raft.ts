@@ -22,6 +22,16 @@ export function createRaft(options: NodeOptions): Raft {
     appliedIndex: machine.applied.appliedIndex,
     random: () => random.fraction(),
     ...raftLimits(limits),
+    // These two limits change with the number of replicas on the node.
+    get uncommittedBytesMax() {
+      return limits.uncommittedBytesMax;
+    },
+    inflight: {
+      messagesMax: limits.inflightMessagesMax,
+      get bytesMax() {
+        return limits.inflightBytesMax;
+      },
+    },
     appliedTimeMs: () => machine.applied.appliedTimeMs,
     savedCommitIndex: savedCommitIndex(options.commits, log),
     onImpossibleMessage: (from, message, rule) => {

@@ -17,6 +17,7 @@ import type { Index, NodeId } from "../../raft/entry.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import type { Steer } from "../members/membership.ts";
+import type { SharedResources } from "../sharing/shared-resources.ts";
 import type { Hooks } from "../trace/hooks.ts";
 import type { RoleStatus } from "./leadership.ts";
 
@@ -31,6 +32,8 @@ export interface NodeOptions {
   /** For a replica of a shard: decides its members in place of an operator. */
   readonly steer?: Steer;
   readonly limits: Limits;
+  /** What this node shares with the other replicas of its process. Default: it is alone. */
+  readonly shared?: Pick<SharedResources, "snapshotTurns" | "writes">;
   readonly clock: Clock;
   readonly random: Random;
   readonly network: Network;

@@ -32,6 +32,7 @@ import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { TraceAnswer } from "../../store/trace.ts";
 import { Tracer } from "../trace/tracer.ts";
+import { WritePool } from "../sharing/write-pool.ts";
 import { Maintenance } from "../snapshots/maintenance.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import { Applier } from "./applier.ts";
@@ -121,7 +122,7 @@ export class Node {
       self: options.self,
       runId: Math.floor(random.fraction() * 2 ** 32),
       writesMax: limits.pendingWritesMax,
-      bytesMax: limits.pendingWriteBytesMax,
+      pool: options.shared?.writes ?? new WritePool(limits.pendingWriteBytesMax),
       durations: this.measures.commit,
       answered: (at, write, nowMs) => tracer.answered(at, write, nowMs),
     });

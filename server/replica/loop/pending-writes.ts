@@ -17,6 +17,7 @@ import {
   type MachineNumber,
 } from "../../state/commands/command-header.ts";
 import type { CommandResult } from "../../state/commands/command.ts";
+import type { WritePool } from "../sharing/write-pool.ts";
 
 /** Reasons to reject a command that every leader would have, so the write is not sent again. */
 export type LackOfRoom = "noSpace" | "overQuota";
@@ -66,7 +67,7 @@ export interface PendingWritesOptions {
   /** A random number below 2^32. It distinguishes the writes of this process from those before a restart. */
   readonly runId: number;
   readonly writesMax: number;
-  readonly bytesMax: number;
+  readonly pool: WritePool;
   /** Gets the time from each write to its result. */
   readonly durations: Histogram;
   /** Called before the client gets the result of the entry at `index`. */
@@ -122,8 +123,8 @@ export class PendingWrites {
     done: (answer: WriteAnswer) => void,
     machine: MachineNumber = machineNumbers.keys,
   ): boolean {
-    const { writesMax, bytesMax } = this.#options;
-    if (this.#order.size >= writesMax || this.#bytes + command.byteLength > bytesMax) return false;
+    const { writesMax, pool } = this.#options;
+    if (this.#order.size >= writesMax || !pool.take(command.byteLength, this.#bytes)) return false;
     const write: PendingWrite = {
       command,
       machine,
@@ -311,6 +312,7 @@ export class PendingWrites {
     write.settled = true;
     this.#order.delete(write);
     this.#bytes -= write.command.byteLength;
+    this.#options.pool.giveBack(write.command.byteLength);
     assert(this.#bytes >= 0, "every write is settled once");
     this.#byAttempt.delete(write.attempt);
     for (const attempt of write.earlier ?? []) this.#byAttempt.delete(attempt);

@@ -136,7 +136,15 @@ const layouts: { readonly [M in Tabled as M["type"]]: Layout<M> } = {
   snapshotProgress: {
     id: anInteger,
     offset: anInteger,
-    phase: oneOf({ receiving: 1, building: 2, installed: 3, refused: 4, damaged: 5, noRoom: 6 }),
+    phase: oneOf({
+      receiving: 1,
+      building: 2,
+      installed: 3,
+      refused: 4,
+      damaged: 5,
+      noRoom: 6,
+      waiting: 7,
+    }),
   },
   diskReport: { room: oneOf({ ok: 1, low: 2, full: 3 }) },
   recoveryPoint: { term: aTerm, requestId: anInteger, lastIndex: anIndex },

@@ -41,6 +41,7 @@ export function watchesOf(
     readonly limits: WatchLimits;
     readonly savedHistory?: SavedHistory | null;
     readonly stored?: HistoryStore;
+    readonly shared?: { readonly watcherCount: number };
     /** Follows the tokens in the state. */
     readonly tokens?: RowFollower | undefined;
     /** Follows the catalog in the state. */

@@ -30,6 +30,8 @@ import { index, type Index, type NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { SnapshotToInstall } from "../../raft/ready.ts";
+import type { SharedResources } from "../sharing/shared-resources.ts";
+import { SnapshotTurn, TurnQueue } from "../sharing/snapshot-turns.ts";
 import { SnapshotReceiver } from "./receiver.ts";
 import { SnapshotSender, type Pace } from "./sender.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
@@ -43,6 +45,8 @@ export interface MaintenanceOptions {
   readonly log: LogStore;
   readonly machine: StateMachine;
   readonly snapshots: SnapshotStore;
+  /** Default: no other replica sends or receives snapshots. */
+  readonly shared?: Pick<SharedResources, "snapshotTurns">;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
   readonly answeredMs: (id: NodeId) => number | null;
   /** Requests a checkpoint soon. `synced` is called after it. */
@@ -70,6 +74,7 @@ export class Maintenance {
   #isClosed = false;
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
+  readonly #turns: { readonly sending: SnapshotTurn; readonly receiving: SnapshotTurn };
   #syncedIndex = index(0);
   /** The newest applied index, and the time when it was first seen. */
   #idle = { index: index(0), sinceMs: 0 };
@@ -82,9 +87,13 @@ export class Maintenance {
     const { clock, limits, network, snapshots, warn } = options;
     this.#options = options;
     const transfers = { store: snapshots, limits, clock, send: network.send.bind(network), warn };
-    this.#receiver = new SnapshotReceiver(transfers);
+    const queues = options.shared?.snapshotTurns;
+    const turn = (queue = new TurnQueue(limits)): SnapshotTurn => new SnapshotTurn(queue);
+    this.#turns = { sending: turn(queues?.sending), receiving: turn(queues?.receiving) };
+    this.#receiver = new SnapshotReceiver({ ...transfers, turn: this.#turns.receiving });
     this.#sender = new SnapshotSender({
       ...transfers,
+      turn: this.#turns.sending,
       finished: (to, arrived) => options.raft.snapshotFinished(to, arrived),
       pace: (gone) => this.#pace(gone),
     });
@@ -193,6 +202,8 @@ export class Maintenance {
   /** Answers pending requests to compact the log, because the node stops. */
   close(): void {
     this.#isClosed = true;
+    this.#turns.sending.leave();
+    this.#turns.receiving.leave();
     for (const { done } of this.#requests.splice(0)) done();
   }
 

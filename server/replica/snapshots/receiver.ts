@@ -2,6 +2,8 @@
  * The follower's side of a snapshot transfer. It builds a new state from the chunks as they arrive. The Raft core
  * learns of the snapshot only when the new state is complete. Until then this node votes, acknowledges entries and
  * answers reads as before.
+ *
+ * Receiving needs the node's *turn*, which another replica may take away (`snapshot-turns.ts`).
  */
 
 import type { SnapshotChunk, SnapshotOffer } from "../../peer-message.ts";
@@ -44,6 +46,11 @@ export class SnapshotReceiver {
   /** Starts to receive a snapshot. Continues if the same file has arrived in part; drops any other one. */
   offer(from: NodeId, offer: SnapshotOffer, nowMs: number): void {
     const { term, lastIndex, lastTerm, configuration, id, bytes } = offer;
+    this.#dropWithoutTurn();
+    if (!this.#options.turn.take(nowMs)) {
+      this.#options.send(from, { type: "snapshotProgress", id, offset: 0, phase: "waiting" });
+      return;
+    }
     const info = { id, bytes, lastIndex, lastTerm, configuration };
     const message = { type: "snapshot", term, lastIndex, lastTerm, configuration } as const;
     const offset = this.#options.store.accept(info);
@@ -64,6 +71,7 @@ export class SnapshotReceiver {
   }
 
   chunk(from: NodeId, { id, offset, data }: SnapshotChunk, nowMs: number): void {
+    this.#dropWithoutTurn();
     const incoming = this.#incoming;
     if (incoming?.from !== from || incoming.info.id !== id) {
       this.#options.send(from, { type: "snapshotProgress", id, offset: 0, phase: "refused" });
@@ -78,12 +86,14 @@ export class SnapshotReceiver {
     if (isNext && data.byteLength > 0 && (isInWindow || !store.hasWork)) {
       store.write(data);
       incoming.offset += data.byteLength;
+      this.#options.turn.keep(nowMs);
     }
     if (!store.hasWork) this.#tell(incoming, nowMs);
   }
 
   /** Returns the message for the Raft core when the new state is complete. */
   tick(nowMs: number): { from: NodeId; message: Snapshot } | null {
+    this.#dropWithoutTurn();
     const incoming = this.#incoming;
     if (!incoming) return null;
     const { limits, store } = this.#options;
@@ -98,15 +108,24 @@ export class SnapshotReceiver {
     const { from, info } = must(this.#incoming, "a snapshot was built");
     assert(info.lastIndex === lastIndex, "the core takes the snapshot that is here");
     this.#options.store.install();
-    this.#incoming = null;
+    this.#leave();
     const { id, bytes } = info;
     this.#options.send(from, { type: "snapshotProgress", id, offset: bytes, phase: "installed" });
   }
 
   drop(): void {
     if (!this.#incoming) return;
-    this.#incoming = null;
+    this.#leave();
     this.#options.store.drop();
+  }
+
+  #dropWithoutTurn(): void {
+    if (!this.#options.turn.isHeld) this.drop();
+  }
+
+  #leave(): void {
+    this.#incoming = null;
+    this.#options.turn.leave();
   }
 
   #build(incoming: Incoming, nowMs: number): { from: NodeId; message: Snapshot } | null {
@@ -114,6 +133,7 @@ export class SnapshotReceiver {
     if (nowMs - incoming.toldMs >= limits.snapshotRetryMs) this.#sayBusy(incoming, nowMs);
     for (let step = 0; step < limits.snapshotTickSteps; step++) {
       const result = store.build();
+      this.#options.turn.keep(clock.monotonicMs());
       if (result === "more") {
         if (!store.hasWork) {
           this.#tell(incoming, nowMs);
@@ -155,7 +175,7 @@ export class SnapshotReceiver {
 
   #end(phase: "noRoom" | "damaged", why: string): void {
     const { from, info } = must(this.#incoming, "a snapshot is being received");
-    this.#incoming = null;
+    this.#leave();
     this.#options.warn(why);
     this.#options.send(from, { type: "snapshotProgress", id: info.id, offset: 0, phase });
   }

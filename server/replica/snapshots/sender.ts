@@ -5,6 +5,8 @@
  *
  * Making and sending take processor time, disk and network away from clients. So the *pace* depends on how busy the
  * cluster is, and on how much time is left before the log after the snapshot gets too long.
+ *
+ * Making and sending need the node's *turn*, which another replica may take away (`snapshot-turns.ts`).
  */
 
 import type { Limits } from "../../limits.ts";
@@ -13,11 +15,13 @@ import type { Clock, SnapshotInfo, SnapshotStore } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
+import type { SnapshotTurn } from "../sharing/snapshot-turns.ts";
 
 export interface SnapshotSenderOptions {
   readonly store: SnapshotStore;
   readonly limits: Limits;
   readonly clock: Clock;
+  readonly turn: SnapshotTurn;
   readonly send: (to: NodeId, message: PeerMessage) => boolean;
   /** Called when a transfer has ended. `arrived` is false if it was aborted. */
   readonly finished: (to: NodeId, arrived: boolean) => void;
@@ -50,6 +54,8 @@ interface Transfer {
   readonly info: SnapshotInfo;
   /** The receiver has answered the offer. */
   isTaken: boolean;
+  /** The receiver has answered that its node is busy with another snapshot. */
+  hasWaited: boolean;
   acknowledged: number;
   sent: number;
   heardMs: number;
@@ -74,6 +80,8 @@ export class SnapshotSender {
   #steps = 0;
   /** Consecutive ticks without a step, at pace `yielding`. */
   #ticksYielded = 0;
+  /** Transfers that had to wait for their receiver, since the last one that a receiver took. */
+  #waits = 0;
 
   constructor(options: SnapshotSenderOptions) {
     this.#options = options;
@@ -95,14 +103,18 @@ export class SnapshotSender {
    */
   want(to: NodeId, firstNeeded: Index, nowMs: number): Omit<Snapshot, "type" | "term"> | null {
     if (nowMs < (this.#withoutRoom.get(to)?.untilMs ?? 0)) return null;
-    const { newest } = this.#options.store;
+    const { store, turn } = this.#options;
+    this.#endWithoutTurn();
+    const hasTurn = turn.take(nowMs);
+    const { newest } = store;
     if (newest && newest.lastIndex >= firstNeeded) {
       // The snapshot may still have to be compared before it is sent.
       this.#usedMs = nowMs;
+      if (!hasTurn) return null;
       const { lastIndex, lastTerm, configuration } = newest;
       return { lastIndex, lastTerm, configuration };
     }
-    this.#isWanted = true;
+    if (hasTurn) this.#isWanted = true;
     return null;
   }
 
@@ -119,7 +131,14 @@ export class SnapshotSender {
     const { id, bytes } = info;
     const place = { term, lastIndex, lastTerm, configuration };
     const offer = { type: "snapshotOffer", ...place, id, bytes } as const;
-    const places = { isTaken: false, acknowledged: 0, sent: 0, heardMs: nowMs, movedMs: nowMs };
+    const places = {
+      isTaken: false,
+      hasWaited: false,
+      acknowledged: 0,
+      sent: 0,
+      heardMs: nowMs,
+      movedMs: nowMs,
+    };
     this.#transfers.set(to, { offer, info, ...places });
     send(to, offer);
   }
@@ -142,6 +161,9 @@ export class SnapshotSender {
         this.#pauseFor(from, nowMs);
         this.#finish(from, false);
         return;
+      case "waiting":
+        this.#wait(transfer, nowMs);
+        return;
       case "damaged":
         // The file has changed on this disk, so no receiver may get it.
         this.abandon();
@@ -149,6 +171,7 @@ export class SnapshotSender {
       case "building":
         // All chunks have arrived, so none is sent again.
         transfer.movedMs = nowMs;
+        this.#options.turn.keep(nowMs);
         this.#acknowledge(transfer, message.offset, nowMs);
         this.#fill(from, transfer);
         return;
@@ -161,6 +184,7 @@ export class SnapshotSender {
   /** Call only while this node leads. */
   tick(nowMs: number): void {
     const { limits, pace } = this.#options;
+    this.#endWithoutTurn();
     this.#setPace(pace(this.#gone));
     if (this.#steps > 0) this.#make(nowMs);
     for (const [to, transfer] of this.#transfers) {
@@ -181,6 +205,7 @@ export class SnapshotSender {
     this.#transfers.clear();
     this.#withoutRoom.clear();
     this.#isWanted = false;
+    this.#options.turn.leave();
     if (this.pinnedIndex !== null) this.#options.store.discard();
   }
 
@@ -188,7 +213,17 @@ export class SnapshotSender {
   abandon(): void {
     for (const to of this.#transfers.keys()) this.#finish(to, false);
     this.#isWanted = false;
+    this.#options.turn.leave();
     if (this.pinnedIndex !== null) this.#options.store.discard();
+  }
+
+  /** If another replica has taken the turn away, ends all work. A complete snapshot is kept for the next turn. */
+  #endWithoutTurn(): void {
+    const { store, turn } = this.#options;
+    if (turn.isHeld) return;
+    for (const to of this.#transfers.keys()) this.#finish(to, false);
+    this.#isWanted = false;
+    if (store.makingIndex !== null) store.discard();
   }
 
   #setPace(pace: Pace): void {
@@ -229,6 +264,7 @@ export class SnapshotSender {
     }
     for (let step = 0; step < this.#steps; step++) {
       const result = store.work();
+      this.#options.turn.keep(nowMs);
       if (result === "more") {
         if (clock.monotonicMs() - nowMs >= limits.snapshotTickMs) return;
         continue;
@@ -255,11 +291,23 @@ export class SnapshotSender {
       );
   }
 
+  /** The receiver's node is busy with another snapshot. */
+  #wait(transfer: Transfer, nowMs: number): void {
+    const { limits, turn } = this.#options;
+    if (!transfer.hasWaited) turn.keep(nowMs, 2 ** this.#waits++);
+    transfer.hasWaited = true;
+    transfer.isTaken = false;
+    // The offer is repeated after one heartbeat, so that the receiver's node is not idle for long.
+    transfer.movedMs = nowMs - limits.snapshotRetryMs + limits.heartbeatMs;
+  }
+
   /** The receiver has every byte before `offset`. After a restart that may be less than before. */
   #acknowledge(transfer: Transfer, offset: number, nowMs: number): void {
     if (!transfer.isTaken || offset !== transfer.acknowledged) transfer.movedMs = nowMs;
     if (!transfer.isTaken || offset < transfer.acknowledged) transfer.sent = offset;
     if (offset > transfer.acknowledged || offset === transfer.info.bytes) this.#usedMs = nowMs;
+    if (!transfer.isTaken || offset > transfer.acknowledged) this.#options.turn.keep(nowMs);
+    this.#waits = 0;
     transfer.isTaken = true;
     transfer.acknowledged = offset;
     transfer.sent = Math.max(transfer.sent, offset);
@@ -289,6 +337,7 @@ export class SnapshotSender {
 
   #finish(to: NodeId, arrived: boolean): void {
     this.#transfers.delete(to);
+    if (this.#transfers.size === 0 && !this.#isWanted) this.#options.turn.leave();
     this.#options.finished(to, arrived);
   }
 }

@@ -60,6 +60,8 @@ export interface WatchesOptions {
   readonly savedHistory?: SavedHistory | null;
   /** The history on disk. It ends at `appliedIndex`. Default: no history on disk. */
   readonly stored?: HistoryStore;
+  /** Counts the watchers of all replicas of the node, because they share `watchersMax`. Default: there are no others. */
+  readonly shared?: { readonly watcherCount: number };
 }
 
 /**
@@ -104,8 +106,15 @@ export class Watches implements ChangeSink {
 
   constructor(options: WatchesOptions) {
     const { clock, limits, appliedIndex, savedHistory = null } = options;
-    const { watchChangesMax: changesMax, watchBytesMax: bytesMax } = limits;
-    const bounds = { changesMax, bytesMax };
+    // The limits change with the number of replicas on the node.
+    const bounds = {
+      get changesMax() {
+        return limits.watchChangesMax;
+      },
+      get bytesMax() {
+        return limits.watchBytesMax;
+      },
+    };
     this.#options = options;
     this.stored = options.stored ?? null;
     this.#appliedIndex = appliedIndex;
@@ -137,7 +146,11 @@ export class Watches implements ChangeSink {
 
   /** Whether the last places are left, which are for programs that may do more than watch. */
   get isCrowded(): boolean {
-    return this.#all.size >= this.#options.limits.watchersMax * crowdShare;
+    return this.#countOnNode >= this.#options.limits.watchersMax * crowdShare;
+  }
+
+  get #countOnNode(): number {
+    return this.#options.shared?.watcherCount ?? this.#all.size;
   }
 
   get isClosed(): boolean {
@@ -146,6 +159,11 @@ export class Watches implements ChangeSink {
 
   get historyBytes(): number {
     return this.#history.bytes;
+  }
+
+  /** Call it when the limits of the changes in memory have become lower. */
+  trim(): void {
+    this.#history.trim();
   }
 
   /** Drops the changes up to `revision`, and disconnects watchers that have not read them. */
@@ -169,7 +187,7 @@ export class Watches implements ChangeSink {
     if (this.#isClosed) return { ok: false, error: "stopped" };
     if (since !== null && since > this.#appliedIndex) return { ok: false, error: "future" };
     if (since !== null && since < this.oldestRevision) return { ok: false, error: "compacted" };
-    if (this.#all.size >= this.#options.limits.watchersMax) {
+    if (this.#countOnNode >= this.#options.limits.watchersMax) {
       return { ok: false, error: "overloaded" };
     }
     const { watcherLimits = defaultWatcherLimits } = this.#options;

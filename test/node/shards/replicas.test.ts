@@ -133,4 +133,40 @@ scenario("a lost directory is replaced, and a damaged or unknown one is kept", a
   assert.is(readFileSync(`${stranger}/notes`, "utf8"), "kept");
 });
 
+scenario(
+  "replicas sync in the background, have one reserve, and keep their quota",
+  async (scope) => {
+    const scene = await withKeyspace(scope, [1, 2, 3]);
+    const maxBytes = 1_000_000;
+    await scene.plan((catalog) => ({
+      ...catalog,
+      keyspaces: catalog.keyspaces.map((keyspace) => ({ ...keyspace, maxBytes })),
+    }));
+    const [leader, follower] = [await scene.replicaOn(1), await scene.replicaOn(2)];
+    await until("node 1 leads with the quota", withinMs, () => {
+      return leader.node?.leadership.role === "leader" && leader.node.info.quotaBytes === maxBytes;
+    });
+    const { log, space } = must(leader.running, "it runs").group;
+    let backgroundSyncs = 0;
+    const sync = log.syncInBackground.bind(log);
+    log.syncInBackground = (done) => {
+      backgroundSyncs++;
+      sync(done);
+    };
+    assert.ok((await follower.store.put("large", new Uint8Array(maxBytes))).ok);
+    assert.ok(backgroundSyncs > 0);
+    const rejected = await follower.store.put("small", value);
+    assert.is(!rejected.ok && rejected.code, "no_space");
+    assert.ok((await scene.serverOf(1).store.put("small", value)).ok, "`default` has no quota");
+    assert.ok((await follower.store.delete("large")).ok);
+    await until(
+      "there is room",
+      withinMs,
+      async () => (await follower.store.put("small", value)).ok,
+    );
+    assert.ok(space.release());
+    assert.not.ok(existsSync(scene.pathOf(1).replace("group-1", "reserve")));
+  },
+);
+
 test.run();

@@ -144,7 +144,7 @@ test("types, kinds, roles and reasons without a meaning are refused", () => {
   assertRefused(["vote", 1], /unknown number/);
   assertRefused([5, 7, 0, 0, 0, [[1, 7, 0, 0, new Uint8Array(0)]]], /unknown kind/);
   assertRefused([15, 99, []], /unknown number/);
-  assertRefused([17, 7, 0, 7], /unknown number/);
+  assertRefused([17, 7, 0, 99], /unknown number/);
 });
 
 test("too few and too many fields are refused at every level", () => {

@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Histogram } from "../../../../server/histogram.ts";
 import { PendingWrites, type WriteAnswer } from "../../../../server/replica/loop/pending-writes.ts";
+import { WritePool } from "../../../../server/replica/sharing/write-pool.ts";
 import { index, nodeId } from "../../../../server/raft/entry.ts";
 
 const runId = 7;
@@ -14,7 +15,7 @@ function forwarded(): { writes: PendingWrites; answers: WriteAnswer[] } {
     self: nodeId(1),
     runId,
     writesMax: 10,
-    bytesMax: 1_000,
+    pool: new WritePool(1_000),
     durations: new Histogram(),
   });
   const answers: WriteAnswer[] = [];

@@ -35,7 +35,11 @@ function cluster() {
     stores.push(store);
     return store as unknown as MemoryMachine;
   };
-  const nodes = new SimulatedNodes({ count: 3, machine, logSizes: { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 } });
+  const nodes = new SimulatedNodes({
+    count: 3,
+    machine,
+    logSizes: { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 },
+  });
   nodes.quotaBytes = quotaBytes;
   const leader = nodes.awaitLeader();
   const other = nodes.ids.find((id) => id !== leader);

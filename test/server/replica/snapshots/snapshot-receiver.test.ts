@@ -7,6 +7,7 @@ import type { SnapshotProgress } from "../../../../server/peer-message.ts";
 import type { Clock, SnapshotStore } from "../../../../server/ports.ts";
 import { configuration } from "../../../../server/raft/configuration.ts";
 import { index, nodeId, term } from "../../../../server/raft/entry.ts";
+import { SnapshotTurn, TurnQueue } from "../../../../server/replica/sharing/snapshot-turns.ts";
 import { SnapshotReceiver } from "../../../../server/replica/snapshots/receiver.ts";
 
 const sender = nodeId(1);
@@ -38,6 +39,7 @@ test("what has come and is not built stays within the window, and the sender kno
   const told: SnapshotProgress[] = [];
   const limits = defaultLimits;
   const receiver = new SnapshotReceiver({
+    turn: new SnapshotTurn(new TurnQueue(defaultLimits)),
     store,
     limits,
     clock: { monotonicMs: () => nowMs } as Clock,
@@ -92,6 +94,7 @@ test("how long it takes to build is not the silence of the sender", () => {
   } as unknown as SnapshotStore;
   const limits = { ...defaultLimits, snapshotTickSteps: 1 };
   const receiver = new SnapshotReceiver({
+    turn: new SnapshotTurn(new TurnQueue(defaultLimits)),
     ...{ store, limits, clock: { monotonicMs: () => nowMs } as Clock },
     warn: (text) => assert.unreachable(text),
     send: () => true,

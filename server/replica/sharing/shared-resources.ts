@@ -1,0 +1,85 @@
+/**
+ * # What the replicas of a node share
+ *
+ * The limits of a node were made for one Raft group. With 64 replicas, 64 times these limits would not fit into a machine.
+ * So the replicas of a process, including group 0, share them in one of three ways:
+ *
+ *   - a *pool*   any replica may use what the others leave: waiting writes (`write-pool.ts`), watchers, the history on disk
+ *   - a *part*   each replica gets an equal part, which changes with their number: caches and buffers (`parts.ts`)
+ *   - a *turn*   one replica at a time sends a snapshot, and one receives one (`snapshot-turns.ts`)
+ *
+ * A replica that is alone has all of each limit.
+ */
+
+import type { Limits } from "../../limits.ts";
+import { cachePartOf, limitsOfOne } from "./parts.ts";
+import { TurnQueue } from "./snapshot-turns.ts";
+import { WritePool } from "./write-pool.ts";
+
+/** A replica with open files. */
+export interface Sharer {
+  readonly watcherCount: () => number;
+  readonly historyBytes: () => number;
+  /** The caches of its files may have this part of their usual size, from 0 to 1. */
+  readonly resize: (part: number) => void;
+}
+
+export class SharedResources {
+  /** The limits of each replica. They change with the number of replicas, so read them when they are needed. */
+  readonly limits: Limits;
+  readonly writes: WritePool;
+  readonly snapshotTurns: { readonly sending: TurnQueue; readonly receiving: TurnQueue };
+  readonly #whole: Limits;
+  readonly #sharers = new Set<Sharer>();
+  #cachePart = 1;
+
+  /** `limits` are those of the whole node. */
+  constructor(limits: Limits) {
+    this.#whole = limits;
+    this.limits = { ...limits };
+    this.writes = new WritePool(limits.pendingWriteBytesMax, () => this.#sharers.size);
+    this.snapshotTurns = { sending: new TurnQueue(limits), receiving: new TurnQueue(limits) };
+  }
+
+  get hasSeveral(): boolean {
+    return this.#sharers.size > 1;
+  }
+
+  join(sharer: Sharer): void {
+    sharer.resize(this.#cachePart);
+    this.#sharers.add(sharer);
+    this.#divide();
+  }
+
+  /** Call it before the files of the replica are closed. Further calls do nothing. */
+  leave(sharer: Sharer): void {
+    if (this.#sharers.delete(sharer)) this.#divide();
+  }
+
+  /** The watchers of all replicas. */
+  get watcherCount(): number {
+    let count = 0;
+    for (const sharer of this.#sharers) count += sharer.watcherCount();
+    return count;
+  }
+
+  /**
+   * The size that a history of `ownBytes` may have, if all may have `bytesMax` together: what the others leave, and at least
+   * an equal part. If small histories grow, a large one gives way.
+   */
+  historyBytesMax(bytesMax: number, ownBytes: number): number {
+    if (!this.hasSeveral) return bytesMax;
+    let allBytes = 0;
+    for (const sharer of this.#sharers) allBytes += sharer.historyBytes();
+    return Math.max(bytesMax / this.#sharers.size, bytesMax - (allBytes - ownBytes));
+  }
+
+  #divide(): void {
+    const count = Math.max(1, this.#sharers.size);
+    Object.assign(this.limits, limitsOfOne(this.#whole, count));
+    const part = cachePartOf(count);
+    if (part === this.#cachePart) return;
+    this.#cachePart = part;
+    for (const sharer of this.#sharers) sharer.resize(part);
+  }
+}
