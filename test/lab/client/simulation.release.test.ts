@@ -7,7 +7,7 @@ import { Coverage } from "../../../lab/world/trace.ts";
 import { clientFaults } from "./faults.ts";
 
 /** The first seeds, and the later ones that find a planted bug. */
-const seeds = [...Array.from({ length: 20 }, (_, at) => at + 1), 25, 41, 53, 57];
+const seeds = [...Array.from({ length: 20 }, (_, at) => at + 1), 25, 31, 41, 57];
 
 /** A simulation that does not reach these proves nothing about them. */
 const places = [
