@@ -2,16 +2,15 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
 import { devNull } from "node:os";
 import { createInterface } from "node:readline";
 import { useAccessToken } from "../../node/outbound/access-token.ts";
+import { keyspaceOpener } from "../remote/keyspace-store.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { masterTokenOf } from "../../server/api/access/token-text.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
-import { builtInCluster, parseCluster } from "../../node/config/cluster-plan.ts";
 import { nodeConfig } from "../../node/config/node-config.ts";
 import type { NodeFlagValues } from "../../node/config/node-flags.ts";
 import { NodeSettings } from "../../node/config/node-settings.ts";
@@ -22,8 +21,16 @@ import { lifelineVariable, localTokenVariable } from "../../node/process/input.t
 import { endsWithTerminal, signalled } from "../process/signals.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { requireRuntime } from "../../node/process/version.ts";
+import { clusterLayout, rememberLayout, type LocalNode } from "./cluster-layout.ts";
+import { isAboutJoining, joinNodes, requireFreePorts } from "./joining.ts";
+import { layoutFlags, type LayoutFlagValues } from "./layout-flags.ts";
 import { ServingPrompt } from "./prompt.ts";
 import { delay } from "../../server/delay.ts";
+
+interface NodeFailure {
+  readonly message: string;
+  readonly code: 1 | 4;
+}
 
 interface Child {
   readonly id: NodeId;
@@ -33,18 +40,26 @@ interface Child {
 
 /** Time for the nodes to stop. Then they are killed. */
 const endGraceMs = 4_000;
-/** Maximum time that the first line waits for a leader. Then it is executed, and fails. */
+/** Maximum time that the first line waits for a leader, and for nodes that join. Then it is executed, and fails. */
 const leaderWaitMs = 30_000;
 const leaderPollMs = 50;
+/** A node that is started with the directory of a removed member says so, and ends with an error. */
+const removalLine = / was removed from cluster /;
 
-export async function runCluster(flags: NodeFlagValues): Promise<void> {
+export async function runCluster(given: NodeFlagValues & LayoutFlagValues): Promise<void> {
   requireRuntime();
-  const settings = new NodeSettings(flags, process.env);
-  const spec = settings.text("cluster") ?? builtInCluster;
-  const plan = parseCluster({ text: spec, from: "--cluster" });
+  const part = (isOwn: boolean) =>
+    Object.fromEntries(Object.entries(given).filter(([name]) => name in layoutFlags === isOwn));
+  const settings = new NodeSettings(part(false), process.env);
+  const directory = settings.value("data-dir").text;
+  const { nodes, flags: layout } = clusterLayout(part(true), settings);
+  const flagsOf = (node: LocalNode): NodeFlagValues => ({ ...part(false), ...node.flags });
   // Wrong flags and a missing SQLite are reported once here, and not by every node.
-  const configs = plan.map(({ id }) => nodeConfig({ ...flags, nodeid: String(id) }, process.env));
+  const configs = nodes.map((node) =>
+    nodeConfig({ ...flagsOf(node), nodeid: String(node.id) }, process.env),
+  );
   await loadSqlite();
+  if (layout !== null) for (const config of configs) await requireFreePorts(config);
   const { logLevel, logFormat, prompt } = must(configs[0], "a cluster has members");
   const cluster = new LocalCluster(logLevel, logFormat, new ServingPrompt(prompt));
   for (const { name, warning } of unknownVariables(process.env)) {
@@ -54,14 +69,23 @@ export async function runCluster(flags: NodeFlagValues): Promise<void> {
   }
   const token = masterTokenOf(randomBytes(32));
   useAccessToken(token);
-  for (const { id } of plan) cluster.start(id, flags, token);
-  const scheme = configs[0]?.tls ? "https" : "http";
-  const endpoints = plan.map(({ http }) => `${scheme}://${http}`);
-  const store = new RemoteStore(endpoints);
+  const start = (node: LocalNode): void => cluster.start(node.id, flagsOf(node), token);
+  nodes.filter(({ isVoter, hasDirectory }) => isVoter || hasDirectory).forEach(start);
+  const endpointOf = ({ http }: LocalNode): string =>
+    `${configs[0]?.tls ? "https" : "http"}://${http}`;
   const ending = signalled(endsWithTerminal() ? null : () => cluster.reloadFiles());
-  const failed = cluster.firstFailure();
-  const left = cluster.runPrompt(store, settings.value("data-dir").text);
-  const why = await Promise.race([ending, failed, left]);
+  const joined =
+    layout === null
+      ? null
+      : joinNodes({
+          ...{ nodes, endpointOf, start, signal: cluster.ending },
+          isRunning: ({ id }) => cluster.isRunning(id),
+          formed: () => cluster.remember(directory, layout),
+          warn: (text) => cluster.warn(text),
+        });
+  if (joined !== null && logLevel !== "debug") cluster.joining = nodes;
+  const left = cluster.runPrompt(nodes.map(endpointOf), directory, joined);
+  const why = await Promise.race([ending, cluster.failed, left]);
   await cluster.end();
   if (typeof why === "object") throw new StartError(why.message, why.code);
   process.exit(exitCodes.done);
@@ -78,26 +102,51 @@ async function leaderKnown(store: RemoteStore): Promise<void> {
 }
 
 class LocalCluster {
+  /** Until the prompt begins: the nodes whose warnings about joining are expected, and not printed. */
+  joining: readonly LocalNode[] = [];
   readonly #children: Child[] = [];
   readonly #log: Log;
   readonly #format: LogFormat;
   readonly #prompt: ServingPrompt;
-  /** The nodes are being stopped. */
-  #isEnding = false;
+  readonly #ending = new AbortController();
+  readonly #failure = Promise.withResolvers<NodeFailure>();
+  /** Aborts when the nodes are stopped. */
+  readonly ending = this.#ending.signal;
+  /** Resolves when a node cannot run. A node that crashes, is killed or was removed does not stop the others. */
+  readonly failed = this.#failure.promise;
 
   constructor(level: LogLevel, format: LogFormat, prompt: ServingPrompt) {
     const write = prompt.print;
     this.#prompt = prompt;
     this.#format = format;
     this.#log = createLog({ level, format, wallMs: () => systemClock.wallMs(), write });
+    // The nodes never outlive this process.
+    process.once("exit", () => this.#children.forEach((child) => child.process.kill("SIGKILL")));
   }
 
   warn(text: string): void {
     this.#log.warn(text);
   }
 
-  /** `token` is that of the prompt. */
+  remember(directory: string, layout: LayoutFlagValues): void {
+    try {
+      rememberLayout(directory, layout);
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      this.warn(
+        `the flags cannot be stored in ${directory} (${code}); give them at the next start too`,
+      );
+    }
+  }
+
+  isRunning(id: NodeId): boolean {
+    const child = this.#children.find((each) => each.id === id)?.process;
+    return child?.exitCode === null && child.signalCode === null;
+  }
+
+  /** Starts each node once. `token` is that of the prompt. */
   start(id: NodeId, flags: NodeFlagValues, token: string): void {
+    if (this.#children.some((child) => child.id === id)) return;
     const words = ["--nodeid", String(id), "--no-repl"];
     for (const [name, value] of Object.entries(flags))
       words.push(value === true ? `--${name}` : `--${name}=${value}`);
@@ -111,50 +160,57 @@ class LocalCluster {
     });
     child.stdin.on("error", () => {});
     const lines = createInterface({ input: child.stderr });
-    lines.on("line", (line) => this.#prompt.print(this.#ofNode(id, line)));
-    const ended = Promise.race([once(child, "exit"), once(child, "error")]);
+    let wasRemoved = false;
+    lines.on("line", (line) => {
+      wasRemoved = removalLine.test(line);
+      if (!isAboutJoining(line, this.joining)) this.#prompt.print(this.#ofNode(id, line));
+    });
+    child.once("error", (error) => {
+      this.#failure.resolve({ message: `node ${id} cannot be started: ${error.message}`, code: 1 });
+    });
+    // `close` comes after the last line.
+    child.once("close", (code, signal) => this.#ended(id, { code, signal, wasRemoved }));
+    const ended = new Promise((resolve) => child.once("exit", resolve).once("error", resolve));
     this.#children.push({ id, process: child, ended });
-    // The nodes never outlive this process.
-    process.once("exit", () => child.kill("SIGKILL"));
   }
 
-  /** Resolves when the user leaves the prompt. Never resolves without a prompt. */
-  async runPrompt(store: RemoteStore, directory: string): Promise<"exit"> {
+  #ended(
+    id: NodeId,
+    {
+      code,
+      signal,
+      wasRemoved,
+    }: { code: number | null; signal: string | null; wasRemoved: boolean },
+  ): void {
+    if (this.ending.aborted) return;
+    const how = `node ${id} ended with ${signal ? `signal ${signal}` : `exit code ${code}`}`;
+    const isFatal = code === exitCodes.damaged || (code === exitCodes.refused && !wasRemoved);
+    if (isFatal) this.#failure.resolve({ message: `${how}; its last log line says why`, code });
+    else this.#log.warn(`${how}; the other nodes continue`);
+  }
+
+  /** Resolves when the user leaves the prompt. Never resolves without a prompt. `joined` is null if no node has to join. */
+  async runPrompt(
+    endpoints: readonly string[],
+    directory: string,
+    joined: Promise<void> | null,
+  ): Promise<"exit"> {
+    const store = new RemoteStore(endpoints);
     // Lines may be written, or pasted, before the nodes have started.
-    if (this.#prompt.input !== "none") await leaderKnown(store);
-    if (this.#isEnding) return new Promise(() => {});
-    return this.#prompt.run({ store, prompt: () => "kv[cluster]> ", directory });
+    if (joined !== null) await Promise.race([joined, delay(systemClock, leaderWaitMs)]);
+    else if (this.#prompt.input !== "none") await leaderKnown(store);
+    this.joining = [];
+    if (this.ending.aborted) return new Promise(() => {});
+    const keyspaces = { open: keyspaceOpener(endpoints) };
+    return this.#prompt.run({ store, keyspaces, prompt: () => "kv[cluster]> ", directory });
   }
 
   reloadFiles(): void {
     for (const { process: child } of this.#children) child.kill("SIGHUP");
   }
 
-  /** Resolves when a node cannot run. A node that crashes or is killed does not stop the others. */
-  firstFailure(): Promise<{ message: string; code: 1 | 4 }> {
-    return new Promise((resolve) => {
-      for (const { id, process: child } of this.#children) {
-        child.once("error", (error) => {
-          resolve({ message: `node ${id} cannot be started: ${error.message}`, code: 1 });
-        });
-        child.once("exit", (code, signal) => {
-          if (this.#isEnding) return;
-          const how = signal ? `signal ${signal}` : `exit code ${code}`;
-          const fatal = code === exitCodes.refused || code === exitCodes.damaged;
-          if (!fatal) {
-            // The node has crashed or was killed. The other nodes continue.
-            this.#log.warn(`node ${id} ended with ${how}; the other nodes continue`);
-            return;
-          }
-          const message = `node ${id} ended with ${how}; its last log line says why`;
-          resolve({ message, code: code === exitCodes.damaged ? 4 : 1 });
-        });
-      }
-    });
-  }
-
   async end(): Promise<void> {
-    this.#isEnding = true;
+    this.#ending.abort();
     this.#prompt.close();
     for (const { process: child } of this.#children) child.kill("SIGTERM");
     const timer = systemClock.after(endGraceMs, () => {

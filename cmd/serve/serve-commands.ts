@@ -6,6 +6,7 @@ import { nodeFlagList, nodeFlags, type NodeFlagValues } from "../../node/config/
 import { requireRuntime } from "../../node/process/version.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import { ignoresHangup } from "../process/signals.ts";
+import { layoutFlags } from "./layout-flags.ts";
 
 export const nodeCommand = subcommand({
   usage: "",
@@ -32,8 +33,11 @@ export const clusterCommand = subcommand({
   usage: "cluster",
   help: "Start all nodes of the cluster on this machine, with one prompt",
   group: "cluster",
-  flags: Object.fromEntries(nodeFlagList.filter(([, { isPerNode }]) => !isPerNode)),
-  example: "kv cluster",
+  flags: {
+    ...layoutFlags,
+    ...Object.fromEntries(nodeFlagList.filter(([, { isPerNode }]) => !isPerNode)),
+  },
+  example: "kv cluster --nodes 9 --zones a,b,c",
   startsNodes: true,
   async run({ flags }) {
     const { runCluster } = await import("./local-cluster.ts");

@@ -42,8 +42,8 @@ function isOpen(port: number): Promise<boolean> {
 }
 
 /** Starts `kv cluster` for the nodes of `all`. */
-function startOne(scope: Scope, all: Cluster, input: Input): KvProcess {
-  const words = ["cluster", "--cluster", all.spec, "--data-dir", all.dataDirectory];
+function startOne(scope: Scope, all: Cluster, input: Input, flags: string[] = []): KvProcess {
+  const words = ["cluster", "--cluster", all.spec, "--data-dir", all.dataDirectory, ...flags];
   // Its nodes are nobody's processes but its own; if it fails to end them, this does.
   scope.onEnd(() => {
     for (const pid of processesWith(all.dataDirectory)) process.kill(pid, "SIGKILL");
@@ -181,5 +181,33 @@ scenario(
     await all.node(3).mustPut("more", "x");
   },
 );
+
+scenario("it grows by learners and voters, and a restart keeps its members", async (scope) => {
+  const all = await Cluster.prepare(scope, { size: 5 });
+  const rolesIn = async (child: KvProcess, line = "member list"): Promise<string> => {
+    child.write(`${line}\nexit\n`);
+    assert.equal(await child.endsWithin(2 * formationMs), { code: 0, signal: null }, child.stderr);
+    return Array.from(
+      child.stdout.matchAll(/^member +(\d+), (\w)/gm),
+      ([, id, role]) => `${id}${role}`,
+    ).join(" ");
+  };
+  const run = (flags: string[], line?: string): Promise<string> =>
+    rolesIn(startOne(scope, all, "pipe", flags), line);
+
+  const first = startOne(scope, all, "pipe", ["--nodes", "4", "--voters", "3", "--zones", "2"]);
+  first.write("put a 1\n");
+  await first.says(/^created/m, { within: 2 * formationMs });
+  assert.is((await all.node(4).get("a")).text, "1");
+  assert.not.match(first.stderr, /WARN.*node 4/);
+  // A second start finds its ports taken, and must not change the cluster that has them.
+  const second = startOne(scope, all, "none", ["--nodes", "5"]);
+  assert.is((await second.endsWithin(formationMs)).code, 1, second.stderr);
+  assert.is(await rolesIn(first), "1v 2v 3v 4l");
+
+  assert.is(await run(["--nodes", "5", "--voters", "5"], "member remove 2"), "1v 3v 4v 5v");
+  assert.is(await run([]), "1v 3v 4v 5v");
+  await assertNobodyLeft(all);
+});
 
 test.run();
