@@ -9,7 +9,7 @@ import { defaultLimits } from "../server/limits.ts";
 import type { PeerMessage } from "../server/peer-message.ts";
 import { configuration, type Configuration } from "../server/raft/configuration.ts";
 import { nodeId, type NodeId } from "../server/raft/entry.ts";
-import { isActive, knownFeatures } from "../server/state/keys/known-features.ts";
+import { automaticFeatures, isActive } from "../server/state/keys/known-features.ts";
 import { defaultWatcherLimits } from "../server/replica/watch/watches.ts";
 import { Checks } from "./checks/checks.ts";
 import { incarnationOf, memberNamed } from "./process/directories.ts";
@@ -134,7 +134,9 @@ export class LabCluster {
   /** Whether there is a leader, and every node accepts all requests. A new cluster first has to activate its features. */
   get isReady(): boolean {
     const hasFeatures = ({ life }: SimProcess): boolean =>
-      knownFeatures.every((name) => isActive(life?.node.configurations.committed ?? null, name));
+      automaticFeatures.every((name) =>
+        isActive(life?.node.configurations.committed ?? null, name),
+      );
     return this.currentLeader !== null && this.processes.every(hasFeatures);
   }
 

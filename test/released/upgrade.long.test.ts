@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client, type Job } from "../../client/client.ts";
-import { knownFeatures } from "../../server/state/keys/known-features.ts";
+import { automaticFeatures } from "../../server/state/keys/known-features.ts";
 import { commandLineOf, releases, root } from "../e2e/executable.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { type Scope, scenario, shared } from "../e2e/scope.ts";
@@ -89,7 +89,9 @@ for (const release of releases) {
     ]);
     await until("all features are in force", featuresMs, async () => {
       const states = await Promise.all(cluster.nodes.map((node) => node.status()));
-      return states.every(({ features }) => features?.join() === knownFeatures.toSorted().join());
+      return states.every(
+        ({ features }) => features?.join() === automaticFeatures.toSorted().join(),
+      );
     });
   });
 

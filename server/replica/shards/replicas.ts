@@ -231,7 +231,7 @@ export class Replicas<Running extends RunningReplica> {
     }
     for (const shard of shards) this.#followShard(shard);
     for (const problem of this.problems) this.#warnOnce(problem);
-    if (hasFeature) this.#record(cluster);
+    if (hasFeature) this.#record(cluster).catch(this.#options.fatal);
   }
 
   /** Whether an empty directory was never recorded, and is not wanted any more. */
@@ -333,8 +333,8 @@ export class Replicas<Running extends RunningReplica> {
   }
 
   /** Writes the findings of this node into the catalog, one change at a time. */
-  #record(cluster: FormedNode): void {
-    const { catalog, fatal, self, zone } = this.#options;
+  async #record(cluster: FormedNode): Promise<void> {
+    const { catalog, self, zone } = this.#options;
     const { node, clusterId } = cluster;
     const replicaOf = (group: number): OwnReplica | null => ownReplica(this.#held.get(group));
     const decide = (before: Catalog): Catalog =>
@@ -342,12 +342,9 @@ export class Replicas<Running extends RunningReplica> {
     const { current } = catalog.table;
     if (this.#isRecording || decide(current) === current) return;
     this.#isRecording = true;
-    catalog
-      .record((newest) => ({ ok: true, catalog: decide(newest) }))
-      .then(({ ok }) => {
-        this.#isRecording = false;
-        if (ok) this.follow();
-      }, fatal);
+    const { ok } = await catalog.record((newest) => ({ ok: true, catalog: decide(newest) }));
+    this.#isRecording = false;
+    if (ok) this.follow();
   }
 
   #warnOnce(text: string): void {

@@ -37,6 +37,11 @@ export type Feature = (typeof knownFeatures)[number];
 /** Whether the feature waits until a request needs it. Until then, the cluster can go back to an earlier version. */
 export const isOnRequest = (name: string): boolean => name === "keyspaces";
 
+/** The features that come into force by themselves. */
+export const automaticFeatures: readonly Feature[] = knownFeatures.filter(
+  (name) => !isOnRequest(name),
+);
+
 /** Whether the feature is in force. `configuration` is null if the log has no configuration entry yet. */
 export const isActive = (
   configuration: Pick<Configuration, "features"> | null,
