@@ -14,7 +14,9 @@ import { emptyFrame, FrameAssembler } from "./frame.ts";
 import { DialerHandshake, type HandshakeOptions, type HandshakeStep } from "./handshake.ts";
 import { nonceBytes } from "./handshake-bytes.ts";
 import type { PeerIdentity } from "../../peer-identity.ts";
-import { Outbox, type FramePieces } from "./outbox.ts";
+import type { LaneName } from "./fair-lanes.ts";
+import type { FramePieces } from "./frame-queue.ts";
+import { Outbox } from "./outbox.ts";
 import type { Clock, Random, Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { RejectedHandshake } from "../members/rejection-reasons.ts";
@@ -139,9 +141,9 @@ export class Outbound {
   }
 
   /** Queues a frame. Returns false if the peer is not connected or the outbox is full. */
-  send(frame: FramePieces): boolean {
+  send(frame: FramePieces, lane: LaneName): boolean {
     if (this.#state.kind !== "connected") return false;
-    const isTaken = this.#outbox.add(frame);
+    const isTaken = this.#outbox.add(frame, lane);
     if (!isTaken) this.#dropped++;
     return isTaken;
   }
@@ -163,6 +165,8 @@ export class Outbound {
    * have arrived before it disconnects.
    */
   tick(): void {
+    // Frames that only wait for the end of the turn must not keep the ping out.
+    this.flush();
     if (this.#state.kind !== "connected") return;
     if (++this.#unansweredPings > this.#options.limits.unansweredPingsMax) {
       this.#lose(this.#state.socket);

@@ -1,113 +1,116 @@
-/** Queue of frames for one peer. Their number and their bytes are limited. */
+/**
+ * The frames that wait for one peer. Their number and their bytes are limited.
+ *
+ * Frames wait in *lanes*, and keep their order within a lane. Group 0 has a lane with limits of its own, and comes first.
+ * Each shard has a lane, and so has the relay; these share their room and take turns (`fair-lanes.ts`). If group 0 is busy,
+ * it gets half of the connection, because the heartbeats of shards must not wait for ever.
+ */
 
-import { must } from "../../raft/assert.ts";
+import { FairLanes, type LaneName } from "./fair-lanes.ts";
+import { FrameQueue, frameBytesOf, type FramePieces } from "./frame-queue.ts";
 
 export interface OutboxLimits {
+  /** Maximum frames of group 0. */
   readonly framesMax: number;
+  /** Maximum bytes of group 0. The other lanes together have about as much. */
   readonly bytesMax: number;
 }
 
-/** A frame in up to three pieces. Other outboxes may share the pieces, so they must not be changed. */
-export type FramePieces = readonly [header: Uint8Array, head: Uint8Array, tail: Uint8Array | null];
-
 /** A tail of at least this many bytes is not copied, because a second write costs less. */
 const wholeBytesMin = 32 << 10;
-
-const byteLength = ([header, head, tail]: FramePieces): number =>
-  header.byteLength + head.byteLength + (tail?.byteLength ?? 0);
+/** Group 0 may be this many bytes ahead of other lanes that wait. */
+const leadBytesMax = 1 << 20;
 
 export class Outbox {
   readonly #limits: OutboxLimits;
-  #frames: FramePieces[] = [];
-  /** Position of the oldest frame in `#frames`. */
-  #first = 0;
-  #bytes = 0;
+  #first = new FrameQueue();
+  #others: FairLanes;
+  /** The bytes that group 0 has sent while other lanes waited, less those that they have sent since. */
+  #leadBytes = 0;
   /** The large tail of a frame whose other pieces were taken. It is next. */
   #rest: Uint8Array | null = null;
 
   constructor(limits: OutboxLimits) {
     this.#limits = limits;
+    this.#others = new FairLanes(limits.bytesMax);
   }
 
   get count(): number {
-    return this.#frames.length - this.#first + (this.#rest === null ? 0 : 1);
+    return this.#first.count + this.#others.count + (this.#rest === null ? 0 : 1);
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#first.bytes + this.#others.bytes + (this.#rest?.byteLength ?? 0);
   }
 
-  /** Returns false, and drops the frame, if the queue is full. */
-  add(frame: FramePieces): boolean {
-    const bytes = byteLength(frame);
-    if (this.count >= this.#limits.framesMax) return false;
-    if (this.#bytes + bytes > this.#limits.bytesMax) return false;
-    this.#frames.push(frame);
-    this.#bytes += bytes;
+  /** Returns false, and drops the frame, if its lane is full. */
+  add(frame: FramePieces, lane: LaneName = 0): boolean {
+    if (lane !== 0) return this.#others.add(frame, lane);
+    const { framesMax, bytesMax } = this.#limits;
+    if (this.count - this.#others.count >= framesMax) return false;
+    if (this.bytes - this.#others.bytes + frameBytesOf(frame) > bytesMax) return false;
+    this.#first.push(frame);
     return true;
   }
 
   /**
-   * Takes the oldest frames, joined to at most `bytesMax` bytes, but at least one frame. A large tail comes alone. Null
-   * if the queue is empty. The caller must not change the bytes.
+   * Takes the next frames, joined to at most `bytesMax` bytes, but at least one frame. A large tail comes alone. Null
+   * if no frame waits. The caller must not change the bytes.
    */
   take(bytesMax: number): Uint8Array | null {
-    if (this.#rest !== null) return this.#takeRest(this.#rest);
-    let end = this.#first;
+    const rest = this.#rest;
+    this.#rest = null;
+    if (rest !== null || this.count === 0) return rest;
+    const frames: FramePieces[] = [];
     let bytes = 0;
-    let rest: Uint8Array | null = null;
-    while (end < this.#frames.length && rest === null) {
-      const frame = must(this.#frames[end], "the frame exists");
+    while (this.#rest === null) {
+      const source = this.#nextSource();
+      const frame = source.peek();
+      if (frame === undefined) break;
       const [, , tail] = frame;
       const isLarge = tail !== null && tail.byteLength >= wholeBytesMin;
-      const next = byteLength(frame) - (isLarge ? tail.byteLength : 0);
-      if (end > this.#first && bytes + next > bytesMax) break;
-      if (isLarge) rest = tail;
+      const whole = frameBytesOf(frame);
+      const next = whole - (isLarge ? tail.byteLength : 0);
+      if (frames.length > 0 && bytes + next > bytesMax) break;
+      source.shift();
+      this.#noteSent(source === this.#first ? whole : -whole);
+      frames.push(frame);
       bytes += next;
-      end++;
+      if (isLarge) this.#rest = tail;
     }
-    if (end === this.#first) return null;
-    const joined = this.#join(end, bytes, rest);
-    this.#drop(end, bytes);
-    this.#rest = rest;
-    return joined;
-  }
-
-  #takeRest(rest: Uint8Array): Uint8Array {
-    this.#rest = null;
-    this.#bytes -= rest.byteLength;
-    return rest;
+    return joined(frames, bytes, this.#rest);
   }
 
   clear(): void {
-    this.#frames = [];
-    this.#first = 0;
-    this.#bytes = 0;
+    this.#first = new FrameQueue();
+    this.#others = new FairLanes(this.#limits.bytesMax);
+    this.#leadBytes = 0;
     this.#rest = null;
   }
 
-  #join(end: number, bytes: number, without: Uint8Array | null): Uint8Array {
-    const joined = new Uint8Array(bytes);
-    let offset = 0;
-    for (let i = this.#first; i < end; i++) {
-      for (const piece of must(this.#frames[i], "the frame exists")) {
-        if (piece === null || piece === without) continue;
-        joined.set(piece, offset);
-        offset += piece.byteLength;
-      }
-    }
-    return joined;
+  #nextSource(): FrameQueue | FairLanes {
+    if (this.#others.count === 0) return this.#first;
+    return this.#first.count > 0 && this.#leadBytes < leadBytesMax ? this.#first : this.#others;
   }
 
-  #drop(end: number, bytes: number): void {
-    this.#bytes -= bytes;
-    this.#first = end;
-    if (end === this.#frames.length) {
-      this.#frames.length = 0;
-      this.#first = 0;
-    } else if (end * 2 >= this.#frames.length) {
-      this.#frames = this.#frames.slice(end);
-      this.#first = 0;
+  #noteSent(leadBytes: number): void {
+    this.#leadBytes = this.#others.count === 0 ? 0 : Math.max(0, this.#leadBytes + leadBytes);
+  }
+}
+
+function joined(
+  frames: readonly FramePieces[],
+  bytes: number,
+  without: Uint8Array | null,
+): Uint8Array {
+  const whole = new Uint8Array(bytes);
+  let offset = 0;
+  for (const frame of frames) {
+    for (const piece of frame) {
+      if (piece === null || piece === without) continue;
+      whole.set(piece, offset);
+      offset += piece.byteLength;
     }
   }
+  return whole;
 }

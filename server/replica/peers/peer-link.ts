@@ -6,7 +6,8 @@
 
 import type { PeerIdentity } from "../../peer-identity.ts";
 import { type OutboundEvents, Outbound, type OutboundOptions } from "./outbound.ts";
-import type { FramePieces } from "./outbox.ts";
+import type { LaneName } from "./fair-lanes.ts";
+import type { FramePieces } from "./frame-queue.ts";
 import type { Timer } from "../../ports.ts";
 import { must } from "../../raft/assert.ts";
 import type { RejectedHandshake } from "../members/rejection-reasons.ts";
@@ -64,8 +65,8 @@ export class PeerLink {
     return this.#outbounds.reduce((sum, { dropped }) => sum + dropped, 0);
   }
 
-  send(frame: FramePieces): boolean {
-    return this.#current?.send(frame) ?? false;
+  send(frame: FramePieces, lane: LaneName): boolean {
+    return this.#current?.send(frame, lane) ?? false;
   }
 
   flush(): void {

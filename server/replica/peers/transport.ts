@@ -11,6 +11,7 @@
  *      (`handshake.ts`).
  *      Either side may reject the other (`TransportEvents.admit`).
  *   3. Messages are encoded (`peer-codec.ts`), put into frames with a checksum (`frame.ts`), and queued (`outbox.ts`).
+ *      The shards and the relay use the same connections as group 0, and share writes (`shared-writes.ts`).
  *   4. Without messages, pings show whether the other end still answers.
  *
  * Delivery is best effort: if the queue is full or the connection breaks, messages are lost. Raft sends them again.
@@ -29,6 +30,7 @@ import type { PeerMessage } from "../../peer-message.ts";
 import type { Clock, Random, ReplicaRoute, SharedNetwork, Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { RepeatedWarnings } from "./repeated-warnings.ts";
+import { SharedWrites } from "./shared-writes.ts";
 import { formatAddress } from "../../socket/address.ts";
 import { lookUp, type LookUp } from "../../socket/names.ts";
 import { sockets } from "../../socket/runtime.ts";
@@ -99,6 +101,7 @@ export class PeerTransport implements SharedNetwork {
   readonly #encoder = new PeerEncoder();
   readonly #links = new Map<NodeId, PeerLink>();
   readonly #inbounds: Inbounds;
+  readonly #writes: SharedWrites;
   /** For the connections of other nodes to this one. Null without a secret. */
   readonly #certificate: { readonly tls: TlsServer; readonly der: Uint8Array } | null;
   #listener: SocketListener | null = null;
@@ -119,6 +122,9 @@ export class PeerTransport implements SharedNetwork {
     this.#inbounds = new Inbounds({
       limits: this.#limits,
       joined: (peer, hadDied) => this.#joined(peer, hadDied),
+    });
+    this.#writes = new SharedWrites(options.clock, () => {
+      for (const link of this.#links.values()) link.flush();
     });
     this.setPeers(options.peers);
   }
@@ -150,6 +156,7 @@ export class PeerTransport implements SharedNetwork {
   close(): void {
     this.#isClosed = true;
     this.#ticker?.cancel();
+    this.#writes.writeDue();
     for (const link of this.#links.values()) link.close();
     this.#inbounds.closeAll();
     this.#listener?.close();
@@ -176,12 +183,14 @@ export class PeerTransport implements SharedNetwork {
       return false;
     }
     const header = route === null ? frameHeader(head, tail) : shardFrameHeader(route, head, tail);
-    return link.send([header, head, tail]);
+    const lane = message.type === "relay" ? "relay" : (route?.group ?? 0);
+    this.#writes.queued(lane);
+    return link.send([header, head, tail], lane);
   }
 
   flush(): void {
     this.#encoder.forgetEntries();
-    for (const link of this.#links.values()) link.flush();
+    this.#writes.flush();
   }
 
   isConnected(peer: NodeId): boolean {

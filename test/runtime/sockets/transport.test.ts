@@ -117,6 +117,27 @@ test("groups with equal indexes and terms each get their own entries, with their
   ]);
 });
 
+test("a shard that fills its lane keeps no other group from a peer that does not read", async () => {
+  const [{ transport }] = await pairWithDeaf();
+  const send = (group: number, message: PeerMessage): boolean =>
+    transport.sendToReplica(nodeId(2), { group, from: hexId(1), to: hexId(2) }, message);
+  const large = appendMessage(3, [entryAt(3, 1 << 20)]);
+  while (send(1, large)) transport.flush();
+  assert.ok(send(1, heartbeat(1)) && send(2, large) && transport.send(nodeId(2), large));
+});
+
+test("frames that wait for the end of the turn do not keep pings out", async () => {
+  const pingMs = 20;
+  const [one, two] = await pair({ limits: { pingMs, unansweredPingsMax: 20, idlePingsMax: 500 } });
+  const queue = (): boolean => one.transport.send(two.id, heartbeat(0));
+  // Each frame is written by a tick, and the next one is queued before the next tick.
+  for (let count = 1; count <= 25; count++) {
+    assert.ok(queue());
+    await untilHolds("the message", () => two.messages.length === count);
+  }
+  assert.equal(one.disconnected, []);
+});
+
 test("a peer learns the zone of a node", async () => {
   const [one, two] = [await station(1), await station(2)];
   two.identity = { ...two.identity, zone: "eu-1.a_b" };

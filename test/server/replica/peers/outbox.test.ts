@@ -2,7 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Outbox, type FramePieces } from "../../../../server/replica/peers/outbox.ts";
+import type { LaneName } from "../../../../server/replica/peers/fair-lanes.ts";
+import type { FramePieces } from "../../../../server/replica/peers/frame-queue.ts";
+import { Outbox } from "../../../../server/replica/peers/outbox.ts";
 import { Random } from "../../../raft/random.ts";
 
 const writeBytesMax = 100 << 10;
@@ -60,6 +62,103 @@ test("what is cleared is gone, a tail whose head is taken too", () => {
   assert.is(outbox.take(writeBytesMax), null);
   assert.is(outbox.count, 0);
   assert.is(outbox.bytes, 0);
+});
+
+const limits = { framesMax: 4_096, bytesMax: 32 << 20 };
+const relayMark = 255;
+const zeros = new Uint8Array(8 << 20);
+
+/** A frame whose first byte names its lane, and whose second is `mark`. */
+const frameFor = (lane: LaneName, bytes: number, mark = 0): FramePieces => [
+  Uint8Array.of(lane === "relay" ? relayMark : lane, mark),
+  zeros.subarray(0, 0),
+  zeros.subarray(0, bytes - 2),
+];
+
+/** Adds frames until the lane is full. Returns their number. */
+function fill(outbox: Outbox, lane: LaneName, bytes: number): number {
+  let count = 0;
+  while (outbox.add(frameFor(lane, bytes), lane)) count++;
+  return count;
+}
+
+function takeFrame(outbox: Outbox): { lane: number; mark: number; bytes: number } {
+  const before = outbox.bytes;
+  const [lane = NaN, mark = NaN, ...more] = outbox.take(1)?.subarray(0, 3) ?? [];
+  if (more.length === 0) outbox.take(1);
+  return { lane, mark, bytes: before - outbox.bytes };
+}
+
+test("group 0 comes first, and the frames of all lanes share a write", () => {
+  const outbox = new Outbox(limits);
+  for (const lane of [3, "relay", 0, 4, 0] as const) outbox.add(frameFor(lane, 2), lane);
+  assert.equal(everything(outbox), [Uint8Array.of(0, 0, 0, 0, 3, 0, relayMark, 0, 4, 0)]);
+});
+
+test("each lane keeps its order, and loses no frame", () => {
+  const random = new Random(5);
+  const outbox = new Outbox(limits);
+  const waiting: number[][] = [[], [], [], []];
+  for (let step = 0; step < 20_000 || outbox.count > 0; step++) {
+    const [lane, mark] = [random.below(4), random.below(256)];
+    if (step < 20_000 && (outbox.count === 0 || random.below(3) > 0)) {
+      const frame = frameFor(lane, random.pick([10, 10, 10, 20_000, 100_000]), mark);
+      if (outbox.add(frame, lane)) waiting[lane]?.push(mark);
+    } else {
+      const taken = takeFrame(outbox);
+      assert.is(taken.mark, waiting[taken.lane]?.shift());
+    }
+  }
+  assert.equal([waiting.flat(), outbox.bytes], [[], 0]);
+});
+
+test("full lanes leave room for the others, and for their own small frames", () => {
+  const outbox = new Outbox(limits);
+  assert.is(fill(outbox, 0, 1 << 20), 32);
+  assert.is(fill(outbox, 1, 1 << 20), 16);
+  assert.is(fill(outbox, "relay", 1 << 20), 8);
+  assert.ok(outbox.add(frameFor(1, 100), 1));
+  assert.ok(fill(outbox, "relay", 100) >= 10_000);
+  assert.ok(outbox.add(frameFor(2, 100), 2));
+  assert.ok(outbox.add(frameFor(2, 8 << 20), 2));
+});
+
+test("all lanes together are bounded, and do not keep group 0 out", () => {
+  const outbox = new Outbox(limits);
+  for (let lane = 1; lane <= 64; lane++)
+    for (const bytes of [8 << 20, 16 << 10, 2]) fill(outbox, lane, bytes);
+  assert.ok(outbox.bytes <= 48 << 20 && outbox.count <= 33_000, `${outbox.bytes}, ${outbox.count}`);
+  assert.is(fill(outbox, 0, 1 << 20), 32);
+});
+
+test("busy lanes get equal bytes whatever their frames, and a busy group 0 gets half", () => {
+  const outbox = new Outbox(limits);
+  const sent = [0, 0, 0, 0];
+  fill(outbox, 0, 1 << 20);
+  fill(outbox, 1, 1 << 20);
+  fill(outbox, 2, 20_000);
+  // This lane has one frame at a time.
+  outbox.add(frameFor(3, 500_000), 3);
+  for (let total = 0; total < 120 << 20;) {
+    const { lane, bytes } = takeFrame(outbox);
+    outbox.add(frameFor(lane, bytes), lane);
+    sent[lane] = (sent[lane] ?? 0) + bytes;
+    total += bytes;
+  }
+  assert.equal(
+    sent.map((bytes) => Math.round(bytes / (5 << 20))),
+    [12, 4, 4, 4],
+  );
+});
+
+test("a heartbeat waits for at most one frame of a busy shard", () => {
+  const outbox = new Outbox(limits);
+  fill(outbox, 1, 1 << 20);
+  for (let round = 0; round < 5; round++) {
+    takeFrame(outbox);
+    outbox.add(frameFor(2, 50), 2);
+    assert.ok(takeFrame(outbox).lane === 2 || takeFrame(outbox).lane === 2);
+  }
 });
 
 test.run();

@@ -1,0 +1,105 @@
+/**
+ * The lanes of an outbox for the shards and the relay. No lane can keep another one out of the queue or off the connection:
+ *
+ * - **Room.** A lane gets a frame only while it holds less than is free. So one lane takes about half of the room, and two take
+ *   a third each (dynamic thresholds, Choudhury and Hahne 1998). Small frames have a room of their own, so that a lane that is
+ *   full of entries still gets its heartbeats.
+ * - **Turns.** In each round, a lane may send `turnBytes`. After a larger frame it waits for as many rounds (deficit round
+ *   robin, Shreedhar and Varghese 1995).
+ */
+
+import { must } from "../../raft/assert.ts";
+import { FrameQueue, frameBytesOf, type FramePieces } from "./frame-queue.ts";
+
+/** A Raft group, or the relay. */
+export type LaneName = number | "relay";
+
+const turnBytes = 64 << 10;
+const smallFrameBytesMax = 16 << 10;
+/** The memory that a frame takes besides its bytes. It limits the number of frames. */
+const overheadBytes = 256;
+
+/** Bytes in each of the two rooms. */
+interface Rooms {
+  small: number;
+  large: number;
+}
+
+interface Lane {
+  readonly name: LaneName;
+  readonly frames: FrameQueue;
+  readonly held: Rooms;
+  /** The lane may send while this is positive. */
+  turnBytes: number;
+}
+
+const roomOf = (bytes: number): keyof Rooms => (bytes <= smallFrameBytesMax ? "small" : "large");
+
+export class FairLanes {
+  /** In the order of their turns. An empty lane stays until its turn, so that it keeps its debt. */
+  readonly #lanes = new Map<LaneName, Lane>();
+  /** The last frame may make it negative. Otherwise a frame of maximum size might never fit. */
+  readonly #free: Rooms;
+  #count = 0;
+  #bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.#free = { small: bytesMax / 4, large: bytesMax };
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Returns false, and drops the frame, if the lane has its share. */
+  add(frame: FramePieces, name: LaneName): boolean {
+    const bytes = frameBytesOf(frame);
+    const room = roomOf(bytes);
+    let lane = this.#lanes.get(name);
+    if ((lane?.held[room] ?? 0) >= this.#free[room]) return false;
+    if (lane === undefined) {
+      lane = { name, frames: new FrameQueue(), held: { small: 0, large: 0 }, turnBytes };
+      this.#lanes.set(name, lane);
+    }
+    lane.frames.push(frame);
+    this.#account(lane, bytes, 1);
+    return true;
+  }
+
+  peek(): FramePieces | undefined {
+    return this.#count === 0 ? undefined : this.#next().frames.peek();
+  }
+
+  /** Removes the frame that `peek` returns. */
+  shift(): void {
+    const lane = this.#next();
+    const bytes = lane.frames.shift();
+    lane.turnBytes -= bytes;
+    this.#account(lane, bytes, -1);
+    if (this.#count === 0) this.#lanes.clear();
+  }
+
+  #account(lane: Lane, bytes: number, sign: 1 | -1): void {
+    const room = roomOf(bytes);
+    lane.held[room] += sign * (bytes + overheadBytes);
+    this.#free[room] -= sign * (bytes + overheadBytes);
+    this.#count += sign;
+    this.#bytes += sign * bytes;
+  }
+
+  /** The lane whose turn it is. Some lane must have a frame. */
+  #next(): Lane {
+    for (;;) {
+      const lane = must(this.#lanes.values().next().value, "a lane has a frame");
+      if (lane.turnBytes > 0 && lane.frames.count > 0) return lane;
+      this.#lanes.delete(lane.name);
+      if (lane.turnBytes > 0) continue;
+      lane.turnBytes += turnBytes;
+      this.#lanes.set(lane.name, lane);
+    }
+  }
+}
