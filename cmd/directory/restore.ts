@@ -9,6 +9,7 @@ import { transactionOf, type TransactionCommand } from "../../server/state/comma
 import { clusterIdOf, type PlannedMember } from "../../server/replica/members/formation.ts";
 import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
 import { must } from "../../server/raft/assert.ts";
+import { featuresForMembers } from "../../server/state/keys/known-features.ts";
 import { configuration, type Configuration, type Member } from "../../server/raft/configuration.ts";
 import { BackupReader } from "../../storage/snapshots/backup-file.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
@@ -165,7 +166,12 @@ async function makeNode(
   const work = restoreGroup(
     {
       ...groupIn({ ...making, path }, identity),
-      members: configuration(members, { features: configurationOf(backup).features ?? [] }),
+      members: configuration(members, {
+        features: [
+          ...(configurationOf(backup).features ?? []),
+          ...featuresForMembers(members.length),
+        ],
+      }),
       wallMs,
       changes: (machine) => tokens.changes(machine),
     },

@@ -34,7 +34,7 @@ export interface Member {
 }
 
 /** Maximum number of members. More would not fit into a handshake. Usual clusters have three to seven. */
-export const membersMax = 16;
+export const membersMax = 64;
 /** Maximum characters of an address or an incarnation. */
 const textLengthMax = 256;
 /** Maximum number of retired incarnations. If there are more, the oldest is removed. */

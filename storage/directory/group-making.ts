@@ -47,7 +47,7 @@ const applyBytes = 2 << 20;
 /** A cluster cannot lose more entries than this with its nodes. */
 const lostEntriesMax = 2 ** 32;
 /**
- * Maximum index that follows from the clock. A wrong clock must not use up all indexes, which end at 2^48.
+ * Maximum index that follows from the clock. A wrong clock must not use up all indexes, which end at 2^48 in earlier versions.
  */
 const clockIndexMax = 2 ** 47;
 

@@ -12,7 +12,7 @@ import {
 } from "../../server/raft/configuration.ts";
 import { isFullDisk, readSmallFile, replaceFile, type Disk } from "../disk/disk.ts";
 
-const bytesMax = 1 << 16;
+const bytesMax = 1 << 17;
 
 export class MemberNote {
   readonly #disk: Disk;

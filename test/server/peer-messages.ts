@@ -7,6 +7,7 @@ import {
   type Member,
 } from "../../server/raft/configuration.ts";
 import { index, nodeId, term, type LogEntry, type EntryKind } from "../../server/raft/entry.ts";
+import { indexMax, termMax } from "../../server/replica/peers/message-fields.ts";
 import type { RelayContent } from "../../server/relay-message.ts";
 
 export const entryAt = (at: number, dataBytes = 3, kind: EntryKind = "command"): LogEntry => ({
@@ -43,7 +44,6 @@ const memberList = (at: number): LogEntry => ({
   data: encodeConfiguration(configuration(members)),
 });
 
-const largest = 2 ** 48;
 const last = { lastLogIndex: index(12), lastLogTerm: term(6) };
 
 const exchange = { session: 2 ** 53 - 1, id: 5 };
@@ -74,12 +74,12 @@ export const everyPeerMessage: readonly PeerMessage[] = [
   { type: "preVote", term: term(8), ...last },
   { type: "preVoteResponse", term: term(8), granted: true },
   { type: "vote", term: term(8), ...last, transfer: false },
-  { type: "vote", term: term(largest), ...last, transfer: true },
+  { type: "vote", term: term(termMax), ...last, transfer: true },
   { type: "voteResponse", term: term(8), granted: false },
   appendMessage(3, []),
   appendMessage(3, [entryAt(3, 0, "noop"), entryAt(4, 300), entryAt(5, 70_000), memberList(6)]),
-  appendMessage(largest - 1, [entryAt(largest - 1), entryAt(largest)]),
-  { type: "appendAccepted", term: term(7), matchIndex: index(2 ** 40) },
+  appendMessage(indexMax - 1, [entryAt(indexMax - 1), entryAt(indexMax)]),
+  { type: "appendAccepted", term: term(7), matchIndex: index(indexMax) },
   {
     type: "appendRejected",
     term: term(7),

@@ -25,9 +25,14 @@
 
 import type { PeerIdentity } from "../../peer-identity.ts";
 import type { Network } from "../../ports.ts";
-import type { Configuration, Member } from "../../raft/configuration.ts";
+import { membersMax, type Configuration, type Member } from "../../raft/configuration.ts";
 import { index, type NodeId } from "../../raft/entry.ts";
-import { isOnRequest, knownFeatures } from "../../state/keys/known-features.ts";
+import {
+  isActive,
+  isOnRequest,
+  knownFeatures,
+  membersWithoutKeyspacesMax,
+} from "../../state/keys/known-features.ts";
 import { NewerEntry } from "../../state/keys/newer-entry.ts";
 
 /** Features in force that a node with these does not know. */
@@ -95,6 +100,10 @@ export const withAddedFeatures = (
   ...configuration,
   features: [...(configuration.features ?? []), ...added].sort(),
 });
+
+/** The maximum number of members with the features that are in force. */
+export const membersMaxOf = (configuration: Configuration): number =>
+  isActive(configuration, "keyspaces") ? membersMax : membersWithoutKeyspacesMax;
 
 /** The members that do not know the feature, or are not connected. */
 export const membersLacking = (

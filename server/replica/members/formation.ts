@@ -21,6 +21,7 @@ import { assert } from "../../raft/assert.ts";
 import { configuration, type Configuration, type Member } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
+import { featuresForMembers } from "../../state/keys/known-features.ts";
 
 /** A member as `--cluster` names it. */
 export type PlannedMember = Pick<Member, "id" | "raft" | "http">;
@@ -38,6 +39,7 @@ export const formedConfiguration = ({ members }: Pick<Formed, "members">): Confi
     successors: members
       .filter(({ incarnation }) => incarnation === "")
       .map((member) => ({ ...member, role: "voter" })),
+    features: featuresForMembers(members.length),
   });
 
 /**

@@ -13,11 +13,11 @@
  */
 
 import type { MemberChange } from "../../store/cluster.ts";
+import { membersMaxOf } from "./features.ts";
 import { isAddressText } from "../../socket/address.ts";
 import {
   configuration,
   memberOf,
-  membersMax,
   retiredMax,
   voters,
   type Configuration,
@@ -101,6 +101,7 @@ const others = (members: readonly Member[], id: NodeId): readonly Member[] =>
 function addLearner(before: Configuration, newcomer: Member): Changed {
   const { id, incarnation } = newcomer;
   if (memberOf(before, id)) return impossible(`node ${id} is a member already; use replace`);
+  const membersMax = membersMaxOf(before);
   if (before.members.length >= membersMax) {
     return impossible(`a cluster has at most ${membersMax} members; remove one first`);
   }

@@ -31,11 +31,16 @@ import {
 import type { MemberChange } from "../../store/cluster.ts";
 import { haveSameAddresses } from "./moves.ts";
 import type { Clock, Network } from "../../ports.ts";
-import { memberOf, voters, type Configuration } from "../../raft/configuration.ts";
+import { memberOf, membersMax, voters, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { isActive, type Feature } from "../../state/keys/known-features.ts";
+import {
+  featuresForMembers,
+  isActive,
+  membersWithoutKeyspacesMax,
+  type Feature,
+} from "../../state/keys/known-features.ts";
 import { setNewest } from "../../newest-entries.ts";
 
 /** A change applies only to the configuration with that revision. If the members have changed since, it fails. */
@@ -101,7 +106,7 @@ const transferPauseMs = 5_000;
 const sameTime = 0;
 
 /** Remembered requests to join. If there are more, the oldest is forgotten. */
-const newcomersMax = 16;
+const newcomersMax = membersMax;
 
 interface Remembered {
   readonly request: Omit<JoinRequest, "hasWaited">;
@@ -227,14 +232,29 @@ export class Membership implements LeaderView, MemberView {
     if (kind === "update" && member && haveSameAddresses(member, change)) {
       return answered({ ok: true, configuration: current });
     }
-    const step = changed(current, change, this.joinRequests.find((join) => join.id === id) ?? null);
+    const needed = kind === "add" ? featuresForMembers(current.members.length + 1) : [];
+    const added = needed.filter((feature) => !isActive(current, feature));
+    const before = added.length === 0 ? current : withAddedFeatures(current, added);
+    const step = changed(before, change, this.joinRequests.find((join) => join.id === id) ?? null);
     if (!step.ok) return answered(conflict(step.detail));
-    const problem = this.#availabilityProblem(current, change, step.next);
+    const problem =
+      this.#growthProblem(added) ?? this.#availabilityProblem(current, change, step.next);
     if (problem) return { ...answered(problem), mayPass: true };
     if (isLeaving && id === this.#options.self) {
       return this.#options.transferLeadership() === null ? { kind: "later" } : { kind: "moved" };
     }
     return this.#propose(raft, step.next);
+  }
+
+  /** Returns why a feature that one more member needs cannot come into force; null if all can. */
+  #growthProblem(features: readonly Feature[]): Failure | null {
+    const obstacle = features
+      .map((feature) => this.obstacleTo(feature))
+      .find((one) => one !== null);
+    if (obstacle === undefined) return null;
+    return conflict(
+      `more than ${membersWithoutKeyspacesMax} members need a feature, but ${obstacle.detail}`,
+    );
   }
 
   /** Returns why the change would leave the cluster without an available majority; null if it would not. */

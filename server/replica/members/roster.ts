@@ -7,7 +7,7 @@
  * votes and acknowledgements do not count (`Raft.isMember`).
  */
 
-import { missingFeatures } from "./features.ts";
+import { membersMaxOf, missingFeatures } from "./features.ts";
 import { knownFeatures } from "../../state/keys/known-features.ts";
 import { judgePeer, type PlannedMember } from "./formation.ts";
 import type { PeerIdentity, PeerMember } from "../../peer-identity.ts";
@@ -23,7 +23,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import { setNewest } from "../../newest-entries.ts";
 
 /** Guests that are remembered. If there are more, the oldest is forgotten. */
-const guestsMax = 16;
+const guestsMax = membersMax;
 
 export interface RosterOptions {
   readonly self: NodeId;
@@ -72,14 +72,15 @@ export class Roster {
    */
   get identity(): PeerIdentity {
     const { self, incarnation, clusterId, address, features = knownFeatures } = this.#options;
-    const { members: found, revision } = this.#configurations.current;
+    const { current } = this.#configurations;
+    const { members: found, revision } = current;
     const own = this.#given.find(({ id }) => id === self);
     const members = found.map((member) =>
       own && member.id === self
         ? peerMember({ ...member, raft: own.raft, http: own.http })
         : peerMember(member),
     );
-    if (memberOf(this.#configurations.current, self) === undefined && members.length < membersMax) {
+    if (memberOf(current, self) === undefined && members.length < membersMaxOf(current)) {
       members.push({ id: self, raft: address.raft, http: address.http, incarnation: null });
     }
     return { nodeId: self, incarnation, clusterId, members, revision, features };

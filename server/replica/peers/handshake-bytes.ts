@@ -13,7 +13,7 @@ const magic = new TextEncoder().encode("kvPR");
 const prefixBytes = magic.byteLength + 2;
 const helloBytes = prefixBytes + nonceBytes;
 /** Maximum bytes of an identity: enough for the maximum number of members with the longest addresses. */
-const jsonBytesMax = 16 << 10;
+const jsonBytesMax = 48 << 10;
 const sealedBytesMax = 2 + jsonBytesMax + macBytes;
 
 export const equal = (a: Uint8Array, b: Uint8Array): boolean =>

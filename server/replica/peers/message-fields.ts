@@ -7,8 +7,13 @@ import { isCount } from "../../peer-json.ts";
 
 /** Largest entry or command. It fits into a frame together with the other fields of the message. */
 export const entryDataBytesMax = payloadBytesMax - 256;
-/** Largest term and index. A million entries a second take nine years to get there. */
-export const positionMax = 2 ** 48;
+/** Largest term. */
+export const termMax = 2 ** 48;
+/**
+ * Largest index. The log of a shard begins at a large one. The limit is well below 2^53, so that the following indexes are safe
+ * integers too. Versions without shards accept at most 2^48.
+ */
+export const indexMax = 2 ** 53 - 2 ** 40;
 
 /** Thrown for an invalid field. `decodePeerMessage` catches it. */
 export class MalformedMessage extends Error {
@@ -30,11 +35,11 @@ export class MessageFields {
   }
 
   term(): Term {
-    return term(bounded(this.integer()));
+    return term(bounded(this.integer(), termMax, "a term"));
   }
 
   index(): Index {
-    return index(bounded(this.integer()));
+    return index(bounded(this.integer(), indexMax, "an index"));
   }
 
   boolean(): boolean {
@@ -96,10 +101,9 @@ export function readInteger(value: unknown): number {
   throw new MalformedMessage("a field is not an integer below 2^53");
 }
 
-/** The limit is far below 2^53, so that the next term or index is a safe integer too. */
-function bounded(value: number): number {
-  if (value <= positionMax) return value;
-  throw new MalformedMessage("a term or an index is above 2^48");
+function bounded(value: number, max: number, what: string): number {
+  if (value <= max) return value;
+  throw new MalformedMessage(`${what} is above ${max}`);
 }
 
 /** Copies small values, because the decoder returns views into the whole message. */

@@ -15,7 +15,8 @@ import {
   readBytes,
   MalformedMessage,
   namesByNumber,
-  positionMax,
+  indexMax,
+  termMax,
 } from "./message-fields.ts";
 import { refuseUnsafe, type GuardLimits } from "./msgpack-guard.ts";
 import { MsgpackReader, headBytesMax, MsgpackWriter, uintBytesMax } from "./append-msgpack.ts";
@@ -309,10 +310,10 @@ function decodeAppend(bytes: Uint8Array): Append | null {
   const reader = new MsgpackReader(bytes);
   reader.list(6);
   reader.uint(typeNumbers.append);
-  const termOfLeader = term(reader.uint(positionMax));
-  const previousIndex = index(reader.uint(positionMax));
-  const previousTerm = term(reader.uint(positionMax));
-  const commitIndex = index(reader.uint(positionMax));
+  const termOfLeader = term(reader.uint(termMax));
+  const previousIndex = index(reader.uint(indexMax));
+  const previousTerm = term(reader.uint(termMax));
+  const commitIndex = index(reader.uint(indexMax));
   const count = reader.list(listLengthMax);
   const entries: LogEntry[] = [];
   let newestTerm = previousTerm;
@@ -330,8 +331,8 @@ function decodeAppend(bytes: Uint8Array): Append | null {
 /** Returns null for a configuration too, because only the general decoder checks it. */
 function decodeEntry(reader: MsgpackReader): LogEntry | null {
   if (reader.list(5) !== 5) return null;
-  const at = index(reader.uint(positionMax));
-  const entryTerm = term(reader.uint(positionMax));
+  const at = index(reader.uint(indexMax));
+  const entryTerm = term(reader.uint(termMax));
   const kind = kinds.get(reader.uint(kindNumbers.configuration));
   const timeMs = reader.uint(Number.MAX_SAFE_INTEGER);
   const data = reader.bytes(entryDataBytesMax);

@@ -1,5 +1,7 @@
 /** Limits and timings of the connections between nodes. */
 
+import { membersMax } from "../../raft/configuration.ts";
+
 /**
  * How long an empty node waits for connections before it forms a cluster. If its data directory was lost, the members
  * of the old cluster connect in this time.
@@ -7,7 +9,7 @@
 export const formationListenMs = 400;
 
 const defaults = {
-  /** Maximum frames and bytes in the queue of one peer. Further messages are dropped and counted. */
+  /** Maximum frames and bytes of group 0 in the queue of one peer (`outbox.ts`). Further messages are dropped and counted. */
   outboxFramesMax: 4_096,
   outboxBytesMax: 32 << 20,
   /** Maximum bytes in one write to the socket. The next write waits until the kernel has taken them. */
@@ -32,8 +34,8 @@ const defaults = {
   replacedPingsMin: 2,
   /** Maximum inbound connections whose handshake is not done. If there are more, one of them is closed. */
   strangersMax: 64,
-  /** Maximum peers with an inbound connection. */
-  inboundPeersMax: 64,
+  /** Maximum peers with an inbound connection: the members, and as many guests. */
+  inboundPeersMax: 2 * membersMax,
   /** Maximum warnings in one ping interval. Further ones are only counted. */
   warningsMax: 10,
 };

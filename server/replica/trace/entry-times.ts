@@ -5,6 +5,7 @@
  * A step that happens several times, such as a repeated message, counts when it happened first.
  */
 
+import { membersMax } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 
 /** Number of entries that a node remembers. */
@@ -41,7 +42,7 @@ interface PeerTimes {
 }
 
 /** Replaced machines may come back with new ids for ever, so only the first peers are remembered. */
-const peersMax = 16;
+const peersMax = membersMax;
 
 /** The part of a log entry that identifies it. */
 export interface EntryPlace {

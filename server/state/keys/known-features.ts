@@ -47,3 +47,10 @@ export const isActive = (
   configuration: Pick<Configuration, "features"> | null,
   feature: Feature,
 ): boolean => configuration?.features?.includes(feature) ?? false;
+
+/** Versions without the feature `keyspaces` accept at most this many members. */
+export const membersWithoutKeyspacesMax = 16;
+
+/** The features that must be in force in a cluster with this many members. */
+export const featuresForMembers = (count: number): Feature[] =>
+  count > membersWithoutKeyspacesMax ? ["keyspaces"] : [];

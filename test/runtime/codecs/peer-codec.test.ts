@@ -9,6 +9,7 @@ import {
   listLengthMax,
   PeerEncoder,
 } from "../../../server/replica/peers/peer-codec.ts";
+import { indexMax } from "../../../server/replica/peers/message-fields.ts";
 import type { PeerMessage } from "../../../server/peer-message.ts";
 import type { Append } from "../../../server/raft/message.ts";
 import { Random } from "../../raft/random.ts";
@@ -123,6 +124,12 @@ test("appends and forwards mean the same, or are refused, whichever way they are
   assert.ok(taken > 50, "some of them are messages");
 });
 
+test("an index may be as large as those of the last shard, but leaves room below 2^53", () => {
+  assert.ok(indexMax > 63 * 2 ** 47 + 2 ** 46);
+  assertRefused([6, 7, indexMax + 1], /an index is above/);
+  assertRefused([5, 7, indexMax + 1, 6, 5, []], /an index is above/);
+});
+
 test("integers of 2^53 and more, negative, broken or of another type are refused", () => {
   for (const term of [2 ** 53, 2 ** 48 + 1, -1, 1.5, NaN, null, "7", true, [7]]) {
     assertRefused([11, term], /./);
@@ -197,7 +204,7 @@ test("members need an id in range, only once, and a voter among them", () => {
     [{ ...member, role: "learner" }],
     [{ ...member, raft: "a".repeat(257) }],
     [{ ...member, incarnation: "0b" }],
-    Array.from({ length: 17 }, (_, i) => ({ ...member, id: i + 1 })),
+    Array.from({ length: 65 }, (_, i) => ({ ...member, id: i + 1 })),
   ]) {
     assertRefused(offer(...wrong), /configuration/);
   }

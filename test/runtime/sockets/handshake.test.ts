@@ -14,6 +14,8 @@ import { nonceBytes } from "../../../server/replica/peers/handshake-bytes.ts";
 import type { PeerRejection } from "../../../server/replica/members/rejection-reasons.ts";
 import { judgePeer } from "../../../server/replica/members/formation.ts";
 import { must } from "../../../server/raft/assert.ts";
+import { knownFeatures } from "../../../server/state/keys/known-features.ts";
+import { membersMax } from "../../../server/raft/configuration.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { Random } from "../../raft/random.ts";
 import { identityOf } from "../../server/peer-identities.ts";
@@ -127,8 +129,8 @@ test("two members meet, and each learns who the other is", () => {
 
 test("the most members with the longest addresses fit into it", () => {
   const host = "h".repeat(253);
-  const members = Array.from({ length: 16 }, (_, i) => ({
-    id: nodeId(2 ** 32 - 16 + i),
+  const members = Array.from({ length: membersMax }, (_, i) => ({
+    id: nodeId(2 ** 32 - membersMax + i),
     raft: `${host}:65535`,
     http: `${host}:65534`,
     incarnation: "f".repeat(32),
@@ -136,6 +138,8 @@ test("the most members with the longest addresses fit into it", () => {
   const identity = { ...identityOf(2), members };
   const judge = (): PeerRejection => ({ reason: "wiped", detail: "x".repeat(2_000) });
   assertRejected(meet(dialer(), acceptor({ identity: () => identity, judge })).dialed, "wiped");
+  const both = { identity: () => ({ ...identity, features: knownFeatures, zone: "z".repeat(63) }) };
+  assert.is(meet(dialer(), acceptor(both)).dialed.state, "accepted");
 });
 
 test("without a secret on both sides they meet too", () => {
@@ -381,7 +385,9 @@ test("JSON that is no identity is rejected although its MAC is right", () => {
     jsonOf({ members: [first, first] }),
     jsonOf({ revision: -1 }),
     jsonOf({ members: [{ ...first, raft: "" }] }),
-    jsonOf({ members: Array.from({ length: 17 }, (_, i) => ({ ...first, id: i + 1 })) }),
+    jsonOf({
+      members: Array.from({ length: membersMax + 1 }, (_, i) => ({ ...first, id: i + 1 })),
+    }),
   ];
   for (const json of wrong) assertRejected(sealedBy(secret, acceptor(), { json }), "malformed");
   assert.is(sealedBy(secret, acceptor(), { json: jsonOf() }).state, "accepted");
