@@ -138,11 +138,30 @@ export class SimDisk implements Disk {
 
   rename(from: string, to: string): void {
     this.#before("rename", from);
+    if (this.#directories.has(from)) return this.#renameDirectory(from, to);
     const inode = must(this.#names.get(from), "the renamed file is there");
     this.#names.set(to, inode);
     this.#names.delete(from);
     this.#dirty.add(to);
     this.#nameChanges.push({ kind: "rename", from, to, inode });
+  }
+
+  /** The new name is durable at once. Changes within the directory stay pending. */
+  #renameDirectory(from: string, to: string): void {
+    const moved = (name: string): string =>
+      name === from || name.startsWith(`${from}/`) ? to + name.slice(from.length) : name;
+    const movedNames = (names: Map<string, Inode>) =>
+      new Map([...names].map(([name, inode]) => [moved(name), inode]));
+    this.#names = movedNames(this.#names);
+    this.#durableNames = movedNames(this.#durableNames);
+    this.#nameChanges = this.#nameChanges.map((change) =>
+      change.kind === "rename"
+        ? { ...change, from: moved(change.from), to: moved(change.to) }
+        : { ...change, name: moved(change.name) },
+    );
+    for (const paths of [this.#directories, this.#dirty]) {
+      for (const path of [...paths]) if (paths.delete(path)) paths.add(moved(path));
+    }
   }
 
   remove(path: string): void {
@@ -208,7 +227,8 @@ export class SimDisk implements Disk {
         inode.damage.push({ start, end: start + length, isCovered: false });
       }
     }
-    const copy = bytes.slice(0, taken);
+    // `slice` of a `Buffer` would not copy, and the caller may reuse its bytes before the sync.
+    const copy = new Uint8Array(bytes.subarray(0, taken));
     if (interference.kind === "flip") {
       const at = (interference.bit >> 3) % taken;
       copy[at] = (copy[at] ?? 0) ^ (1 << (interference.bit & 7));
