@@ -9,9 +9,13 @@ import { dayText } from "./format.ts";
 import { errorNote, openDialog } from "./view.ts";
 
 /** Key prefixes for each action, or `true`. */
-export type TokenRights = Readonly<{
+type PlainRights = Readonly<{
   [right in "write" | "read" | "watch"]?: readonly string[];
 }> & { readonly [right in "monitor" | "admin"]?: true };
+
+export type TokenRights = PlainRights & {
+  readonly keyspaces?: Readonly<Record<string, PlainRights>>;
+};
 
 export interface OwnToken {
   readonly id: string;
@@ -21,13 +25,19 @@ export interface OwnToken {
   readonly usedMs?: number;
 }
 
-/** The rights in a short form, such as `write app/, monitor`. */
-export const shortRights = (rights: TokenRights): string =>
-  Object.entries(rights)
-    .flatMap(([right, prefixes]) =>
-      prefixes === true ? right : prefixes.map((prefix) => `${right} ${prefix || "all keys"}`),
-    )
-    .join(", ");
+const rightTexts = (rights: PlainRights, place = ""): string[] =>
+  Object.entries(rights).flatMap(([right, prefixes]) =>
+    prefixes === true
+      ? right
+      : prefixes.map((prefix) => `${right} ${prefix || "all keys"}${place}`),
+  );
+
+/** The rights in a short form, such as `write app/, monitor, read cart/ in shop`. */
+export const shortRights = ({ keyspaces = {}, ...plain }: TokenRights): string =>
+  [
+    ...rightTexts(plain),
+    ...Object.entries(keyspaces).flatMap(([name, own]) => rightTexts(own, ` in ${name}`)),
+  ].join(", ");
 
 /** Null if the cluster is open. Rejects if it asks for another token. */
 export const ownToken = async (): Promise<OwnToken | null> =>

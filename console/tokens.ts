@@ -23,10 +23,11 @@ export function tokensView({ signal, fail }: OpenView): View {
   const rights = ["read", "write", "watch", "monitor", "admin"].map((each) => h("option", each));
   const right = h("select", { "aria-label": "Right" }, ...rights);
   const prefix = textField("Prefix", { placeholder: "all keys, or app/" });
+  const keyspace = textField("Keyspace", { placeholder: "default" });
   const ttl = textField("Expires after", { placeholder: "10 years, or 90d" });
   const isWhole = (): boolean => right.value === "admin" || right.value === "monitor";
   const choose = (): void => {
-    prefix.disabled = isWhole();
+    prefix.disabled = keyspace.disabled = isWhole();
   };
   right.addEventListener("change", choose);
   let isFirst = false;
@@ -62,9 +63,11 @@ export function tokensView({ signal, fail }: OpenView): View {
     ];
   };
   const make = async (): Promise<void> => {
+    const granted = { [right.value]: isWhole() || [prefix.value] };
+    const isOfDefault = isWhole() || ["", "default"].includes(keyspace.value);
     const body = {
       name: name.value,
-      rights: { [right.value]: isWhole() || [prefix.value] },
+      rights: isOfDefault ? granted : { keyspaces: { [keyspace.value]: granted } },
       ttl: ttl.value || undefined,
     };
     const { token } = await askNode<{ token: string }>(path, { method: "POST", body, signal });
@@ -82,7 +85,7 @@ export function tokensView({ signal, fail }: OpenView): View {
     make().catch(tellIn(said));
   };
   show().catch(fail);
-  const fields = [name, right, prefix, ttl].map(labelled);
+  const fields = [name, right, prefix, keyspace, ttl].map(labelled);
   return {
     title: "Tokens",
     body: [

@@ -4,7 +4,9 @@ import type { Reach } from "../server/api/operations/operation.ts";
 import { formatAddress } from "../server/socket/address.ts";
 import { Audit } from "../server/api/access/audit.ts";
 import { masterTokenOf } from "../server/api/access/token-text.ts";
-import { Gate } from "../server/api/access/gate.ts";
+import { Gate, trustingGate } from "../server/api/access/gate.ts";
+import { TokenCurrency } from "../server/api/access/token-currency.ts";
+import { KeyspaceRequests } from "../server/app/keyspaces/keyspace-requests.ts";
 import { notValid } from "../server/api/access/refusals.ts";
 import { admissionLimits } from "../server/api/http/admission-limit.ts";
 import { Admission } from "../server/api/http/admission.ts";
@@ -13,11 +15,12 @@ import { listen, type Listener, type ListenOptions } from "../server/api/http/se
 import { DenoDatabases } from "../server/features/deno/databases.ts";
 import type { Backups } from "../server/replica/requests/backups.ts";
 import type { NodeStore } from "../server/app/node-store.ts";
-import type { Clock } from "../server/ports.ts";
+import type { Clock, Network } from "../server/ports.ts";
 import { assert } from "../server/raft/assert.ts";
 import type { ObjectPort } from "../server/store/objects.ts";
 import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
 import type { ReceivedReport } from "../server/replica/members/node-reports.ts";
+import type { Node } from "../server/replica/loop/node.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import type { Status } from "../server/store/store.ts";
 import type { WebPage } from "../server/api/http/web-page.ts";
@@ -47,12 +50,14 @@ import { plainOptions, together } from "./plain-port.ts";
 import { nodeMetrics, type NodeFigures } from "./node-metrics.ts";
 import {
   encodeReport,
+  hasNewerTokens,
   nodesAnswer,
   ownReport,
   reportIn,
 } from "../server/replica/members/node-report.ts";
 import type { RequestBugs } from "./request-bugs.ts";
 import { servedFetch } from "./served-fetch.ts";
+import type { NodeShards } from "./shards/node-shards.ts";
 import { portError } from "./start-errors.ts";
 
 export interface HttpServiceOptions {
@@ -61,6 +66,8 @@ export interface HttpServiceOptions {
   readonly log: Log;
   readonly limits: Http1Limits;
   readonly store: NodeStore;
+  readonly shards: NodeShards;
+  readonly network: Network;
   readonly objects: ObjectPort;
   readonly backups: Backups;
   readonly offer: Offer;
@@ -75,6 +82,8 @@ export interface HttpServiceOptions {
   readonly isClosed: () => boolean;
   /** Whether a connected member rejects requests without a token. */
   readonly othersAskForTokens: () => Promise<boolean>;
+  /** The node of group 0. Null before the cluster has formed. */
+  readonly node: () => Pick<Node, "appliedIndex" | "leadership"> | null;
   /** The part of the metrics that comes from the running node. */
   readonly figures: () => Pick<
     NodeFigures,
@@ -102,6 +111,8 @@ export class HttpService {
   readonly #options: HttpServiceOptions;
   /** Decides what each request can reach. */
   readonly gate: Gate;
+  readonly keyspaces: KeyspaceRequests;
+  readonly #currency: TokenCurrency;
   readonly #requests = new RequestCounts(routes);
   readonly #admission: Admission;
   /** Null without HTTPS. */
@@ -117,7 +128,11 @@ export class HttpService {
   /** Throws a `UsageError` if the files for HTTPS cannot be used. */
   constructor(options: HttpServiceOptions) {
     const { clock, config, log, store, objects, backups, offer, following } = options;
-    this.#admission = new Admission(admissionLimits, clock.monotonicMs(), routes);
+    this.#admission = new Admission(admissionLimits, clock.monotonicMs(), routes, (name, head) =>
+      this.gate.hasAccess(head)
+        ? (options.shards.catalog.table.find(name)?.keyspace.id ?? null)
+        : null,
+    );
     const { tls } = config;
     this.certificates = tls === null ? null : new CertificateFiles({ files: tls, clock, log });
     this.#options = options;
@@ -141,7 +156,15 @@ export class HttpService {
       },
     };
     const local = takeLocalToken();
+    this.#currency = new TokenCurrency({
+      clock,
+      isBehind: () => store.isBehind,
+      doubt: () => store.tokenDoubt,
+      refresh: () => store.refresh(),
+      othersHaveNewer: () => this.#othersHaveNewerTokens(),
+    });
     this.gate = new Gate({
+      currency: this.#currency,
       table: store.tokenTable,
       open: this.#port,
       storeOf: (token) => store.ownedBy(token, notValid),
@@ -161,6 +184,31 @@ export class HttpService {
       isOpen: config.isOpen,
       isClosed: options.isClosed,
     });
+    this.keyspaces = new KeyspaceRequests({
+      ...{ self: config.nodeId, clock, random: systemRandom, limits: config.limits },
+      network: options.network,
+      catalog: options.shards.catalog,
+      replicas: options.shards.replicas,
+      gate: this.gate,
+      isStandby: () => store.isStandby,
+      port: this.#port,
+      node: this.#nodeOptions(),
+    });
+  }
+
+  /** Ends the timers, and the requests between this node and others. */
+  stop(): void {
+    this.certificates?.stop();
+    this.#currency.stop();
+    this.keyspaces.relay.close();
+  }
+
+  /** When the oldest call of an object, or the oldest write to a replica, began that has no answer yet. */
+  get oldestCallMs(): number | null {
+    const replicas = [...this.#options.shards.replicas.running.values()];
+    const all = [this.calls.oldestMs, ...replicas.map(({ node }) => node?.oldestWriteMs)];
+    const oldestMs = Math.min(...all.map((ms) => ms ?? Infinity));
+    return oldestMs === Infinity ? null : oldestMs;
   }
 
   /** Throws a `StartError` if the port cannot be opened. */
@@ -204,15 +252,8 @@ export class HttpService {
   /** Answers requests of the program around the node. They need no token. */
   get own(): OwnRequests {
     if (this.#own === null) {
-      const admission = { ok: true, port: this.#port, hasToken: true } as const;
-      const { gate: outer } = this;
-      const gate = {
-        admit: () => admission,
-        get isOpen() {
-          return outer.isOpen;
-        },
-      };
-      const options = { ...this.#routeOptions(), gate };
+      const gate = trustingGate(this.#port, this.gate);
+      const options = { ...this.#nodeOptions(), gate, keyspaces: this.keyspaces.port(true) };
       this.#own = { app: createApp(options), direct: createDirect(options) };
     }
     return this.#own;
@@ -229,7 +270,11 @@ export class HttpService {
   }
 
   #routeOptions(): HttpOptions {
-    const { config, store, clusterId, usesHttps, bugs } = this.#options;
+    return { ...this.#nodeOptions(), keyspaces: this.keyspaces.port(false) };
+  }
+
+  #nodeOptions(): HttpOptions {
+    const { config, node, store, clusterId, usesHttps, bugs } = this.#options;
     const { httpListen, plan, nodeId, allowedHosts, allowedOrigins } = config;
     const advertised = plan.find(({ id }) => id === nodeId)?.http ?? "";
     const own = [httpListen.host, addressOf(advertised, "--cluster").host];
@@ -242,6 +287,7 @@ export class HttpService {
       wallMs: () => this.#options.clock.wallMs(),
       jobs: { time: () => store.logTime, random: systemRandom },
       page: loadConsole,
+      leaderId: () => (store.isStandby ? null : (node()?.leadership.leaderId ?? null)),
       live: () => true,
       // A standby that cannot tell whether tokens are valid answers no reads.
       notReady: () =>
@@ -255,7 +301,18 @@ export class HttpService {
 
   /** The report of this node for the other members. */
   async report(): Promise<Uint8Array> {
-    return encodeReport(ownReport(await this.#status(), this.#requests.data));
+    const { digest } = this.#options.store.tokenTable;
+    return encodeReport(ownReport(await this.#status(), this.#requests.data), digest);
+  }
+
+  async #othersHaveNewerTokens(): Promise<boolean> {
+    const { node, reports, store } = this.#options;
+    const told = [...((await reports())?.values() ?? [])];
+    const own = {
+      appliedIndex: node()?.appliedIndex ?? 0,
+      tokens: store.tokenTable.digest,
+    };
+    return told.some(({ body }) => hasNewerTokens(body, own));
   }
 
   async #nodes(): Promise<object> {

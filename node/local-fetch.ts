@@ -82,6 +82,10 @@ class LocalHeaders {
   has(name: string): boolean {
     return this.#fields.has(name.toLowerCase());
   }
+
+  [Symbol.iterator](): Iterator<[string, string]> {
+    return this.#fields.entries();
+  }
 }
 
 /** A request that the node has taken. */

@@ -78,7 +78,7 @@ export class NodeKeeper extends GroupKeeper {
       logStore: replace?.logStore,
       followedIndex: () => offer.keptIndex,
       report: () => http.report(),
-      oldestCallMs: () => http.calls.oldestMs,
+      oldestCallMs: () => http.oldestCallMs,
       fatal: (error) => this.failed(error),
       leadershipChanged: (now) => this.#options.leadershipChanged(now),
       configurationChanged: (now) => {

@@ -133,7 +133,8 @@ const certificateMetrics = ({
   ),
 ];
 
-function admissionMetrics({ lanes }: Admission): Metric[] {
+function admissionMetrics(admission: Admission): Metric[] {
+  const { lanes } = admission;
   const each = (value: (of: AdmissionLimit) => number): Sample[] =>
     Object.entries(lanes).map(([lane, of]) => ({ labels: { lane }, value: value(of) }));
   return [
@@ -155,7 +156,10 @@ function admissionMetrics({ lanes }: Admission): Metric[] {
     counter(
       "kv_admission_refused_total",
       "Requests rejected because the node was overloaded.",
-      each(({ rejectedTotal }) => rejectedTotal),
+      (["read", "write"] as const).map((lane) => ({
+        labels: { lane },
+        value: lanes[lane].rejectedTotal + admission.rejectedInKeyspaces(lane),
+      })),
     ),
   ];
 }

@@ -137,7 +137,11 @@ export class NodeServer {
       secretsChanged: () => this.http.gate.secretsChanged(),
       asksForTokens: () => !this.http.gate.isOpen,
       replicaMessage: (from, route, message) => this.shards.replicas.receive(from, route, message),
-      disconnected: (peer) => this.shards.replicas.unreachable(peer),
+      relayMessage: (from, message) => this.http.keyspaces.relay.receive(from, message),
+      disconnected: (peer) => {
+        this.shards.replicas.unreachable(peer);
+        this.http.keyspaces.relay.disconnected(peer);
+      },
     });
     const ofStores = {
       ...{ self: config.nodeId, version, limits: config.limits, clock, random: systemRandom },
@@ -151,6 +155,7 @@ export class NodeServer {
         identityOf: (peer) => this.#peers.transport.identityOf(peer),
         failed: (error) => this.#keeper.failed(error),
         standbyFailure: () => this.#following.failure,
+        hasKeyspace: (name) => this.shards.catalog.table.find(name) !== null,
       },
       () => this.http.reach,
     );
@@ -198,6 +203,8 @@ export class NodeServer {
       following: this.#following,
       limits,
       store: this.store,
+      shards: this.shards,
+      network: this.#peers.transport,
       objects: { call: (asked) => this.#objects.port.call(asked) },
       backups: this.#backups,
       clusterId: () => this.#directory?.identity.clusterId ?? null,
@@ -205,6 +212,7 @@ export class NodeServer {
       secrets: () => this.#peers.secrets?.current ?? [],
       isClosed: () => this.#directory?.identity.asksForTokens === true,
       othersAskForTokens: () => this.#peers.othersAskForTokens(),
+      node: () => this.#keeper.node,
       figures: () => ({
         methods: this.#objects.durations(),
         node: this.#keeper.node,
@@ -260,7 +268,7 @@ export class NodeServer {
   /** Releases the ports and the directory after a failed start. */
   async abandon(): Promise<void> {
     await this.http.listener?.close(0);
-    this.http.certificates?.stop();
+    this.http.stop();
     this.#peers.close();
     this.shards.close();
     this.#directory?.close();
@@ -315,7 +323,7 @@ export class NodeServer {
     this.#keeper.running?.stop();
     this.shards.halt();
     await this.http.listener?.close(200);
-    this.http.certificates?.stop();
+    this.http.stop();
     this.#peers.close();
     this.#backups.closeAll();
     this.#offer.end();
@@ -407,7 +415,7 @@ export class NodeServer {
     this.#keeper.running?.stop();
     this.shards.halt();
     void this.http.listener?.close(0);
-    this.http.certificates?.stop();
+    this.http.stop();
     this.#peers.close();
   }
 }

@@ -33,6 +33,10 @@ export class KeyspaceRoute implements RequestRoute {
     return path.startsWith(`${this.#prefix}/`) ? path : this.#prefix + path;
   }
 
+  probeHeaders(): Record<string, string> {
+    return this.#id === null ? {} : { [keyspaceHeader]: this.#id };
+  }
+
   learn(answer: Pick<Reply, "headers">): string | null {
     const leader = /\bleader=(\d+)/.exec(headerOf(answer, "x-kv-shard") ?? "");
     if (leader !== null) this.#endpoints.hint(Number(leader[1]));

@@ -11,6 +11,7 @@
 import type { Reply } from "./call.ts";
 import { beginExchange, type Exchange, type Ways } from "./exchange.ts";
 import { jsonOf } from "./reply.ts";
+import type { RequestRoute } from "./route.ts";
 import type { Silence } from "../sockets/silence.ts";
 import { afterQuietly } from "../values/time.ts";
 
@@ -32,12 +33,12 @@ interface Probed {
 
 export class NodeProbes {
   readonly #ways: Ways;
-  readonly #path: string;
+  readonly #keyspace: RequestRoute | null;
   readonly #nodes = new Map<string, Probed>();
 
-  /** `path` is that of `/readyz` for the keyspace, which may be ready although `default` is not. */
-  constructor(ways: Ways, path: string) {
-    this.#path = path;
+  /** A keyspace may be ready although `default` is not. */
+  constructor(ways: Ways, keyspace: RequestRoute | null) {
+    this.#keyspace = keyspace;
     this.#ways = ways;
   }
 
@@ -68,7 +69,8 @@ export class NodeProbes {
   }
 
   async #probe(url: string, node: Probed): Promise<void> {
-    const request = { method: "GET", path: this.#path, headers: {} };
+    const path = this.#keyspace?.pathOf("/readyz") ?? "/readyz";
+    const request = { method: "GET", path, headers: this.#keyspace?.probeHeaders() ?? {} };
     node.probe = beginExchange(this.#ways, url, request, { repeatable: true, timeoutMs: Infinity });
     const ended = await node.probe.ended;
     node.probe = null;

@@ -103,8 +103,7 @@ export class RequestLoop {
 
   constructor(options: RequestLoopOptions) {
     this.#options = options;
-    const readyPath = options.keyspace?.pathOf("/readyz") ?? "/readyz";
-    this.#probes = options.isInProcess ? null : new NodeProbes(options, readyPath);
+    this.#probes = options.isInProcess ? null : new NodeProbes(options, options.keyspace ?? null);
     this.#verdicts = new Verdicts(options, this.#probes);
   }
 

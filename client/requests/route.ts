@@ -14,6 +14,8 @@ export interface EarlierTries {
 export interface RequestRoute {
   /** Returns the path in the keyspace. */
   pathOf(path: string): string;
+  /** The headers of a request without a token for `/readyz`. A node answers it only by the id of the keyspace. */
+  probeHeaders(): Record<string, string>;
   /** Called with each answer. Returns the id of the keyspace that it names. */
   learn(answer: Pick<Reply, "headers">): string | null;
   /** Returns a function for one write. It is called before each try, and returns the id that the try names. */

@@ -12,8 +12,8 @@
 import { CutOff, type Failure, type FailureCode } from "../store/failure.ts";
 import type { WatchOver } from "../store/watching.ts";
 import { accepts } from "./headers.ts";
-import { guardedHeaders, unbuffered, type RequestHead } from "./http/answer.ts";
-import { problemResponse } from "./http/problem.ts";
+import { guardedHeaders, unbuffered, type HttpAnswer, type RequestHead } from "./http/answer.ts";
+import { problemAnswer } from "./http/problem.ts";
 
 export const isByLine = (head: RequestHead): boolean => accepts(head, "application/x-ndjson");
 
@@ -32,10 +32,10 @@ export function streamed(
  * status it never does, and does not tell its page why (HTML §9.2.2). So if a retry may succeed, it gets a
  * stream that ends at once.
  */
-export function unstreamed(head: RequestHead, failure: Failure): Response {
+export function unstreamed(head: RequestHead, failure: Failure): HttpAnswer | Response {
   const takesEvents = accepts(head, eventsType);
   const isEventSource = takesEvents && !isByLine(head);
-  if (!isEventSource || !passing.has(failure.code)) return problemResponse(failure);
+  if (!isEventSource || !passing.has(failure.code)) return problemAnswer(failure);
   const text = `${retry}: ${failure.code}: ${failure.detail}\n\n`;
   return new Response(text, { headers: headersOf(eventsType) });
 }

@@ -61,6 +61,7 @@ const checkReady = operation({
   id: "ready",
   summary: "Whether the node has caught up with a leader; 503 if not",
   route: "GET /readyz",
+  scope: "keyspace",
   access: "public",
   answer: plainKind("The node is ready.", v.looseObject({ ready: v.boolean() })),
   serve(_, node) {

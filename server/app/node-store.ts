@@ -100,6 +100,7 @@ import { KeyCounting } from "../replica/requests/key-counting.ts";
 import { getAnswer } from "../replica/requests/get-answer.ts";
 import { readResults, readRows, type AnswerOfQuery } from "../replica/requests/many-rows.ts";
 import {
+  barrierAt,
   traceAt,
   whenCurrent,
   writeAt,
@@ -130,6 +131,8 @@ export interface NodeStoreOptions extends StatusOptions {
   readonly random: Pick<Random, "bytes">;
   /** On a standby: the failure of every write, and of every read that is not local. Otherwise null. Default: null. */
   readonly standbyFailure?: () => Failure | null;
+  /** Whether the catalog of this node has the keyspace. Default: it has none. */
+  readonly hasKeyspace?: (name: string) => boolean;
 }
 
 /** Maximum requests that wait until the cluster has formed. Each may hold a value in memory. */
@@ -158,19 +161,15 @@ export class NodeStore implements Store, DenoBase {
   #keys: KeyCounting | null = null;
 
   constructor(options: NodeStoreOptions) {
-    const { clock, limits } = options;
+    const { clock, hasKeyspace, limits, random } = options;
     this.#options = options;
     this.#startMs = clock.monotonicMs();
     this.waits = new QueueWaits({ clock, onBug: options.onBug ?? options.failed });
     this.sessions = new StoreSessions(this, this.waits);
     this.tokens = new StoreTokens(this, {
-      ...{ table: this.tokenTable, clock, random: options.random },
+      ...{ table: this.tokenTable, clock, random, hasKeyspace },
       refresh: () => this.refresh(),
-      barrier: async (revision) => {
-        const node = await this.#node();
-        if (!node) return [];
-        return new Promise((resolve) => node.barrier(revision, resolve));
-      },
+      barrier: async (revision) => barrierAt(await this.#node(), revision),
       obstacle: () => this.#obstacleOf("tokens", "check tokens"),
     });
     this.series = new NodeSeries({
@@ -332,9 +331,9 @@ export class NodeStore implements Store, DenoBase {
     return this.#standbyFailure !== null;
   }
 
-  /** The store as the programs with this token see it. */
-  ownedBy(token: KnownToken, endFailure: Failure): Store {
-    const owner = new TokenOwner(token, endFailure);
+  /** The store as the programs with this token see it. `keyspace` is the one that the store has. */
+  ownedBy(token: KnownToken, endFailure: Failure, keyspace?: string): Store {
+    const owner = new TokenOwner(token, endFailure, keyspace);
     const sessions = new StoreSessions(this, this.waits, token.stored.name);
     return new OwnedStore(this, owner, { sessions, self: () => token.info });
   }

@@ -1,6 +1,6 @@
 /** All declarations of the features. The order is that of the commands in the help. */
 
-import { sortedDeclarations } from "../api/operations/command.ts";
+import { sortedDeclarations, type Declaration } from "../api/operations/command.ts";
 import { keyDeclarations } from "../features/keys/operations.ts";
 import { denoDeclarations } from "../features/deno/operations.ts";
 import { leaseDeclarations } from "../features/leases/operations.ts";
@@ -12,15 +12,21 @@ import { standbyDeclarations } from "../features/standby/operations.ts";
 import { objectDeclarations } from "../features/objects/operations.ts";
 import { nodeDeclarations } from "./node-operations.ts";
 
+/** Every keyspace has these paths. */
+const ofKeyspaces = (declarations: readonly Declaration[]): Declaration[] =>
+  declarations.map((each) =>
+    "route" in each || "below" in each ? { ...each, scope: "keyspace" } : each,
+  );
+
 export const declared = sortedDeclarations([
-  ...keyDeclarations,
-  ...leaseDeclarations,
-  ...jobDeclarations,
-  ...seriesDeclarations,
-  ...objectDeclarations,
+  ...ofKeyspaces(keyDeclarations),
+  ...ofKeyspaces(leaseDeclarations),
+  ...ofKeyspaces(jobDeclarations),
+  ...ofKeyspaces(seriesDeclarations),
+  ...ofKeyspaces(objectDeclarations),
   ...clusterDeclarations,
   ...tokenDeclarations,
   ...standbyDeclarations,
-  ...denoDeclarations,
+  ...ofKeyspaces(denoDeclarations),
   ...nodeDeclarations,
 ]);

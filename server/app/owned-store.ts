@@ -6,8 +6,9 @@
 import { scopedTo } from "../api/access/key-scope.ts";
 import { writesUntil, changeMembersOf } from "../api/access/ending.ts";
 import { everyKey } from "../api/access/needs.ts";
-import { allows } from "../api/access/rights.ts";
+import { allows, rightsFor } from "../api/access/rights.ts";
 import type { KnownToken } from "../api/access/token-table.ts";
+import { defaultKeyspace } from "../state/catalog/catalog.ts";
 import type { TransactionCommand } from "../state/commands/transaction.ts";
 import type { MemberChange, MembersAnswer } from "../store/cluster.ts";
 import { staleFailure, type Failure } from "../store/failure.ts";
@@ -53,11 +54,12 @@ export class TokenOwner {
   readonly #endFailure: Failure;
 
   /** `endFailure` is the answer when the token has ended. */
-  constructor({ stored: { name, rights }, ended }: KnownToken, endFailure: Failure) {
+  constructor({ stored, ended }: KnownToken, endFailure: Failure, keyspace = defaultKeyspace) {
+    const rights = rightsFor(stored.rights, keyspace);
     this.isAdmin = rights.admin === true;
     this.maySeeAllKeys = allows(rights, everyKey);
     this.ended = ended;
-    this.#name = name;
+    this.#name = stored.name;
     this.#mayWrite = allows(rights, { kind: "anyWrite" });
     this.#mayOnlyWatch = Object.keys(rights).every((right) => right === "watch");
     this.#endFailure = endFailure;

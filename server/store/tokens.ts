@@ -19,6 +19,14 @@ import type { Abortable } from "./options.ts";
 
 const prefixes = optionalField(frozenList(v.string()), "The beginnings of keys.");
 
+/** The rights in one keyspace. */
+export const keyRightsJson = namedObject("KeyRights", {
+  watch: prefixes,
+  read: prefixes,
+  write: prefixes,
+});
+export type KeyRights = ValueOf<typeof keyRightsJson>;
+
 /**
  * What a token allows. Each list has key prefixes, and the empty prefix means all keys. `write` includes `read`, and
  * `read` includes `watch`. The JSON of requests and of stored tokens has this form too.
@@ -30,6 +38,10 @@ export const rightsJson = namedObject("Rights", {
   read: prefixes,
   /** To change keys, locks and elections. */
   write: prefixes,
+  keyspaces: optionalField(
+    v.record(v.string(), keyRightsJson),
+    "The rights in other keyspaces than `default`, by their names.",
+  ),
   monitor: optionalField(v.boolean(), "To see the metrics and the members, and no keys."),
   admin: optionalField(v.boolean(), "To do everything."),
 });

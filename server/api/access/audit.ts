@@ -60,16 +60,18 @@ export class Audit {
     return method === revokeLease || listOf(needs).some(isWrite);
   }
 
-  answered(token: KnownToken, call: GuardedCall, answer: AuditedAnswer): void {
+  /** `keyspace` is undefined for `default`. */
+  answered(token: KnownToken, call: GuardedCall, answer: AuditedAnswer, keyspace?: string): void {
     const { method, needs, given } = call;
-    const by = nameOf(token);
+    const who = { by: nameOf(token), ...(keyspace !== undefined && { keyspace }) };
     const outcome = answer.ok ? "ok" : answer.outcome === "unknown" ? "unknown" : "failed";
     if ("kind" in needs && needs.kind === "admin") {
-      this.#write(method, outcome, { by, from: token.address, ...givenText(given) });
+      this.#write(method, outcome, { ...who, from: token.address, ...givenText(given) });
       return;
     }
     // Programs on several machines may share a token, so its last address may be that of another request.
-    for (const fields of changesOf(call, answer)) this.#write(method, outcome, { by, ...fields });
+    for (const fields of changesOf(call, answer))
+      this.#write(method, outcome, { ...who, ...fields });
   }
 
   /** `who` is a token or, for requests without a valid one, an address. */

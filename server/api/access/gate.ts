@@ -13,6 +13,7 @@
 import type { Requester, RequestHead } from "../http/answer.ts";
 import type { Clock } from "../../ports.ts";
 import type { Failure } from "../../store/failure.ts";
+import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import type { Store } from "../../store/store.ts";
 import type { Rights } from "../../store/tokens.ts";
 import type { ClientPort } from "./client-port.ts";
@@ -25,14 +26,16 @@ import {
   noFirstToken,
   noToken,
   notValid,
+  outsideKeyspace,
   tokenLease,
   tooManyUnknown,
   tooManyWrong,
   tooPowerful,
 } from "./refusals.ts";
-import { mayChange, allows, type Need } from "./rights.ts";
+import { mayChange, allows, concerns, isWatchOnly, rightsFor, type Need } from "./rights.ts";
 import { hashOf, hasHash, idIn } from "./token-text.ts";
 import { sourceFor } from "./source-view.ts";
+import type { TokenCurrency } from "./token-currency.ts";
 import { KnownToken, type TokenTable } from "./token-table.ts";
 import { WrongTokens } from "./wrong-tokens.ts";
 import { delay } from "../../delay.ts";
@@ -58,6 +61,8 @@ export interface GateOptions {
   readonly isBehind?: () => boolean;
   /** Whether another member rejects requests without a token. Resolves soon. Default: none does. */
   readonly othersAskForTokens?: () => Promise<boolean>;
+  /** Decides whether the tokens are recent enough for keyspaces. Default: they are. */
+  readonly currency?: Pick<TokenCurrency, "check" | "obstacle" | "doubted">;
   readonly clock: Pick<Clock, "wallMs" | "monotonicMs" | "after">;
   readonly audit?: Audit;
   /** Tokens with all rights that are not in the table. */
@@ -74,17 +79,37 @@ export type GateAnswer =
       readonly port: ClientPort;
       /** No foreign web page can send a valid token, so such a request may name any host. */
       readonly hasToken: boolean;
+      readonly token?: KnownToken;
     }
   | Failure;
 
-type Admitted = Extract<GateAnswer, { readonly ok: true }>;
+export type GateAdmission = Extract<GateAnswer, { readonly ok: true }>;
+
+/** The data of a keyspace other than `default`. */
+export interface KeyspaceScope extends Pick<GateOptions, "open" | "storeOf"> {
+  readonly keyspace: string;
+}
+
+/** The gate for the prompt and for the program around the node, which may do everything. */
+export function trustingGate(
+  port: ClientPort,
+  outer: Pick<Gate, "isOpen">,
+): Pick<Gate, "admit" | "isOpen"> {
+  const admission = { ok: true, port, hasToken: true } as const;
+  return {
+    admit: () => admission,
+    get isOpen() {
+      return outer.isOpen;
+    },
+  };
+}
 
 interface OpenAccess {
   /** Aborts when the cluster is closed, which ends all watches of this access. */
   readonly closed: AbortSignal;
-  readonly decided: Admitted;
+  readonly decided: GateAdmission;
   /** For the time until the table has been compared with the newest state once. */
-  readonly undecided: Admitted;
+  readonly undecided: GateAdmission;
 }
 
 /** Remembered texts of `Authorization` that were right. */
@@ -102,8 +127,11 @@ export class Gate {
   /** By their texts. */
   readonly #masters = new Map<string, KnownToken>();
   #isCurrent = false;
-  readonly #known = new Map<string, { readonly token: KnownToken; readonly admitted: Admitted }>();
-  readonly #ports = new WeakMap<KnownToken, Admitted>();
+  readonly #known = new Map<
+    string,
+    { readonly token: KnownToken; readonly admitted: GateAdmission }
+  >();
+  readonly #ports = new WeakMap<KnownToken, GateAdmission>();
   #refreshes = { second: 0, count: 0 };
 
   constructor(options: GateOptions) {
@@ -124,7 +152,7 @@ export class Gate {
   }
 
   /** The access of requests without a token while the cluster is open. */
-  get #open(): Admitted {
+  get #open(): GateAdmission {
     const { closed } = this.#options.table;
     // The cluster was closed and is open again.
     if (this.#openAccess.closed !== closed) this.#openAccess = this.#openUntil(closed);
@@ -202,6 +230,48 @@ export class Gate {
     return this.#unknown(given, text, requester);
   }
 
+  // ------------------------------------------------------------------ keyspaces
+
+  /** Decides whether an admitted request may go on to a keyspace other than `default`. `token` is null if it has none. */
+  enter(keyspace: string, token: KnownToken | null): Failure | null | Promise<Failure | null> {
+    const { audit, currency, isOpen } = this.#options;
+    if (token === null && isOpen === true) return null;
+    const decided = (): Failure | null => {
+      if (token === null) return this.isOpen ? null : this.#noToken;
+      if (token.isOver) return notValid;
+      if (concerns(token.stored.rights, keyspace)) return null;
+      const by = nameOf(token);
+      audit?.refused(by, "request", { by, from: token.address, keyspace, needs: "rights" });
+      return outsideKeyspace(token.stored.name, keyspace);
+    };
+    const checking = currency?.check() ?? null;
+    return checking === null ? decided() : checking.then((failure) => failure ?? decided());
+  }
+
+  /** False if `enter` has to wait for the newest state. */
+  get knowsTokens(): boolean {
+    const { currency, isOpen } = this.#options;
+    return isOpen === true || (currency?.obstacle ?? null) === null;
+  }
+
+  /** Aborts when this node cannot tell any more who has access to keyspaces. Undefined with `isOpen`. */
+  get doubted(): AbortSignal | undefined {
+    return this.#options.isOpen === true ? undefined : this.#options.currency?.doubted;
+  }
+
+  /** Aborts when requests without a token lose their access. Null if they never do. */
+  get closed(): AbortSignal | null {
+    return this.#options.isOpen === true ? null : this.#options.table.closed;
+  }
+
+  /** Makes the port of a token in a keyspace. It asks group 0 for nothing, because `enter` has done so. */
+  portIn(scope: KeyspaceScope, token: KnownToken): ClientPort {
+    const { audit, refresh, table } = this.#options;
+    return portOf(token, { ...scope, refresh, table, ...(audit && { audit }) });
+  }
+
+  // ------------------------------------------------------------------ inside
+
   #withoutToken(requester: Requester | undefined): GateAnswer {
     if (this.isOpen) return this.#open;
     const from = addressOf(requester);
@@ -258,9 +328,8 @@ export class Gate {
       const token = this.#find(bearerIn(header) ?? "");
       if (!given.ok || token === null) return given;
       const { rights, expiresMs } = token.stored;
-      const isWatchOnly = Object.keys(rights).every((right) => right === "watch");
       const isShort = expiresMs - this.#options.clock.wallMs() <= urlTokenMsMax;
-      return isWatchOnly && isShort ? given : tooPowerful;
+      return isWatchOnly(rights) && isShort ? given : tooPowerful;
     };
     return admission instanceof Promise ? admission.then(judged) : judged(admission);
   }
@@ -282,23 +351,14 @@ export class Gate {
     return null;
   }
 
-  #admitted(given: string, token: KnownToken, requester: Requester | undefined): Admitted {
-    const { open, storeOf, clock, audit } = this.#options;
+  #admitted(given: string, token: KnownToken, requester: Requester | undefined): GateAdmission {
+    const { clock, audit } = this.#options;
     // In an open cluster, a request can do the same without a token, so its use tells nothing.
     const isLogged = token.usedMs === null || token.id === masterId;
     if (isLogged && !this.isOpen) audit?.used(token, addressOf(requester));
     let admitted = this.#ports.get(token);
     if (admitted === undefined) {
-      const { rights } = token.stored;
-      const operations = operationsUntil(sourceFor(open.operations, rights), token.ended);
-      const objects = objectsOf(open.objects, token);
-      const deno = denoUntil(denoOf(open.deno, token.stored.name), token.ended, notValid);
-      const port = { ...open, store: storeOf(token), objects, deno, operations };
-      admitted = {
-        ok: true,
-        port: guardedPort(port, guardOf(token, this.#options)),
-        hasToken: true,
-      };
+      admitted = { ok: true, port: portOf(token, this.#options), hasToken: true, token };
       this.#ports.set(token, admitted);
     }
     if (this.#known.size >= rememberedMax) this.#known.clear();
@@ -368,22 +428,41 @@ function masterOf(text: string): KnownToken {
   return new KnownToken(masterId, 0, stored);
 }
 
+/** Without `keyspace`, the port is that of `default`. */
+type PortOptions = Omit<GateOptions, "clock"> & Partial<KeyspaceScope>;
+
+function portOf(token: KnownToken, options: PortOptions): ClientPort {
+  const { open, storeOf } = options;
+  const { name, rights } = token.stored;
+  const operations = operationsUntil(sourceFor(open.operations, rights), token.ended);
+  const objects = objectsOf(open.objects, token);
+  const deno = denoUntil(denoOf(open.deno, name), token.ended, notValid);
+  const port = { ...open, store: storeOf(token), objects, deno, operations };
+  return guardedPort(port, guardOf(token, options));
+}
+
 function guardOf(
   token: KnownToken,
-  { audit, doubt, isBehind, isStandby, refresh, table }: GateOptions,
+  { audit, doubt, isBehind, isStandby, keyspace, refresh, table }: PortOptions,
 ): Guard {
   const { stored } = token;
+  const rights = rightsFor(stored.rights, keyspace ?? defaultKeyspace);
+  const where = keyspace === undefined ? {} : { keyspace };
   const by = nameOf(token);
-  const isAdmin = stored.rights.admin === true;
+  const seesTokenLeases = rights.admin === true && keyspace === undefined;
   const checkAgain = (): Failure | null => (token.isOver ? notValid : null);
   return {
     check: (call) => {
       const { method, needs, given } = call;
       if (token.isOver) return notValid;
       // Admins can use all leases, and would see a token go on after the end that its list names.
-      if (isAdmin && method === "sessions.keepLeaseAlive" && table.hasLease(Number(given[0])))
+      if (
+        seesTokenLeases &&
+        method === "sessions.keepLeaseAlive" &&
+        table.hasLease(Number(given[0]))
+      )
         return tokenLease;
-      const missing = missingIn(stored.rights, needs);
+      const missing = missingIn(rights, needs);
       // Other methods need a leader, or know the age of what they have read.
       const isOfOldState =
         method === "follow" ||
@@ -397,12 +476,12 @@ function guardOf(
       }
       const about = missing.kind === "key" ? { key: missing.key } : {};
       const needed = "action" in missing ? missing.action : missing.kind;
-      audit?.refused(by, method, { by, from: token.address, ...about, needs: needed });
-      return forbidden(stored.name, missing);
+      audit?.refused(by, method, { by, from: token.address, ...where, ...about, needs: needed });
+      return forbidden(stored.name, missing, keyspace);
     },
     checkAgain,
     hears: (call) => audit?.logs(call) === true,
-    answered: (call, answer) => audit?.answered(token, call, answer),
+    answered: (call, answer) => audit?.answered(token, call, answer, keyspace),
   };
 }
 

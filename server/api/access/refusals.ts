@@ -42,10 +42,18 @@ export const tooManyUnknown: Failure = {
   retryAfterSeconds: 1,
 };
 
-export function forbidden(name: string, need: Need): Failure {
-  const detail = `token "${name}" may not ${textOf(need)}`;
+/** `keyspace` is undefined for `default`. */
+export function forbidden(name: string, need: Need, keyspace?: string): Failure {
+  const isOfKeys = keyspace !== undefined && need.kind !== "admin" && need.kind !== "monitor";
+  const detail = `token "${name}" may not ${textOf(need)}${isOfKeys ? ` in the keyspace ${keyspace}` : ""}`;
   return { ok: false, code: "forbidden", detail };
 }
+
+export const outsideKeyspace = (name: string, keyspace: string): Failure => ({
+  ok: false,
+  code: "forbidden",
+  detail: `token "${name}" has no rights in the keyspace ${keyspace}; make one with kv token create NAME --keyspace ${keyspace}`,
+});
 
 function textOf(need: Need): string {
   switch (need.kind) {

@@ -9,15 +9,17 @@
  *     monitor     to see metrics and members
  *     admin       everything
  *
- * The name of a lock or an election counts as a key.
+ * The name of a lock or an election counts as a key. Prefixes concern the keyspace `default`, unless they are in `keyspaces`.
  */
 
 import { Buffer } from "node:buffer";
+import { defaultKeyspace, keyspaceNameForm } from "../../state/catalog/catalog.ts";
 import { afterPrefix, compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import type { Fields } from "../../store/format/json-fields.ts";
 import { unreachable } from "../../raft/assert.ts";
-import type { Rights } from "../../store/tokens.ts";
+import { shownName } from "../../store/failure.ts";
+import type { KeyRights, Rights } from "../../store/tokens.ts";
 
 export type KeyAction = "watch" | "read" | "write";
 
@@ -67,24 +69,75 @@ function isGranted(
 const isWithin = ({ start, end }: KeyRange, prefix: string): boolean =>
   compareKeys(start, prefix) >= 0 && compareKeys(end, afterPrefix(prefix)) <= 0;
 
-/** Reads rights from the fields `watch`, `read`, `write`, `monitor` and `admin`. There must be at least one right. */
+/** What a token may do in one keyspace, in the form in which it has the rights for `default`. */
+export function rightsFor(rights: Rights, keyspace: string): Rights {
+  const { keyspaces = {}, ...ofDefault } = rights;
+  if (keyspace === defaultKeyspace) return ofDefault;
+  const { monitor, admin } = rights;
+  const own = Object.hasOwn(keyspaces, keyspace) ? keyspaces[keyspace] : {};
+  return { ...own, ...(monitor && { monitor }), ...(admin && { admin }) };
+}
+
+/** Whether the token has a right that may concern a keyspace other than `default`. */
+export const concerns = ({ admin, monitor, keyspaces = {} }: Rights, keyspace: string): boolean =>
+  admin === true || monitor === true || Object.hasOwn(keyspaces, keyspace);
+
+/** Whether the token can do nothing but watch. */
+export const isWatchOnly = ({ keyspaces = {}, ...ofDefault }: Rights): boolean =>
+  [ofDefault, ...Object.values(keyspaces)].every((each) =>
+    Object.keys(each).every((right) => right === "watch"),
+  );
+
+export const keyspaceNameRule =
+  "1 to 63 of a-z, 0-9, `-` and `_`, beginning with a letter or digit";
+
+const noRight = 'is empty; give a right, such as {"read": ["app/"]}';
+
+/** Reads rights from the fields `watch`, `read`, `write`, `keyspaces`, `monitor` and `admin`. There must be at least one right. */
 export function rightsIn(fields: Fields): Rights {
-  const rights: { -readonly [Name in keyof Rights]: Rights[Name] } = {};
-  let count = 0;
+  const ofDefault = keyRightsIn(fields);
+  const keyspaces = keyspaceRightsIn(fields);
+  const count = [ofDefault, ...Object.values(keyspaces)].flatMap((each) =>
+    Object.values(each).flat(),
+  ).length;
+  if (count > prefixesMax) fields.fail("", `has ${count} prefixes; use at most ${prefixesMax}`);
+  const rights: Rights = {
+    ...ofDefault,
+    ...(Object.keys(keyspaces).length > 0 && { keyspaces }),
+    ...(fields.boolean("monitor", false) && { monitor: true }),
+    ...(fields.boolean("admin", false) && { admin: true }),
+  };
+  return Object.keys(rights).length > 0 ? rights : fields.fail("", noRight);
+}
+
+function keyRightsIn(fields: Fields): KeyRights {
+  const rights: { -readonly [Name in keyof KeyRights]: KeyRights[Name] } = {};
   for (const action of ["watch", "read", "write"] as const) {
     const prefixes = fields
       .list(action, prefixesMax)
       .map((prefix, at) =>
         isPrefix(prefix) ? prefix : fields.fail(`${action}[${at}]`, `is not ${prefixForm}`),
       );
-    count += prefixes.length;
     if (prefixes.length > 0) rights[action] = prefixes;
   }
-  if (count > prefixesMax) fields.fail("", `has ${count} prefixes; use at most ${prefixesMax}`);
-  if (fields.boolean("monitor", false)) rights.monitor = true;
-  if (fields.boolean("admin", false)) rights.admin = true;
-  if (Object.keys(rights).length > 0) return rights;
-  return fields.fail("", 'is empty; give a right, such as {"read": ["app/"]}');
+  return rights;
+}
+
+function keyspaceRightsIn(fields: Fields): Record<string, KeyRights> {
+  const given = fields.get("keyspaces") ?? null;
+  if (given === null) return {};
+  const byName = fields.object("keyspaces");
+  const entries = Object.keys(given).map((name): [string, KeyRights] => {
+    if (!keyspaceNameForm.test(name))
+      byName.fail(shownName(name), `is not the name of a keyspace; use ${keyspaceNameRule}`);
+    if (name === defaultKeyspace)
+      byName.fail(name, "cannot be here; give the rights for default beside `keyspaces`");
+    const own = byName.object(name);
+    const rights = keyRightsIn(own);
+    own.end();
+    return Object.keys(rights).length > 0 ? [name, rights] : own.fail("", noRight);
+  });
+  return Object.fromEntries(entries);
 }
 
 const prefixForm = `the beginning of a key: text of at most ${keyBytesMax} bytes without NUL`;

@@ -9,6 +9,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { createHash } from "node:crypto";
 import type { Requester } from "../http/answer.ts";
 import { prefixRange } from "../../state/commands/key-range.ts";
 import { decodeCommand } from "../../state/commands/command-codec.ts";
@@ -181,6 +182,12 @@ export class TokenTable {
   /** The id and the place of each row, also of those that are no tokens. */
   get places(): Iterable<readonly [id: string, place: number]> {
     return [...this.all].map(({ id, place }) => [id, place] as const).concat([...this.#unreadable]);
+  }
+
+  /** Equal on nodes with equal tokens. */
+  get digest(): string {
+    const places = [...this.places].map(([, place]) => place).sort((a, b) => a - b);
+    return createHash("sha256").update(places.join()).digest("hex").slice(0, 16);
   }
 
   /** Whether a token ends with this lease. */

@@ -3,13 +3,16 @@
  *
  *   1. `laneOf` selects a lane: reads and writes have limits of their own, because a slow disk delays only
  *      writes. Requests that keep the cluster and its clients alive have no lane and are always admitted.
- *   2. The lane's `AdmissionLimit` decides, as soon as the head of the request is there.
+ *   2. The lane's `AdmissionLimit` decides, as soon as the head of the request is there. Each keyspace has its own two
+ *      limits, so an overloaded keyspace takes no places of the others.
  *   3. `RejectionPace` decides how long the client of a rejected request has to rest.
  */
 
-import { isWrite, type HttpAnswer } from "./answer.ts";
+import { isWrite, type HttpAnswer, type RequestHead } from "./answer.ts";
+import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { AdmissionLimit, type AdmissionLimits } from "./admission-limit.ts";
 import type { Failure } from "../../store/failure.ts";
+import { keyspacePathOf, plainTargetOf } from "../../store/format/keyspace-path.ts";
 import { problemAnswer } from "./problem.ts";
 
 export type Lane = "read" | "write";
@@ -65,41 +68,83 @@ interface DataPaths {
   resourceOf(target: string): { readonly isData: boolean };
 }
 
+export type Lanes = Readonly<Record<Lane, AdmissionLimit>>;
+
+/**
+ * Returns the id of the keyspace with this name. Null if there is none, or if the client has no access. Such requests share
+ * their lanes, so a client can neither make lanes nor learn a name from a rejection.
+ */
+export type KeyspaceOfLanes = (name: string, head: RequestHead) => number | null;
+
+/** Maximum number of keyspaces with lanes. A further one replaces the keyspace that got its lanes first. */
+export const keyspaceLanesMax = 4_096;
+
 export class Admission {
-  readonly #lanes: Readonly<Record<Lane, AdmissionLimit>>;
+  readonly #limits: AdmissionLimits;
+  readonly #lanes: Lanes;
+  readonly #ofKeyspaces = new Map<number | null, Lanes>();
+  readonly #keyspaceOf: KeyspaceOfLanes;
+  /** The rejections of lanes that were replaced. */
+  readonly #rejectedBefore = { read: 0, write: 0 };
   readonly #pace: RejectionPace;
   /** Made once for each number of seconds, because an overloaded node must reject cheaply. */
   readonly #answers = new Map<string, HttpAnswer>();
 
   readonly #paths: DataPaths;
 
-  constructor(limits: AdmissionLimits, nowMs: number, paths: DataPaths) {
+  constructor(
+    limits: AdmissionLimits,
+    nowMs: number,
+    paths: DataPaths,
+    keyspaceOf: KeyspaceOfLanes = () => null,
+  ) {
+    this.#limits = limits;
     this.#paths = paths;
-    this.#lanes = {
-      read: new AdmissionLimit(limits, nowMs),
-      write: new AdmissionLimit(limits, nowMs),
-    };
+    this.#keyspaceOf = keyspaceOf;
+    this.#lanes = newLanes(limits, nowMs);
     this.#pace = new RejectionPace(nowMs);
   }
 
-  get lanes(): Readonly<Record<Lane, AdmissionLimit>> {
+  /** The lanes of `default`. */
+  get lanes(): Lanes {
     return this.#lanes;
+  }
+
+  /** The number of rejected requests for other keyspaces than `default`. */
+  rejectedInKeyspaces(lane: Lane): number {
+    const all = [...this.#ofKeyspaces.values()];
+    return all.reduce((sum, lanes) => sum + lanes[lane].rejectedTotal, this.#rejectedBefore[lane]);
   }
 
   laneOf(asked: Asked): Lane | null {
     return laneOf(asked, this.#paths.resourceOf(asked.target).isData);
   }
 
-  /** Decides by the head alone, before the body arrives. */
-  rejects(lane: Lane): boolean {
-    return this.#lanes[lane].rejects();
+  /** The limit that a request counts against. It follows from the head alone, before the body arrives. */
+  limitOf(lane: Lane, head: Asked & RequestHead, clock: { nowMs(): number }): AdmissionLimit {
+    const name = keyspacePathOf(head.target)?.name ?? defaultKeyspace;
+    if (name === defaultKeyspace) return this.#lanes[lane];
+    const id = this.#keyspaceOf(name, head);
+    return (this.#ofKeyspaces.get(id) ?? this.#addLanes(id, clock.nowMs()))[lane];
+  }
+
+  #addLanes(id: number | null, nowMs: number): Lanes {
+    for (const [oldest, { read, write }] of this.#ofKeyspaces) {
+      if (this.#ofKeyspaces.size < keyspaceLanesMax) break;
+      this.#ofKeyspaces.delete(oldest);
+      this.#rejectedBefore.read += read.rejectedTotal;
+      this.#rejectedBefore.write += write.rejectedTotal;
+    }
+    const lanes = newLanes(this.#limits, nowMs);
+    this.#ofKeyspaces.set(id, lanes);
+    return lanes;
   }
 
   rejection(lane: Lane, { target }: Asked, nowMs: number): OverloadRejection {
     const untilMs = this.#pace.rejected(nowMs);
     const seconds = Math.max(1, Math.ceil((untilMs - nowMs) / 1_000));
     // The clients of Deno KV repeat a request after 503, and fail after 429.
-    const status = denoDataPath.test(target) ? 503 : 429;
+    const status = denoDataPath.test(plainTargetOf(target)) ? 503 : 429;
     const kind = `${lane} ${status} ${seconds}`;
     let answer = this.#answers.get(kind);
     if (answer === undefined) {
@@ -112,20 +157,21 @@ export class Admission {
     return { answer, untilMs: Math.min(untilMs, nowMs + restMsMax) };
   }
 
-  /** The store executes a request. `ended` must follow. */
-  began(lane: Lane): void {
-    this.#lanes[lane].began();
-  }
-
+  /** A request has ended for which `limit.began` was called. */
   ended(
-    lane: Lane,
+    limit: AdmissionLimit,
     asked: Asked,
-    { status, nowMs, ms }: { status: number; nowMs: number; ms: number },
+    { lane, status, nowMs, ms }: { lane: Lane; status: number; nowMs: number; ms: number },
   ) {
     this.#pace.answered(nowMs);
-    this.#lanes[lane].ended(nowMs, isMeasured(asked, lane, status) ? ms : null);
+    limit.ended(nowMs, isMeasured(asked, lane, status) ? ms : null);
   }
 }
+
+const newLanes = (limits: AdmissionLimits, nowMs: number): Lanes => ({
+  read: new AdmissionLimit(limits, nowMs),
+  write: new AdmissionLimit(limits, nowMs),
+});
 
 /** Rejections for each answer. Limits the share of the node's work that rejections take. */
 const rejectionsPerAnswer = 1 / 8;

@@ -6,6 +6,7 @@
 import type { Row } from "../../state/commands/row.ts";
 import type { Failure } from "../../store/failure.ts";
 import { pathOf } from "../../store/format/key-path.ts";
+import { plainTargetOf } from "../../store/format/keyspace-path.ts";
 
 /** The part of a request that a route reads. A standard `Request` has this form too. */
 export interface RequestHead {
@@ -16,6 +17,8 @@ export interface RequestHead {
     /** Names are case-insensitive. The values of a repeated header are joined by commas. */
     get(name: string): string | null;
     has(name: string): boolean;
+    /** Yields names in lower case. The relay needs it. */
+    [Symbol.iterator]?(): Iterator<[name: string, value: string]>;
   };
 }
 
@@ -34,7 +37,7 @@ const readPaths = /^\/v1\/batch\/(?:read|queries)$|\/v2\/(?:snapshot_read|watch)
 
 /** Whether a request can change something. */
 export function isWrite(method: string, target: string): boolean {
-  if (method === "POST") return !readPaths.test(pathOf(target));
+  if (method === "POST") return !readPaths.test(pathOf(plainTargetOf(target)));
   return method !== "GET" && method !== "HEAD" && method !== "OPTIONS";
 }
 

@@ -19,6 +19,7 @@
 
 import { Buffer } from "node:buffer";
 import type { Admission, Lane } from "./admission.ts";
+import type { AdmissionLimit } from "./admission-limit.ts";
 import { isWrite, type HttpAnswer, type Requester } from "./answer.ts";
 import type { BodyReader, BodyStep } from "./body.ts";
 import type { BodyWriter } from "./body-writer.ts";
@@ -59,7 +60,7 @@ export interface RequestServices {
   readable(head: Head, rejection: HttpAnswer): HttpAnswer;
   /** An answer begins. `head` is null if the request was malformed or incomplete. */
   answered(head: Head | null, status: number, receivedMs: number): void;
-  /** The client rests. The server calls `wake` after `untilMs`, or earlier if `lane` has capacity. */
+  /** The client rests. The server calls `wake` after `untilMs`, or earlier if `limit` has capacity. */
   rests(client: RestingClient, rest: Rest): void;
   /** Reports an exception, which is a bug. */
   failed(error: unknown): void;
@@ -73,7 +74,7 @@ export interface RestingClient {
 }
 
 export interface Rest {
-  readonly lane: Lane;
+  readonly limit: AdmissionLimit;
   readonly untilMs: number;
 }
 
@@ -116,8 +117,9 @@ export class HttpRequest implements Requester, RestingClient {
   /** Set if the request was rejected for overload, and its channel has to rest after the answer. */
   rest: Rest | null = null;
   #phase: Phase = "new";
-  /** The limit that the request counts against. Null if it is always admitted. */
+  /** The lane of the request, and the limit that it counts against. Both are null if it is always admitted. */
   #lane: Lane | null = null;
+  #limit: AdmissionLimit | null = null;
   /** The node is overloaded and rejects the request. Its body is read only to find the next request. */
   #isShed = false;
   /** The request counts as in flight in its lane. */
@@ -172,7 +174,8 @@ export class HttpRequest implements Requester, RestingClient {
       const { admission } = this.#services;
       if (admission !== null) {
         this.#lane = admission.laneOf(head);
-        this.#isShed = this.#lane !== null && admission.rejects(this.#lane);
+        this.#limit = this.#lane && admission.limitOf(this.#lane, head, this.#services);
+        this.#isShed = this.#limit !== null && this.#limit.rejects();
       }
       if (head.body === 0) return this.#execute(emptyBody);
       const bytesMax = this.#services.bodyBytesMax(head);
@@ -259,8 +262,8 @@ export class HttpRequest implements Requester, RestingClient {
     this.#release(isKept ? body.byteLength : 0);
     this.receivedMs = services.nowMs();
     if (this.#isShed) return this.#shed();
-    if (this.#lane !== null) {
-      services.admission?.began(this.#lane);
+    if (this.#limit !== null) {
+      this.#limit.began();
       this.#isInFlight = true;
     }
     this.#phase = "executing";
@@ -275,7 +278,7 @@ export class HttpRequest implements Requester, RestingClient {
   /** The other requests of a shared connection continue. So their client rests by getting its rejection later. */
   #shed(): void {
     const { answer, untilMs } = this.#rejection();
-    const rest = { lane: must(this.#lane, "a lane has rejected the request"), untilMs };
+    const rest = { limit: must(this.#limit, "a limit has rejected the request"), untilMs };
     if (this.#channel.isShared) {
       this.#phase = "resting";
       this.#services.rests(this, rest);
@@ -339,11 +342,12 @@ export class HttpRequest implements Requester, RestingClient {
   /** Returns the memory of the body, and the place in the lane. */
   #settle(status: number): void {
     this.#release(0);
-    if (!this.#isInFlight || this.#lane === null) return;
+    const lane = this.#lane;
+    if (!this.#isInFlight || lane === null || this.#limit === null) return;
     this.#isInFlight = false;
     const nowMs = this.#services.nowMs();
     const ms = nowMs - this.receivedMs;
-    this.#services.admission?.ended(this.#lane, this.#knownHead, { status, nowMs, ms });
+    this.#services.admission?.ended(this.#limit, this.#knownHead, { lane, status, nowMs, ms });
   }
 
   async #stream(writer: BodyWriter): Promise<void> {

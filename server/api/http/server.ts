@@ -31,7 +31,8 @@
 
 import type { Buffer } from "node:buffer";
 import { assert } from "../../raft/assert.ts";
-import type { Admission, Lane } from "./admission.ts";
+import type { Admission } from "./admission.ts";
+import type { AdmissionLimit } from "./admission-limit.ts";
 import type { HttpAnswer, Requester } from "./answer.ts";
 import { type Failure, badRequest } from "../../store/failure.ts";
 import type { Clock, Timer } from "../../ports.ts";
@@ -429,20 +430,17 @@ class HttpServer implements Http2Services, Listener {
   #wake(): void {
     this.#waker = null;
     const nowMs = this.nowMs();
-    const spare = { read: this.#takeSpare("read"), write: this.#takeSpare("write") };
-    for (const [client, { lane, untilMs }] of this.#resting) {
-      if (untilMs > nowMs && spare[lane] <= 0) break;
-      spare[lane]--;
+    const spares = new Map<AdmissionLimit, number>();
+    for (const [client, { limit, untilMs }] of this.#resting) {
+      const spare = spares.get(limit) ?? limit.takeSpare();
+      if (untilMs > nowMs && spare <= 0) break;
+      spares.set(limit, spare - 1);
       this.#resting.delete(client);
       if (client instanceof Http1Connection) this.#guarded(client, () => client.wake());
       else client.wake();
     }
     if (this.#resting.size === 0) return;
     this.#waker ??= this.#options.clock.after(this.limits.wakeMs, () => this.#wake());
-  }
-
-  #takeSpare(lane: Lane): number {
-    return this.admission?.lanes[lane].takeSpare() ?? 0;
   }
 
   #dateText(): string {

@@ -5,19 +5,26 @@
  *   2. The gate checks the token, and gives the request a port that allows what the token does (`access/gate.ts`).
  *   3. The guards reject requests of foreign web pages, and requests for another cluster.
  *   4. The operation of the method runs (`input.ts`). An exception in it ends only this request.
+ *
+ * Below `/keyspaces/NAME`, step 4 happens on a node with a replica of the keyspace (`keyspace-request.ts`).
  */
 
 import { badRequest, bugFailure, type Failure } from "../../store/failure.ts";
 import { pathOf } from "../../store/format/key-path.ts";
+import { keyspacePathOf, type KeyspacePath } from "../../store/format/keyspace-path.ts";
 import { clusterHeaders, namesCluster, otherCluster } from "../access/cluster-guard.ts";
-import type { GateAnswer } from "../access/gate.ts";
+import type { GateAdmission, GateAnswer } from "../access/gate.ts";
+import { noToken } from "../access/refusals.ts";
 import { corsHeaders, foreignRequest, preflight } from "../access/web-guard.ts";
+import { unstreamed } from "../event-stream.ts";
 import { isWrite, type HttpAnswer, type RequestHead } from "../http/answer.ts";
 import { methodNotAllowed, problemAnswer } from "../http/problem.ts";
 import type { HttpOptions } from "./http-options.ts";
 import { pathValues, runOperation } from "./input.ts";
+import { answerInKeyspace, meantKeyspace } from "./keyspace-request.ts";
 import type { Admitted, Answering, OperationAnswer, Arrived } from "./operation.ts";
 import type { Resource } from "./routes.ts";
+import { withHeaders } from "./with-headers.ts";
 
 const allMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
 const notOriginForm = badRequest("the request target is not a path; it must begin with `/`");
@@ -69,14 +76,9 @@ function withoutOperation({ operations, failure, prefix }: Resource, call: Arriv
   return methodNotAllowed(method, [...operations.keys()].join(", "));
 }
 
-async function withHeaders(
-  answering: Answering,
-  more: Record<string, string>,
-): Promise<OperationAnswer> {
-  const answer = await answering;
-  if (!(answer instanceof Response)) return { ...answer, headers: { ...answer.headers, ...more } };
-  for (const [name, value] of Object.entries(more)) answer.headers.append(name, value);
-  return answer;
+function withoutPrefix(call: Arrived): Arrived {
+  const keyspace = keyspacePathOf(call.target);
+  return keyspace === null ? call : { ...call, target: keyspace.target, keyspace };
 }
 
 export class HttpDispatcher {
@@ -86,11 +88,27 @@ export class HttpDispatcher {
     this.#options = options;
   }
 
-  answer(resource: Resource, call: Arrived): Answering {
+  answer(resource: Resource, arrived: Arrived): Answering {
+    const call = resource.isInKeyspace === true ? withoutPrefix(arrived) : arrived;
     try {
       const answer = this.#enter(resource, call);
       if (!(answer instanceof Promise)) return answer;
       return answer.catch((error) => bugAnswer(call, error, this.#options));
+    } catch (error) {
+      return bugAnswer(call, error, this.#options);
+    }
+  }
+
+  /** Answers a request for a keyspace, which has passed the guards of the node that its client has asked. Never rejects. */
+  async execute(
+    resource: Resource,
+    { head, target, body, requester }: Arrived,
+  ): Promise<OperationAnswer> {
+    const call = { head, target, body, requester };
+    try {
+      if (resource.operations.get(head.method)?.serve) return await this.#served(resource, call);
+      const admission = await this.#options.gate.admit(head, target, requester);
+      return await this.#admitted(resource, call, admission);
     } catch (error) {
       return bugAnswer(call, error, this.#options);
     }
@@ -102,7 +120,14 @@ export class HttpDispatcher {
     // A method that the path does not support is treated like the first one that it does.
     const { access } = operations.get(call.head.method) ?? operations.values().next().value ?? {};
     if (access === "own") return this.#served(resource, call);
-    if (access === "public") return this.#unlessForeign(resource, call, null);
+    if (access === "public" && call.keyspace === undefined) {
+      return this.#unlessForeign(resource, call, null);
+    }
+    // Strangers must not learn which names exist, so they can ask only by an id.
+    const isProbe = access === "public" && meantKeyspace(call.head) !== null;
+    if (isProbe && !call.head.headers.has("authorization") && !this.#options.gate.isOpen) {
+      return this.#unlessForeign(resource, call, null);
+    }
     const admission = this.#options.gate.admit(call.head, call.target, call.requester);
     if (!(admission instanceof Promise)) return this.#unlessForeign(resource, call, admission);
     return admission.then((late) => this.#unlessForeign(resource, call, late));
@@ -126,11 +151,20 @@ export class HttpDispatcher {
   }
 
   #named(resource: Resource, call: Arrived, admission: GateAnswer | null): Answering {
-    if (admission === null) return this.#served(resource, call);
+    if (admission === null) {
+      return call.keyspace === undefined ? this.#served(resource, call) : this.#probed(call);
+    }
     const answer = this.#admitted(resource, call, admission);
     if (!namesCluster(call.target)) return answer;
     // The cluster may form while the request waits.
     return Promise.resolve(answer).then((late) => withHeaders(late, clusterHeaders(this.#options)));
+  }
+
+  #probed(call: Arrived): Answering {
+    const { head } = call;
+    const isRead = head.method === "GET" || head.method === "HEAD";
+    const answer = isRead ? this.#options.keyspaces?.probe(meantKeyspace(head) ?? "", call) : null;
+    return answer ?? refusal(call, noToken);
   }
 
   #admitted(resource: Resource, call: Arrived, admission: GateAnswer): Answering {
@@ -139,7 +173,29 @@ export class HttpDispatcher {
     const node = this.#options;
     const other = otherCluster(head, node);
     if (other !== null) return refusal(call, other);
+    if (call.keyspace !== undefined)
+      return this.#inKeyspace(resource, call, call.keyspace, admission);
     return answerAdmitted(resource, { head, target, body, requester, port: admission.port, node });
+  }
+
+  #inKeyspace(
+    resource: Resource,
+    call: Arrived,
+    path: KeyspacePath,
+    admission: GateAdmission,
+  ): Answering {
+    const { port, token = null } = admission;
+    const node = this.#options;
+    const operation = resource.operations.get(call.head.method);
+    const isStream = operation?.mayStream === true && call.head.method === "GET";
+    const request = {
+      ...{ call, path, token, needsReplica: operation !== undefined },
+      refuse: (failure: Failure) =>
+        isStream ? unstreamed(call.head, failure) : refusal(call, failure),
+      answerHere: () =>
+        operation?.serve?.(call, node) ?? answerAdmitted(resource, { ...call, port, node }),
+    };
+    return answerInKeyspace(request, node);
   }
 
   /**

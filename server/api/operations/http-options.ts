@@ -7,6 +7,7 @@ import type { ClusterGuardOptions } from "../access/cluster-guard.ts";
 import type { Gate } from "../access/gate.ts";
 import type { WebGuardOptions } from "../access/web-guard.ts";
 import type { WebPage } from "../http/web-page.ts";
+import type { KeyspaceRouter } from "./keyspace-request.ts";
 
 /** Information about the node that every operation may read. It gives no access to stored data. */
 export interface NodeFacts extends ClusterGuardOptions {
@@ -30,6 +31,10 @@ export interface JobSurroundings {
 
 export interface HttpOptions extends NodeFacts, WebGuardOptions {
   readonly gate: Pick<Gate, "admit" | "isOpen">;
+  /** Without it, the node has only the keyspace `default`. */
+  readonly keyspaces?: KeyspaceRouter;
+  /** The leader of `default`. Null if this node knows none. */
+  leaderId?(): NodeId | null;
   /** Whether the process works. If not, it should be restarted. */
   live(): boolean;
   /** Why the node cannot answer requests without a delay. Null if it can. */

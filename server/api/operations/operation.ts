@@ -18,6 +18,7 @@ import type * as v from "valibot";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { Field, FieldSet, ValuesOf } from "../../store/field.ts";
 import type { Fields } from "../../store/format/json-fields.ts";
+import type { KeyspacePath } from "../../store/format/keyspace-path.ts";
 import type { ClientPort } from "../access/client-port.ts";
 import type { Idempotency } from "../headers.ts";
 import type { HttpAnswer, Requester, RequestHead } from "../http/answer.ts";
@@ -43,8 +44,10 @@ export type Answering = OperationAnswer | Promise<OperationAnswer>;
 /** A request as the server has read it. */
 export interface Arrived {
   readonly head: RequestHead;
-  /** The path and the query, as the client has sent them. */
+  /** The path and the query, as the client has sent them. The dispatcher removes the prefix of a keyspace. */
   readonly target: string;
+  /** That prefix, on the node that the client has asked. */
+  readonly keyspace?: KeyspacePath;
   /** The body, or why it was not read. */
   readonly body: Uint8Array | Failure;
   readonly requester: Requester;
@@ -84,6 +87,9 @@ export interface Content {
   readonly headers?: FieldSet;
 }
 
+/** `keyspace`: the path also exists below `/keyspaces/NAME` and `/keyspaces/NAME/shards/N`. `shard`: only below the latter. */
+export type PathScope = "keyspace" | "shard";
+
 export type HttpMethod = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 
 export interface HttpOperation<
@@ -122,6 +128,8 @@ export interface HttpOperation<
   serve?(call: Arrived, options: HttpOptions): Answering;
   /** `public` needs neither a token nor a known host. `own` asks the gate and the guards itself. */
   readonly access?: "public" | "own";
+  /** Default: the operation concerns the cluster. */
+  readonly scope?: PathScope;
 
   /** The write takes no `Idempotency-Key`, and fails with this detail if it has one. */
   readonly refusesKey?: string;
@@ -159,6 +167,7 @@ export interface PathPrefix {
   readonly checkedAs?: HttpOperation;
   /** The failure is answered without the gate and the guards, because the paths belong to another protocol. */
   readonly isUnguarded?: boolean;
+  readonly scope?: PathScope;
   readonly metricLabel: string;
   readonly bodyBytesMax?: number;
 }

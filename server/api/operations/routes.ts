@@ -9,12 +9,14 @@ import { defaultLimits } from "../../limits.ts";
 import type { Failure } from "../../store/failure.ts";
 import { traitsOf } from "../../store/field.ts";
 import { pathOf } from "../../store/format/key-path.ts";
+import { keyspacePathOf } from "../../store/format/keyspace-path.ts";
 import {
   fieldOfSegment,
   methodOf,
   templateOf,
   type HttpOperation,
   type PathPrefix,
+  type PathScope,
 } from "./operation.ts";
 
 /** A path, and the operations on it. */
@@ -28,6 +30,8 @@ export interface Resource {
   readonly isData: boolean;
   /** For a path that does not exist: the prefix that it has. */
   readonly prefix?: PathPrefix;
+  /** The path has the prefix of a keyspace. */
+  readonly isInKeyspace?: true;
 }
 
 function resourceOf(
@@ -74,6 +78,28 @@ const otherwise = missing({
   },
 });
 
+const scopeLabels = {
+  keyspace: "/keyspaces/{keyspace}",
+  shard: "/keyspaces/{keyspace}/shards/{shard}",
+};
+
+/** The resource as it is below the prefix of a keyspace, or of a shard. */
+function inScope(resource: Resource, asked: PathScope): Resource {
+  const isServed = ({ scope }: { readonly scope?: PathScope } = {}): boolean =>
+    scope === "keyspace" || scope === asked;
+  const operations = new Map([...resource.operations].filter(([, each]) => isServed(each)));
+  if (operations.size > 0 || isServed(resource.prefix)) {
+    const { metricLabel: label } = resource;
+    const metricLabel = label === otherwise.metricLabel ? label : scopeLabels[asked] + label;
+    return { ...resource, operations, metricLabel, isInKeyspace: true };
+  }
+  if (resource === otherwise) return { ...otherwise, isInKeyspace: true };
+  const detail = [...resource.operations.values()].some(({ scope }) => scope === "shard")
+    ? "this path concerns one shard, or the cluster; put it below /keyspaces/NAME/shards/0, or leave out /keyspaces/NAME"
+    : "this path concerns the cluster, and no keyspace; leave out /keyspaces/NAME";
+  return { ...otherwise, failure: { ok: false, code: "not_found", detail }, isInKeyspace: true };
+}
+
 /** A field also matches an empty segment, so that the error names the field. */
 function patternsOf(operation: HttpOperation): readonly string[] {
   const parts = templateOf(operation).split("/");
@@ -95,6 +121,10 @@ export class Routes {
   /** The paths of data. This router is ten times as fast as the other one, but has no fixed segment beside a variable one. */
   readonly #frequent = new RegExpRouter<Resource>();
   readonly #others = new TrieRouter<Resource>();
+  readonly #scoped = {
+    keyspace: new Map<Resource, Resource>(),
+    shard: new Map<Resource, Resource>(),
+  };
   /** The server asks for the lane, the body limit and the operation of a request in a row. */
   #lastTarget = "";
   #last = otherwise;
@@ -132,10 +162,24 @@ export class Routes {
   resourceOf(target: string): Resource {
     if (target === this.#lastTarget) return this.#last;
     if (!target.startsWith("/")) return otherwise;
-    const path = pathOf(target);
-    const found = this.#frequent.match("ALL", path)[0][0] ?? this.#others.match("ALL", path)[0][0];
+    const keyspace = keyspacePathOf(target);
+    const found = this.#match(pathOf(keyspace === null ? target : keyspace.target));
     this.#lastTarget = target;
-    this.#last = found?.[0] ?? otherwise;
+    this.#last =
+      keyspace === null
+        ? found
+        : this.#inScope(found, keyspace.shard === null ? "keyspace" : "shard");
     return this.#last;
+  }
+
+  #match(path: string): Resource {
+    const found = this.#frequent.match("ALL", path)[0][0] ?? this.#others.match("ALL", path)[0][0];
+    return found?.[0] ?? otherwise;
+  }
+
+  #inScope(resource: Resource, scope: PathScope): Resource {
+    const known = this.#scoped[scope].get(resource) ?? inScope(resource, scope);
+    this.#scoped[scope].set(resource, known);
+    return known;
   }
 }

@@ -28,6 +28,7 @@ const showStatus = operation({
   id: "status",
   summary: "Shows the state of this node and of the cluster, as far as the node knows it",
   route: "GET /v1/status",
+  scope: "shard",
   isLenient: true,
   answer: plainKind("The status, with the limits in force.", component("Status", statusJson)),
   async run({ store }, _, { node }) {

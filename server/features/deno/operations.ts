@@ -11,15 +11,19 @@ import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types
 import type { Declaration } from "../../api/operations/command.ts";
 import { foreignFailure, mayNameAnyHost } from "../../api/operations/dispatcher.ts";
 import type { HttpOptions } from "../../api/operations/http-options.ts";
+import { answerInKeyspace } from "../../api/operations/keyspace-request.ts";
 import type { Arrived, HttpOperation, OperationAnswer } from "../../api/operations/operation.ts";
-import { bugFailure } from "../../store/failure.ts";
+import type { DenoPort } from "../../store/deno.ts";
+import { bugFailure, httpStatusOf, type Failure } from "../../store/failure.ts";
 import { documented, type Field } from "../../store/field.ts";
 import {
   answerData,
   answerDenoWatch,
   answerMetadata,
   denoFailure,
+  failureOutsidePort,
   type DenoAction,
+  type DenoCall,
 } from "./routes.ts";
 
 async function answerDeno(
@@ -27,7 +31,7 @@ async function answerDeno(
   action: DenoAction,
   options: HttpOptions,
 ): Promise<OperationAnswer> {
-  const { head, target, body, requester } = arrived;
+  const { head, target, body, requester, keyspace: path } = arrived;
   const admission = await admitDeno(arrived, options.gate);
   const foreign = foreignFailure(arrived, options, mayNameAnyHost(head, admission));
   const rejection = foreign ?? otherCluster(head, options);
@@ -38,10 +42,31 @@ async function answerDeno(
   }
   if (!(body instanceof Uint8Array)) return denoFailure(body);
   const [, database = ""] = /^\/deno\/([^/?]+)/.exec(target) ?? [];
-  const call = { head, body, requester, database, action };
-  if (action === "metadata" || !admission.ok) return answerMetadata(call, options.wallMs());
+  const call = { head, target, body, requester, database, action };
+  const metadata = () => answerMetadata(call, path?.prefix ?? "", options.wallMs());
+  if (!admission.ok) return metadata();
+  const needsReplica = action !== "metadata";
+  const answerHere = () =>
+    needsReplica ? answerOfPort(call, admission.port.deno, options) : metadata();
+  if (path === undefined) return answerHere();
+  const refuse = (failure: Failure) =>
+    needsReplica || httpStatusOf(failure.code) < 500
+      ? failureOutsidePort(call, failure)
+      : metadata();
+  const token = admission.token ?? null;
+  return answerInKeyspace(
+    { call: arrived, path, token, refuse, answerHere, needsReplica },
+    options,
+  );
+}
+
+async function answerOfPort(
+  call: DenoCall & Pick<Arrived, "target">,
+  deno: DenoPort,
+  options: HttpOptions,
+): Promise<OperationAnswer> {
+  const { head, target, body, action } = call;
   try {
-    const { deno } = admission.port;
     if (action === "watch") return await answerDenoWatch(call, deno);
     const repeated = idempotencyOf(head, { target, body });
     if (!repeated.ok) return denoFailure(repeated);

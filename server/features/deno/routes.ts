@@ -68,6 +68,12 @@ export function denoFailure({ code, detail, outcome }: Failure, isUnknown = fals
   return text(isPassing && code !== "internal" ? 503 : status, shown);
 }
 
+/** The answer if a request has failed on its way to the port, which may be on another node. */
+export function failureOutsidePort({ action, body }: DenoCall, failure: Failure): HttpAnswer {
+  const asked = action === "atomic_write" ? readMessage("AtomicWrite", body) : null;
+  return denoFailure(failure, asked !== null && !isRepeatable(asked));
+}
+
 // ------------------------------------------------------------------ metadata
 
 const dayMs = 86_400_000;
@@ -82,8 +88,12 @@ function databaseIdOf(database: string): string {
   return [...parts, `8${hash.slice(15, 18)}`, hash.slice(18, 30)].join("-");
 }
 
-/** The answer has exactly the fields that the clients know, because some reject others. */
-export function answerMetadata({ head, body, database }: DenoCall, wallMs: number): HttpAnswer {
+/** The answer has exactly the fields that the clients know, because some reject others. `prefix` is that of the keyspace. */
+export function answerMetadata(
+  { head, body, database }: DenoCall,
+  prefix: string,
+  wallMs: number,
+): HttpAnswer {
   const version = newestVersion(body);
   if (version === null) {
     return text(400, 'send {"supportedVersions": […]} as JSON, with version 2 or 3 of KV Connect');
@@ -91,7 +101,9 @@ export function answerMetadata({ head, body, database }: DenoCall, wallMs: numbe
   const metadata = {
     version,
     databaseId: databaseIdOf(database),
-    endpoints: [{ url: `${database === "" ? "" : `/deno/${database}`}/v2`, consistency: "strong" }],
+    endpoints: [
+      { url: `${prefix}${database === "" ? "" : `/deno/${database}`}/v2`, consistency: "strong" },
+    ],
     token: /^Bearer +(\S+)/i.exec(head.headers.get("authorization") ?? "")?.[1] ?? "none",
     expiresAt: new Date(wallMs + dayMs).toISOString(),
   };

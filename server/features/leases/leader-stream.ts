@@ -1,7 +1,7 @@
 /** `GET /v1/elections/NAME?watch` and `election watch`: stream the leaders of an election. */
 
 import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
-import type { RequestHead } from "../../api/http/answer.ts";
+import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
 import type { StreamLine } from "../../api/operations/command.ts";
 import { leaderEventFields, leaderEventJson } from "../../store/format/event-json.ts";
 import { renderListedValue } from "../../store/format/terminal-text.ts";
@@ -16,7 +16,7 @@ import type { WatchOver } from "../../store/watching.ts";
 export async function watchLeaders(
   { head, name }: { readonly head: RequestHead; readonly name: string },
   sessions: SessionPort,
-): Promise<Response> {
+): Promise<HttpAnswer | Response> {
   const given = new AbortController();
   const watch = await sessions.watchLeaders(name, { signal: given.signal });
   if (!watch.ok) return unstreamed(head, watch);

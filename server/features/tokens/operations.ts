@@ -4,12 +4,18 @@
  */
 
 import * as v from "valibot";
-import { rightsIn } from "../../api/access/rights.ts";
+import { keyspaceNameRule, rightsIn } from "../../api/access/rights.ts";
 import { hashOf, idIn, isTokenId, newTokenText } from "../../api/access/token-text.ts";
 import { jsonKind } from "../../api/operations/answer-kinds.ts";
-import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
+import {
+  operation,
+  ownCommand,
+  type CommandProblem,
+  type Declaration,
+} from "../../api/operations/command.ts";
 import { booleanField, durationField, stringField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
+import { defaultKeyspace, keyspaceNameForm } from "../../state/catalog/catalog.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import {
@@ -26,6 +32,7 @@ import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
 import {
   rightsJson,
   tokenJson,
+  type KeyRights,
   type Rights,
   type TokenInfo,
   type TokenJson,
@@ -84,6 +91,7 @@ const createToken = operation({
     201,
   ),
   errors: {
+    404: "The rights name a keyspace that does not exist.",
     409: "A member runs an older version, which does not check tokens, or there are too many tokens.",
   },
   async run({ store }, { name, rights, ttl, id, sha256 }) {
@@ -111,6 +119,7 @@ const createCommand = ownCommand({
   fields: {
     name: tokenWord("NAME", "a name"),
     ...{ write: prefixFlag, read: prefixFlag, watch: prefixFlag },
+    keyspace: v.optional(withTraits(v.array(v.string()), { label: "NAME", isRepeated: true })),
     ...{ monitor: v.optional(booleanField), admin: v.optional(booleanField) },
     ttl: withTraits(v.optional(durationField), {
       wrongWord: () => ["--ttl is not a time", "use a time, such as 90d"],
@@ -121,17 +130,23 @@ const createCommand = ownCommand({
     write: "Allow changing keys; includes --read",
     read: "Allow reading keys; includes --watch",
     watch: "Allow watching keys",
+    keyspace: "The prefixes are in this keyspace (default: default)",
     monitor: "Allow metrics and the list of members",
     admin: "Allow everything",
     ttl: "Expire after this time, such as 90d (default: ten years)",
   },
-  check({ write, read, watch, monitor, admin }) {
+  check({ write, read, watch, keyspace, monitor, admin }) {
+    if (keyspace !== undefined) return keyspaceProblem(keyspace, { write, read, watch, admin });
     if (write || read || watch || monitor || admin) return null;
     const advice = "give --write, --read or --watch with a prefix, --monitor or --admin";
     return { at: "admin", problem: ["token create needs a right", advice] };
   },
   isWrite: true,
-  async run(store, { name, ttl, ...rights }) {
+  async run(
+    store,
+    { name, ttl, keyspace: names = [defaultKeyspace], monitor, admin, ...prefixes },
+  ) {
+    const rights = { ...inKeyspaces(names, prefixes), monitor, admin };
     const text = newTokenText((count) => store.random.bytes(count));
     const own = { id: idIn(text) ?? "", sha256: hashOf(text).toString("hex") };
     const asked = { name, ttl, rights, ...own };
@@ -148,9 +163,46 @@ const createCommand = ownCommand({
   },
 });
 
+function keyspaceProblem(
+  names: readonly string[],
+  { write, read, watch, admin }: Rights,
+): CommandProblem | null {
+  const problem = (what: string, advice: string): CommandProblem => ({
+    at: "keyspace",
+    problem: [what, advice],
+  });
+  const invalid = names.find((name) => !keyspaceNameForm.test(name));
+  if (invalid !== undefined)
+    return problem(
+      `${renderKey(invalid)} is not the name of a keyspace`,
+      `use ${keyspaceNameRule}`,
+    );
+  if (admin)
+    return problem("--admin allows everything in all keyspaces", "leave out --admin or --keyspace");
+  if (write || read || watch) return null;
+  return problem(
+    "--keyspace needs a right",
+    'give --write, --read or --watch with a prefix, or with "" for all its keys',
+  );
+}
+
+/** The rights that give the same prefixes in each of these keyspaces. */
+function inKeyspaces(names: readonly string[], prefixes: KeyRights): Rights {
+  const others = names.filter((name) => name !== defaultKeyspace);
+  return {
+    ...(names.includes(defaultKeyspace) && prefixes),
+    ...(others.length > 0 && {
+      keyspaces: Object.fromEntries(others.map((name) => [name, prefixes])),
+    }),
+  };
+}
+
 /** A prefix without a slash at its end probably allows more than was meant. */
-function wideLines({ watch = [], read = [], write = [] }: Rights): string[] {
-  const wide = [...write, ...read, ...watch].filter((each) => each !== "" && !each.endsWith("/"));
+function wideLines(rights: Rights): string[] {
+  const all = [rights, ...Object.values(rights.keyspaces ?? {})].flatMap(
+    ({ watch = [], read = [], write = [] }) => [...write, ...read, ...watch],
+  );
+  const wide = [...new Set(all)].filter((each) => each !== "" && !each.endsWith("/"));
   return wide.map(
     (each) => `${renderKey(each)} also allows ${renderKey(`${each}2`)}; end it with / if not`,
   );

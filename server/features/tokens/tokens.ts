@@ -10,6 +10,7 @@ import {
   tokensMax,
   type TokenTable,
 } from "../../api/access/token-table.ts";
+import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
 import { ttlMsMax } from "../../state/commands/command.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import type { Clock, Random } from "../../ports.ts";
@@ -41,6 +42,8 @@ export interface StoreTokensOptions {
   readonly barrier: (revision: Index) => Promise<readonly NodeId[]>;
   /** Why the cluster cannot have tokens yet. Null if it can. */
   readonly obstacle: () => Failure | null;
+  /** Default: there are no keyspaces. */
+  readonly hasKeyspace?: ((name: string) => boolean) | undefined;
 }
 
 const sha256Form = /^[0-9a-f]{64}$/;
@@ -79,11 +82,14 @@ export class StoreTokens implements TokenPort {
   /** If `signal` aborts before the token is in the log, there is none. */
   async create(asked: NewToken, options: Abortable = {}): Promise<Result<CreatedToken>> {
     const { name, rights, ttlMs = ttlMsMax, made } = asked;
-    const { table, clock, random, refresh, barrier, obstacle } = this.#options;
+    const { table, clock, random, refresh, barrier, obstacle, hasKeyspace } = this.#options;
     const problem = problemOf(asked);
     if (problem !== null) return notApplied(problem);
     const failure = (await refresh()) ?? obstacle() ?? (table.count >= tokensMax ? tooMany : null);
     if (failure !== null) return notApplied(failure);
+    // If the keyspace exists, the feature `keyspaces` is in force, so every member can read these rights.
+    const unknown = Object.keys(rights.keyspaces ?? {}).find((each) => !hasKeyspace?.(each));
+    if (unknown !== undefined) return notApplied(unknownKeyspace(unknown));
     const text = made === undefined ? newTokenText((count) => random.bytes(count)) : null;
     const id = made?.id ?? idIn(text ?? "") ?? "";
     const hash = made === undefined ? hashOf(text ?? "") : Buffer.from(made.sha256, "hex");

@@ -358,6 +358,11 @@ export class Node {
     return this.#configurations;
   }
 
+  /** When the oldest write without an answer was accepted, by the monotonic clock. Null if there is none. */
+  get oldestWriteMs(): number | null {
+    return this.#writes.oldestMs;
+  }
+
   get pendingWriteCount(): number {
     return this.#writes.count;
   }

@@ -32,7 +32,17 @@ export function ownReport(status: Status, data: DataRequests): NodeReport {
   return { role, appliedIndex, disk, version, uptimeSeconds, repairing, residentBytes, ...data };
 }
 
-export const encodeReport = (report: NodeReport): Uint8Array => encodeJson(report);
+/** `tokens` is the digest of the node's tokens. Only other members see it. */
+export const encodeReport = (report: NodeReport, tokens?: string): Uint8Array =>
+  encodeJson({ ...report, tokens });
+
+const tokensShape = v.object({ appliedIndex: count, tokens: v.string() });
+
+/** Whether a report is of a later state than `own`, with other tokens. */
+export function hasNewerTokens(bytes: Uint8Array, own: v.InferOutput<typeof tokensShape>): boolean {
+  const told = shaped(tokensShape, decodeJson(bytes));
+  return told !== null && told.appliedIndex > own.appliedIndex && told.tokens !== own.tokens;
+}
 
 /** Reads the report of another member. Unknown fields are dropped. Null if a known one is missing or wrong. */
 export const reportIn = (bytes: Uint8Array): NodeReport | null =>

@@ -1,6 +1,7 @@
 /** HTTP requests and answers as the relay carries them. */
 
 import type { HeaderPairs } from "../../relay-message.ts";
+import { CutOff } from "../../store/failure.ts";
 
 export interface RelayedRequest {
   /** The Raft group of the shard. */
@@ -37,7 +38,7 @@ export type ExecuteRelayed = (
 ) => Promise<RelayedAnswer> | null;
 
 /** The error of a relayed stream that has ended early. It is no bug: a node, the network or the source has failed. */
-export class RelayBroken extends Error {
+export class RelayBroken extends CutOff {
   override name = "RelayBroken";
 
   constructor() {

@@ -4,7 +4,7 @@ import type { MachineNumber } from "../../state/commands/command-header.ts";
 import type { Node } from "../loop/node.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
-import { index } from "../../raft/entry.ts";
+import { index, type Index, type NodeId } from "../../raft/entry.ts";
 import type { Feature } from "../../state/keys/known-features.ts";
 import { notApplied, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import { hasShortLife, type OnceOptions } from "../../store/options.ts";
@@ -23,6 +23,10 @@ export const bringIntoForce = (node: Node, feature: Feature): Promise<Failure | 
   new Promise((resolve) => {
     node.changeCluster({ kind: "enable", feature }, (answer) => resolve(answer.ok ? null : answer));
   });
+
+/** Resolves when the members are past an entry, and names those that are not. */
+export const barrierAt = (node: Node | null, revision: Index): Promise<readonly NodeId[]> =>
+  new Promise((resolve) => (node === null ? resolve([]) : node.barrier(revision, resolve)));
 
 export async function traceAt(node: Node, revision: number): Promise<TraceAnswer> {
   if (revision > node.appliedIndex) {

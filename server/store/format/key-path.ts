@@ -8,6 +8,7 @@
 import { Buffer } from "node:buffer";
 import { type Failure, type Result, badRequest } from "../failure.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
+import { plainTargetOf } from "./keyspace-path.ts";
 
 export const keyPathPrefix = "/v1/kv/";
 
@@ -16,7 +17,7 @@ export const basePathPrefix = "/v1/unstorage/";
 
 /** Whether `target` names a key, or a folder of keys. */
 export const isOfKeys = (target: string): boolean =>
-  target.startsWith(keyPathPrefix) || target.startsWith(basePathPrefix);
+  [keyPathPrefix, basePathPrefix].some((prefix) => plainTargetOf(target).startsWith(prefix));
 
 /** The longest path of a valid key, with every byte escaped. */
 const escapedKeyCharactersMax = 3 * keyBytesMax;

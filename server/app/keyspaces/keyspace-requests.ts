@@ -1,0 +1,230 @@
+/**
+ * # Requests for keyspaces
+ *
+ * Every node answers `/keyspaces/NAME/…`, with the operations that serve `default`:
+ *
+ *     first node                                                         a node with a replica
+ *       1. token, origin and cluster    `dispatcher.ts`
+ *       2. the name, in the catalog     this file
+ *       3. which node executes it       `routing.ts`    ── relay ──▶     4. the token again, and its rights
+ *                                                                        5. the operation    `replica-api.ts`
+ *
+ * A node whose own replica is in good order does all five steps. No node relays a request that it has got by the relay.
+ *
+ * The catalog of a node may be old. So the node reads the newest one before it says that a keyspace does not exist. An old
+ * list of replicas only costs attempts, because a node without a serving replica rejects the request.
+ */
+
+import type { ClientPort } from "../../api/access/client-port.ts";
+import type { Gate } from "../../api/access/gate.ts";
+import { laneOf } from "../../api/http/admission.ts";
+import { isWrite } from "../../api/http/answer.ts";
+import { problemAnswer } from "../../api/http/problem.ts";
+import type { HttpOptions } from "../../api/operations/http-options.ts";
+import {
+  keyspaceIdHeader,
+  otherKeyspace,
+  unknownKeyspace,
+  type KeyspaceRouter,
+  type KeyspaceRequest,
+} from "../../api/operations/keyspace-request.ts";
+import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
+import { withHeaders } from "../../api/operations/with-headers.ts";
+import type { Limits } from "../../limits.ts";
+import type { Clock, Network, Random } from "../../ports.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import { Relay, type RelayedAnswer, type RelayedRequest } from "../../replica/relay/relay.ts";
+import { ShardRouting } from "../../replica/relay/routing.ts";
+import type { CatalogAccess } from "../../replica/shards/catalog-access.ts";
+import type { Replicas } from "../../replica/shards/replicas.ts";
+import type { FoundKeyspace } from "../../state/catalog/catalog-table.ts";
+import type { Shard } from "../../state/catalog/catalog.ts";
+import { noObjects } from "../../store/objects.ts";
+import { keyspacePathOf } from "../../store/format/keyspace-path.ts";
+import { routes } from "../app.ts";
+import {
+  brokenRelay,
+  missingKeyspace,
+  notOnStandby,
+  uncertainName,
+  unservedKeyspace,
+} from "./keyspace-failures.ts";
+import { arrivedOf, attemptOf, relayedAnswerOf, relayedHeaders } from "./relayed-forms.ts";
+import { ReplicaApi, type ServedReplica } from "./replica-api.ts";
+
+export interface KeyspaceRequestsOptions {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly limits: Limits;
+  readonly network: Network;
+  readonly catalog: Pick<CatalogAccess, "table" | "newest">;
+  readonly replicas: Pick<Replicas<ServedReplica>, "preferred" | "serving" | "nodesFor">;
+  readonly gate: Gate;
+  readonly isStandby: () => boolean;
+  /** The port of `default`, and its options. */
+  readonly port: ClientPort;
+  readonly node: HttpOptions;
+}
+
+/** A request on its way to a shard. */
+interface ShardRequest extends Pick<KeyspaceRequest, "call" | "path" | "refuse"> {
+  /** It comes from the prompt, or from the program around the node. */
+  readonly isTrusted: boolean;
+}
+
+const { signal: never } = new AbortController();
+
+export class KeyspaceRequests {
+  readonly relay: Relay;
+  readonly #options: KeyspaceRequestsOptions;
+  readonly #routing: ShardRouting;
+  readonly #apis = new WeakMap<ServedReplica, ReplicaApi>();
+
+  constructor(options: KeyspaceRequestsOptions) {
+    const { self, clock, random, limits, network, node, replicas } = options;
+    this.#options = options;
+    this.relay = new Relay({
+      ...{ clock, random, network },
+      onBug: (error) => node.onBug?.(error),
+      execute: (request, signal) => this.#execute(request, signal),
+    });
+    this.#routing = new ShardRouting({
+      ...{ clock, limits },
+      nodesFor: (shard) => replicas.nodesFor(shard),
+      isSilent: (id) => id !== self && this.relay.isSilent(id),
+    });
+  }
+
+  /** `isTrusted`: the requests need no token. */
+  port(isTrusted: boolean): KeyspaceRouter {
+    return {
+      answer: (request) => this.#answer(request, isTrusted),
+      probe: (id, call) => this.#probe(id, call),
+    };
+  }
+
+  async #answer(request: KeyspaceRequest, isTrusted: boolean): Promise<OperationAnswer> {
+    const { catalog, gate, isStandby } = this.#options;
+    const { call, path, refuse, token } = request;
+    if (isStandby()) return refuse(notOnStandby);
+    const entering = isTrusted ? null : gate.enter(path.name, token);
+    const failure = entering instanceof Promise ? await entering : entering;
+    if (failure !== null) return refuse(failure);
+    const otherThan = ({ keyspace: { id }, shards }: FoundKeyspace) =>
+      otherKeyspace(request, { id, shards: Math.max(1, shards.length) });
+    let found = catalog.table.find(path.name);
+    if (found === null || otherThan(found) !== null || this.#shardIn(found) === null) {
+      const newest = await catalog.newest();
+      if (!newest.ok) return refuse(uncertainName(path.name, newest));
+      found = catalog.table.find(path.name);
+    }
+    if (found === null) return refuse(unknownKeyspace(path.name));
+    const [other, shard] = [otherThan(found), this.#shardIn(found)];
+    const answer = (): Answering => {
+      if (other !== null) return refuse(other);
+      if (!request.needsReplica) return request.answerHere();
+      if (shard === null) return refuse(missingKeyspace(path.name));
+      return this.#answerOn(shard, { call, path, refuse, isTrusted });
+    };
+    return withHeaders(answer(), { [keyspaceIdHeader]: String(found.keyspace.id) });
+  }
+
+  /** Null if the replicas belong to the cluster from which this one was recovered. */
+  #shardIn({ shards: [shard] }: FoundKeyspace): Shard | null {
+    return shard !== undefined && shard.clusterId === this.#options.node.clusterId?.()
+      ? shard
+      : null;
+  }
+
+  /** The answer does not name the keyspace, because the client may be a stranger. */
+  #probe(id: string, call: Arrived): Answering | null {
+    const { table } = this.#options.catalog;
+    const { name } = table.current.keyspaces.find((each) => String(each.id) === id) ?? {};
+    const found = name === undefined ? null : table.find(name);
+    const shard = found && String(found.keyspace.id) === id ? this.#shardIn(found) : null;
+    const path = keyspacePathOf(`/keyspaces/${name}/readyz`);
+    if (shard === null || path === null) return null;
+    const asked = { call, path, refuse: problemAnswer, isTrusted: true };
+    return Promise.resolve(this.#answerOn(shard, asked)).then(withoutDetail);
+  }
+
+  #answerOn(shard: Shard, request: ShardRequest): Answering {
+    const { call, path, refuse, isTrusted } = request;
+    const { body } = call;
+    if (!(body instanceof Uint8Array)) return refuse(body);
+    const replica = this.#options.replicas.preferred(shard);
+    if (replica === null) return this.#route(shard, request, body);
+    const resource = routes.resourceOf(path.prefix + path.target);
+    return this.#apiOf(replica, path.name, shard).answer(resource, call, isTrusted);
+  }
+
+  async #route(
+    { group }: Shard,
+    request: ShardRequest,
+    body: Uint8Array,
+  ): Promise<OperationAnswer> {
+    const { self, catalog } = this.#options;
+    const { call, path, refuse, isTrusted } = request;
+    const { head, requester } = call;
+    const { method } = head;
+    const target = path.prefix + path.target;
+    const [headers, address] = [relayedHeaders(head), requester.address ?? null];
+    const relayed = { group, method, target, headers, body, address, isTrusted };
+    // A short request is answered even if its client has closed its direction of the connection.
+    const isShort = laneOf(relayed, routes.resourceOf(target).isData) !== null;
+    const signal = isShort ? never : requester.disconnectSignal();
+    const shard = (): Shard | null => {
+      const now = catalog.table.shard(group);
+      return now?.isDeleted === false ? now : null;
+    };
+    const here = async () => {
+      const answer = await this.#execute(relayed, signal);
+      return answer === null
+        ? ({ kind: "rejected" } as const)
+        : ({ kind: "answered", answer } as const);
+    };
+    const result = await this.#routing.route({
+      ...{ shard, signal, isWrite: isWrite(method, target) },
+      attempt: (to) =>
+        (to === self ? here() : this.relay.send(to, relayed, signal)).then(attemptOf),
+    });
+    if (result.kind === "answered") return result.answer;
+    if (result.kind === "unknown") return refuse(brokenRelay(path.name));
+    const isDeleted = catalog.table.find(path.name) === null;
+    return refuse(isDeleted ? unknownKeyspace(path.name) : unservedKeyspace(path.name));
+  }
+
+  /** Returns null if another node has to execute the request. */
+  #execute(request: RelayedRequest, signal: AbortSignal): Promise<RelayedAnswer> | null {
+    const { catalog, clock, gate, replicas } = this.#options;
+    const { group, target, isTrusted } = request;
+    const name = keyspacePathOf(target)?.name ?? "";
+    const shard = catalog.table.find(name)?.shards.find((each) => each.group === group);
+    const replica = replicas.serving(group);
+    if (shard === undefined || replica === null) return null;
+    if (!isTrusted && !gate.knowsTokens) return null;
+    const call = arrivedOf(request, signal, clock.monotonicMs());
+    const api = this.#apiOf(replica, name, shard);
+    return api.answer(routes.resourceOf(target), call, isTrusted).then(relayedAnswerOf);
+  }
+
+  #apiOf(replica: ServedReplica, keyspace: string, { number: shard }: Shard): ReplicaApi {
+    let api = this.#apis.get(replica);
+    if (api === undefined) {
+      api = new ReplicaApi(replica, { ...this.#options, keyspace, shard, objects: noObjects });
+      this.#apis.set(replica, api);
+    }
+    return api;
+  }
+}
+
+/** Keeps the status and the code of an answer to `/readyz`. */
+function withoutDetail(answer: OperationAnswer): OperationAnswer {
+  const { status, body } = answer;
+  if (status === 200) return { status, headers: { "Cache-Control": "no-store" }, body: null };
+  const text = body instanceof Uint8Array ? new TextDecoder().decode(body) : body;
+  const isStale = typeof text === "string" && text.includes('"code":"stale"');
+  const detail = "this node cannot serve the keyspace with this id now";
+  return problemAnswer({ ok: false, code: isStale ? "stale" : "no_leader", detail });
+}

@@ -1,0 +1,63 @@
+/** Converts requests and answers between their forms in the HTTP interface and in the relay. */
+
+import { Buffer } from "node:buffer";
+import { HeaderFields } from "../../api/http/head.ts";
+import type { RequestHead } from "../../api/http/answer.ts";
+import { shardHeader } from "../../api/operations/keyspace-request.ts";
+import type { Arrived, OperationAnswer } from "../../api/operations/operation.ts";
+import { nodeId } from "../../raft/entry.ts";
+import type { RelayedAnswer, RelayedRequest, RelayResult } from "../../replica/relay/relay.ts";
+import type { RelayAttempt } from "../../replica/relay/routing.ts";
+import { plainTargetOf } from "../../store/format/keyspace-path.ts";
+
+/** The first node has checked these against its own hosts and origins, or they concern only its connection. */
+const ofFirstNode = /^(?:host|origin|sec-|cookie|connection|user-agent|accept-encoding)/;
+
+export const relayedHeaders = ({ headers }: RequestHead): RelayedRequest["headers"] =>
+  [...(headers as Iterable<[string, string]>)].filter(([name]) => !ofFirstNode.test(name));
+
+/** The target of the result has no prefix. */
+export function arrivedOf(request: RelayedRequest, signal: AbortSignal, nowMs: number): Arrived {
+  const { method, body, address } = request;
+  const headers = new HeaderFields();
+  for (const [name, value] of request.headers) headers.add(name, value);
+  const requester = {
+    disconnectSignal: () => signal,
+    receivedMs: nowMs,
+    ...(address !== null && { address }),
+  };
+  return { head: { method, headers }, target: plainTargetOf(request.target), body, requester };
+}
+
+/** Marks an answer after which another replica may get the request. Clients do not see it. */
+const unexecutedHeader = "x-kv-unexecuted";
+
+export function relayedAnswerOf(answer: OperationAnswer): RelayedAnswer {
+  const { status } = answer;
+  if (answer instanceof Response) {
+    return { status, headers: Object.fromEntries(answer.headers), body: answer.body };
+  }
+  const { headers, body, failure } = answer;
+  const isUnexecuted = status === 503 && failure !== undefined && failure.outcome !== "unknown";
+  return {
+    status,
+    headers: isUnexecuted ? { ...headers, [unexecutedHeader]: "1" } : headers,
+    body: typeof body === "string" ? Buffer.from(body) : body,
+  };
+}
+
+export function attemptOf(result: RelayResult): RelayAttempt<OperationAnswer> {
+  if (result.kind !== "answered") return result;
+  const { status, headers, body } = result.answer;
+  if (unexecutedHeader in headers && !(body instanceof ReadableStream)) {
+    const { [unexecutedHeader]: _, ...shown } = headers;
+    return { kind: "unavailable", answer: { status, headers: shown, body } };
+  }
+  const shard = headers[shardHeader] ?? headers[shardHeader.toLowerCase()] ?? "";
+  const leader = /leader=(\d+)/.exec(shard)?.[1];
+  const answer =
+    body instanceof ReadableStream
+      ? new Response(body, { status, headers })
+      : { status, headers, body };
+  return { kind: "answered", answer, leader: leader === undefined ? null : nodeId(Number(leader)) };
+}

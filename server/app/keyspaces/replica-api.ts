@@ -1,0 +1,102 @@
+/** The HTTP interface of one replica: the usual operations, on the store of this replica. */
+
+import type { ClientPort } from "../../api/access/client-port.ts";
+import { trustingGate, type Gate } from "../../api/access/gate.ts";
+import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
+import { notValid } from "../../api/access/refusals.ts";
+import { problemAnswer } from "../../api/http/problem.ts";
+import { HttpDispatcher } from "../../api/operations/dispatcher.ts";
+import type { HttpOptions } from "../../api/operations/http-options.ts";
+import { shardHeader, shardHeaderValue } from "../../api/operations/keyspace-request.ts";
+import type { Arrived, OperationAnswer } from "../../api/operations/operation.ts";
+import type { Resource } from "../../api/operations/routes.ts";
+import { withHeaders } from "../../api/operations/with-headers.ts";
+import { DenoDatabases } from "../../features/deno/databases.ts";
+import { StoreSessionLists } from "../../features/leases/session-lists.ts";
+import type { Clock } from "../../ports.ts";
+import type { Backups } from "../../replica/requests/backups.ts";
+import type { RunningReplica } from "../../replica/shards/replicas.ts";
+import type { Failure } from "../../store/failure.ts";
+import type { NodeStore } from "../node-store.ts";
+
+export interface ServedReplica extends RunningReplica {
+  readonly store: NodeStore;
+  readonly backups: Pick<Backups, "make">;
+  /** Returns true, and repairs the replica, if the error says that its files are damaged. */
+  repairs(error: unknown): boolean;
+}
+
+export interface ReplicaApiOptions {
+  readonly keyspace: string;
+  /** The number of the shard in its keyspace. */
+  readonly shard: number;
+  readonly clock: Clock;
+  readonly gate: Gate;
+  readonly objects: ClientPort["objects"];
+  /** The port and the options of `default`. A replica shares their parts that concern the node. */
+  readonly port: ClientPort;
+  readonly node: HttpOptions;
+}
+
+export class ReplicaApi {
+  readonly #replica: ServedReplica;
+  readonly #options: ReplicaApiOptions;
+  readonly #guarded: HttpDispatcher;
+  readonly #trusting: HttpDispatcher;
+
+  constructor(replica: ServedReplica, options: ReplicaApiOptions) {
+    const { store, backups } = replica;
+    const { keyspace, clock, gate, objects, port, node } = options;
+    this.#replica = replica;
+    this.#options = options;
+    const open: ClientPort = {
+      ...{ store, objects },
+      deno: new DenoDatabases(store, clock),
+      lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
+      operations: { ...port.operations, backup: () => backups.make() },
+    };
+    const ofReplica: HttpOptions = {
+      ...node,
+      jobs: { ...node.jobs, time: () => store.logTime },
+      notReady: () => store.notReady,
+      onBug: (error) => void (replica.repairs(error) || node.onBug?.(error)),
+    };
+    this.#trusting = new HttpDispatcher({ ...ofReplica, gate: trustingGate(open, gate) });
+    this.#guarded = new HttpDispatcher({
+      ...ofReplica,
+      gate: new KeyspaceGate(gate, {
+        ...{ keyspace, open },
+        storeOf: (token) => store.ownedBy(token, notValid, keyspace),
+      }),
+    });
+  }
+
+  /** `call` has a target without the prefix. Never rejects. */
+  async answer(resource: Resource, call: Arrived, isTrusted: boolean): Promise<OperationAnswer> {
+    const { keyspace, shard, gate } = this.#options;
+    const given = await (isTrusted ? this.#trusting : this.#guarded).execute(resource, call);
+    const answer = isTrusted ? given : streamUntil(given, gate.doubted);
+    const leader = this.#replica.node?.leadership.leaderId ?? null;
+    const failure = answer instanceof Response ? undefined : answer.failure;
+    const isOfState = failure !== undefined && answer.status >= 503;
+    return withHeaders(isOfState ? problemAnswer(namingKeyspace(keyspace, failure)) : answer, {
+      [shardHeader]: shardHeaderValue(shard, leader),
+    });
+  }
+}
+
+/** The sentences of a store speak of "the nodes" and "the leader", which are those of the shard here. */
+function namingKeyspace(name: string, failure: Failure): Failure {
+  const { detail } = failure;
+  if (detail.includes(`keyspace ${name}`)) return failure;
+  return { ...failure, detail: `keyspace ${name}: ${detail}` };
+}
+
+/** An answer without an end, such as a watch, breaks off when `ended` aborts. */
+function streamUntil(answer: OperationAnswer, ended: AbortSignal | undefined): OperationAnswer {
+  if (!(answer instanceof Response) || answer.body === null || ended === undefined) return answer;
+  if (!answer.headers.has("x-accel-buffering")) return answer;
+  // Node.js warns of many listeners on one signal.
+  const signal = AbortSignal.any([ended]);
+  return new Response(answer.body.pipeThrough(new TransformStream(), { signal }), answer);
+}
