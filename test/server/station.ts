@@ -10,6 +10,7 @@ import type { ReplicaRoute } from "../../server/ports.ts";
 import { must } from "../../server/raft/assert.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
 import { PeerTransport, type TransportOptions } from "../../server/replica/peers/transport.ts";
+import type { Relay } from "../../server/replica/relay/relay.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { identityOf } from "./peer-identities.ts";
 import { untilHolds } from "./until-holds.ts";
@@ -28,6 +29,8 @@ export class Station {
   readonly warnings: string[] = [];
   readonly bugs: unknown[] = [];
   verdict: PeerRejection | null = null;
+  /** Gets the relay messages, if it is set. */
+  relay: Relay | null = null;
 
   constructor(id: number, changes: Partial<TransportOptions> = {}) {
     this.id = nodeId(id);
@@ -47,7 +50,8 @@ export class Station {
         rejected: (peer, rejected) => this.rejected.push({ peer, ...rejected }),
         message: (from, message) => {
           this.senders.add(from);
-          this.messages.push(message);
+          if (message.type === "relay" && this.relay) this.relay.receive(from, message);
+          else this.messages.push(message);
         },
         replicaMessage: (...received) => this.replicaMessages.push(received),
         onBug: (error) => this.bugs.push(error),
@@ -88,7 +92,10 @@ const opened: Station[] = [];
 /** Call it after each test. */
 export function closeStations(): void {
   const stations = opened.splice(0);
-  for (const { transport } of stations) transport.close();
+  for (const { relay, transport } of stations) {
+    relay?.close();
+    transport.close();
+  }
   for (const { bugs } of stations) if (bugs.length > 0) throw bugs[0];
 }
 

@@ -9,15 +9,22 @@
  */
 
 import { must } from "../../raft/assert.ts";
+import type { RelayContent } from "../../relay-message.ts";
 import { FrameQueue, frameBytesOf, type FramePieces } from "./frame-queue.ts";
 
-/** A Raft group, or the relay. */
-export type LaneName = number | "relay";
+/** A Raft group, or one of the two lanes of the relay. */
+export type LaneName = number | "relay" | "relayParts";
 
 const turnBytes = 64 << 10;
 const smallFrameBytesMax = 16 << 10;
 /** The memory that a frame takes besides its bytes. It limits the number of frames. */
 const overheadBytes = 256;
+
+/** Large parts of relayed bodies have their own lane, so that no small request waits behind a backup. */
+export function relayLaneOf(content: RelayContent): LaneName {
+  const isLarge = content.kind === "part" && content.data.byteLength > smallFrameBytesMax;
+  return isLarge ? "relayParts" : "relay";
+}
 
 /** Bytes in each of the two rooms. */
 interface Rooms {

@@ -2,7 +2,7 @@
  * The frames that wait for one peer. Their number and their bytes are limited.
  *
  * Frames wait in *lanes*, and keep their order within a lane. Group 0 has a lane with limits of its own, and comes first.
- * Each shard has a lane, and so has the relay; these share their room and take turns (`fair-lanes.ts`). If group 0 is busy,
+ * Each shard has a lane, and the relay has two; these share their room and take turns (`fair-lanes.ts`). If group 0 is busy,
  * it gets half of the connection, because the heartbeats of shards must not wait for ever.
  */
 

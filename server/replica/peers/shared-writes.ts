@@ -27,7 +27,7 @@ export class SharedWrites {
   }
 
   queued(lane: LaneName): void {
-    if (this.#queuedBy !== 0) this.#queuedBy = lane === "relay" ? 0 : lane;
+    if (this.#queuedBy !== 0) this.#queuedBy = typeof lane === "number" ? lane : 0;
   }
 
   flush(): void {

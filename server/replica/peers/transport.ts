@@ -17,6 +17,7 @@
  * Delivery is best effort: if the queue is full or the connection breaks, messages are lost. Raft sends them again.
  */
 
+import { relayLaneOf } from "./fair-lanes.ts";
 import { frameHeader, payloadBytesMax, routeBytes, shardFrameHeader } from "./frame.ts";
 import { equal, nonceBytes } from "./handshake-bytes.ts";
 import { createCertificate, derOf } from "../../socket/certificates/certificate.ts";
@@ -183,7 +184,7 @@ export class PeerTransport implements SharedNetwork {
       return false;
     }
     const header = route === null ? frameHeader(head, tail) : shardFrameHeader(route, head, tail);
-    const lane = message.type === "relay" ? "relay" : (route?.group ?? 0);
+    const lane = message.type === "relay" ? relayLaneOf(message.content) : (route?.group ?? 0);
     this.#writes.queued(lane);
     return link.send([header, head, tail], lane);
   }

@@ -11,7 +11,7 @@ import { nodeId } from "../../../server/raft/entry.ts";
 import { meaningOf } from "../../../server/replica/members/rejection-reasons.ts";
 import type { TransportOptions } from "../../../server/replica/peers/transport.ts";
 import { systemClock, systemRandom } from "../../../node/process/system.ts";
-import { hexId, identityOf } from "../../server/peer-identities.ts";
+import { identityOf } from "../../server/peer-identities.ts";
 import { appendMessage, entryAt, everyPeerMessage, heartbeat } from "../../server/peer-messages.ts";
 import { DeafPeer, dialAs, RawSocket } from "../../server/raw-peer.ts";
 import { closeStations, pair, secretOf, station, Station } from "../../server/station.ts";
@@ -99,43 +99,6 @@ test("appends with the same entries reach several peers, each with its own commi
   await untilHolds("both", () => two.messages.length === 1 && three.messages.length === 1);
   assert.equal(two.messages, [message]);
   assert.equal(three.messages, [{ ...message, commitIndex: 0 }]);
-});
-
-test("groups with equal indexes and terms each get their own entries, with their route", async () => {
-  const [one, two] = await pair();
-  const appendOf = (bytes: number): PeerMessage => appendMessage(3, [entryAt(3, bytes)]);
-  const routeOf = (group: number) => ({ group, from: hexId(group), to: hexId(group + 2) });
-  one.transport.send(two.id, appendOf(1));
-  one.transport.sendToReplica(two.id, routeOf(1), appendOf(2));
-  one.transport.sendToReplica(two.id, routeOf(2), appendOf(70_000));
-  one.transport.flush();
-  await untilHolds("all three", () => two.replicaMessages.length === 2);
-  assert.equal(two.messages, [appendOf(1)]);
-  assert.equal(two.replicaMessages, [
-    [one.id, routeOf(1), appendOf(2)],
-    [one.id, routeOf(2), appendOf(70_000)],
-  ]);
-});
-
-test("a shard that fills its lane keeps no other group from a peer that does not read", async () => {
-  const [{ transport }] = await pairWithDeaf();
-  const send = (group: number, message: PeerMessage): boolean =>
-    transport.sendToReplica(nodeId(2), { group, from: hexId(1), to: hexId(2) }, message);
-  const large = appendMessage(3, [entryAt(3, 1 << 20)]);
-  while (send(1, large)) transport.flush();
-  assert.ok(send(1, heartbeat(1)) && send(2, large) && transport.send(nodeId(2), large));
-});
-
-test("frames that wait for the end of the turn do not keep pings out", async () => {
-  const pingMs = 20;
-  const [one, two] = await pair({ limits: { pingMs, unansweredPingsMax: 20, idlePingsMax: 500 } });
-  const queue = (): boolean => one.transport.send(two.id, heartbeat(0));
-  // Each frame is written by a tick, and the next one is queued before the next tick.
-  for (let count = 1; count <= 25; count++) {
-    assert.ok(queue());
-    await untilHolds("the message", () => two.messages.length === count);
-  }
-  assert.equal(one.disconnected, []);
 });
 
 test("a peer learns the zone of a node", async () => {

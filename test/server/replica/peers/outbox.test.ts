@@ -70,7 +70,7 @@ const zeros = new Uint8Array(8 << 20);
 
 /** A frame whose first byte names its lane, and whose second is `mark`. */
 const frameFor = (lane: LaneName, bytes: number, mark = 0): FramePieces => [
-  Uint8Array.of(lane === "relay" ? relayMark : lane, mark),
+  Uint8Array.of(typeof lane === "number" ? lane : relayMark, mark),
   zeros.subarray(0, 0),
   zeros.subarray(0, bytes - 2),
 ];
