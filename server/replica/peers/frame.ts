@@ -26,15 +26,22 @@ export const groupMax = 2 ** 32 - 1;
 const incarnationBytes = 16;
 export const routeBytes = 2 * incarnationBytes;
 
+/** A `DataView` would cost more than the rest of a header, because a small array gets its buffer only on demand. */
+function setUint32(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = value >>> 16;
+  bytes[at + 2] = value >>> 8;
+  bytes[at + 3] = value;
+}
+
 /** The header of a frame of group 0 whose payload is `head` followed by `tail`. */
 export function frameHeader(head: Uint8Array, tail: Uint8Array | null): Uint8Array {
   const length = head.byteLength + (tail?.byteLength ?? 0);
   assert(length <= payloadBytesMax, "a payload fits into a frame");
   const header = new Uint8Array(frameHeaderBytes);
-  const view = new DataView(header.buffer);
   const headSum = crc32(head);
-  view.setUint32(0, length);
-  view.setUint32(4, tail === null ? headSum : crc32(tail, headSum));
+  setUint32(header, 0, length);
+  setUint32(header, 4, tail === null ? headSum : crc32(tail, headSum));
   return header;
 }
 
