@@ -2,6 +2,7 @@
 
 import { assert } from "../../raft/assert.ts";
 import type { RelayRequestHead } from "../../relay-message.ts";
+import { isCutOff } from "../../store/failure.ts";
 import { CollectedBody, noBodyBytes, RelayExchange } from "./exchange.ts";
 import type { ExecuteRelayed, RelayedAnswer } from "./relayed.ts";
 import type { RelaySession } from "./session.ts";
@@ -83,7 +84,7 @@ export class RelayExecution extends RelayExchange {
   #failed(error: unknown): void {
     if (this.isOver) return;
     this.abort();
-    this.#options.onBug(error);
+    if (!isCutOff(error)) this.#options.onBug(error);
   }
 
   #answer({ status, headers, body }: RelayedAnswer): void {
@@ -95,7 +96,7 @@ export class RelayExecution extends RelayExchange {
     if (isStream) {
       this.#source = body.getReader();
       // The caller learns of a failure at once, also while it gives no credit.
-      this.#source.closed.catch(() => this.abort());
+      this.#source.closed.catch((error: unknown) => this.#failed(error));
     }
     // The caller would close the connection, with the messages of all groups.
     assert(Number.isInteger(status) && status >= 200 && status <= 599, "an answer has a status");
@@ -118,11 +119,9 @@ export class RelayExecution extends RelayExchange {
     else this.#readNext(this.#source).catch((error: unknown) => this.#failed(error));
   }
 
-  /** A source that fails is no bug here: it ends its answer early in this way, for example when its node stops. */
   async #readNext(source: ReadableStreamDefaultReader<Uint8Array>): Promise<void> {
-    const next = await source.read().catch(() => null);
+    const next = await source.read();
     if (this.isOver) return;
-    if (next === null) return this.abort();
     if (next.done) this.#source = null;
     else if (next.value.byteLength === 0) return this.drained();
     this.write(next.value ?? noBodyBytes);

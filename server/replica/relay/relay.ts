@@ -38,7 +38,7 @@ export interface RelayOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly network: Network;
-  /** Gets an exception of `execute`. The exchange breaks. */
+  /** Gets an exception of `execute` or of its stream, unless it is a `CutOff`. The exchange breaks. */
   readonly onBug: (error: unknown) => void;
   readonly execute: ExecuteRelayed;
   readonly limits?: Partial<RelayLimits>;

@@ -12,6 +12,7 @@ import {
   type RelayedAnswer,
   type RelayedRequest,
 } from "../../../../server/replica/relay/relayed.ts";
+import { CutOff } from "../../../../server/store/failure.ts";
 import { relayedRequest, RelayPair, type SentRelay } from "../../relay-pair.ts";
 
 const { windowBytes, partBytesMax } = defaultRelayLimits;
@@ -248,13 +249,24 @@ test("a source that fails breaks the stream, also while the reader is slow", asy
   source.controller.enqueue(pattern(2 * windowBytes));
   const sent = pair.send();
   await pair.run(10);
-  source.controller.error(new Error("the node stops"));
+  source.controller.error(new CutOff("the node stops"));
   await pair.run(2);
   assert.is(pair.open, 0);
   const read = reading(sent);
   await pair.run(0);
   assert.instance(read.end, RelayBroken);
   assert.equal(pair.bugs, []);
+});
+
+test("a source that fails with another error is one bug", async () => {
+  const source = new Source();
+  const { pair } = await serving(() => source.stream);
+  pair.send();
+  await pair.run(10);
+  const bug = new Error("a bug");
+  source.controller.error(bug);
+  await pair.run(2);
+  assert.equal([pair.bugs, pair.open], [[bug], 0]);
 });
 
 test("an exception or an invalid status is a bug, and breaks only its request", async () => {
