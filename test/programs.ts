@@ -171,6 +171,10 @@ const sim: Record<string, Program> = {
     summary: "the client library under faults: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/lab/client/run.ts"],
   },
+  keyspaces: {
+    summary: "keyspaces whose replicas move under faults: --minutes M, --seeds A-B, or --seed N",
+    command: ["bun", "test/sim/groups/run.ts"],
+  },
   standby: {
     summary: "a source and its standby under faults: --seeds A-B",
     command: ["bun", "test/server/features/standby/simulation.ts"],

@@ -246,6 +246,11 @@ export class SimMachine implements StateMachine {
     this.applied = state.applied;
   }
 
+  /** Raises the applied index to `at` without entries. */
+  skipTo(at: Index): void {
+    this.applied = { ...this.applied, appliedIndex: at };
+  }
+
   watch(sink: ChangeSink): void {
     this.#sink = sink;
   }

@@ -5,6 +5,7 @@
 
 import { PeerEncoder, decodePeerMessage } from "../../server/replica/peers/peer-codec.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
+import type { ReplicaRoute } from "../../server/ports.ts";
 import { assert } from "../../server/raft/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { SeededRandom } from "./random.ts";
@@ -32,6 +33,8 @@ export interface Delivery {
   readonly message: PeerMessage;
   /** Names the data directory that the sender had when it sent the message. */
   readonly incarnation: string;
+  /** Undefined for a message of group 0. */
+  readonly route: ReplicaRoute | undefined;
 }
 
 /**
@@ -49,6 +52,8 @@ interface Sending {
   readonly ends: Ends;
   /** True if the message may overtake earlier messages, and later messages may overtake it. Default: false. */
   readonly isAlone?: boolean;
+  /** Set for a message between the replicas of a shard. */
+  readonly route?: ReplicaRoute | undefined;
 }
 
 export interface NetworkOptions {
@@ -106,7 +111,7 @@ export class SimNetwork {
   }
 
   /** Sends a message. `sentAtMs` may be in the future, because a slow disk delays what a process sends. */
-  send(from: NodeId, to: NodeId, sending: { message: PeerMessage; sentAtMs: number }): void {
+  send(from: NodeId, to: NodeId, sending: Pick<Sending, "message" | "sentAtMs" | "route">): void {
     const { random } = this.#options;
     if (this.link(from, to).isCut || random.float() < this.dropRate) return;
     this.#sent++;
@@ -115,11 +120,11 @@ export class SimNetwork {
     const delayMs = message.type === "timeoutNow" ? this.timeoutNowDelayMs : 0;
     const sentAtMs = sending.sentAtMs + delayMs;
     const ends = this.#ends(from, to);
-    const carried = { message, sentAtMs, ends, isAlone: delayMs > 0 };
+    const carried = { message, sentAtMs, ends, isAlone: delayMs > 0, route: sending.route };
     this.#carry(from, to, carried);
     const last = this.#last.get(from) ?? [];
     this.#last.set(from, last);
-    last.push({ to, message, ends });
+    if (sending.route === undefined) last.push({ to, message, ends });
     if (last.length > rememberedMax) last.shift();
     if (random.float() < this.duplicateRate) this.#carry(from, to, carried);
   }
@@ -170,7 +175,8 @@ export class SimNetwork {
     return { from: incarnationOf(from), to: incarnationOf(to) };
   }
 
-  #carry(from: NodeId, to: NodeId, { message, sentAtMs, ends, isAlone = false }: Sending): void {
+  #carry(from: NodeId, to: NodeId, sending: Sending): void {
+    const { message, sentAtMs, ends, route, isAlone = false } = sending;
     const { time, random, latencyMs, deliver, incarnationOf } = this.#options;
     const link = this.link(from, to);
     const lagMs = link.lag ? (sentAtMs - link.lag.sinceMs) * link.lag.factor : 0;
@@ -181,7 +187,7 @@ export class SimNetwork {
     const { epoch } = link;
     time.at(atMs, () => {
       if (link.epoch !== epoch || incarnationOf(to) !== ends.to) return;
-      deliver({ from, to, message, incarnation: ends.from });
+      deliver({ from, to, message, incarnation: ends.from, route });
     });
   }
 

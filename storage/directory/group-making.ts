@@ -131,10 +131,17 @@ export function recoverGroup(options: NewClusterOptions): void {
 
 /** Creates the files of a founder of a shard. They are equal on all founders. */
 export function foundGroup(options: Omit<NewClusterOptions, "wallMs">, start: ShardStart): void {
-  const members = configuration(options.members.members, { ...start, revision: start.index });
   createGroup(options);
-  using(options, (files) => beginLogAfter(files, { ...options, ...start, members }));
+  using(options, (files) => beginLogAfter(files, foundingEntry(options, start)));
 }
+
+export const foundingEntry = (
+  { directory, members }: Pick<FirstEntry, "directory" | "members">,
+  { index: at, timeMs, features }: ShardStart,
+): FirstEntry => ({
+  ...{ directory, index: at, timeMs },
+  members: configuration(members.members, { features, revision: at }),
+});
 
 /** An entry with the members of a new group, which counts as committed. */
 interface FirstEntry extends Pick<NewClusterOptions, "directory" | "members"> {

@@ -6,6 +6,7 @@
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
 import { plantedHistoryBugs } from "./planted-history-bugs.ts";
+import { plantedKeyspaceBugs } from "./planted-keyspace-bugs.ts";
 import { plantedLeaseBugs } from "./planted-lease-bugs.ts";
 import { plantedMemberBugs } from "./planted-member-bugs.ts";
 import { plantedReadBugs } from "./planted-read-bugs.ts";
@@ -24,7 +25,7 @@ export interface PlantedBug extends SourceChange {
   /** Where a second line of defence would hide it. */
   readonly also?: SourceChange;
   /** The simulator that has to find it. Default: that of the nodes. */
-  readonly simulator?: "client" | "leases";
+  readonly simulator?: "client" | "keyspaces" | "leases";
 }
 
 export const plantedBugs: readonly PlantedBug[] = [
@@ -378,4 +379,5 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedWatchBugs,
   ...plantedHistoryBugs,
   ...plantedClientBugs,
+  ...plantedKeyspaceBugs,
 ];

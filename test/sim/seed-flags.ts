@@ -7,6 +7,7 @@
  */
 
 import { parseArgs } from "node:util";
+import { Coverage } from "../../lab/world/trace.ts";
 
 export type SeedChoice =
   | { readonly seed: number; readonly isShrinking: boolean }
@@ -65,3 +66,40 @@ export const countLines = (counts: ReadonlyMap<string, number>): string =>
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, count]) => `  ${String(count).padStart(9)}  ${name}`)
     .join("\n");
+
+interface SeededRun {
+  readonly simulatedMs: number;
+  readonly coverage: Coverage;
+  readonly failure: unknown;
+}
+
+interface Simulator<Run extends SeededRun> {
+  readonly simulate: (seed: number) => Promise<Run>;
+  readonly describe: (run: Run, eventCount: number) => string;
+}
+
+/** Runs the seeds that the flags name, prints what held, and sets the exit code. */
+export async function runChosenSeeds<Run extends SeededRun>(
+  name: string,
+  { simulate, describe }: Simulator<Run>,
+): Promise<void> {
+  const choice = seedChoice(name, { canShrink: false });
+  const isReplay = "seed" in choice;
+  const coverage = new Coverage();
+  let [seeds, failed, simulatedMs] = [0, 0, 0];
+  for (const seed of isReplay ? [choice.seed] : choice.seeds) {
+    const run = await simulate(seed);
+    seeds++;
+    simulatedMs += run.simulatedMs;
+    coverage.merge(run.coverage);
+    if (isReplay || run.failure) console.log(describe(run, isReplay ? 400 : 20));
+    if (run.failure === null) continue;
+    failed++;
+    if (!isReplay && choice.endsWithFirst) break;
+  }
+  if (!isReplay) console.log(`reached:\n${countLines(coverage.counts)}`);
+  console.log(
+    `${seeds} seeds, ${(simulatedMs / 3_600_000).toFixed(2)} simulated hours, ${failed} failed`,
+  );
+  process.exitCode = failed === 0 ? 0 : 1;
+}

@@ -1,0 +1,107 @@
+/** The faults of a simulation with keyspaces. */
+
+import { voters } from "../../../server/raft/configuration.ts";
+import type { GroupMachine } from "./group-machine.ts";
+import type { GroupWorld } from "./group-world.ts";
+
+type Strike = (machine: GroupMachine) => void;
+
+export class GroupFaults {
+  readonly #world: GroupWorld;
+  readonly #machines: readonly GroupMachine[];
+  readonly #strikes: readonly (readonly [string, Strike])[];
+  /** The last lost directory of each group. No other is lost until the group has replaced it. */
+  readonly #lost = new Map<number, string>();
+
+  constructor(world: GroupWorld, machines: readonly GroupMachine[]) {
+    this.#world = world;
+    this.#machines = machines;
+    const { network, random, time } = world;
+    const all: Record<string, Strike> = {
+      kill: (machine) => machine.kill(false),
+      "power loss": (machine) => this.#duringSync(machine, () => machine.kill(true)),
+      "power loss of all": (machine) =>
+        this.#duringSync(machine, () => machines.forEach((each) => each.kill(true))),
+      "crash at a directory": (machine) =>
+        machine.crashAt(random.pick([".unfinished", "/identity", "/group-"]), random.below(12)),
+      pause: (machine) => machine.pause(this.#drawMs()),
+      partition: () => this.#partition(),
+      reset: ({ id }) => this.#reset(id, random.pick(machines)),
+      "bad network": () => {
+        Object.assign(network, { dropRate: 0.05, duplicateRate: 0.05, reorderRate: 0.1 });
+        time.after(this.#drawMs(), () => network.heal());
+      },
+      "old catalog": ({ id }) => world.ageCatalog(id),
+      "catalog from the beginning": (machine) => this.#damageCatalog(machine),
+      "lost directory": (machine) => this.#loseDirectory(machine),
+    };
+    this.#strikes = Object.entries(all).filter(() => random.float() < 0.7);
+  }
+
+  strike(): void {
+    const { coverage, random, time, trace } = this.#world;
+    if (this.#strikes.length === 0) return;
+    const [[name, strike], machine] = [random.pick(this.#strikes), random.pick(this.#machines)];
+    coverage.add(`fault: ${name}`);
+    trace.note(time.nowMs, `fault: ${name}`, machine.id);
+    strike(machine);
+  }
+
+  #drawMs(): number {
+    return this.#world.random.pick([200, 1_500, 4_000]) * this.#world.random.float();
+  }
+
+  /** Runs `strike` when a sync of the machine is pending, or after a while. */
+  #duringSync(machine: GroupMachine, strike: () => void, triesLeft = 200): void {
+    const { time, options } = this.#world;
+    if (machine.pendingSyncs > 0 || triesLeft === 0) strike();
+    else time.after(options.syncMs, () => this.#duringSync(machine, strike, triesLeft - 1));
+  }
+
+  #partition(): void {
+    const { network, random, time } = this.#world;
+    const side = this.#machines.map(() => random.below(2));
+    const isOneWay = random.float() < 0.3;
+    for (const { id: from } of this.#machines) {
+      for (const { id: to } of this.#machines) {
+        const [a = 0, b = 0] = [side[from - 1], side[to - 1]];
+        network.link(from, to).isCut = isOneWay ? a < b : a !== b;
+      }
+    }
+    time.after(this.#drawMs(), () => network.heal());
+  }
+
+  #reset(id: GroupMachine["id"], other: GroupMachine): void {
+    if (id === other.id) return;
+    this.#world.network.reset(id, other.id, this.#drawMs() / 10);
+    for (const { id: own, process } of this.#machines) {
+      if (own !== id && own !== other.id) continue;
+      process?.life.enter(() => process.disconnected(own === id ? other.id : id));
+    }
+  }
+
+  /** A learner of group 0 loses its database, so it applies every old catalog again. */
+  #damageCatalog(machine: GroupMachine): void {
+    const file = machine.files.get(0);
+    if (file === undefined || voters(this.#world.members).includes(machine.id)) return;
+    machine.kill(false);
+    file.isDamaged = true;
+  }
+
+  #loseDirectory(machine: GroupMachine): void {
+    const { checks, coverage } = this.#world;
+    const { process } = machine;
+    const group = process?.catalog.table.find("sturdy")?.shards[0]?.group;
+    if (process === null || group === undefined || !process.replicas.running.has(group)) return;
+    const [found, committed] = [process.directories.read(group), checks.configurationOf(group)];
+    if (found.kind !== "found" || committed === null || voters(committed).length < 3) return;
+    const before = this.#lost.get(group);
+    if (before !== undefined && !checks.isRetired(group, before)) return;
+    if (!committed.members.some(({ incarnation }) => incarnation === found.incarnation)) return;
+    this.#lost.set(group, found.incarnation);
+    machine.kill(false);
+    const path = process.directories.pathOf(group);
+    machine.disk.rename(path, `lost-${found.incarnation}`);
+    coverage.add("a directory is lost");
+  }
+}

@@ -1,0 +1,282 @@
+/** One run of a node with group 0 and its replicas. All but the ports and the databases is the code of the product. */
+
+import { incarnationOf } from "../../../lab/process/directories.ts";
+import { formatGroup } from "../../../lab/process/formatting.ts";
+import { MachineFile, SimMachine } from "../../../lab/state/machine.ts";
+import type { SimDisk } from "../../../lab/world/disk.ts";
+import type { SimClock } from "../../../lab/world/clock.ts";
+import type { Delivery } from "../../../lab/world/network.ts";
+import { claim } from "../../../lab/world/trace.ts";
+import { NodeStore } from "../../../server/app/node-store.ts";
+import type { PeerMessage } from "../../../server/peer-message.ts";
+import type { Clock, Random, ReplicaRoute, SharedNetwork } from "../../../server/ports.ts";
+import { must } from "../../../server/raft/assert.ts";
+import { configuration, hasOtherVoter, type Member } from "../../../server/raft/configuration.ts";
+import type { NodeId } from "../../../server/raft/entry.ts";
+import { Node } from "../../../server/replica/loop/node.ts";
+import {
+  Relay,
+  type RelayedAnswer,
+  type RelayedRequest,
+} from "../../../server/replica/relay/relay.ts";
+import { ShardRouting } from "../../../server/replica/relay/routing.ts";
+import { watchesOf } from "../../../server/replica/requests/watching.ts";
+import { SharedResources } from "../../../server/replica/sharing/shared-resources.ts";
+import { CatalogAccess } from "../../../server/replica/shards/catalog-access.ts";
+import { Replicas, type ReplicaWiring } from "../../../server/replica/shards/replicas.ts";
+import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
+import { knownFeatures } from "../../../server/state/keys/known-features.ts";
+import { createGroup, openGroup } from "../../../storage/directory/group-files.ts";
+import { beginLogAfter, foundingEntry } from "../../../storage/directory/group-making.ts";
+import { groupDirectory, ReplicaFiles } from "../../../storage/directory/replica-directories.ts";
+import { ownerOf } from "../../../storage/disk/owner.ts";
+import { ReservedSpace } from "../../../storage/disk/reserved-space.ts";
+import { SnapshotFiles } from "../../../storage/snapshots/snapshot-files.ts";
+import { executeCall } from "./group-calls.ts";
+import type { GroupWorld } from "./group-world.ts";
+
+export const nodePath = "node";
+const logSizes = { segmentBytes: 2_000, preallocateBytes: 512, cacheBytes: 1_000 };
+
+/** What outlasts a process. */
+interface Hardware {
+  readonly id: NodeId;
+  readonly disk: SimDisk;
+  readonly clock: SimClock;
+  readonly files: Map<number, MachineFile>;
+  drawIncarnation(): string;
+}
+
+interface ProcessLife {
+  /** Runs an event, unless the process has ended. */
+  readonly enter: (run: () => void) => void;
+  readonly isAlive: () => boolean;
+  readonly fatal: (error: unknown) => void;
+}
+
+interface GroupPlace {
+  readonly group: number;
+  readonly incarnation: string;
+  readonly members: readonly Member[];
+}
+
+export interface SimReplica {
+  readonly node: Node;
+  readonly store: NodeStore;
+  abandon(): void;
+}
+
+export class GroupProcess {
+  readonly id: NodeId;
+  readonly life: ProcessLife;
+  readonly clock: Clock;
+  readonly catalog: CatalogAccess;
+  readonly replicas: Replicas<SimReplica>;
+  readonly relay: Relay;
+  readonly routing: ShardRouting;
+  readonly directories: ReplicaFiles;
+  readonly cluster: SimReplica;
+  readonly #hardware: Hardware;
+  readonly #world: GroupWorld;
+  readonly #random: Random;
+  readonly #shared: SharedResources;
+
+  constructor(hardware: Hardware, world: GroupWorld, life: ProcessLife) {
+    const { id, disk } = hardware;
+    const { clusterId, random } = world;
+    this.id = id;
+    this.life = life;
+    this.#hardware = hardware;
+    this.#world = world;
+    this.#shared = new SharedResources(world.options.limits);
+    this.#random = {
+      fraction: () => random.float(),
+      bytes: (count) => Uint8Array.from({ length: count }, () => random.below(256)),
+    };
+    const clock = hardware.clock.port(life.enter);
+    const network = this.#network();
+    const table = new CatalogTable(() => this.replicas.follow());
+    this.clock = clock;
+    this.catalog = new CatalogAccess({
+      table,
+      clock,
+      random: this.#random,
+      node: () => this.cluster.node,
+    });
+    this.directories = this.#directories();
+    this.replicas = new Replicas({
+      ...{ self: id, zone: null, clock, network, catalog: this.catalog, fatal: life.fatal },
+      directories: () => this.directories,
+      cluster: () => ({ node: this.cluster.node, clusterId }),
+      run: (wiring) => this.#run(wiring),
+      warn: (text) => world.trace.note(world.time.nowMs, "warns", id, text),
+    });
+    this.relay = new Relay({
+      ...{ clock, random: this.#random, network, onBug: life.fatal },
+      execute: (request) => this.execute(request),
+    });
+    this.routing = new ShardRouting({
+      ...{ clock, limits: world.options.limits },
+      nodesFor: (shard) => this.replicas.nodesFor(shard),
+      isSilent: (node) => node !== id && this.relay.isSilent(node),
+    });
+    const place = { group: 0, incarnation: incarnationOf(id, 1), members: world.members.members };
+    if (!disk.exists(groupDirectory(nodePath))) formatGroup(this.#groupOptions(place), false);
+    this.cluster = this.#run({ ...place, network });
+    this.directories.removeUnfinished();
+    this.replicas.start();
+  }
+
+  receive({ from, message, incarnation, route }: Delivery): void {
+    if (route !== undefined) this.replicas.receive(from, route, message);
+    else if (message.type === "relay") this.relay.receive(from, message);
+    else this.cluster.node.receive(from, message, incarnation);
+  }
+
+  execute(request: RelayedRequest): Promise<RelayedAnswer> | null {
+    const replica = this.replicas.serving(request.group);
+    return replica && executeCall(replica.store, request);
+  }
+
+  disconnected(peer: NodeId): void {
+    this.cluster.node.unreachable(peer);
+    this.replicas.unreachable(peer);
+    this.relay.disconnected(peer);
+  }
+
+  #network(): SharedNetwork {
+    const { network, time, clusterId } = this.#world;
+    const isConnected = (peer: NodeId): boolean =>
+      this.life.isAlive() && this.#world.isUp(peer) && network.isUp(this.id, peer);
+    const send = (to: NodeId, message: PeerMessage, route?: ReplicaRoute): boolean => {
+      if (!isConnected(to)) return false;
+      const log = `${groupDirectory(nodePath, route?.group)}/log/`;
+      claim(
+        message.type !== "appendAccepted" || this.#hardware.disk.isSynced(log),
+        () => `node ${this.id} acknowledges entries before ${log} is synced`,
+      );
+      network.send(this.id, to, { message, route, sentAtMs: time.nowMs });
+      return true;
+    };
+    const about = { clusterId, members: [], revision: 0, features: knownFeatures };
+    return {
+      ...{ send, isConnected, flush: () => {} },
+      sendToReplica: (to, route, message) => send(to, message, route),
+      identityOf: (nodeId) =>
+        isConnected(nodeId) ? { ...about, nodeId, incarnation: incarnationOf(nodeId, 1) } : null,
+    };
+  }
+
+  #directories(): ReplicaFiles {
+    const { disk, files, id: nodeId } = this.#hardware;
+    const { checks, coverage } = this.#world;
+    const directories = new ReplicaFiles({
+      ...{ disk, path: nodePath, nodeId },
+      drawIncarnation: () => this.#hardware.drawIncarnation(),
+      createFiles: (group, identity, start) => {
+        const place = { ...identity, group };
+        const options = { ...this.#groupOptions(place), members: configuration(identity.members) };
+        files.set(group, new MachineFile());
+        createGroup(options);
+        coverage.add(start === null ? "a replica joins" : "a replica is a founder");
+        if (start !== null) beginLogAfter(this.#open(place), foundingEntry(options, start));
+      },
+    });
+    const remove = directories.remove.bind(directories);
+    directories.remove = (group) => {
+      const found = directories.read(group);
+      if (found.kind === "found" && found.clusterId !== null) {
+        checks.deletes(group, { ...found, catalog: this.catalog.table.current });
+      }
+      coverage.add("a replica is deleted");
+      remove(group);
+    };
+    return directories;
+  }
+
+  #groupOptions({ group, incarnation }: GroupPlace) {
+    const { clusterId, random } = this.#world;
+    return {
+      ...{ disk: this.#hardware.disk, directory: groupDirectory(nodePath, group), group, logSizes },
+      owner: ownerOf(clusterId, incarnation),
+      drawSalt: () => random.below(2 ** 32),
+    };
+  }
+
+  #open(place: GroupPlace) {
+    const { group } = place;
+    const file = must(this.#hardware.files.get(group), "the group has a database");
+    const formed = configuration(place.members);
+    const opened = openGroup({
+      ...this.#groupOptions(place),
+      openMachine: (path) => {
+        if (file.isDamaged) return { ok: false, damage: { path, detail: "a page is damaged" } };
+        const store: SimMachine = new SimMachine(file, {
+          ...{ formed, changes: null, version: "newer" },
+          onApplied: (point) =>
+            this.#world.checks.applied(group, point, store.applied.configuration),
+        });
+        return { ok: true, store };
+      },
+      setMachineAside: () => file.wipe(),
+      hasPeers: (newest) => hasOtherVoter(newest ?? formed, this.id),
+    });
+    claim(opened.ok, () => `node ${this.id} cannot open group ${group}: ${JSON.stringify(opened)}`);
+    const { log: lost } = opened.files.note.current;
+    claim(
+      group === 0 || lost === null,
+      () => `node ${this.id} finds damage without a fault: ${lost}`,
+    );
+    return opened.files;
+  }
+
+  #run(wiring: GroupPlace & Pick<ReplicaWiring, "network"> & Partial<ReplicaWiring>): SimReplica {
+    const { group, incarnation, changed } = wiring;
+    const { checks, clusterId, coverage, random, time, trace } = this.#world;
+    const { clock, id: self, life } = this;
+    const shared = this.#shared;
+    const { limits } = shared;
+    const sharer = { watcherCount: () => 0, historyBytes: () => 0, resize: () => {} };
+    const { log, hardState, machine, note, members } = this.#open(wiring);
+    const formed = configuration(wiring.members);
+    const drawId = (): number => random.below(2 ** 48);
+    const ofSnapshots = { ...this.#groupOptions(wiring), clusterId, drawId, machine, log, formed };
+    const node = new Node({
+      ...{ ...wiring, self, formed, limits, clock, log, hardState, machine, fatal: life.fatal },
+      random: this.#random,
+      repairs: note,
+      shared,
+      snapshots: new SnapshotFiles(ofSnapshots),
+      space: new ReservedSpace(this.#hardware.disk, nodePath),
+      syncsInBackground: () => shared.hasSeveral,
+      configurationChanged: (now) => {
+        members.update(now.committed);
+        checks.committed(group, now.committed);
+        changed?.();
+      },
+      leadershipChanged: ({ role, term }) => {
+        trace.note(time.nowMs, `group ${group}: ${role} in term`, self, term);
+        if (role === "leader") checks.leads(group, term, incarnation);
+        if (role === "leader" && group > 0) coverage.add("a shard has elected");
+        changed?.();
+      },
+      warn: (text) =>
+        claim(!text.startsWith("rejected a message"), () => `group ${group}: ${text}`),
+    });
+    const catalog = group === 0 ? this.catalog.table : undefined;
+    const watches = watchesOf(node, { clock, limits, catalog });
+    const store = new NodeStore({
+      ...{ self, version: "", limits, clock, plan: [], random: this.#random, failed: life.fatal },
+      identityOf: () => null,
+    });
+    shared.join(sharer);
+    node.start();
+    store.formed(node, clusterId, watches);
+    const abandon = (): void => {
+      store.endWatches();
+      node.stop();
+      shared.leave(sharer);
+    };
+    return { node, store, abandon };
+  }
+}
