@@ -15,6 +15,7 @@ import { checkNode } from "./peer-node.ts";
 import * as prompt from "./prompt.ts";
 import { rawHttpTarget } from "./raw-http.ts";
 import * as record from "./record.ts";
+import { checkCatalogCommand } from "./catalog.ts";
 import { checkSeriesLines } from "./series.ts";
 import { checkSeriesPage, checkSeriesRows } from "./series-rows.ts";
 import * as smallFiles from "./small-files.ts";
@@ -62,6 +63,7 @@ export const targets: readonly Target[] = [
   onTape("trace-record", { tapeBytesMax: 128, testRuns: 2_000 }, checkTraceRecord),
   onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),
   onTape("standby-overlap", { tapeBytesMax: 16, testRuns: 2_000 }, checkOverlap),
+  onTape("catalog-command", { tapeBytesMax: 128, testRuns: 1_000 }, checkCatalogCommand),
   onTape("node-report", { tapeBytesMax: 128, testRuns: 2_000 }, checkReport),
   onTape("snapshot-transfer", { tapeBytesMax: 64, testRuns: 300 }, snapshot.checkTransfer),
   onTape("snapshot-forged", { tapeBytesMax: 128, testRuns: 400 }, snapshot.checkForged),

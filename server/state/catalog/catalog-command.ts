@@ -12,7 +12,7 @@ import type { Rows } from "../keys/rows.ts";
 /** The beginning of the keys of the catalog. The *name* of a row is the rest of its key. */
 export const catalogPrefix = "\0catalog/";
 
-/** `revision` is the one that the row must have, or 0 if it must be missing. A `text` of null deletes the row. */
+/** `revision` is the one that the row must have, or 0 if it must be missing. `text` is a JSON object, or null to delete the row. */
 export type CatalogWrite = readonly [name: string, revision: number, text: string | null];
 
 const version = 1;
@@ -26,7 +26,10 @@ const isCatalogWrite = (row: unknown): row is CatalogWrite =>
   typeof row[0] === "string" &&
   /^[\w/]{1,64}$/.test(row[0]) &&
   typeof row[1] === "number" &&
-  (row[2] === null || typeof row[2] === "string");
+  (row[2] === null || (typeof row[2] === "string" && isJsonObject(row[2])));
+
+/** Throws if the text is no JSON. */
+const isJsonObject = (text: string): boolean => text.startsWith("{") && JSON.parse(text) !== null;
 
 /** Reads the command that begins at `start`. "newer": only a later version knows it. */
 export function decodeCatalogCommand(

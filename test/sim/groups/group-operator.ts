@@ -15,7 +15,7 @@ import type { GroupWorld } from "./group-world.ts";
 /** `sturdy` always has at least three replicas, so it survives the loss of one. `any` may have one. */
 export const simKeyspaces = ["sturdy", "any"] as const;
 
-export async function planAt(process: GroupProcess, world: GroupWorld): Promise<void> {
+export async function changeAKeyspace(process: GroupProcess, world: GroupWorld): Promise<void> {
   const { random, coverage, time, trace, clusterId, options } = world;
   const name = random.pick(simKeyspaces);
   const counts = [1, 3, 3, 5].filter((n) => n <= options.nodeCount && (n > 1 || name === "any"));

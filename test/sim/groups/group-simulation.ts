@@ -17,7 +17,7 @@ import { GroupChecks } from "./group-checks.ts";
 import { GroupClients } from "./group-clients.ts";
 import { GroupFaults } from "./group-faults.ts";
 import { GroupMachine } from "./group-machine.ts";
-import { planAt } from "./group-operator.ts";
+import { changeAKeyspace } from "./group-operator.ts";
 import { drawGroupOptions, type GroupWorld } from "./group-world.ts";
 
 export interface GroupRun {
@@ -114,7 +114,7 @@ class GroupSimulation implements GroupWorld {
     this.#repeat(options.planEveryMs, () => {
       const { process } = random.pick(this.#machines);
       process?.life.enter(
-        () => void planAt(process, this).catch((error: unknown) => this.fail(error)),
+        () => void changeAKeyspace(process, this).catch((error: unknown) => this.fail(error)),
       );
     });
     this.#repeat(options.thinkMs / 8, () => clients.call());
