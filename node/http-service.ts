@@ -42,6 +42,7 @@ import { withCorsHeaders } from "../server/api/access/web-guard.ts";
 import { addressOf } from "./config/flag-parsers.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import type { Log } from "./process/log.ts";
+import { connectionsWithin, descriptorsMax } from "./process/descriptors.ts";
 import { localTokenVariable } from "./process/input.ts";
 import { systemRandom } from "./process/system.ts";
 import { version } from "./process/version.ts";
@@ -83,7 +84,7 @@ export interface HttpServiceOptions {
   /** Whether a connected member rejects requests without a token. */
   readonly othersAskForTokens: () => Promise<boolean>;
   /** The node of group 0. Null before the cluster has formed. */
-  readonly node: () => Pick<Node, "appliedIndex" | "leadership"> | null;
+  readonly node: () => Pick<Node, "appliedIndex" | "configuration" | "leadership"> | null;
   /** The part of the metrics that comes from the running node. */
   readonly figures: () => Pick<
     NodeFigures,
@@ -213,7 +214,8 @@ export class HttpService {
 
   /** Throws a `StartError` if the port cannot be opened. */
   async open(): Promise<void> {
-    const { config, limits } = this.#options;
+    const { config, limits, node, shards } = this.#options;
+    const descriptors = descriptorsMax();
     const { httpListen, plainListen } = config;
     const options = this.#routeOptions();
     const app = this.#clientApp;
@@ -229,6 +231,11 @@ export class HttpService {
       clock: this.#options.clock,
       admission: this.#admission,
       limits,
+      connectionsMax: () =>
+        connectionsWithin(limits.connectionsMax, descriptors, {
+          replicas: shards.replicas.count,
+          members: node()?.configuration.members.length ?? 0,
+        }),
       hostname: httpListen.host,
       port: httpListen.port,
       ...(certificates === null ? {} : { tls: () => certificates.current }),

@@ -4,6 +4,8 @@ import { readSystemFile } from "./system-file.ts";
 
 /** Descriptors that are reserved for the log, the database, the other nodes and the runtime. */
 const reservedMax = 128;
+/** Further descriptors for each replica of a shard, with a snapshot under way, and for each member after the usual ones. */
+const [perReplica, perMember, usualMembers] = [16, 2, 16];
 /** The minimum number of connections, even if there are few descriptors. */
 const connectionsMin = 16;
 
@@ -17,7 +19,12 @@ export function descriptorsMax(): number | null {
  * The maximum number of open connections: `wanted`, or fewer if there are not enough descriptors. If
  * connections used all descriptors, the node could not open the next file of its log, and would end.
  */
-export function connectionsWithin(wanted: number, descriptors = descriptorsMax()): number {
+export function connectionsWithin(
+  wanted: number,
+  descriptors = descriptorsMax(),
+  { replicas, members } = { replicas: 0, members: 0 },
+): number {
   if (descriptors === null) return wanted;
-  return Math.max(connectionsMin, Math.min(wanted, descriptors - reservedMax));
+  const more = perReplica * replicas + perMember * Math.max(0, members - usualMembers);
+  return Math.max(connectionsMin, Math.min(wanted, descriptors - reservedMax - more));
 }

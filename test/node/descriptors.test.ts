@@ -11,4 +11,10 @@ test("as many connections as wanted, or as the descriptors allow", () => {
   assert.is(connectionsWithin(10_000, null), 10_000);
 });
 
+test("replicas and many members leave fewer descriptors for connections", () => {
+  assert.is(connectionsWithin(10_000, 1_024, { replicas: 0, members: 16 }), 896);
+  assert.is(connectionsWithin(10_000, 1_024, { replicas: 10, members: 20 }), 728);
+  assert.is(connectionsWithin(10_000, 1 << 20, { replicas: 64, members: 64 }), 10_000);
+});
+
 test.run();

@@ -82,6 +82,8 @@ export interface ListenOptions {
     status: number,
     ms: number,
   ): void;
+  /** Lowers the limit `connectionsMax` while the node needs more descriptors for its files. */
+  connectionsMax?(): number;
   /** Called with each exception. The server continues. */
   onBug?(error: unknown): void;
   readonly hostname: string;
@@ -362,7 +364,9 @@ class HttpServer implements Http2Services, Listener {
 
   #accept(socket: RuntimeSocket): SocketEvents {
     const { tls } = this.#options;
-    const isFull = this.#connections.size >= this.limits.connectionsMax;
+    const connectionsMax = this.#options.connectionsMax?.() ?? this.limits.connectionsMax;
+    for (let over = this.#connections.size - connectionsMax; over > 0; over--) this.#makeRoom();
+    const isFull = this.#connections.size >= connectionsMax;
     if (this.isClosing || (isFull && !this.#makeRoom())) return this.#turnAway(socket);
     // Until TLS has started, the connection counts as an idle one.
     if (tls) socket.serveTls(tls());

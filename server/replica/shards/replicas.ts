@@ -155,6 +155,11 @@ export class Replicas<Running extends RunningReplica> {
     for (const { node } of this.running.values()) node?.unreachable(peer);
   }
 
+  /** The number of directories. */
+  get count(): number {
+    return this.#held.size;
+  }
+
   /** The running replicas by their groups, also those without a vote. */
   get running(): ReadonlyMap<number, Running> {
     const found = new Map<number, Running>();

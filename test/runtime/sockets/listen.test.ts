@@ -264,6 +264,19 @@ test("where all connections are taken, the one that is idle for longest makes ro
   await listener.close(0);
 });
 
+test("when the node needs more descriptors, idle connections give way to the next one", async () => {
+  let max = 3;
+  const listener = await listen({ ...listenOptions(new MapStore()), connectionsMax: () => max });
+  const idle = [1, 2, 3].map(() => new RawConnection(listener.port));
+  const live = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";
+  for (const connection of idle) await connection.send(live).status();
+  max = 1;
+  const put = requestText("PUT", "/v1/kv/k", "", "v");
+  assert.is(statusOfText(await exchange(listener.port, put)), 201);
+  await untilHolds("all three are closed", () => idle.every(({ closed }) => closed));
+  await listener.close(0);
+});
+
 test("unfinished requests without a valid token give way to other connections", async () => {
   const { clock, sweep } = sweptByHand();
   const store = new MapStore();
