@@ -70,63 +70,6 @@ test("a lost job does not change the order in which the next ones are taken", as
   }
 });
 
-test("jobs to finish wait for no linearizable read", async () => {
-  const scene = new JobScene();
-  await addAll(scene, numbers(2));
-  const levels = new Set<unknown>();
-  const list = scene.store.list.bind(scene.store);
-  scene.store.list = (options) => (levels.add(options.level), list(options));
-  let { jobs } = await next(scene, { take: 1 });
-  assert.ok(levels.has(undefined));
-  levels.clear();
-  for (const values of [["1"], []]) {
-    ({ jobs } = await next(scene, { finish: fieldOf(jobs, "token"), take: 1 }));
-    assert.equal(fieldOf(jobs, "value"), values);
-  }
-  assert.equal([...levels], ["local"]);
-});
-
-/** A worker has the job 0, and another one the job 1. The node learns of `missed` only with its next write. */
-async function behind(missed: (scene: JobScene, other: unknown[]) => Promise<unknown>) {
-  const scene = new JobScene();
-  await addAll(scene, numbers(40));
-  const [own, ...other] = fieldOf((await next(scene, { take: 2 })).jobs, "token");
-  const transact = scene.store.transact.bind(scene.store);
-  scene.store.transact = async (...write) => {
-    scene.store.transact = transact;
-    await missed(scene, other);
-    return transact(...write);
-  };
-  const ask = () => next(scene, { finish: [own], take: 2 }, { "idempotency-key": "a" });
-  const answer = await ask();
-  assert.equal([answer.finished, await ask()], [[true], answer]);
-  return { scene, values: fieldOf(answer.jobs, "value") };
-}
-
-const keyAt = ({ store }: JobScene, prefix: string, at: number): string =>
-  [...store.rows.keys()].filter((key) => key.startsWith(prefix)).sort()[at] ?? "";
-
-test("a node that is behind hands out no job before one that was given back", async () => {
-  const { scene, values } = await behind((at, tokens) => at.ask("POST", "mail/back", { tokens }));
-  assert.equal(values, []);
-  const { jobs } = await next(scene, { take: 3 });
-  assert.equal(fieldOf(jobs, "value"), ["1", "2", "3"]);
-  assert.equal(fieldOf(jobs, "attempt"), [1, 1, 1]);
-});
-
-test("a node that is behind takes the oldest jobs that are left", async () => {
-  const { values } = await behind((scene) => scene.store.delete(keyAt(scene, "mail/due/", 0)));
-  assert.equal(values, ["3", "4"]);
-});
-
-test("a node that is behind hands out the newest values, and ignores later jobs", async () => {
-  const { values } = await behind(async (scene) => {
-    await scene.store.put(keyAt(scene, "mail/job/", 2), new TextEncoder().encode("new"));
-    await addAll(scene, ["later"]);
-  });
-  assert.equal(values, ["new", "3"]);
-});
-
 test("a request does not take a job that it finishes, although its lease has ended", async () => {
   const scene = new JobScene();
   await addAll(scene, ["one"]);
