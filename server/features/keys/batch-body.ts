@@ -74,7 +74,7 @@ export function operationsIn(
 }
 
 /** The failure if the values that the first line names would be from `start` to `end`, and the body ends elsewhere. */
-export function wrongLength(body: Uint8Array, start: number, end: number): Failure {
+function wrongLength(body: Uint8Array, start: number, end: number): Failure {
   const [named, sent] = [end - start, body.byteLength - start];
   return badRequest(`the first line names ${named} bytes of values, but ${sent} follow it`, "body");
 }
@@ -94,8 +94,34 @@ export function keysIn(body: Uint8Array): Result<{ readonly keys: readonly strin
   return { ok: true, keys: [...keys] };
 }
 
+/** Reads one item. `name` is the path to it, and `nextBytes` takes its part of the bytes after the first line. */
+type ItemReader<Item> = (
+  item: unknown,
+  name: string,
+  nextBytes: (count: number) => Uint8Array,
+) => Item | Failure;
+
+/** Reads the items of a batch. Their bytes are views of `body`, and together they must be all of it. */
+export function batchItemsIn<Item extends object>(
+  body: Uint8Array,
+  read: ItemReader<Item>,
+  options?: { readonly mayBeEmpty: boolean },
+): Result<{ readonly items: readonly Item[] }> {
+  const line = batchLineOf(body, options);
+  if (!line.ok) return line;
+  const items: Item[] = [];
+  let end = line.end;
+  const nextBytes = (count: number): Uint8Array => body.subarray(end, (end += count));
+  for (const given of line.items) {
+    const item = read(given, `[${items.length}]`, nextBytes);
+    if ("ok" in item) return item;
+    items.push(item);
+  }
+  return end === body.byteLength ? { ok: true, items } : wrongLength(body, line.end, end);
+}
+
 /** The first line of a body, and the offset after it. */
-export function batchLineOf(
+function batchLineOf(
   body: Uint8Array,
   { mayBeEmpty = false } = {},
 ): Result<{ readonly items: readonly unknown[]; readonly end: number }> {

@@ -34,7 +34,7 @@ import {
   transactionOfJson,
 } from "../../store/format/transaction-json.ts";
 import type { Match } from "../../store/options.ts";
-import { isByteCount, keyOfItem, batchLineOf, wrongLength } from "./batch-body.ts";
+import { isByteCount, keyOfItem, batchItemsIn } from "./batch-body.ts";
 import { pathIn } from "./transaction.ts";
 
 export interface BatchCall {
@@ -51,17 +51,8 @@ const unconditional: Conditions = {};
 
 /** Reads a batch of calls. The values are views of `body`. */
 export function callsIn(body: Uint8Array): Result<{ readonly calls: readonly BatchCall[] }> {
-  const line = batchLineOf(body, { mayBeEmpty: true });
-  if (!line.ok) return line;
-  const calls: BatchCall[] = [];
-  let end = line.end;
-  const nextValue = (bytes: number): Uint8Array => body.subarray(end, (end += bytes));
-  for (const item of line.items) {
-    const call = callOf(item, `[${calls.length}]`, nextValue);
-    if ("ok" in call) return call;
-    calls.push(call);
-  }
-  return end === body.byteLength ? { ok: true, calls } : wrongLength(body, line.end, end);
+  const batch = batchItemsIn(body, callOf, { mayBeEmpty: true });
+  return batch.ok ? { ok: true, calls: batch.items } : batch;
 }
 
 /** Reads a batch of queries. */

@@ -22,7 +22,7 @@ import { badRequest, invalidValue, type Failure, type Result } from "../../store
 import { keyPathPrefix, queryOf } from "../../store/format/key-path.ts";
 import { transactionOfJson } from "../../store/format/transaction-json.ts";
 import { changeOperation } from "./atomic.ts";
-import { batchLineOf, isByteCount, wrongLength } from "./batch-body.ts";
+import { batchItemsIn, isByteCount } from "./batch-body.ts";
 import { deleteOperation, putOperation } from "./key.ts";
 import { transactOperation } from "./transaction.ts";
 
@@ -47,17 +47,8 @@ const withoutValues: ReadonlySet<TransactionOperation["op"]> = new Set([
 export function requestsInBatch(
   body: Uint8Array,
 ): Result<{ readonly requests: readonly BatchedRequest[] }> {
-  const line = batchLineOf(body);
-  if (!line.ok) return line;
-  const requests: BatchedRequest[] = [];
-  let end = line.end;
-  const nextBody = (bytes: number): Uint8Array => body.subarray(end, (end += bytes));
-  for (const item of line.items) {
-    const request = requestOf(item, `[${requests.length}]`, nextBody);
-    if ("ok" in request) return request;
-    requests.push(request);
-  }
-  return end === body.byteLength ? { ok: true, requests } : wrongLength(body, line.end, end);
+  const batch = batchItemsIn(body, requestOf);
+  return batch.ok ? { ok: true, requests: batch.items } : batch;
 }
 
 /** `name` is the path to the item. */
