@@ -31,6 +31,32 @@ groups:
           summary: Node {{ $labels.peer }} of {{ $labels.job }} is down or cannot be reached
           description: The cluster works as long as most nodes do. Start the node before another one fails.
 
+      - alert: KvShardDown
+        expr: >-
+          max without (instance) (kv_shard_majority_connected) == 0
+          or max without (instance) (kv_shard_leader_known) == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: The keyspace {{ $labels.keyspace }} of {{ $labels.job }} does not serve
+          description: Most of its replicas are down or lost. `kv health` names their nodes.
+
+      - alert: KvShardFull
+        expr: max without (instance) (kv_shard_data_bytes / kv_shard_quota_bytes) > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The keyspace {{ $labels.keyspace }} of {{ $labels.job }} has almost used its quota
+          description: Above the quota, its writes are rejected. Delete keys, or raise it with `kv keyspace set`.
+
+      - alert: KvShardDirectory
+        expr: kv_shard_directory_problems > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A directory of a replica on {{ $labels.instance }} is damaged or unknown
+          description: A keyspace may have one copy less. `kv health` names the directory, and says what to do.
+
       - alert: KvUnreachable
         expr: kv:up == 0
         for: 1m

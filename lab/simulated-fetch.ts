@@ -10,6 +10,7 @@ import type { HttpOptions } from "../server/api/operations/http-options.ts";
 import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
 import { DenoDatabases } from "../server/features/deno/databases.ts";
 import type { Failure } from "../server/store/failure.ts";
+import { noKeyspaces } from "../server/store/keyspaces.ts";
 import { localData } from "../node/service/local-data.ts";
 import { limitedDeadlinesOf } from "../server/state/keys/limited-deadlines.ts";
 import { objectPort } from "../node/service/object-port.ts";
@@ -180,7 +181,7 @@ export class SimulatedFetch {
     const lists = new StoreSessionLists(store, (lease) => life.node.machine.leaseContent(lease));
     const objects = objectPort(this.objectsOf(process, life), (text) => console.warn(text));
     const deno = new DenoDatabases(store, clock);
-    const port: ClientPort = { store, objects, deno, operations, lists };
+    const port: ClientPort = { keyspaces: noKeyspaces, store, objects, deno, operations, lists };
     return {
       gate: { admit: () => ({ ok: true, port, hasToken: true }), isOpen: true },
       ...{ nodeId: process.id, version: "", hosts: new Set(["localhost"]), origins: new Set() },

@@ -143,6 +143,7 @@ export class HttpService {
       objects: this.calls,
       deno: new DenoDatabases(store, clock),
       lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
+      keyspaces: options.shards.keyspaces,
       operations: {
         nodes: async () => ({ ok: true, answer: await this.#nodes() }),
         metrics: async () => ({ ok: true, text: await this.#metrics() }),
@@ -296,6 +297,7 @@ export class HttpService {
       page: loadConsole,
       leaderId: () => (store.isStandby ? null : (node()?.leadership.leaderId ?? null)),
       live: () => true,
+      keyspaceHealth: () => this.#options.shards.keyspaces.health(),
       // A standby that cannot tell whether tokens are valid answers no reads.
       notReady: () =>
         store.notReady ?? (store.isStandby && !this.gate.isOpen ? store.tokenDoubt : null),
@@ -309,7 +311,8 @@ export class HttpService {
   /** The report of this node for the other members. */
   async report(): Promise<Uint8Array> {
     const { digest } = this.#options.store.tokenTable;
-    return encodeReport(ownReport(await this.#status(), this.#requests.data), digest);
+    const own = ownReport(await this.#status(), this.#requests.data);
+    return encodeReport(own, digest, this.#options.shards.report);
   }
 
   async #othersHaveNewerTokens(): Promise<boolean> {
@@ -349,6 +352,7 @@ export class HttpService {
       status: await this.#status(),
       standby: standby.ok ? standby : null,
       followers: offer,
+      shards: this.#options.shards.metrics,
       requests: this.#requests,
       listener: this.#listener,
       bugs: this.#options.bugs.total,

@@ -54,6 +54,7 @@ export interface NodeFigures {
   readonly standby: StandbyInfo | null;
   /** The standbys of this node, and the bytes that they were sent. */
   readonly followers: { readonly list: readonly FollowerInfo[]; readonly sentBytes: number };
+  readonly shards: readonly Metric[];
   /** The counters of the connection to a member; null if this node does not connect to it. */
   readonly counters: (peer: NodeId) => PeerCounters | null;
 }
@@ -97,6 +98,7 @@ export function nodeMetrics(figures: NodeFigures): string {
     ...(figures.standby === null ? peerMetrics(figures) : standbyMetrics(figures.standby)),
     ...followerMetrics(figures.followers.list, figures.followers.sentBytes),
     ...(figures.methods === null ? [] : methodMetrics(figures.methods)),
+    ...figures.shards,
     ...answered,
     ...admissionMetrics(admission),
     counter(

@@ -155,6 +155,7 @@ export class NodeServer {
         identityOf: (peer) => this.#peers.transport.identityOf(peer),
         failed: (error) => this.#keeper.failed(error),
         standbyFailure: () => this.#following.failure,
+        removeMember: (asked, remove) => this.shards.keyspaces.removeMember(asked, remove),
         hasKeyspace: (name) => this.shards.catalog.table.find(name) !== null,
       },
       () => this.http.reach,
@@ -168,6 +169,7 @@ export class NodeServer {
         if (running === null || this.#following.link !== null) return null;
         return { node: running.node, clusterId: running.formed.clusterId };
       },
+      whenMember: () => this.store.becomeNewest(),
     });
     this.#offer = new Offer({
       clock,

@@ -38,7 +38,7 @@ import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
-import { runStream } from "./watch.ts";
+import { runStream, untilInterrupted } from "./watch.ts";
 import { OutputError, printStderr, write } from "../../node/process/output.ts";
 
 /** The last paragraphs of the help of each command that sends a request. */
@@ -163,6 +163,8 @@ function answerOf(
   mode: Mode,
 ): Promise<ReplyForms | Failure | null> {
   if (command.command.follow !== undefined) return runStream(store, command, mode);
+  if (command.command.hasProgress === true)
+    return ask(store, command, untilInterrupted(), mode === "json" ? undefined : printStderr);
   const rows = command.command.listing?.(command.values);
   return rows === undefined ? ask(store, command) : runList(store, rows, mode);
 }

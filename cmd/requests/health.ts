@@ -1,9 +1,15 @@
 /** `kv health`: checks whether each node is ready, for probes and scripts. */
 
+import { jsonOf } from "../../client/requests/reply.ts";
+import { sendOperation } from "../../server/api/operations/sending.ts";
+import { showKeyspaceHealth } from "../../server/features/keyspaces/operations.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import type { KeyspaceHealth } from "../../server/store/keyspaces.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
 import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";
+import { RemoteStore } from "../remote/remote-store.ts";
 import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
 import { exitCodes, type ExitCode } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
@@ -32,9 +38,12 @@ interface Health {
   readonly tookMs: number;
   /** The reason why the node is not ready. */
   readonly detail?: string;
+  /** Present if there are findings about keyspaces. A problem makes the node count as not ready. */
+  readonly problems?: readonly string[];
+  readonly warnings?: readonly string[];
 }
 
-/** Asks all nodes in parallel and prints one line for each. The exit code is 1 if one is not ready. */
+/** Asks all nodes in parallel, and prints one line for each, and each finding about keyspaces once. The exit code is 1 if one is not ready. */
 async function runHealth(endpoints: readonly string[], mode: Mode): Promise<ExitCode> {
   const found = await Promise.all(endpoints.map(healthOf));
   for (const health of found) {
@@ -42,6 +51,11 @@ async function runHealth(endpoints: readonly string[], mode: Mode): Promise<Exit
     if (health.ready || mode === "json") await write(process.stdout, `${line}\n`);
     else printStderr(line);
   }
+  const findings = [
+    ...found.flatMap(({ problems = [] }) => problems.map((text) => `problem: ${text}`)),
+    ...found.flatMap(({ warnings = [] }) => warnings.map((text) => `warning: ${text}`)),
+  ];
+  if (mode !== "json") for (const line of new Set(findings)) printStderr(renderLine(line));
   return found.every(({ ready }) => ready) ? exitCodes.done : exitCodes.refused;
 }
 
@@ -50,10 +64,31 @@ async function healthOf(endpoint: string): Promise<Health> {
   const url = new URL(endpoint);
   const startMs = performance.now();
   const kv = directClient([endpoint], { timeout: timeoutMs });
-  const answer = await answered(() => kv.request({ method: "GET", path: "/readyz" }));
+  const answer = await answered(() => kv.request({ method: "GET", path: readyPath }));
   const tookMs = Math.round(10 * (performance.now() - startMs)) / 10;
   const health = { endpoint: url.host, ready: answer.ok, tookMs };
-  return answer.ok ? health : { ...health, detail: answer.detail.replace(`${url.host}: `, "") };
+  if (!answer.ok) return { ...health, detail: answer.detail.replace(`${url.host}: `, "") };
+  const { problems = 0, warnings = 0 } = jsonOf(answer) as Partial<FindingCounts>;
+  if (problems + warnings === 0) return health;
+  const found = await findingsOf(endpoint, { problems, warnings });
+  if (found.problems.length === 0) return { ...health, ...found };
+  const detail = `${counted(found.problems.length, "problem", "problems")} with keyspaces`;
+  return { ...health, ready: false, detail, ...found };
+}
+
+/** A probe has no token, and gets only the numbers. An older node ignores the parameter. */
+const readyPath = "/readyz?findings=count";
+
+type FindingCounts = Readonly<Record<keyof KeyspaceHealth, number>>;
+
+async function findingsOf(endpoint: string, counts: FindingCounts): Promise<KeyspaceHealth> {
+  const store = new RemoteStore([endpoint], { timeoutMs });
+  const sent = await sendOperation(store, showKeyspaceHealth, {});
+  if (sent.ok) return { problems: sent.answer.problems, warnings: sent.answer.warnings };
+  const isRefused = sent.code === "unauthorized" || sent.code === "forbidden";
+  const why = isRefused ? "to see it, set KV_TOKEN to a token with --monitor" : sent.detail;
+  const hidden = (count: number) => Array.from({ length: count }, () => `not shown; ${why}`);
+  return { problems: hidden(counts.problems), warnings: hidden(counts.warnings) };
 }
 
 const textOf = ({ endpoint, ready, tookMs, detail = "" }: Health): string =>

@@ -32,7 +32,7 @@ export async function runStream(
   return null;
 }
 
-function untilInterrupted(): AbortSignal {
+export function untilInterrupted(): AbortSignal {
   const controller = new AbortController();
   const interrupt = (): void => controller.abort();
   for (const signal of shutdownSignals()) process.on(signal, interrupt);

@@ -24,15 +24,6 @@ export function wholeNumber(min: number): Parser<number> {
   };
 }
 
-const byteUnits: Readonly<Record<string, number>> = { "": 1, kb: 1e3, mb: 1e6, gb: 1e9, tb: 1e12 };
-
-/** Reads a number of bytes such as `10MB`. Returns null for any other text. */
-export function parseBytes(text: string): number | null {
-  const [, digits, unit = ""] = /^(\d{1,12})\s*([kmgt]b)?$/i.exec(text) ?? [];
-  const bytes = Number(digits) * (byteUnits[unit.toLowerCase()] ?? NaN);
-  return Number.isSafeInteger(bytes) ? bytes : null;
-}
-
 /** Applies `parse` to each part of a list that is separated by commas. */
 export function listOf(parse: Parser<string>): Parser<string[]> {
   return ({ text, from }) => text.split(",").map((part) => parse({ text: part.trim(), from }));

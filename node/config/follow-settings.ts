@@ -2,7 +2,7 @@
 
 import { rateBytesMax, rateBytesMin } from "../../server/store/standby.ts";
 import { UsageError } from "../process/exit.ts";
-import { parseBytes } from "./flag-parsers.ts";
+import { parseBytes } from "../../server/store/format/byte-size.ts";
 import type { Setting } from "./flag.ts";
 
 /** Reads the id of a cluster, 32 hex digits. */

@@ -3,7 +3,7 @@
 import type { Limits } from "../../server/limits.ts";
 import { parseDuration } from "../../server/store/format/duration.ts";
 import { UsageError } from "../process/exit.ts";
-import { parseBytes } from "./flag-parsers.ts";
+import { parseBytes } from "../../server/store/format/byte-size.ts";
 import type { Setting } from "./flag.ts";
 
 type HistoryLimits = Partial<Pick<Limits, "historyMs" | "historyBytesMax" | "historyDiskPercent">>;

@@ -1,22 +1,37 @@
-/** The store of a node with what only its prompt needs. */
+/** The store of group 0 in this process, with what its prompt needs. */
 
 import type { Reach } from "../../server/api/operations/operation.ts";
 import { sendLocally } from "../../server/app/local-send.ts";
 import { NodeStore, type NodeStoreOptions } from "../../server/app/node-store.ts";
 import { jobsOf } from "../../server/features/jobs/job-queues.ts";
+import type { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
+import type { MemberChange, MembersAnswer } from "../../server/store/cluster.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type { Taking } from "../../server/store/jobs.ts";
+
+export interface PromptStoreOptions extends NodeStoreOptions {
+  readonly removeMember: ClusterKeyspaces["removeMember"];
+}
 
 export class PromptStore extends NodeStore implements CommandStore {
   readonly random: CommandStore["random"];
   readonly #reach: () => Reach;
+  readonly #removeMember: PromptStoreOptions["removeMember"];
 
   /** `reach` is first called with the first command. */
-  constructor(options: NodeStoreOptions, reach: () => Reach) {
+  constructor(options: PromptStoreOptions, reach: () => Reach) {
     super(options);
     this.random = options.random;
+    this.#removeMember = options.removeMember;
     let known: Reach | undefined;
     this.#reach = () => (known ??= reach());
+  }
+
+  /** Only group 0 knows which members have replicas of keyspaces. */
+  override changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
+    if (change.kind !== "remove") return super.changeMembers(change, revision);
+    const { kind, id } = change;
+    return this.#removeMember(change, () => super.changeMembers({ kind, id }, revision));
   }
 
   signalAfter(ms: number): AbortSignal {

@@ -3,10 +3,19 @@
  * exist. If the files of one cannot be repaired, only that replica stops. A failing disk ends the process.
  */
 
+import type { Metric } from "../../server/api/metrics/metrics.ts";
+import {
+  ClusterKeyspaces,
+  type ClusterKeyspacesOptions,
+} from "../../server/features/keyspaces/cluster-keyspaces.ts";
 import type { SharedNetwork } from "../../server/ports.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { FormedNode } from "../../server/replica/requests/status.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
+import {
+  reportOfReplicas,
+  type ReplicasReport,
+} from "../../server/replica/shards/replica-report.ts";
 import { Replicas, type ReplicaWiring } from "../../server/replica/shards/replicas.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { adviceForReplica } from "../../storage/directory/replica-directories.ts";
@@ -17,16 +26,19 @@ import { systemRandom } from "../process/system.ts";
 import { suspectOf } from "../running/group-keeper.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import { ReplicaKeeper, type ReplicaKeeperOptions } from "./replica-keeper.ts";
+import { shardMetrics } from "./shard-metrics.ts";
 
 export interface NodeShardsOptions extends NodeContext, Pick<ReplicaKeeperOptions, "ofStores"> {
   readonly network: SharedNetwork;
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedNode | null;
+  readonly whenMember: ClusterKeyspacesOptions["whenMember"];
 }
 
 export class NodeShards {
   readonly catalog: CatalogAccess;
   readonly replicas: Replicas<ReplicaKeeper>;
+  readonly keyspaces: ClusterKeyspaces;
   readonly #options: NodeShardsOptions;
 
   constructor(options: NodeShardsOptions) {
@@ -45,6 +57,23 @@ export class NodeShards {
       warn: (text) => log.warn(text),
       fatal: failed,
     });
+    this.keyspaces = new ClusterKeyspaces({
+      ...{ self: config.nodeId, zone: config.zone, clock, network, cluster },
+      catalog: this.catalog,
+      whenMember: options.whenMember,
+      ownReport: () => this.report,
+    });
+  }
+
+  get report(): ReplicasReport {
+    return reportOfReplicas(this.replicas);
+  }
+
+  get metrics(): Metric[] {
+    const role = this.#options.cluster()?.node.leadership.role;
+    if (role === undefined) return [];
+    const topology = role === "leader" ? this.keyspaces.topology() : null;
+    return shardMetrics({ catalog: this.catalog.table.current, replicas: this.replicas, topology });
   }
 
   get #directory(): NodeDirectory {

@@ -117,7 +117,7 @@ async function answerTo(
   const answer =
     rows !== undefined && mode !== "json" && printPage !== undefined
       ? printPages(store, rows, { ...options, mode, print: printPage })
-      : ask(store, question, signal);
+      : ask(store, question, signal, (line) => void (mode === "json" || printPage?.(line)));
   return signal === undefined ? answer : Promise.race([answer, interrupted(signal, question)]);
 }
 
@@ -126,8 +126,9 @@ export async function ask(
   store: CommandStore,
   { command, values }: DeclaredQuestion,
   signal?: AbortSignal,
+  tell?: (line: string) => void,
 ): Promise<ReplyForms | Failure> {
-  if (command.run !== undefined) return command.run(store, values, signal);
+  if (command.run !== undefined) return command.run(store, values, signal, tell);
   const rows = command.listing?.(values);
   assert(rows !== undefined, "a command has `run`, `listing` or `follow`");
   const answer = await store.list({ ...rows, ...(signal && { signal }) });

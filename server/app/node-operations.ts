@@ -9,8 +9,10 @@ import { problemAnswer } from "../api/http/problem.ts";
 import { metricsContentType } from "../api/metrics/metrics.ts";
 import { plainJson, plainKind } from "../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../api/operations/command.ts";
-import type { Failure } from "../store/failure.ts";
-import { documented } from "../store/field.ts";
+import type { Failure, Result } from "../store/failure.ts";
+import { documented, natural, optionalField } from "../store/field.ts";
+import { queryOf } from "../store/format/key-path.ts";
+import type { KeyspaceHealth } from "../store/keyspaces.ts";
 
 const notLive: Failure = {
   ok: false,
@@ -57,18 +59,34 @@ const checkLive = operation({
   serve: (_, node) => (node.live() ? plainJson({ live: true }) : problemAnswer(notLive)),
 });
 
+const findingCount = v.optional(natural);
+
 const checkReady = operation({
   id: "ready",
   summary: "Whether the node has caught up with a leader; 503 if not",
   route: "GET /readyz",
   scope: "keyspace",
   access: "public",
-  answer: plainKind("The node is ready.", v.looseObject({ ready: v.boolean() })),
-  serve(_, node) {
+  query: {
+    findings: optionalField(v.literal("count"), "Also count the findings of `GET /v1/health`."),
+  },
+  answer: plainKind(
+    "The node is ready.",
+    v.looseObject({ ready: v.boolean(), problems: findingCount, warnings: findingCount }),
+  ),
+  serve({ target }, node) {
     const failure = node.notReady();
-    return failure === null ? plainJson({ ready: true }) : problemAnswer(failure);
+    if (failure !== null) return problemAnswer(failure);
+    const asked = new URLSearchParams(queryOf(target)).get("findings") === "count";
+    return (asked && node.keyspaceHealth?.().then(withCounts)) || plainJson({ ready: true });
   },
 });
+
+/** The texts name keyspaces and paths, so they need a token. */
+const withCounts = (found: Result<KeyspaceHealth>) =>
+  found.ok
+    ? plainJson({ ready: true, problems: found.problems.length, warnings: found.warnings.length })
+    : problemAnswer(found);
 
 const showVersion = operation({
   id: "version",

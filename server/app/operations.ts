@@ -7,6 +7,7 @@ import { leaseDeclarations } from "../features/leases/operations.ts";
 import { jobDeclarations } from "../features/jobs/operations.ts";
 import { seriesDeclarations } from "../features/series/commands.ts";
 import { clusterDeclarations } from "../features/cluster/operations.ts";
+import { keyspaceDeclarations } from "../features/keyspaces/operations.ts";
 import { tokenDeclarations } from "../features/tokens/operations.ts";
 import { standbyDeclarations } from "../features/standby/operations.ts";
 import { objectDeclarations } from "../features/objects/operations.ts";
@@ -25,6 +26,7 @@ export const declared = sortedDeclarations([
   ...ofKeyspaces(seriesDeclarations),
   ...ofKeyspaces(objectDeclarations),
   ...clusterDeclarations,
+  ...keyspaceDeclarations,
   ...tokenDeclarations,
   ...standbyDeclarations,
   ...ofKeyspaces(denoDeclarations),

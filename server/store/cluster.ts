@@ -41,7 +41,14 @@ export type MemberChange =
   | { readonly kind: "update"; readonly id: NodeId; readonly raft: string; readonly http: string }
   /** Makes a learner a voter. */
   | { readonly kind: "promote"; readonly id: NodeId }
-  | { readonly kind: "remove"; readonly id: NodeId };
+  | MemberRemoval;
+
+export interface MemberRemoval {
+  readonly kind: "remove";
+  readonly id: NodeId;
+  /** Removes the member even if it has replicas of keyspaces. */
+  readonly isForced?: boolean;
+}
 
 export const memberProperties = {
   id: nodeIdField,

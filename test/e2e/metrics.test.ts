@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { manualPages } from "../style/manual.ts";
 import { Cluster, electionMs, type ClusterNode } from "./cluster.ts";
 import { root } from "./executable.ts";
+import { kvOutput } from "./members-scene.ts";
 import { scenario, shared, type Scope } from "./scope.ts";
 import { startSecure, storeCertificate } from "./secure-cluster.ts";
 import { until } from "./wait.ts";
@@ -69,8 +70,12 @@ scenario("the figures are those of the node's status", async () => {
   }
 });
 
-/** The samples of a member and those of a standby. */
+/** The samples of a member with a keyspace, and those of a standby. */
 async function allSamples(scope: Scope): Promise<string[]> {
+  const leader = await cluster().leader();
+  await kvOutput(scope, [leader], "keyspace", "create", "measured", "--max-bytes", "1GB");
+  const ofShards = [...(await metricsOf(leader)).keys()];
+  await kvOutput(scope, [leader], "keyspace", "delete", "measured", "--confirm", "measured");
   const follow = `http://127.0.0.1:${cluster().node(1).httpPort}`;
   const far = await Cluster.prepare(scope, { size: 1, flags: ["--follow", follow] });
   const standby = far.node(1);
@@ -80,7 +85,7 @@ async function allSamples(scope: Scope): Promise<string[]> {
     const found = [...(await metricsOf(standby)).keys()];
     return found.some(isListed) ? [found, [...(await metricsOf(cluster().node(1))).keys()]] : null;
   });
-  return [...new Set([...(own ?? []), ...(others ?? [])])];
+  return [...new Set([...ofShards, ...(own ?? []), ...(others ?? [])])];
 }
 
 scenario("the manual knows every metric", async (scope) => {

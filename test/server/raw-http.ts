@@ -17,6 +17,7 @@ import { withCorsHeaders } from "../../server/api/access/web-guard.ts";
 import { Offer } from "../../server/features/standby/offer.ts";
 import { notStandby } from "../../server/store/standby.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
+import { noKeyspaces } from "../../server/store/keyspaces.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
 import { MapStore } from "./map-store.ts";
 import { untilHolds } from "./until-holds.ts";
@@ -64,6 +65,7 @@ export function gateOf(
       objects,
       deno: new DenoDatabases(store, { ...systemClock, wallMs: () => store.timeMs }),
       lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
+      keyspaces: noKeyspaces,
       operations: {
         nodes: async () => ({ ok: true, answer: { nodes: [] } }),
         metrics: async () => ({ ok: true, text: "up 1\n" }),

@@ -2,6 +2,7 @@
 
 import type { DenoPort } from "../../store/deno.ts";
 import type { Result } from "../../store/failure.ts";
+import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { SourcePort, StandbyPort } from "../../store/standby.ts";
 import type { ObjectPort } from "../../store/objects.ts";
 import type { SessionLists } from "../../store/sessions.ts";
@@ -12,6 +13,7 @@ export interface ClientPort {
   readonly objects: ObjectPort;
   readonly deno: DenoPort;
   readonly lists: SessionLists;
+  readonly keyspaces: KeyspacePort;
   readonly operations: OperationsPort;
 }
 

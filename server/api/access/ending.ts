@@ -10,6 +10,7 @@ import type { ClientPort, OperationsPort } from "./client-port.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
 import { forwarded, type AnyMethod } from "./forward.ts";
 import {
+  keyspaceNeeds,
   listNeeds,
   seriesNeeds,
   sessionNeeds,
@@ -74,6 +75,7 @@ export function portUntil(port: ClientPort, ended: AbortSignal, failure: Failure
       series: { ...methodsOf(store.series, seriesNeeds), ...writes.series },
     },
     objects: { call: (asked) => objects.call({ ...asked, ended }) },
+    keyspaces: methodsOf(port.keyspaces, keyspaceNeeds),
     lists: methodsOf(port.lists, listNeeds),
     deno: denoUntil(port.deno, ended, failure),
     operations: operationsUntil(operations, ended),

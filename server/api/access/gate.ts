@@ -20,6 +20,7 @@ import type { ClientPort } from "./client-port.ts";
 import { nameOf, type Audit } from "./audit.ts";
 import { denoUntil, operationsUntil, portUntil } from "./ending.ts";
 import { guardedPort, type Guard, type GuardedCall } from "./guard.ts";
+import { keyspacesFor } from "./keyspace-view.ts";
 import { denoOf, objectsOf } from "./key-scope.ts";
 import {
   forbidden,
@@ -437,7 +438,8 @@ function portOf(token: KnownToken, options: PortOptions): ClientPort {
   const operations = operationsUntil(sourceFor(open.operations, rights), token.ended);
   const objects = objectsOf(open.objects, token);
   const deno = denoUntil(denoOf(open.deno, name), token.ended, notValid);
-  const port = { ...open, store: storeOf(token), objects, deno, operations };
+  const keyspaces = keyspacesFor(open.keyspaces, rights);
+  const port = { ...open, store: storeOf(token), objects, deno, keyspaces, operations };
   return guardedPort(port, guardOf(token, options));
 }
 

@@ -7,6 +7,7 @@ import type { ClientPort } from "./client-port.ts";
 import {
   denoNeeds,
   objectNeeds,
+  keyspaceNeeds,
   listNeeds,
   operationsNeeds,
   seriesNeeds,
@@ -81,7 +82,7 @@ function guarded<Port extends object>(
 }
 
 export const guardedPort = (
-  { store, objects, deno, lists, operations }: ClientPort,
+  { store, objects, deno, lists, keyspaces, operations }: ClientPort,
   guard: Guard,
 ): ClientPort => ({
   store: {
@@ -93,5 +94,6 @@ export const guardedPort = (
   objects: guarded(objects, objectNeeds, { guard, group: "objects." }),
   deno: guarded(deno, denoNeeds, { guard, group: "deno." }),
   operations: guarded(operations, operationsNeeds, { guard }),
+  keyspaces: guarded(keyspaces, keyspaceNeeds, { guard, group: "keyspaces." }),
   lists: guarded(lists, listNeeds, { guard }),
 });

@@ -11,6 +11,7 @@ import type {
 import type { ClusterPort } from "../../store/cluster.ts";
 import { rangeOf, type RowSelection } from "../../store/options.ts";
 import type { DenoPort } from "../../store/deno.ts";
+import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { ObjectPort } from "../../store/objects.ts";
 import type { SeriesPort } from "../../store/series.ts";
 import type { SessionLists, SessionPort } from "../../store/sessions.ts";
@@ -127,6 +128,19 @@ export const tokenNeeds: NeedsOf<TokenPort> = {
   list: reads(one("admin")),
   self: reads(one("nothing")),
   revoke: writes(one("admin")),
+};
+
+export const keyspaceNeeds: NeedsOf<KeyspacePort> = {
+  // A token sees only the keyspaces that concern it (`keyspace-view.ts`).
+  list: reads(one("nothing")),
+  show: reads(one("monitor")),
+  create: writes(one("admin")),
+  set: writes(one("admin")),
+  remove: writes(one("admin")),
+  rebalance: writes(one("admin")),
+  drain: writes(one("admin")),
+  moves: reads(one("monitor")),
+  health: reads(one("monitor")),
 };
 
 export const operationsNeeds: NeedsOf<OperationsPort> = {

@@ -73,11 +73,14 @@ export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends Comman
   readonly isWrite: boolean;
   /** For a write: with these values, the command only shows something. */
   onlyShows?(values: ValuesOf<Set>): boolean;
-  /** Aborting `signal` ends the wait. */
+  /** The command may take long. It calls `tell`, and in a shell Ctrl-C aborts its `signal`. */
+  readonly hasProgress?: boolean;
+  /** Aborting `signal` ends the wait. `tell` prints a line that is no part of the answer. */
   run?(
     store: CommandStore,
     values: ValuesOf<Set>,
     signal?: AbortSignal,
+    tell?: (line: string) => void,
   ): Promise<ReplyForms | Failure>;
   /** In place of `run`: the command prints these rows, page by page. */
   listing?(values: ValuesOf<Set>): PagedListOptions;

@@ -3,6 +3,7 @@
 import type { Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Failure } from "../../store/failure.ts";
+import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { ClusterGuardOptions } from "../access/cluster-guard.ts";
 import type { Gate } from "../access/gate.ts";
 import type { WebGuardOptions } from "../access/web-guard.ts";
@@ -39,6 +40,8 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   live(): boolean;
   /** Why the node cannot answer requests without a delay. Null if it can. */
   notReady(): Failure | null;
+  /** Without it, the node has no keyspaces. */
+  readonly keyspaceHealth?: KeyspacePort["health"];
   /** Loads the console page for `/`. Resolves to null if the page was not built. Without this option, `/` answers 404. */
   page?(): Promise<WebPage | null>;
   /** Called with each error that an operation throws. Each is a bug. */

@@ -54,7 +54,8 @@ function inputOf(
   const text = isLenient && operation.query === undefined ? "" : queryOf(admitted.target);
   const listName = Object.entries(query).find(([, field]) => traitsOf(field).isRepeated)?.[0];
   const names = Object.keys(query).filter((name) => name !== listName);
-  const given = parseQuery(isLenient ? withoutRepeats(text) : text, names, listName);
+  const known = operation.ignoresOtherParameters === true ? onlyParameters(text, names) : text;
+  const given = parseQuery(isLenient ? withoutRepeats(known) : known, names, listName);
   if (!given.ok) return given;
   const checked = methodOf(operation) === "GET" ? asRead(admitted) : asWrite(operation, admitted);
   if (!checked.ok) return checked;
@@ -74,6 +75,12 @@ function inputOf(
   const read = objectValues(body.fields, json.value);
   return read.ok ? { ok: true, values: { ...values, ...read.values }, call } : read;
 }
+
+const onlyParameters = (query: string, names: readonly string[]): string =>
+  query
+    .split("&")
+    .filter((part) => names.some((name) => part.split("=")[0] === name))
+    .join("&");
 
 /** Keeps the first value of each parameter. */
 function withoutRepeats(query: string): string {

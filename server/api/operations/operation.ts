@@ -139,6 +139,8 @@ export interface HttpOperation<
   readonly isExclusive?: boolean;
   /** Ignores unknown parameters, unsupported headers and an unexpected body, as released versions do. */
   readonly isLenient?: boolean;
+  /** Ignores the parameters that `query` does not have, because released versions ignore all. */
+  readonly ignoresOtherParameters?: boolean;
   /** A body is no error, and is no part of the fingerprint of an idempotency key. */
   readonly ignoresBody?: boolean;
   /** The answer may be a `Response`. */

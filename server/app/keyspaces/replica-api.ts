@@ -50,7 +50,7 @@ export class ReplicaApi {
     this.#replica = replica;
     this.#options = options;
     const open: ClientPort = {
-      ...{ store, objects },
+      ...{ store, objects, keyspaces: port.keyspaces },
       deno: new DenoDatabases(store, clock),
       lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
       operations: { ...port.operations, backup: () => backups.make() },

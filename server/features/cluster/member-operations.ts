@@ -8,8 +8,10 @@ import { invalidTags, matchOf, readCondition, revisionMismatch } from "../../api
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { etagHeaders, plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
+import { booleanField } from "../../api/operations/common-fields.ts";
 import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
+import type { NodeId } from "../../raft/entry.ts";
 import { isAddressText } from "../../socket/address.ts";
 import { membersJson, type MemberChange, type MemberList } from "../../store/cluster.ts";
 import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
@@ -17,6 +19,7 @@ import {
   documented,
   needsWord,
   nodeIdField,
+  optionalField,
   parsedBy,
   refusedIf,
   withTraits,
@@ -188,7 +191,10 @@ const removeMember = operation({
   summary: "Removes a member permanently",
   route: "DELETE /v1/members/{id}",
   path: ofMember,
-  run: (_, { id }, call) => change(call, { kind: "remove", id }),
+  query: { force: optionalField(booleanField, "Also if the member has replicas of keyspaces.") },
+  ignoresOtherParameters: true,
+  run: (_, { id, force }, call) =>
+    change(call, { kind: "remove", id, ...(force && { isForced: true }) }),
 });
 
 const promoteMember = operation({
@@ -219,6 +225,8 @@ const byPlace = memberWord(
 );
 
 /** A command changes the members as they are at that moment. */
+const onPresentMembers = { headers: { "If-Match": "*" }, idempotencyKey: false } as const;
+
 const changeCommand = (action: string, sent: HttpOperation, word: Field<object>, help: string) =>
   ownCommand({
     name: `member ${action}`,
@@ -227,11 +235,30 @@ const changeCommand = (action: string, sent: HttpOperation, word: Field<object>,
     words: ["member"],
     isWrite: true,
     async run(store, { member }) {
-      const options = { headers: { "If-Match": "*" }, idempotencyKey: false } as const;
-      const done = await sendOperation(store, sent, { ...member }, options);
+      const done = await sendOperation(store, sent, { ...member }, onPresentMembers);
       return done.ok ? membersReply(done.answer as MemberList) : done;
     },
   });
+
+const removeCommand = ownCommand({
+  name: "member remove",
+  help: "Remove a member for good",
+  fields: { member: byId, force: v.optional(booleanField) },
+  words: ["member"],
+  flags: { force: "Abandon the node's replicas of keyspaces, and make others" },
+  isWrite: true,
+  async run(store, { member, force }) {
+    const values = { ...(member as { readonly id: NodeId }), force };
+    const done = await sendOperation(store, removeMember, values, onPresentMembers);
+    if (!done.ok) return done;
+    const shown = membersReply(done.answer);
+    const voters = done.answer.members.filter(({ role }) => role === "voter").length;
+    const learner = done.answer.members.find((each) => each.role !== "voter" && each.incarnation);
+    if (voters % 2 === 1 || learner === undefined) return shown;
+    const advice = `${voters} voters are left; for one more, run kv member promote ${learner.id}`;
+    return { ...shown, remark: `${shown.remark}\n${advice}` };
+  },
+});
 
 export const memberDeclarations: readonly Declaration[] = [
   {
@@ -251,7 +278,7 @@ export const memberDeclarations: readonly Declaration[] = [
   ...[listMembers, addMember, replaceMember, updateMember, removeMember, promoteMember],
   changeCommand("add", addMember, byPlace, "Add a node as a learner, which has no vote"),
   changeCommand("promote", promoteMember, byId, "Give a vote to a learner that has caught up"),
-  changeCommand("remove", removeMember, byId, "Remove a member for good"),
+  removeCommand,
   changeCommand("replace", replaceMember, byPlace, "Replace a lost member by a new machine"),
   changeCommand("update", updateMember, byPlace, "Change the addresses of a member"),
   { below: "/v1/members/", metricLabel: "/v1/members/{id}", failure: noSuchPath },

@@ -32,9 +32,9 @@ export function ownReport(status: Status, data: DataRequests): NodeReport {
   return { role, appliedIndex, disk, version, uptimeSeconds, repairing, residentBytes, ...data };
 }
 
-/** `tokens` is the digest of the node's tokens. Only other members see it. */
-export const encodeReport = (report: NodeReport, tokens?: string): Uint8Array =>
-  encodeJson({ ...report, tokens });
+/** Only other members see `tokens`, the digest of the node's tokens, and `shards` (`shards/replica-report.ts`). */
+export const encodeReport = (report: NodeReport, tokens?: string, shards?: object): Uint8Array =>
+  encodeJson({ ...report, tokens, shards });
 
 const tokensShape = v.object({ appliedIndex: count, tokens: v.string() });
 

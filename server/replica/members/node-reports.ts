@@ -5,9 +5,10 @@
  *     client -> asked node -- askReport --> every connected member
  *                          <--- report ---
  *
- * Nothing is sent while no client asks, and at most one question a second however many ask.
+ * Nothing is sent while no client asks. However many ask, there is at most one question a second, or ten for new reports.
  */
 
+import { delay } from "../../delay.ts";
 import type { AskReport, MemberReport } from "../../peer-message.ts";
 import type { Clock, Network } from "../../ports.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
@@ -35,9 +36,12 @@ interface StoredReport extends Omit<ReceivedReport, "ageMs"> {
   readonly atMs: number;
 }
 
-export const reportBytesMax = 4_096;
+/** Most of it is for the replicas of shards. A member of an earlier version drops a report above 4 KiB, and has no shards. */
+export const reportBytesMax = 32_768;
 /** The minimum time between two questions. It is shorter than the pause of a client that asks once a second. */
 const askMs = 900;
+/** The minimum time between two questions for new reports. */
+const askAnewMs = 100;
 /** How long a client waits for members that are slow to answer. */
 const answerMs = 500;
 /** An older report says nothing about the present. */
@@ -50,6 +54,8 @@ export class NodeReports {
   readonly #awaited = new Set<NodeId>();
   #askedMs = -Infinity;
   #answered = Promise.withResolvers<void>();
+  /** Resolves when the next question for new reports is answered. Null once it is sent. */
+  #nextAnswered: Promise<void> | null = null;
 
   constructor(options: NodeReportsOptions) {
     this.#options = options;
@@ -60,6 +66,19 @@ export class NodeReports {
   collect(): Promise<ReadonlyMap<NodeId, ReceivedReport>> {
     if (this.#nowMs() - this.#askedMs >= askMs) this.#ask();
     return this.#answered.promise.then(() => this.#recent());
+  }
+
+  /** The reports after a question that is sent after this call. A member that is slow to answer has an older one, or none. */
+  collectNew(): Promise<ReadonlyMap<NodeId, ReceivedReport>> {
+    return (this.#nextAnswered ??= this.#askSoon()).then(() => this.#recent());
+  }
+
+  async #askSoon(): Promise<void> {
+    await this.#answered.promise;
+    await delay(this.#options.clock, Math.max(0, this.#askedMs + askAnewMs - this.#nowMs()));
+    this.#nextAnswered = null;
+    this.#ask();
+    await this.#answered.promise;
   }
 
   #ask(): void {

@@ -373,6 +373,7 @@ test("a new member that still copies the state shows nothing of it without a tok
         objects: noObjects,
         operations: {} as never,
         lists: {} as never,
+        keyspaces: {} as never,
         deno: {} as never,
       },
       storeOf: (known) => store.ownedBy(known),

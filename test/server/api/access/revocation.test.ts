@@ -94,6 +94,7 @@ class World {
       table: tokens,
       open: {
         ...{ store, operations, objects: operations, lists: {} as never },
+        keyspaces: {} as never,
         deno: new DenoDatabases(store, clock),
       },
       storeOf: (token) => store.ownedBy(token, notValid),

@@ -95,6 +95,16 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   updateMember: { right: admin, headers: based, body: member },
   removeMember: { right: admin, headers: based },
   promoteMember: { right: admin, headers: based },
+  keyspaces: { right: null },
+  keyspace: { right: monitor },
+  createKeyspace: { right: admin, body: { name: "mail" } },
+  setKeyspace: { right: admin, body: { replicas: 1 } },
+  deleteKeyspace: { right: admin, query: "?confirm=mail" },
+  keyspaceHealth: { right: monitor },
+  rebalance: { right: admin, body: { dryRun: true } },
+  moves: { right: monitor },
+  drainMember: { right: admin },
+  undrainMember: { right: admin },
   trace: { right: { read: [""] } },
   transfer: { right: admin, body: { to: 2 } },
   compact: { right: admin, body: { revision: 1 } },
@@ -139,6 +149,7 @@ export const examplePathOf = (template: string): string =>
     .replace("/app/{key}", "/app/k")
     .replace("{key}", own)
     .replace("{folder}", "app")
+    .replace("/keyspaces/{name}", "/keyspaces/mail")
     .replace("{name}", "app/lock")
     .replace("{queue}", "app%2Fmail")
     .replace("{token}", "00000000000001-a")

@@ -1,0 +1,106 @@
+/** The metrics `kv_shard_*`. All other metrics of a node mean group 0. */
+
+import { counter, gauge, type Metric, type Sample } from "../../server/api/metrics/metrics.ts";
+import { isInPlace, nameOfShard } from "../../server/features/keyspaces/catalog-views.ts";
+import type { Topology } from "../../server/features/keyspaces/placement.ts";
+import { nodeIn } from "../../server/features/keyspaces/topology.ts";
+import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replicas, RunningReplica } from "../../server/replica/shards/replicas.ts";
+import { votesOn, type Catalog, type Shard } from "../../server/state/catalog/catalog.ts";
+
+export interface ShardFigures {
+  readonly catalog: Catalog;
+  readonly replicas: Pick<Replicas<RunningReplica>, "running" | "problems">;
+  /** Null unless this node leads group 0. Only that node lists all shards, so that each has one series. */
+  readonly topology: Topology | null;
+}
+
+export function shardMetrics({ catalog, replicas, topology }: ShardFigures): Metric[] {
+  const { running, problems } = replicas;
+  const shards = catalog.shards.filter(({ isDeleted }) => !isDeleted);
+  if (shards.length === 0 && problems.length === 0) return [];
+  const samples = (valueOf: (shard: Shard) => number | boolean | null): Sample[] =>
+    shards.flatMap((shard) => {
+      const value = valueOf(shard);
+      if (value === null) return [];
+      const labels = { keyspace: nameOfShard(catalog, shard), shard: shard.number };
+      return [{ labels, value: Number(value) }];
+    });
+  const own = (valueOf: (node: Node) => number | boolean | null): Sample[] =>
+    samples(({ group }) => {
+      const node = running.get(group)?.node;
+      return node ? valueOf(node) : null;
+    });
+  return [
+    gauge(
+      "kv_shard_leader_known",
+      "1 if the replica knows a leader.",
+      own(({ leadership }) => leadership.leaderId !== null),
+    ),
+    gauge(
+      "kv_shard_leads",
+      "1 if the replica is the leader.",
+      own(({ leadership }) => leadership.role === "leader"),
+    ),
+    counter(
+      "kv_shard_leader_changes_total",
+      "Elections in the shard.",
+      own(({ measures }) => measures.leaderChanges),
+    ),
+    gauge(
+      "kv_shard_caught_up",
+      "1 if the replica has caught up with its leader.",
+      own(({ info }) => info.isCaughtUp),
+    ),
+    gauge(
+      "kv_shard_applied_index",
+      "Last log entry applied to the replica.",
+      own(({ appliedIndex }) => appliedIndex),
+    ),
+    gauge(
+      "kv_shard_pending_writes",
+      "Writes that wait for their result.",
+      own(({ pendingWriteCount }) => pendingWriteCount),
+    ),
+    gauge(
+      "kv_shard_data_bytes",
+      "Size of the data, as the quota counts it.",
+      own(({ info }) => info.dataBytes),
+    ),
+    gauge(
+      "kv_shard_quota_bytes",
+      "The quota, if there is one.",
+      own(({ info }) => info.quotaBytes),
+    ),
+    gauge(
+      "kv_shard_directory_problems",
+      "Directories of replicas that are damaged or unknown.",
+      problems.length,
+    ),
+    ...(topology === null ? [] : clusterMetrics(topology, samples)),
+  ];
+}
+
+function clusterMetrics(
+  topology: Topology,
+  samples: (valueOf: (shard: Shard) => boolean) => Sample[],
+): Metric[] {
+  const isConnected = (shard: Shard): boolean => {
+    const up = shard.voters.filter(
+      ({ node }) => votesOn(shard, node) && nodeIn(topology, node)?.isUp,
+    );
+    return shard.clusterId === topology.clusterId && 2 * up.length > shard.voters.length;
+  };
+  return [
+    gauge(
+      "kv_shard_majority_connected",
+      "1 if most voters of the shard are connected.",
+      samples(isConnected),
+    ),
+    gauge(
+      "kv_shard_moving",
+      "1 while the replicas are not on the wanted nodes.",
+      samples((shard) => !isInPlace(shard)),
+    ),
+  ];
+}

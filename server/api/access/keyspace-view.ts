@@ -1,0 +1,19 @@
+/** The keyspaces that a token sees in the list. */
+
+import type { KeyspacePort } from "../../store/keyspaces.ts";
+import type { Rights } from "../../store/tokens.ts";
+import { forwarded } from "./forward.ts";
+import { keyspaceNeeds } from "./needs.ts";
+import { concerns } from "./rights.ts";
+
+export function keyspacesFor(port: KeyspacePort, rights: Rights): KeyspacePort {
+  const methods = Object.keys(keyspaceNeeds).map((name) => [name, forwarded(port, name)]);
+  return {
+    ...(Object.fromEntries(methods) as KeyspacePort),
+    async list() {
+      const found = await port.list();
+      if (!found.ok) return found;
+      return { ok: true, keyspaces: found.keyspaces.filter(({ name }) => concerns(rights, name)) };
+    },
+  };
+}

@@ -1,0 +1,278 @@
+/**
+ * # Managing keyspaces
+ *
+ * Any node executes the requests of an operator. It decides on the newest catalog, and writes the result through group 0:
+ *
+ *     request ─► `decisions.ts` ─► `placement.ts` ─► catalog ─► the nodes make, move and delete replicas
+ *                                                       │                          │ reports
+ *     answer  ◄─ `catalog-views.ts` ◄───────────────────┘                          │
+ *             ◄─ `shard-survey.ts`, `health.ts` ◄──────────────────────────────────┘
+ *
+ * No process accompanies a move, so it continues if the command or this node ends. A command only watches it (`progress.ts`).
+ */
+
+import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
+import { delay } from "../../delay.ts";
+import type { Clock } from "../../ports.ts";
+import { must } from "../../raft/assert.ts";
+import { memberOf } from "../../raft/configuration.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import type { FormedNode } from "../../replica/requests/status.ts";
+import type { CatalogAccess, CatalogAnswer } from "../../replica/shards/catalog-access.ts";
+import { replicasReportIn, type ReplicasReport } from "../../replica/shards/replica-report.ts";
+import { shardsOf, type Catalog, type Keyspace } from "../../state/catalog/catalog.ts";
+import { isActive } from "../../state/keys/known-features.ts";
+import type { MemberRemoval, MembersAnswer } from "../../store/cluster.ts";
+import { notApplied, type Failure, type Result } from "../../store/failure.ts";
+import type {
+  KeyspaceDetails,
+  KeyspaceHealth,
+  KeyspaceInfo,
+  KeyspacePort,
+  KeyspaceSettings,
+  MovePlan,
+} from "../../store/keyspaces.ts";
+import { keyspaceInfo, keyspaceNamed, movesBetween } from "./catalog-views.ts";
+import {
+  keyspacesOn,
+  lackText,
+  removalObstacle,
+  withDeletion,
+  withDrain,
+  withNewKeyspace,
+  withoutFormerMembers,
+  withSettings,
+} from "./decisions.ts";
+import { keyspaceHealth } from "./health.ts";
+import { nodesAre } from "./phrases.ts";
+import { withReplicasBalanced, type Topology } from "./placement.ts";
+import { pendingMoves, shardInfo, type ShardSurvey } from "./shard-survey.ts";
+import { nodeIn, topologyOf, type TopologySources } from "./topology.ts";
+
+export interface ClusterKeyspacesOptions extends Pick<
+  TopologySources,
+  "self" | "zone" | "network"
+> {
+  readonly clock: Clock;
+  readonly catalog: CatalogAccess;
+  /** The node of group 0. Null until the cluster has formed, and on a standby. */
+  readonly cluster: () => FormedNode | null;
+  /** Called if `cluster` has no node. Resolves to null when it has one, or to the reason why it has none. */
+  readonly whenMember: () => Promise<Failure | null>;
+  readonly ownReport: () => ReplicasReport;
+}
+
+/** The longest wait for a new keyspace's leader, or for the end of a deleted one. Commands wait twice as long for an answer. */
+const outcomeMs = 5_000;
+const checkEveryMs = 20;
+/** A connected node that misses one question keeps its last report for this long. */
+const reportMs = 3_000;
+
+type Decision = (newest: Catalog, topology: Topology) => CatalogAnswer;
+/** The catalog on which a decision was made, and its result. */
+type Planned = Result<{ readonly before: Catalog; readonly catalog: Catalog }>;
+
+export class ClusterKeyspaces implements KeyspacePort {
+  readonly #options: ClusterKeyspacesOptions;
+
+  constructor(options: ClusterKeyspacesOptions) {
+    this.#options = options;
+  }
+
+  /** Call it only on a member of a formed cluster. */
+  topology(): Topology {
+    const { node, clusterId } = this.#cluster;
+    const configuration = node.configurations.committed;
+    return topologyOf({ ...this.#options, clusterId, configuration, catalog: this.#catalog });
+  }
+
+  async list(): Promise<Result<{ readonly keyspaces: readonly KeyspaceInfo[] }>> {
+    const failure = await this.#refresh();
+    if (failure !== null) return failure;
+    const all = this.#catalog.keyspaces.map((each) => this.#infoOf(each));
+    const keyspaces = all.filter(({ state }) => state !== "deleted");
+    return { ok: true, keyspaces: keyspaces.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+  }
+
+  async show(name: string): Promise<Result<KeyspaceDetails>> {
+    const failure = await this.#refresh();
+    if (failure !== null) return failure;
+    const survey = await this.#survey();
+    const keyspace = keyspaceNamed(survey.catalog, survey.topology, name);
+    if (keyspace === undefined) return unknownKeyspace(name);
+    const shards = shardsOf(survey.catalog, keyspace)
+      .filter(({ isDeleted }) => isDeleted === keyspace.isDeleted)
+      .map((shard) => shardInfo(survey, shard));
+    return { ok: true, ...keyspaceInfo(survey.catalog, survey.topology, keyspace), shards };
+  }
+
+  async create(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>> {
+    const planned = await this.#plan((newest, topology) => {
+      const { features = [] } = this.#cluster.node.configurations.committed;
+      const wallMs = this.#options.clock.wallMs();
+      return withNewKeyspace(newest, topology, { ...settings, name, features, wallMs });
+    });
+    return planned.ok ? this.#after("forming", this.#named(planned.catalog, name)) : planned;
+  }
+
+  async set(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>> {
+    const asked = { ...settings, name };
+    const planned = await this.#plan((newest, topology) => withSettings(newest, topology, asked));
+    return planned.ok ? { ok: true, ...this.#infoOf(this.#named(planned.catalog, name)) } : planned;
+  }
+
+  async remove(name: string): Promise<Result<KeyspaceInfo>> {
+    const planned = await this.#plan((newest, topology) => withDeletion(newest, topology, name));
+    if (!planned.ok) return planned;
+    return this.#after("deleting", { ...this.#named(planned.before, name), isDeleted: true });
+  }
+
+  async rebalance(isDryRun: boolean): Promise<Result<MovePlan>> {
+    let plan: MovePlan = { moves: [], notes: [] };
+    const planned = await this.#plan((newest, topology) => {
+      const { catalog, lacking } = withReplicasBalanced(newest, topology);
+      const down = topology.nodes.filter(({ isUp }) => !isUp).map(({ id }) => id);
+      const isLeftOut = down.length > 0 && newest.shards.length > 0;
+      const notes = [
+        ...(isLeftOut
+          ? [`${nodesAre(down, "down")}; shards with a replica there stay in place`]
+          : []),
+        ...lacking.map((keyspace) => lackText(catalog, topology, keyspace)),
+      ];
+      plan = { moves: movesBetween(newest, catalog), notes };
+      return { ok: true, catalog: isDryRun ? newest : catalog };
+    });
+    return planned.ok ? { ok: true, ...plan } : planned;
+  }
+
+  async drain(id: NodeId, isDrained: boolean): Promise<Result<MovePlan>> {
+    const planned = await this.#plan((newest, topology) => {
+      const decided = withDrain(newest, topology, { id, isDrained });
+      // A record would bring the feature into force, and so prevent the way back to an older version.
+      return decided.ok && !this.#hasFeature ? { ok: true, catalog: newest } : decided;
+    });
+    if (!planned.ok) return planned;
+    const notes = isDrained ? this.#notesOfDrain(id) : [];
+    return { ok: true, moves: movesBetween(planned.before, planned.catalog), notes };
+  }
+
+  #notesOfDrain(id: NodeId): string[] {
+    if (!this.#hasFeature) return ["the cluster has no keyspaces, so nothing was changed"];
+    const { committed } = this.#cluster.node.configurations;
+    if (memberOf(committed, id)?.role === "learner") return [];
+    const learner = this.topology().nodes.find(
+      (node) => node.isUp && !node.isDrained && memberOf(committed, node.id)?.role === "learner",
+    );
+    const step = learner ? `run kv member promote ${learner.id}` : "add and promote another node";
+    return [`node ${id} also votes for the keyspace default; before you remove it, ${step}`];
+  }
+
+  async moves() {
+    return (
+      (await this.#refresh()) ?? { ok: true as const, moves: pendingMoves(await this.#survey()) }
+    );
+  }
+
+  async health(): Promise<Result<KeyspaceHealth>> {
+    const { cluster, self } = this.#options;
+    if (cluster() === null || !this.#hasFeature) return { ok: true, problems: [], warnings: [] };
+    return { ok: true, ...keyspaceHealth(await this.#survey(), self) };
+  }
+
+  /**
+   * Calls `remove` unless the member has replicas. Then it wants other nodes for the replicas that a forced removal has lost, or that a
+   * plan has put on the member meanwhile. If that fails, `health` asks for a rebalance.
+   */
+  async removeMember(
+    { id, isForced = false }: MemberRemoval,
+    remove: () => Promise<MembersAnswer>,
+  ): Promise<MembersAnswer> {
+    if (this.#options.cluster() === null) return remove();
+    const failure = (await this.#refresh()) ?? this.#removalObstacle(id, isForced);
+    if (failure !== null) return notApplied(failure);
+    const answer = await remove();
+    const isNeeded = this.#hasFeature && id !== this.#options.self;
+    if (answer.ok && isNeeded) {
+      await this.#plan((newest, topology) => ({
+        ok: true,
+        catalog: withoutFormerMembers(newest, topology),
+      }));
+    }
+    return answer;
+  }
+
+  #removalObstacle(id: NodeId, isForced: boolean): Failure | null {
+    const topology = this.topology();
+    if (!isForced) return removalObstacle(this.#catalog, topology, id);
+    if (id !== this.#options.self || keyspacesOn(this.#catalog, topology, id).length === 0)
+      return null;
+    const detail = `node ${id} would stop before it has replaced its replicas; ask another node, or run kv member drain ${id}`;
+    return { ok: false, code: "conflict", detail };
+  }
+
+  // ------------------------------------------------------------------ inside
+
+  get #cluster(): FormedNode {
+    return must(this.#options.cluster(), "a member stays one");
+  }
+
+  get #catalog(): Catalog {
+    return this.#options.catalog.table.current;
+  }
+
+  get #hasFeature(): boolean {
+    return isActive(this.#cluster.node.configurations.committed, "keyspaces");
+  }
+
+  #infoOf(keyspace: Keyspace): KeyspaceInfo {
+    return keyspaceInfo(this.#catalog, this.#cluster, keyspace);
+  }
+
+  #named(catalog: Catalog, name: string): Keyspace {
+    return must(keyspaceNamed(catalog, this.#cluster, name), "the decision has found the keyspace");
+  }
+
+  async #whenMember(): Promise<Failure | null> {
+    const { cluster, whenMember } = this.#options;
+    return cluster() === null ? whenMember() : null;
+  }
+
+  async #refresh(): Promise<Failure | null> {
+    const answer = (await this.#whenMember()) ?? (await this.#options.catalog.newest());
+    return answer.ok ? null : answer;
+  }
+
+  async #plan(decide: Decision): Promise<Planned> {
+    const failure = await this.#whenMember();
+    if (failure !== null) return notApplied(failure);
+    let before = this.#catalog;
+    const answer = await this.#options.catalog.plan((newest) => {
+      before = newest;
+      return decide(newest, this.topology());
+    });
+    return answer.ok ? { ...answer, before } : answer;
+  }
+
+  /** Waits until the keyspace has left the state, for at most `outcomeMs`. */
+  async #after(state: KeyspaceInfo["state"], keyspace: Keyspace): Promise<Result<KeyspaceInfo>> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + outcomeMs;
+    for (;;) {
+      const now = this.#catalog.keyspaces.find(({ id }) => id === keyspace.id);
+      const info = this.#infoOf(now ?? { ...keyspace, isDeleted: true });
+      if (info.state !== state || clock.monotonicMs() >= endMs) return { ok: true, ...info };
+      await delay(clock, checkEveryMs);
+    }
+  }
+
+  async #survey(): Promise<ShardSurvey> {
+    const { ownReport, self } = this.#options;
+    const received = await this.#cluster.node.reports.collectNew();
+    const topology = this.topology();
+    const reports = new Map([[self, ownReport()]]);
+    for (const [id, { body, ageMs }] of received) {
+      if (nodeIn(topology, id)?.isUp && ageMs <= reportMs) reports.set(id, replicasReportIn(body));
+    }
+    return { catalog: this.#catalog, topology, reports };
+  }
+}

@@ -1,0 +1,188 @@
+/**
+ * The changes that an operator can ask for, each as a function from one catalog to the next. A function that fails has
+ * changed nothing. They set only which nodes are wanted; the nodes then move the replicas by themselves.
+ */
+
+import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import type { CatalogAnswer } from "../../replica/shards/catalog-access.ts";
+import {
+  newShard,
+  recordOn,
+  withCatalogNode,
+  withoutKeyspace,
+  type Catalog,
+  type Keyspace,
+  type Shard,
+} from "../../state/catalog/catalog.ts";
+import { badRequest, type Failure } from "../../store/failure.ts";
+import { counted } from "../../store/format/counted.ts";
+import type { KeyspaceSettings } from "../../store/keyspaces.ts";
+import { keyspaceInfo, keyspaceNamed, liveShards, nameOfShard } from "./catalog-views.ts";
+import { keyspacesPhrase, nodesAre, nodesPhrase } from "./phrases.ts";
+import {
+  mayHold,
+  replicasOnNodeMax,
+  withReplicasPlaced,
+  type PlacementNode,
+  type Topology,
+} from "./placement.ts";
+import { nodeIn } from "./topology.ts";
+
+export const defaultReplicas = 3;
+
+const conflict = (detail: string): Failure => ({ ok: false, code: "conflict", detail });
+
+export interface NewKeyspace extends KeyspaceSettings {
+  readonly name: string;
+  readonly wallMs: number;
+  /** The features in force in group 0. */
+  readonly features: readonly string[];
+}
+
+export function withNewKeyspace(
+  catalog: Catalog,
+  topology: Topology,
+  asked: NewKeyspace,
+): CatalogAnswer {
+  const { name, replicas = defaultReplicas, maxBytes = null, zones = null } = asked;
+  const obstacle = nameObstacle(catalog, topology, name) ?? unknownZone(topology, zones);
+  if (obstacle !== null) return obstacle;
+  const { wallMs, features } = asked;
+  const { head, keyspaces, shards } = catalog;
+  const id = head.nextGroup;
+  const keyspace = { id, name, replicas, maxBytes, zones, createdMs: wallMs, isDeleted: false };
+  const place = { group: id, keyspace: id, number: 0, clusterId: topology.clusterId, wanted: [] };
+  const next = {
+    ...{ ...catalog, head: { ...head, nextGroup: id + 1 } },
+    keyspaces: [...keyspaces, keyspace],
+    shards: [...shards, newShard({ ...place, wallMs, features })],
+  };
+  return placedInFull(next, topology, (shard) => shard.keyspace === id);
+}
+
+function nameObstacle(catalog: Catalog, topology: Topology, name: string): Failure | null {
+  const keyspace = keyspaceNamed(catalog, topology, name);
+  if (keyspace === undefined) return null;
+  const { state, nodes } = keyspaceInfo(catalog, topology, keyspace);
+  if (state === "deleting") {
+    const detail = `the keyspace ${name} is still being deleted; start ${nodesPhrase(nodes)}, or use another name`;
+    return { ...conflict(detail), retryAfterSeconds: 1 };
+  }
+  return conflict(`the keyspace ${name} exists already; use another name, or kv keyspace set`);
+}
+
+function unknownZone({ nodes }: Topology, zones: KeyspaceSettings["zones"]): Failure | null {
+  const known = [...new Set(nodes.flatMap(({ zone }) => zone ?? []))].sort();
+  const unknown = zones?.find((zone) => !known.includes(zone));
+  if (unknown === undefined) return null;
+  const advice =
+    known.length === 0 ? "start the nodes with --zone" : `the zones are ${known.join(", ")}`;
+  return badRequest(`no node is in the zone ${unknown}; ${advice}`, "zones");
+}
+
+export function withSettings(
+  catalog: Catalog,
+  topology: Topology,
+  { name, ...settings }: KeyspaceSettings & { readonly name: string },
+): CatalogAnswer {
+  const old = keyspaceNamed(catalog, topology, name);
+  if (old === undefined || old.isDeleted) return unknownKeyspace(name);
+  const obstacle = unknownZone(topology, settings.zones);
+  if (obstacle !== null) return obstacle;
+  const { replicas = old.replicas, maxBytes = old.maxBytes, zones = old.zones } = settings;
+  const keyspaces = catalog.keyspaces.map((each) =>
+    each === old ? { ...old, replicas, maxBytes, zones } : each,
+  );
+  const isOfPlaces = settings.replicas !== undefined || settings.zones !== undefined;
+  const selects = ({ keyspace }: Shard): boolean => isOfPlaces && keyspace === old.id;
+  return placedInFull({ ...catalog, keyspaces }, topology, selects);
+}
+
+/** A keyspace that is being deleted stays so. */
+export function withDeletion(catalog: Catalog, topology: Topology, name: string): CatalogAnswer {
+  const keyspace = keyspaceNamed(catalog, topology, name);
+  if (keyspace === undefined) return unknownKeyspace(name);
+  return {
+    ok: true,
+    catalog: keyspace.isDeleted ? catalog : withoutKeyspace(catalog, keyspace.id),
+  };
+}
+
+// ------------------------------------------------------------------ nodes
+
+/** The end of a drain moves nothing back. */
+export function withDrain(
+  catalog: Catalog,
+  topology: Topology,
+  { id, isDrained }: Pick<PlacementNode, "id" | "isDrained">,
+): CatalogAnswer {
+  const node = nodeIn(topology, id);
+  if (node === undefined) return conflict(`node ${id} is not a member; see kv member list`);
+  const row = { ...catalog.nodes.find((each) => each.id === id), id, zone: node.zone, isDrained };
+  const marked = node.isDrained === isDrained ? catalog : withCatalogNode(catalog, row);
+  if (!isDrained) return { ok: true, catalog: marked };
+  const nodes = topology.nodes.map((each) => (each === node ? { ...node, isDrained } : each));
+  const selects = ({ wanted }: Shard): boolean => wanted.includes(id);
+  const placed = placedInFull(marked, { ...topology, nodes }, selects);
+  return placed.ok ? placed : conflict(`without node ${id}, ${placed.detail}`);
+}
+
+/** The names of the keyspaces that need the node, because it has a replica or should get one. */
+export const keyspacesOn = (catalog: Catalog, topology: Topology, id: NodeId): string[] =>
+  liveShards(catalog, topology)
+    .filter((shard) => shard.wanted.includes(id) || recordOn(shard, id)?.isRetired === false)
+    .map((shard) => nameOfShard(catalog, shard));
+
+/** Why the member must not be removed without force. */
+export function removalObstacle(catalog: Catalog, topology: Topology, id: NodeId): Failure | null {
+  const names = keyspacesOn(catalog, topology, id);
+  if (names.length === 0 || nodeIn(topology, id) === undefined) return null;
+  return conflict(
+    `node ${id} has replicas of ${keyspacesPhrase(names)}; move them with kv member drain ${id}, or abandon them with --force`,
+  );
+}
+
+/** Replaces the wanted nodes that are no members, as far as there are others. */
+export function withoutFormerMembers(catalog: Catalog, topology: Topology): Catalog {
+  const hasFormer = ({ wanted }: Shard): boolean => wanted.some((id) => !nodeIn(topology, id));
+  return withReplicasPlaced(catalog, topology, hasFormer).catalog;
+}
+
+// ------------------------------------------------------------------ too few nodes
+
+function placedInFull(
+  before: Catalog,
+  topology: Topology,
+  selects: (shard: Shard) => boolean,
+): CatalogAnswer {
+  const { catalog, lacking } = withReplicasPlaced(before, topology, selects);
+  const [short] = lacking;
+  return short === undefined ? { ok: true, catalog } : conflict(lackText(catalog, topology, short));
+}
+
+/** Says why a placement has found too few nodes for the keyspace. */
+export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspace): string {
+  const { name, replicas, zones } = keyspace;
+  const shards = liveShards(catalog, topology);
+  const own = shards.filter((shard) => shard.keyspace === keyspace.id);
+  const obstacleOf = (node: PlacementNode): string | null => {
+    if (node.isDrained) return "drained";
+    if (!mayHold(node, keyspace)) return `not in the zones ${zones?.join(", ")}`;
+    if (own.every(({ wanted }) => wanted.includes(node.id))) return null;
+    if (!node.isUp) return "down";
+    const count = shards.filter(({ wanted }) => wanted.includes(node.id)).length;
+    return count >= replicasOnNodeMax ? `at the limit of ${replicasOnNodeMax} replicas` : null;
+  };
+  const byObstacle = Map.groupBy(topology.nodes, obstacleOf);
+  const reasons = [...byObstacle].flatMap(([obstacle, nodes]) => {
+    const ids = nodes.map(({ id }) => id);
+    return obstacle === null ? [] : [nodesAre(ids, obstacle)];
+  });
+  const found = byObstacle.get(null)?.length ?? 0;
+  const has =
+    reasons.length === 0 ? `the cluster has ${found}` : `finds ${found}: ${reasons.join(", ")}`;
+  const fewer = found === 0 ? "" : `, or give it --replicas ${found >= 3 ? 3 : 1}`;
+  const more = byObstacle.has("down") ? "start or add nodes" : "add nodes";
+  return `the keyspace ${name} needs ${counted(replicas, "node", "nodes")}, but ${has}; ${more}${fewer}`;
+}

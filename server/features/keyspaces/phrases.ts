@@ -1,0 +1,24 @@
+/** Lists of nodes and keyspaces within a sentence. */
+
+/** Further items of a list are only counted. */
+const namedMax = 5;
+
+/** Such as `node 1`, `nodes 1, 2`, or `nodes 1, 2, 3, 4, 5 and 4 more`. */
+function namedList(noun: string, items: readonly (string | number)[]): string {
+  const named = items.length > namedMax + 1 ? items.slice(0, namedMax) : items;
+  const more = named.length < items.length ? ` and ${items.length - named.length} more` : "";
+  return `${noun}${items.length === 1 ? "" : "s"} ${named.join(", ")}${more}`;
+}
+
+export const nodesPhrase = (ids: readonly number[]): string =>
+  namedList(
+    "node",
+    [...new Set(ids)].sort((a, b) => a - b),
+  );
+
+export const keyspacesPhrase = (names: readonly string[]): string =>
+  namedList("keyspace", [...new Set(names)].sort());
+
+/** Such as `node 1 is down`, or `nodes 1, 2 are down`. */
+export const nodesAre = (ids: readonly number[], what: string): string =>
+  `${nodesPhrase(ids)} ${new Set(ids).size === 1 ? "is" : "are"} ${what}`;

@@ -1,0 +1,91 @@
+/** The state of each shard, from the catalog and from what the nodes report about their replicas. */
+
+import type { NodeId } from "../../raft/entry.ts";
+import type { ReplicaReport, ReplicasReport } from "../../replica/shards/replica-report.ts";
+import { votesOn, type Catalog, type Shard } from "../../state/catalog/catalog.ts";
+import type { PendingMove, ReplicaInfo, ShardInfo } from "../../store/keyspaces.ts";
+import { holdersOf, isInPlace, liveShards, nameOfShard } from "./catalog-views.ts";
+import { nodesAre, nodesPhrase } from "./phrases.ts";
+import type { Topology } from "./placement.ts";
+import { nodeIn } from "./topology.ts";
+
+export interface ShardSurvey {
+  readonly catalog: Catalog;
+  readonly topology: Topology;
+  /** A node without a report counts as down. */
+  readonly reports: ReadonlyMap<NodeId, ReplicasReport>;
+}
+
+export const replicaOn = (
+  { reports }: ShardSurvey,
+  { group }: Shard,
+  id: NodeId,
+): ReplicaReport | undefined => reports.get(id)?.replicas.find((each) => each.group === group);
+
+/** Whether the node votes for the shard, and has its newest data. */
+export function isServing(survey: ShardSurvey, shard: Shard, id: NodeId): boolean {
+  const { role, isCaughtUp = false } = replicaOn(survey, shard, id) ?? {};
+  return votesOn(shard, id) && (role === "leader" || isCaughtUp);
+}
+
+/** The voters whose replicas do not run. */
+export const silentVoters = (survey: ShardSurvey, shard: Shard): NodeId[] =>
+  shard.voters
+    .map(({ node }) => node)
+    .filter((id) => !votesOn(shard, id) || replicaOn(survey, shard, id) === undefined);
+
+/** A replica counts as caught up for a moment after its leader has gone, so an ordinary election does not show here. */
+export const hasMajority = (survey: ShardSurvey, shard: Shard): boolean =>
+  2 * silentVoters(survey, shard).length < shard.voters.length &&
+  shard.voters.some(({ node }) => isServing(survey, shard, node));
+
+export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
+  const { number, group, wanted, start } = shard;
+  const place = { shard: number, group };
+  if (shard.clusterId !== survey.topology.clusterId)
+    return { ...place, leader: null, hasMajority: false, replicas: [] };
+  const ids = [...new Set([...wanted, ...holdersOf(shard)])].sort((a, b) => a - b);
+  const reports = new Map(ids.map((id) => [id, replicaOn(survey, shard, id)]));
+  const newestTerm = Math.max(...[...reports.values()].map((each) => each?.term ?? 0));
+  const [leader = null, led] =
+    [...reports].find(([, each]) => each?.role === "leader" && each.term === newestTerm) ?? [];
+  const lagOf = (id: NodeId): number | null => {
+    const match = id === leader ? Infinity : led?.matches?.find(([node]) => node === id)?.[1];
+    if (led === undefined || match === undefined) return null;
+    return Math.max(0, led.commitIndex - Math.max(match, start.index));
+  };
+  const replicas = ids.map((id): ReplicaInfo => {
+    const { role = survey.reports.has(id) ? "absent" : "down", bytes } = reports.get(id) ?? {};
+    return {
+      ...{ node: id, zone: nodeIn(survey.topology, id)?.zone ?? null },
+      role: role === "leader" && id !== leader ? "follower" : role,
+      ...{ isWanted: wanted.includes(id), lag: lagOf(id), bytes: bytes ?? null },
+    };
+  });
+  return { ...place, leader, hasMajority: hasMajority(survey, shard), replicas };
+}
+
+export function pendingMoves(survey: ShardSurvey): PendingMove[] {
+  const { catalog, topology } = survey;
+  return liveShards(catalog, topology)
+    .filter((shard) => !isInPlace(shard))
+    .map((shard) => {
+      const { number, wanted, voters } = shard;
+      const present = new Set([...voters.map(({ node }) => node), ...holdersOf(shard)]);
+      return {
+        ...{ keyspace: nameOfShard(catalog, shard), shard: number },
+        from: [...present].filter((id) => !wanted.includes(id)),
+        to: wanted.filter((id) => !votesOn(shard, id)),
+        obstacle: obstacleOf(survey, shard),
+      };
+    });
+}
+
+/** A replica that works stays for as long as a wanted one does not run. */
+function obstacleOf(survey: ShardSurvey, shard: Shard): string | null {
+  const down = shard.wanted.filter((id) => !survey.reports.has(id));
+  if (down.length > 0) return nodesAre(down, "down");
+  if (shard.revision > 0 && !hasMajority(survey, shard)) return "it has no majority";
+  const absent = shard.wanted.filter((id) => replicaOn(survey, shard, id) === undefined);
+  return absent.length === 0 ? null : `no replica runs on ${nodesPhrase(absent)}`;
+}

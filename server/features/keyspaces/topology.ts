@@ -1,0 +1,38 @@
+/** The members of the cluster as placement sees them. */
+
+import type { Network } from "../../ports.ts";
+import { memberOf, type Configuration } from "../../raft/configuration.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import { parseAddress } from "../../socket/address.ts";
+import type { Catalog } from "../../state/catalog/catalog.ts";
+import type { PlacementNode, Topology } from "./placement.ts";
+
+export interface TopologySources {
+  readonly self: NodeId;
+  /** The zone of this node. */
+  readonly zone: string | null;
+  readonly network: Pick<Network, "identityOf">;
+  readonly clusterId: string;
+  /** The members of group 0. */
+  readonly configuration: Configuration;
+  readonly catalog: Catalog;
+}
+
+/** A node that is down has the zone that it has recorded last. */
+export function topologyOf(sources: TopologySources): Topology {
+  const { self, network, clusterId, configuration, catalog } = sources;
+  // A node that is being replaced is no member for a moment.
+  const awaited = configuration.successors.filter(({ id }) => !memberOf(configuration, id));
+  const nodes = [...configuration.members, ...awaited].map(({ id, raft, incarnation }) => {
+    const row = catalog.nodes.find((each) => each.id === id);
+    const peer = id === self ? { incarnation, zone: sources.zone } : network.identityOf(id);
+    const isUp = peer?.incarnation === incarnation;
+    const zone = (isUp ? peer.zone : row?.zone) ?? null;
+    const host = parseAddress(raft)?.host.toLowerCase() ?? raft;
+    return { id, zone, host, isUp, isDrained: row?.isDrained ?? false };
+  });
+  return { clusterId, nodes: nodes.sort((a, b) => a.id - b.id) };
+}
+
+export const nodeIn = ({ nodes }: Topology, id: NodeId): PlacementNode | undefined =>
+  nodes.find((node) => node.id === id);

@@ -1,0 +1,51 @@
+/** What a node tells the others about its replicas. It is a part of the node's report (`members/node-report.ts`). */
+
+import * as v from "valibot";
+import { decodeJson, shaped } from "../../peer-json.ts";
+import type { Node } from "../loop/node.ts";
+import type { Replicas, RunningReplica } from "./replicas.ts";
+
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+
+const replicaShape = v.object({
+  group: count,
+  role: v.picklist(["leader", "follower", "candidate", "learner"]),
+  term: count,
+  isCaughtUp: v.boolean(),
+  bytes: count,
+  commitIndex: count,
+  /** From a leader: the other members, each with the last index that it has. */
+  matches: v.optional(v.array(v.tuple([count, count]))),
+});
+export type ReplicaReport = v.InferOutput<typeof replicaShape>;
+
+const replicasShape = v.object({ replicas: v.array(replicaShape), problems: v.array(v.string()) });
+export type ReplicasReport = v.InferOutput<typeof replicasShape>;
+
+/** These keep a report below `reportBytesMax`. The log of the node has all problems. */
+const [problemsMax, problemLengthMax] = [8, 600];
+
+export function reportOfReplicas({
+  running,
+  problems,
+}: Pick<Replicas<RunningReplica>, "running" | "problems">): ReplicasReport {
+  return {
+    replicas: [...running].flatMap(([group, { node }]) => (node ? [reportOf(group, node)] : [])),
+    problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
+  };
+}
+
+function reportOf(group: number, { configuration, info, leadership }: Node): ReplicaReport {
+  const { role, term, leaderId } = leadership;
+  const { commitIndex, dataBytes: bytes, isCaughtUp } = info;
+  const report = { group, role, term, isCaughtUp, bytes, commitIndex };
+  if (role !== "leader") return report;
+  const others = configuration.members.filter(({ id }) => id !== leaderId);
+  return { ...report, matches: others.map(({ id }) => [id, info.matchIndex(id) ?? 0]) };
+}
+
+const carrierShape = v.object({ shards: v.optional(replicasShape) });
+
+/** Reads the part `shards` of a node's report. An earlier version leaves it out. */
+export const replicasReportIn = (bytes: Uint8Array): ReplicasReport =>
+  shaped(carrierShape, decodeJson(bytes))?.shards ?? { replicas: [], problems: [] };

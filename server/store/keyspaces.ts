@@ -1,0 +1,127 @@
+/** The contract for managing keyspaces and the places of their replicas. `server/features/keyspaces` implements it. */
+
+import * as v from "valibot";
+import type { NodeId } from "../raft/entry.ts";
+import type { Failure, Result } from "./failure.ts";
+import {
+  documented,
+  frozenList,
+  namedObject,
+  natural,
+  nodeIdField,
+  nullableText,
+  type ValueOf,
+} from "./field.ts";
+
+export interface KeyspacePort {
+  list(): Promise<Result<{ readonly keyspaces: readonly KeyspaceInfo[] }>>;
+  /** Asks the nodes that have the replicas. */
+  show(name: string): Promise<Result<KeyspaceDetails>>;
+  /** Resolves when the keyspace has a leader, or after some seconds with the state `forming`. */
+  create(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>>;
+  /** Resolves before replicas have moved. */
+  set(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>>;
+  /** Resolves when the keyspace can take no more writes, or after some seconds with the state `deleting`. */
+  remove(name: string): Promise<Result<KeyspaceInfo>>;
+  /** Resolves before replicas have moved. */
+  rebalance(isDryRun: boolean): Promise<Result<MovePlan>>;
+  /** Resolves before replicas have moved. `isDrained: false` lets the node get replicas again. */
+  drain(id: NodeId, isDrained: boolean): Promise<Result<MovePlan>>;
+  moves(): Promise<Result<{ readonly moves: readonly PendingMove[] }>>;
+  /** Needs no leader of group 0. */
+  health(): Promise<Result<KeyspaceHealth>>;
+}
+
+const withoutKeyspaces = async (): Promise<Failure> => ({
+  ok: false,
+  code: "not_implemented",
+  detail: "this cluster has only the keyspace default",
+});
+
+/** The port of a node that cannot have replicas, such as a simulated one. */
+export const noKeyspaces: KeyspacePort = {
+  ...{ list: withoutKeyspaces, show: withoutKeyspaces, create: withoutKeyspaces },
+  ...{ set: withoutKeyspaces, remove: withoutKeyspaces, rebalance: withoutKeyspaces },
+  ...{ drain: withoutKeyspaces, moves: withoutKeyspaces, health: withoutKeyspaces },
+};
+
+/** A setting that is left out stays as it is, or gets its default. */
+export interface KeyspaceSettings {
+  readonly replicas?: number | undefined;
+  readonly maxBytes?: number | null | undefined;
+  readonly zones?: readonly string[] | null | undefined;
+}
+
+const nodeList = frozenList(nodeIdField);
+const sentences = frozenList(v.string());
+
+export const keyspaceJson = namedObject("Keyspace", {
+  name: v.string(),
+  id: documented(natural, "A keyspace that is created again has another id."),
+  state: v.picklist(["forming", "ready", "moving", "missing", "deleting", "deleted"]),
+  replicas: natural,
+  maxBytes: documented(v.nullable(natural), "The quota. Null if there is none."),
+  zones: documented(v.nullable(sentences), "The zones that may have replicas. Null for all."),
+  nodes: documented(nodeList, "The nodes that should have replicas, or that delay the deletion."),
+  createdMs: natural,
+});
+export type KeyspaceInfo = ValueOf<typeof keyspaceJson>;
+
+const replicaJson = namedObject("Replica", {
+  node: nodeIdField,
+  zone: nullableText,
+  role: documented(
+    v.picklist(["leader", "follower", "candidate", "learner", "absent", "down"]),
+    "`absent`: the node answers, but its replica does not run.",
+  ),
+  isWanted: documented(v.boolean(), "False for a replica that is about to be deleted."),
+  lag: documented(v.nullable(natural), "Committed entries that it lacks. Null without a leader."),
+  bytes: documented(v.nullable(natural), "The size that the quota counts."),
+});
+export type ReplicaInfo = ValueOf<typeof replicaJson>;
+
+const shardJson = namedObject("Shard", {
+  shard: natural,
+  group: documented(natural, "The replicas are in directories named `group-` and this number."),
+  leader: v.nullable(nodeIdField),
+  hasMajority: v.boolean(),
+  replicas: frozenList(replicaJson),
+});
+export type ShardInfo = ValueOf<typeof shardJson>;
+
+export const keyspaceDetailsJson = namedObject("KeyspaceDetails", {
+  ...keyspaceJson.entries,
+  shards: frozenList(shardJson),
+});
+export type KeyspaceDetails = ValueOf<typeof keyspaceDetailsJson>;
+
+const moveFields = {
+  keyspace: v.string(),
+  shard: natural,
+  from: documented(nodeList, "The nodes that lose their replica."),
+  to: documented(nodeList, "The nodes that get one."),
+};
+
+const plannedMoveJson = namedObject("PlannedMove", {
+  ...moveFields,
+  leader: documented(v.nullable(nodeIdField), "The new leader. Null if it stays."),
+});
+export type PlannedMove = ValueOf<typeof plannedMoveJson>;
+
+export const movePlanJson = namedObject("MovePlan", {
+  moves: frozenList(plannedMoveJson),
+  notes: documented(sentences, "What the plan leaves out, and what else is to do."),
+});
+export type MovePlan = ValueOf<typeof movePlanJson>;
+
+export const pendingMoveJson = namedObject("PendingMove", {
+  ...moveFields,
+  obstacle: documented(nullableText, "Why the move cannot go on. Null if it can."),
+});
+export type PendingMove = ValueOf<typeof pendingMoveJson>;
+
+export const keyspaceHealthJson = namedObject("KeyspaceHealth", {
+  problems: documented(sentences, "Shards that do not serve, and replicas of this node that lag."),
+  warnings: documented(sentences, "Risks, and directories that an operator has to look at."),
+});
+export type KeyspaceHealth = ValueOf<typeof keyspaceHealthJson>;

@@ -1,0 +1,160 @@
+/** The commands and routes that manage keyspaces, on three nodes in this process. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { executeLine } from "../../../repl/execute/execute.ts";
+import { must } from "../../../server/raft/assert.ts";
+import type { KeyspaceDetails } from "../../../server/store/keyspaces.ts";
+import { scenario, type Scope } from "../../e2e/scope.ts";
+import { until } from "../../e2e/wait.ts";
+import { keyspaceNodes, recordKeyspace, settleMs } from "./keyspace-nodes.ts";
+
+async function managedNodes(scope: Scope) {
+  const nodes = await keyspaceNodes(scope);
+  const features = async () =>
+    (await nodes.ask(1, "GET /v1/status")).json()["features"] as string[];
+  await until("the features are in force", settleMs, async () => (await features()).length);
+  return {
+    ...{ ...nodes, features },
+    type: async (line: string, id = 1) =>
+      must(
+        (await executeLine(nodes.serverOf(id).store, line, { columns: null })).text,
+        "it answers",
+      ),
+    send: (request: string, json?: object, token?: string) =>
+      nodes.ask(1, request, {
+        headers: {
+          "content-type": "application/json",
+          ...(token && { authorization: `Bearer ${token}` }),
+        },
+        ...(json && { body: JSON.stringify(json) }),
+      }),
+  };
+}
+
+scenario("bad input gets one line, and changes nothing, not even the features", async (scope) => {
+  const { features, send, serverOf, type } = await managedNodes(scope);
+  const lines: readonly (readonly [string, RegExp])[] = [
+    ["keyspace create Mail", /Mail is not a valid NAME.*a-z, 0-9/],
+    ["keyspace create default", /default is built in/],
+    ["keyspace create mail --replicas 2", /use 1, 3 or 5/],
+    ["keyspace create mail --replicas 5", /needs 5 nodes, but the cluster has 3;.*--replicas 3/],
+    ["keyspace create mail --max-bytes 10KB", /at least 1MB/],
+    ["keyspace create mail --max-bytes much", /such as 500MB/],
+    ["keyspace create mail --zones a", /no node is in the zone a; start the nodes with --zone/],
+    ["keyspace create mail --zones a,,b", /such as a,b/],
+    ["keyspace create mail --shards 2", /one shard in this version/],
+    ["keyspace show mail", /there is no keyspace mail/],
+    ["keyspace set mail", /needs a setting/],
+    ["keyspace set mail --replicas 1", /there is no keyspace mail/],
+    ["keyspace delete mail", /add --confirm mail/],
+    ["keyspace delete mail --confirm shop", /add --confirm mail/],
+    ["keyspace delete mail --confirm mail", /there is no keyspace mail/],
+    ["member drain 7", /node 7 is not a member/],
+    ["member drain x", /needs the id of a node/],
+  ];
+  for (const [line, says] of lines) {
+    const text = await type(line);
+    assert.match(text, says, `${line}: ${text}`);
+    assert.match(text, /^error[^\n]*$/, text);
+  }
+  const requests: readonly (readonly [string, object | undefined, number])[] = [
+    ["POST /v1/keyspaces", { name: "default" }, 400],
+    ["POST /v1/keyspaces", { name: "mail", replicas: "3" }, 400],
+    ["POST /v1/keyspaces", { name: "mail", zones: [] }, 400],
+    ["POST /v1/keyspaces", { name: "mail", maxBytes: 1e6 + 0.5 }, 400],
+    ["POST /v1/keyspaces", { name: "mail", quota: 1 }, 400],
+    ["POST /v1/keyspaces", { name: "mail", replicas: 5 }, 409],
+    ["POST /v1/keyspaces", { name: "mail", shards: 6 }, 501],
+    ["PATCH /v1/keyspaces/mail", {}, 400],
+    ["DELETE /v1/keyspaces/mail", undefined, 400],
+    ["DELETE /v1/keyspaces/mail?confirm=mail", undefined, 404],
+  ];
+  for (const [request, json, status] of requests) {
+    const answer = await send(request, json);
+    assert.equal([answer.status, answer.json()["outcome"]], [status, "not_applied"], answer.text);
+  }
+  assert.is(await type("rebalance"), "nothing to move");
+  assert.match(await type("member drain 3"), /no keyspaces, so nothing was changed/);
+  assert.is(await type("keyspace list"), "no keyspaces besides default");
+  assert.is(serverOf(1).shards.catalog.table.current.head.plans, 0);
+  assert.not.ok((await features()).includes("keyspaces"));
+});
+
+scenario("a keyspace is created, changed, moved and deleted, and keeps its data", async (scope) => {
+  const { ask, send, type } = await managedNodes(scope);
+  const created = await send("POST /v1/keyspaces", { name: "mail", replicas: 1, maxBytes: "2MB" });
+  assert.equal([created.status, created.json()["state"]], [201, "ready"], created.text);
+  assert.is((await ask(2, "PUT /keyspaces/mail/v1/kv/k", { body: "v" })).status, 201);
+  assert.match(await type("keyspace create mail", 2), /exists already/);
+  assert.match(await type("member remove 1", 2), /has replicas of keyspace mail;.*member drain 1/);
+  assert.match(await type("member remove 1 --force"), /ask another node/);
+  assert.match(await type("member drain 1"), /^node 1 has no replicas\nnode 1 also votes/);
+  assert.is(await type("keyspace list"), "mail: ready, 1 replica on node 2, at most 2 MB");
+  assert.match(await type("keyspace set mail --replicas 3"), /finds 2: node 1 is drained/);
+  assert.match(await type("member drain 1 --undo"), /can get replicas/);
+  assert.is(
+    await type("keyspace set mail --replicas 3 --max-bytes none", 3),
+    "mail: ready, 3 replicas on nodes 1, 2, 3",
+  );
+  assert.match(await type("member drain 3"), /without node 3, the keyspace mail needs 3 nodes/);
+  await until("each replica has the entries", settleMs, async () => {
+    const [shard] = ((await send("GET /v1/keyspaces/mail")).json() as KeyspaceDetails).shards;
+    const shown = shard?.replicas.map(
+      ({ role, lag, bytes }) => `${role} ${lag} ${Number(bytes) > 0}`,
+    );
+    return shown?.join() === "follower 0 true,leader 0 true,follower 0 true";
+  });
+  assert.is((await ask(1, "GET /keyspaces/mail/v1/kv/k")).text, "v");
+  assert.is(await type("keyspace delete mail --confirm mail"), "mail: deleted");
+  assert.match(await type("keyspace create mail", 3), /^mail: ready/);
+  assert.is((await ask(3, "GET /keyspaces/mail/v1/kv/k")).json()["code"], "not_found");
+});
+
+scenario("of two creations of one name, one succeeds", async (scope) => {
+  const { type } = await managedNodes(scope);
+  const texts = await Promise.all([1, 2, 3].map((id) => type("keyspace create mail", id)));
+  assert.equal(texts.map((text) => /ready|exists already/.exec(text)?.[0] ?? text).sort(), [
+    ...["exists already", "exists already", "ready"],
+  ]);
+});
+
+scenario("a token lists its own keyspaces, and only an admin changes them", async (scope) => {
+  const { send, serverOf, type } = await managedNodes(scope);
+  await type("keyspace create mail --replicas 1");
+  await recordKeyspace(serverOf(1), { name: "lost", on: [1], clusterId: "another" });
+  const tokenOf = async (rights: string) => (await type(`token create t ${rights}`)).split("\n")[0];
+  await tokenOf("--admin");
+  const tokens = {
+    own: await tokenOf("--keyspace mail --read a/"),
+    other: await tokenOf("--write a/"),
+    monitor: await tokenOf("--monitor"),
+  };
+  const namesFor = async (token: string | undefined) => {
+    const { keyspaces } = (await send("GET /v1/keyspaces", undefined, token)).json();
+    return (keyspaces as KeyspaceDetails[]).map(({ name, state }) => `${name} ${state}`);
+  };
+  assert.equal(await namesFor(tokens.own), ["mail ready"]);
+  assert.equal(await namesFor(tokens.other), []);
+  assert.equal(await namesFor(tokens.monitor), ["lost missing", "mail ready"]);
+  assert.is((await send("GET /v1/keyspaces")).status, 401);
+  for (const request of ["GET /v1/keyspaces/mail", "GET /v1/moves", "GET /v1/health"]) {
+    assert.is((await send(request, undefined, tokens.own)).status, 403, request);
+    assert.is((await send(request, undefined, tokens.monitor)).status, 200, request);
+  }
+  const changes = {
+    "POST /v1/keyspaces": { name: "shop" },
+    "PATCH /v1/keyspaces/mail": { replicas: 3 },
+    "DELETE /v1/keyspaces/mail?confirm=mail": undefined,
+    "POST /v1/rebalance": undefined,
+    "PUT /v1/members/1/drain": undefined,
+  };
+  for (const [request, json] of Object.entries(changes))
+    assert.is((await send(request, json, tokens.monitor)).status, 403, request);
+  const counted = await send("GET /readyz?findings=count");
+  assert.equal(counted.json(), { ready: true, problems: 1, warnings: 0 });
+  assert.match(await type("keyspace show lost"), /^lost: missing.*\n.*kv keyspace restore/);
+  assert.is(await type("keyspace delete lost --confirm lost"), "lost: deleted");
+});
+
+test.run();
