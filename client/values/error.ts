@@ -203,7 +203,9 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
   // For the clients of Deno KV, the nodes answer with text.
   const asksForToken = status === 401 && /^bearer/i.test(headers.get("www-authenticate") ?? "");
   const isOtherCluster = status === 421 && /^this node belongs to (?:no )?cluster /.test(body);
-  const codeOfText = asksForToken ? "unauthorized" : isOtherCluster ? "wrong_host" : "protocol";
+  const ofOther =
+    status === 404 && body.startsWith("there is no keyspace ") ? "no_keyspace" : "protocol";
+  const codeOfText = asksForToken ? "unauthorized" : isOtherCluster ? "wrong_host" : ofOther;
   return new KvError(
     known.has(code) ? (code as KvErrorCode) : codeOfText,
     typeof detail === "string"

@@ -1,9 +1,10 @@
 /** Opens the store of a keyspace for a command that makes many requests, so that a wrong name is reported first. */
 
 import { nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
+import { keyspaceHeader, objectIn } from "../../client/values/error.ts";
 import { answered } from "../../node/outbound/answers.ts";
 import { exitCodeOf, StartError } from "../../node/process/exit.ts";
-import type { Result } from "../../server/store/failure.ts";
+import type { Failure, Result } from "../../server/store/failure.ts";
 import { RemoteStore, type RemoteOptions } from "./remote-store.ts";
 
 export interface KeyspaceStore {
@@ -20,14 +21,27 @@ export const keyspaceOpener =
     }));
     if (!made.ok) return made;
     if (name === nameOfDefault) return { ...made, name };
-    // A local read needs no leader.
-    const first = { prefix: "", limit: 1, keysOnly: true, level: "local" } as const;
-    const read = await made.store.list({ ...first, ...(signal && { signal }) });
-    // A token may have rights on only some keys of the keyspace.
-    if (read.ok || read.code === "forbidden") return { ...made, name };
+    const failure = await absenceIn(made.store, signal);
+    if (failure === null) return { ...made, name };
     made.store.close();
-    return read;
+    return failure;
   };
+
+/** Null if the keyspace exists, and the token has any right in it. */
+async function absenceIn(store: RemoteStore, signal?: AbortSignal): Promise<Failure | null> {
+  // A local read needs no leader.
+  const path = "/v1/kv?keys=true&limit=1&level=local";
+  const read = await store.send({ method: "GET", path, also: [403] }, { signal });
+  if (!read.ok) return read;
+  // The token may have rights on only some keys. Without any, the node does not say whether the keyspace exists.
+  if (read.status !== 403 || read.headers.get(keyspaceHeader) !== null) return null;
+  const { detail } = objectIn(new TextDecoder().decode(read.bytes));
+  return {
+    ok: false,
+    code: "forbidden",
+    detail: typeof detail === "string" ? detail : "the request is forbidden",
+  };
+}
 
 /** Throws a `StartError` if there is no such keyspace. */
 export async function requireKeyspace(
