@@ -87,8 +87,11 @@ export class RemoteStore implements CommandStore {
     this.#transport.close();
   }
 
+  /** A command may wait for nothing else, and the timer of `AbortSignal.timeout` would not keep its process alive. */
   signalAfter(ms: number): AbortSignal {
-    return AbortSignal.timeout(ms);
+    const controller = new AbortController();
+    setTimeout(() => controller.abort(), ms);
+    return controller.signal;
   }
 
   send(request: SentRequest, options: SendOptions) {
