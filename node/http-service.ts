@@ -17,7 +17,8 @@ import type { Backups } from "../server/replica/requests/backups.ts";
 import type { NodeStore } from "../server/app/node-store.ts";
 import type { Clock, Network } from "../server/ports.ts";
 import { assert } from "../server/raft/assert.ts";
-import type { ObjectPort } from "../server/store/objects.ts";
+import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
+import { noObjects, type ObjectPort } from "../server/store/objects.ts";
 import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
 import type { ReceivedReport } from "../server/replica/members/node-reports.ts";
 import type { Node } from "../server/replica/loop/node.ts";
@@ -57,6 +58,7 @@ import {
   reportIn,
 } from "../server/replica/members/node-report.ts";
 import type { RequestBugs } from "./request-bugs.ts";
+import type { NodeObjects } from "./server-options.ts";
 import { servedFetch } from "./served-fetch.ts";
 import type { NodeShards } from "./shards/node-shards.ts";
 import { portError } from "./start-errors.ts";
@@ -69,7 +71,7 @@ export interface HttpServiceOptions {
   readonly store: NodeStore;
   readonly shards: NodeShards;
   readonly network: Network;
-  readonly objects: ObjectPort;
+  readonly objects: () => Pick<NodeObjects, "keyspace" | "port">;
   readonly backups: Backups;
   readonly offer: Offer;
   readonly following: StandbyPort;
@@ -137,10 +139,14 @@ export class HttpService {
     const { tls } = config;
     this.certificates = tls === null ? null : new CertificateFiles({ files: tls, clock, log });
     this.#options = options;
-    this.calls = new PendingCalls(objects, () => clock.monotonicMs());
+    this.calls = new PendingCalls({ call: (asked) => objects().port.call(asked) }, () =>
+      clock.monotonicMs(),
+    );
+    const objectsIn = (keyspace: string): ObjectPort | null =>
+      objects().keyspace === keyspace ? this.calls : null;
     this.#port = {
       store,
-      objects: this.calls,
+      objects: { call: (asked) => (objectsIn(defaultKeyspace) ?? noObjects).call(asked) },
       deno: new DenoDatabases(store, clock),
       lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
       keyspaces: options.shards.keyspaces,
@@ -193,6 +199,7 @@ export class HttpService {
       replicas: options.shards.replicas,
       gate: this.gate,
       isStandby: () => store.isStandby,
+      objectsIn,
       port: this.#port,
       node: this.#nodeOptions(),
     });

@@ -24,6 +24,7 @@ import type { Clock } from "../server/ports.ts";
 import { ReplicaDiffers } from "../server/replica/loop/replica-comparison.ts";
 import { Offer } from "../server/features/standby/offer.ts";
 import type { NodeId } from "../server/raft/entry.ts";
+import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
 import { noObjects } from "../server/store/objects.ts";
 import { syncDirectory } from "../storage/disk/directory-sync.ts";
 import { isLoopback, type NodeConfig } from "./config/node-config.ts";
@@ -39,7 +40,7 @@ import { Following } from "./standby/following.ts";
 import { Peers } from "./peers.ts";
 import { RequestBugs } from "./request-bugs.ts";
 import { portError } from "./start-errors.ts";
-import { finishRequests, untilTrue } from "./running/last-requests.ts";
+import { finishRelayed, finishRequests, untilTrue } from "./running/last-requests.ts";
 import { NodeKeeper } from "./node-keeper.ts";
 import type { LocalReader } from "./running/group-keeper.ts";
 import { NodeShards } from "./shards/node-shards.ts";
@@ -76,7 +77,7 @@ export class NodeServer {
   #hasServed = false;
   readonly #backups: Backups;
   readonly #keeper: NodeKeeper;
-  #objects: NodeObjects = { port: noObjects, durations: () => null };
+  #objects: NodeObjects = { keyspace: defaultKeyspace, port: noObjects, durations: () => null };
   /** The shutdown has begun, or an error has ended the node. */
   #isOver = false;
 
@@ -207,7 +208,7 @@ export class NodeServer {
       store: this.store,
       shards: this.shards,
       network: this.#peers.transport,
-      objects: { call: (asked) => this.#objects.port.call(asked) },
+      objects: () => this.#objects,
       backups: this.#backups,
       clusterId: () => this.#directory?.identity.clusterId ?? null,
       usesHttps: () => this.#usesHttps,
@@ -318,9 +319,10 @@ export class NodeServer {
     this.http.listener?.drain();
     const groups = [{ node: this.#keeper.node, store: this.store, log: this.log }];
     const { listener } = this.http;
-    await Promise.all(
-      [...groups, ...this.shards.freeze()].map((each) => finishRequests(each, listener)),
-    );
+    await Promise.all([
+      ...[...groups, ...this.shards.freeze()].map((each) => finishRequests(each, listener)),
+      finishRelayed(this.http.keyspaces),
+    ]);
     this.#offer.end();
     this.#keeper.running?.stop();
     this.shards.halt();

@@ -37,6 +37,8 @@ export interface NodeServerOptions {
 
 /** The replicated objects of a service in this process. */
 export interface NodeObjects {
+  /** The keyspace that stores them. */
+  readonly keyspace: string;
   readonly port: ObjectPort;
   /** Times of the methods. Null without methods. */
   readonly durations: () => readonly Sample[] | null;

@@ -37,7 +37,7 @@ class Missing extends Error {
   override readonly name = "Missing";
 }
 
-class FetchedData implements ObjectData {
+export class FetchedData implements ObjectData {
   readonly #source: RowSource;
   readonly #rows = new Map<string, StoredRow | null>();
   /** By range, as JSON. */

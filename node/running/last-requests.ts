@@ -1,6 +1,7 @@
 /** The end of a node without failed requests: another node takes over, and pending requests are answered. */
 
 import type { Listener } from "../../server/api/http/server.ts";
+import type { KeyspaceRequests } from "../../server/app/keyspaces/keyspace-requests.ts";
 import type { NodeStore } from "../../server/app/node-store.ts";
 import type { Node } from "../../server/replica/loop/node.ts";
 import type { Log } from "../process/log.ts";
@@ -32,6 +33,14 @@ export async function finishRequests(
   await untilTrue(() => store.waits.count === 0, leaveQueuesMs);
   if (node) await finishWrites(node, { listener, log });
   store.endWatches();
+}
+
+/** Relays no further requests, and waits for the answers to short ones. */
+export function finishRelayed(
+  requests: Pick<KeyspaceRequests, "stop" | "shortCount">,
+): Promise<void> {
+  requests.stop();
+  return untilTrue(() => requests.shortCount === 0, drainMs);
 }
 
 async function finishWrites(

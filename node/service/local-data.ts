@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import type { Client } from "../../client/client.ts";
 import { callError } from "../../client/objects/call-error.ts";
+import { FetchedData } from "../../client/objects/fetched-data.ts";
 import type { ObjectData, RowRange, StoredRow } from "../../client/objects/object-data.ts";
 import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
 import { rangeOf } from "../../server/store/options.ts";
@@ -18,6 +19,13 @@ export const localData =
   (): ObjectData | Promise<ObjectData> => {
     const read = reader();
     return read === null ? laterData(kv, reader) : new LocalData(read);
+  };
+
+/** `reader` returns null unless this node has a replica of the keyspace that is in good order. */
+export const keyspaceData =
+  (kv: Pick<Client, "get" | "list">, reader: () => LocalReader | null) => (): ObjectData => {
+    const read = reader();
+    return read === null ? new FetchedData(kv) : new ReplicaData(read);
   };
 
 async function laterData(
@@ -71,6 +79,11 @@ class LocalData implements ObjectData {
     }
     return found;
   }
+}
+
+class ReplicaData extends LocalData {
+  /** Another node may have answered the previous try, so this replica may still lack what that try has seen. */
+  readonly isConfirmed = false;
 }
 
 const stored = ({ key, value, revision }: Row): StoredRow => ({

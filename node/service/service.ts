@@ -21,6 +21,7 @@
  */
 
 import { checkOptions } from "../../client/requests/option-names.ts";
+import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { setupOf, setupOfCommandLine } from "../flags.ts";
 import { prepareNode } from "../prepare-node.ts";
 import type { EmbeddedNode, EmbeddedNodeOptions } from "../options.ts";
@@ -29,13 +30,18 @@ import { objectPort } from "./object-port.ts";
 import { ObjectRegistry } from "./object-registry.ts";
 import type { AnyKind } from "../../client/objects/object-run.ts";
 import type { Kind, Stub } from "../../client/objects/kind.ts";
-import { localData } from "./local-data.ts";
+import { keyspaceData, localData } from "./local-data.ts";
 
 export { object, Refusal } from "./object.ts";
 export type { Kind, ObjectMethod, ObjectMethods, ObjectRows } from "../../client/objects/kind.ts";
 export type { RowsOptions, Self, Stub } from "../../client/objects/kind.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
 export type { EmbeddedNodeOptions } from "../options.ts";
+
+export interface ServiceKeyspace {
+  /** The keyspace that stores the objects. Calls fail with `no_keyspace` until it exists. Default: `default`. */
+  readonly keyspace?: string;
+}
 
 /** A node that is ready, with the objects that it serves. */
 export interface Service extends Omit<EmbeddedNode, "ready"> {
@@ -53,26 +59,32 @@ export interface Service extends Omit<EmbeddedNode, "ready"> {
 
 /**
  * Starts a node that serves these objects. Resolves when it is ready, which needs a majority of the nodes. Without
- * `options`, the program takes the flags and environment variables of `kv --nodeid`, and ends if the node fails and
+ * `options`, or with only `keyspace`, the program takes the flags and environment variables of `kv --nodeid`, and ends if the node fails and
  * nothing handles `failed`.
  */
 export async function serve(
   kinds: readonly Kind[],
-  options?: EmbeddedNodeOptions,
+  options?: (EmbeddedNodeOptions & ServiceKeyspace) | Required<ServiceKeyspace>,
 ): Promise<Service> {
+  const { keyspace = defaultKeyspace, ofNode } = separated(options);
   const { node, server, start } = prepareNode(
-    options === undefined ? setupOfCommandLine() : setupOf(options),
+    ofNode === undefined ? setupOfCommandLine() : setupOf(ofNode),
   );
+  const isOfDefault = keyspace === defaultKeyspace;
+  const kv = isOfDefault ? node.kv : node.kv.keyspace(keyspace);
+  const data = isOfDefault
+    ? localData(kv, () => server.reader())
+    : keyspaceData(kv, () => server.shards.readerOf(keyspace));
   const warn = (text: string): void => server.log.warn(text);
   const registry = new ObjectRegistry({
     kinds: kinds as readonly AnyKind[],
-    host: { kv: node.kv, data: localData(node.kv, () => server.reader()), clock: server.clock },
+    host: { kv, data, clock: server.clock },
     warn,
   });
   const port = objectPort(registry, (text) => server.log.error(text));
-  server.host({ port, durations: () => registry.durations });
+  server.host({ keyspace, port, durations: () => registry.durations });
   await start();
-  if (options === undefined) void endWithNode(node);
+  if (ofNode === undefined) void endWithNode(node);
   const { ready, ...served } = node;
   await ready();
   return {
@@ -80,9 +92,19 @@ export async function serve(
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
     changes(kind, asked = {}) {
       checkOptions("changes", asked, warn);
-      return changesOf(node.kv, kind, asked);
+      return changesOf(kv, kind, asked);
     },
   };
+}
+
+/** `ofNode` is undefined if the command line has the options of the node. */
+function separated(options: ServiceKeyspace | undefined) {
+  if (!Object.hasOwn(options ?? {}, "keyspace")) {
+    return { keyspace: undefined, ofNode: options as EmbeddedNodeOptions | undefined };
+  }
+  const { keyspace, ...others } = options ?? {};
+  const hasOthers = Object.keys(others).length > 0;
+  return { keyspace, ofNode: hasOthers ? (others as EmbeddedNodeOptions) : undefined };
 }
 
 /** Nothing handles this rejection, so the runtime ends the program. */

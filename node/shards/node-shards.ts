@@ -23,7 +23,7 @@ import type { NodeDirectory } from "../directory/node-directory.ts";
 import { StartError } from "../process/exit.ts";
 import { labelledLog } from "../process/log.ts";
 import { systemRandom } from "../process/system.ts";
-import { suspectOf } from "../running/group-keeper.ts";
+import { suspectOf, type LocalReader } from "../running/group-keeper.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import { ReplicaKeeper, type ReplicaKeeperOptions } from "./replica-keeper.ts";
 import { shardMetrics } from "./shard-metrics.ts";
@@ -108,6 +108,12 @@ export class NodeShards {
       keeper.abandon();
       return null;
     }
+  }
+
+  /** Reads the data of a keyspace at this moment. Null unless its replica on this node is the best one to ask. */
+  readerOf(keyspace: string): LocalReader | null {
+    const shard = this.catalog.table.find(keyspace)?.shards[0];
+    return (shard && this.replicas.preferred(shard)?.reader()) ?? null;
   }
 
   /** From now on no replica starts or is deleted. Returns those that run. */

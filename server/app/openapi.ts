@@ -21,7 +21,20 @@ const description =
   "A strongly consistent, replicated key-value store. Every node answers every request: a follower asks the " +
   "leader. A revision is the number of the log entry that made a change. `X-KV-Cluster` names the cluster " +
   "that a request is meant for, by the `clusterId` of the status. Nodes of other clusters reject the request. " +
-  "Lists, watches, reads that wait, leases, locks and elections name their cluster in this header of the answer.";
+  "Lists, watches, reads that wait, leases, locks and elections name their cluster in this header of the answer.\n\n" +
+  "An operation with `x-kv-scope: keyspace` also exists below `/keyspaces/NAME` and `/keyspaces/NAME/shards/0`, and one " +
+  "with `x-kv-scope: shard` only below the latter. Answers there have the id of the keyspace in `X-KV-Keyspace`, and " +
+  "`X-KV-Shard: NUMBER; leader=NODE`. If the keyspace does not exist, or if a request has another id in " +
+  "`X-KV-Keyspace`, the answer is 404 `no_keyspace`.";
+
+const servers = [
+  { url: "/" },
+  {
+    url: "/keyspaces/{keyspace}",
+    description: "One keyspace, for the operations with `x-kv-scope: keyspace`.",
+    variables: { keyspace: { default: "default" } },
+  },
+];
 
 /** It is made once, because that takes many milliseconds of the node's only thread. */
 let described: ReturnType<typeof describeOperations> | undefined;
@@ -31,7 +44,7 @@ export function openApi(version: string): object {
   return {
     openapi: "3.1.0",
     info: { title: "kv", version, description, license: { name: "MIT", identifier: "MIT" } },
-    servers: [{ url: "/" }],
+    servers,
     // An empty requirement: without tokens, the cluster is open.
     security: [{ token: [] }, {}],
     paths,

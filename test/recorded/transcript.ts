@@ -19,6 +19,13 @@ import { scenario, type Scope } from "../e2e/scope.ts";
 /** Returns the lines of the answer to each case. */
 export type Player = (scope: Scope, cases: readonly string[]) => Promise<string[][]>;
 
+/** Plays transcripts in another place than that of their recording. They are never rewritten. */
+export interface Replay {
+  readonly names: readonly string[];
+  /** Returns the answer that is right in this place. */
+  readonly expected: (line: string, recorded: readonly string[]) => readonly string[];
+}
+
 interface RecordedCase {
   /** The comments and empty lines before the case. */
   readonly before: readonly string[];
@@ -56,7 +63,7 @@ function difference(recorded: readonly string[], actual: readonly string[]): str
   return [...minus.map((line) => `  - ${line}`), ...plus.map((line) => `  + ${line}`)];
 }
 
-async function play(scope: Scope, path: string, player: Player): Promise<void> {
+async function play(scope: Scope, path: string, player: Player, replay?: Replay): Promise<void> {
   const cases = casesIn(readFileSync(path, "utf8"));
   const answers = await player(
     scope,
@@ -64,13 +71,14 @@ async function play(scope: Scope, path: string, player: Player): Promise<void> {
   );
   const text: string[] = [];
   const differences: string[] = [];
-  for (const [at, { before, line, lineNumber, answer }] of cases.entries()) {
+  for (const [at, { before, line, lineNumber, answer: recorded }] of cases.entries()) {
+    const answer = replay?.expected(line, recorded) ?? recorded;
     const actual = (answers[at] ?? []).map(marked);
     text.push(...before, line, ...actual.map((each) => indent + each));
     if (actual.join("\n") === answer.join("\n")) continue;
     differences.push(`line ${lineNumber}: ${line}`, ...difference(answer, actual));
   }
-  if (isRewriting) writeFileSync(path, `${text.join("\n")}\n`);
+  if (isRewriting && replay === undefined) writeFileSync(path, `${text.join("\n")}\n`);
   else if (differences.length > 0) {
     console.log(`\n${path} (- recorded, + now):\n${differences.join("\n")}\n`);
     throw new Error("the answers differ from the transcript");
@@ -78,11 +86,12 @@ async function play(scope: Scope, path: string, player: Player): Promise<void> {
 }
 
 /** Registers a test for each selected transcript in a folder beside this file. */
-export function playTranscripts(folder: string, player: Player): void {
+export function playTranscripts(folder: string, player: Player, replay?: Replay): void {
   const directory = fileURLToPath(new URL(`${folder}/`, import.meta.url));
   for (const file of readdirSync(directory).sort()) {
     const name = file.slice(0, -".txt".length);
     if (selected !== undefined && !selected.includes(name)) continue;
-    scenario(`${folder}/${file}`, (scope) => play(scope, directory + file, player));
+    if (replay !== undefined && !replay.names.includes(name)) continue;
+    scenario(`${folder}/${file}`, (scope) => play(scope, directory + file, player, replay));
   }
 }

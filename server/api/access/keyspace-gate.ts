@@ -40,12 +40,13 @@ export class KeyspaceGate {
     if (!admission.ok) return admission;
     const { hasToken, token = null } = admission;
     const decided = (failure: Failure | null): GateAnswer =>
-      failure ?? { ok: true, port: this.#portOf(token), hasToken };
+      failure ?? { ok: true, port: this.portOf(token), hasToken };
     const failure = this.#gate.enter(this.#scope.keyspace, token);
     return failure instanceof Promise ? failure.then(decided) : decided(failure);
   }
 
-  #portOf(token: KnownToken | null): ClientPort {
+  /** Call it only after `Gate.enter` has let the request go on. `token` is null if the request has none. */
+  portOf(token: KnownToken | null): ClientPort {
     const owner = token ?? this.#gate.closed;
     if (owner === null) return this.#scope.open;
     let port = this.#ports.get(owner);

@@ -170,6 +170,7 @@ class Description {
       operationId: isHead ? `${id}Head` : id,
       summary: isHead ? `${summary}: the headers alone` : summary,
       description,
+      "x-kv-scope": operation.scope,
       parameters: [
         ...this.#parameters("path", operation.path),
         ...this.#parameters("query", operation.query),

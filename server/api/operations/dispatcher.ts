@@ -192,8 +192,9 @@ export class HttpDispatcher {
       ...{ call, path, token, needsReplica: operation !== undefined },
       refuse: (failure: Failure) =>
         isStream ? unstreamed(call.head, failure) : refusal(call, failure),
-      answerHere: () =>
-        operation?.serve?.(call, node) ?? answerAdmitted(resource, { ...call, port, node }),
+      answerHere: (objects = port.objects) =>
+        operation?.serve?.(call, node) ??
+        answerAdmitted(resource, { ...call, port: { ...port, objects }, node }),
     };
     return answerInKeyspace(request, node);
   }

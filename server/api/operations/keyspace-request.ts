@@ -7,6 +7,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import { defaultKeyspace, keyspaceNameForm } from "../../state/catalog/catalog.ts";
 import { badRequest, invalidValue, shownValue, type Failure } from "../../store/failure.ts";
 import type { KeyspacePath } from "../../store/format/keyspace-path.ts";
+import type { ObjectPort } from "../../store/objects.ts";
 import type { KnownToken } from "../access/token-table.ts";
 import { keyspaceNameRule } from "../access/rights.ts";
 import type { RequestHead } from "../http/answer.ts";
@@ -22,8 +23,8 @@ export interface KeyspaceRequest {
   readonly token: KnownToken | null;
   /** Makes the answer for a failure, in the form of the request's protocol. */
   readonly refuse: (failure: Failure) => OperationAnswer;
-  /** Answers with the port of `default`. */
-  readonly answerHere: () => Answering;
+  /** Answers with the port of `default`, or with other objects in it. */
+  readonly answerHere: (objects?: ObjectPort) => Answering;
   /** If false, the answer depends on no data, so `answerHere` gives it for every keyspace that exists. */
   readonly needsReplica: boolean;
 }

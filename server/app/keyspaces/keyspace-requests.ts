@@ -10,6 +10,7 @@
  *                                                                        5. the operation    `replica-api.ts`
  *
  * A node whose own replica is in good order does all five steps. No node relays a request that it has got by the relay.
+ * A node that has the methods of the keyspace's objects runs their calls itself, with or without a replica.
  *
  * The catalog of a node may be old. So the node reads the newest one before it says that a keyspace does not exist. An old
  * list of replicas only costs attempts, because a node without a serving replica rejects the request.
@@ -17,6 +18,7 @@
 
 import type { ClientPort } from "../../api/access/client-port.ts";
 import type { Gate } from "../../api/access/gate.ts";
+import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
 import { laneOf } from "../../api/http/admission.ts";
 import { isWrite } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
@@ -30,16 +32,18 @@ import {
 } from "../../api/operations/keyspace-request.ts";
 import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
+import { callObject } from "../../features/objects/operations.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock, Network, Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { Relay, type RelayedAnswer, type RelayedRequest } from "../../replica/relay/relay.ts";
 import { ShardRouting } from "../../replica/relay/routing.ts";
+import { stoppingFailure } from "../../replica/requests/failures.ts";
 import type { CatalogAccess } from "../../replica/shards/catalog-access.ts";
 import type { Replicas } from "../../replica/shards/replicas.ts";
 import type { FoundKeyspace } from "../../state/catalog/catalog-table.ts";
 import type { Shard } from "../../state/catalog/catalog.ts";
-import { noObjects } from "../../store/objects.ts";
+import { noObjects, type ObjectPort } from "../../store/objects.ts";
 import { keyspacePathOf } from "../../store/format/keyspace-path.ts";
 import { routes } from "../app.ts";
 import {
@@ -49,7 +53,7 @@ import {
   uncertainName,
   unservedKeyspace,
 } from "./keyspace-failures.ts";
-import { arrivedOf, attemptOf, relayedAnswerOf, relayedHeaders } from "./relayed-forms.ts";
+import { arrivedOf, attemptOf, relayedAnswerOf, relayedContentOf } from "./relayed-forms.ts";
 import { ReplicaApi, type ServedReplica } from "./replica-api.ts";
 
 export interface KeyspaceRequestsOptions {
@@ -62,6 +66,8 @@ export interface KeyspaceRequestsOptions {
   readonly replicas: Pick<Replicas<ServedReplica>, "preferred" | "serving" | "nodesFor">;
   readonly gate: Gate;
   readonly isStandby: () => boolean;
+  /** Null if this node does not have the methods of the objects in that keyspace. */
+  readonly objectsIn: (keyspace: string) => ObjectPort | null;
   /** The port of `default`, and its options. */
   readonly port: ClientPort;
   readonly node: HttpOptions;
@@ -80,6 +86,10 @@ export class KeyspaceRequests {
   readonly #options: KeyspaceRequestsOptions;
   readonly #routing: ShardRouting;
   readonly #apis = new WeakMap<ServedReplica, ReplicaApi>();
+  /** By keyspace. Only the objects of their ports are used. */
+  readonly #objectGates = new Map<string, KeyspaceGate>();
+  #shortCount = 0;
+  #isStopping = false;
 
   constructor(options: KeyspaceRequestsOptions) {
     const { self, clock, random, limits, network, node, replicas } = options;
@@ -94,6 +104,16 @@ export class KeyspaceRequests {
       nodesFor: (shard) => replicas.nodesFor(shard),
       isSilent: (id) => id !== self && this.relay.isSilent(id),
     });
+  }
+
+  /** The number of requests on their way to another node, without watches and other requests that wait. */
+  get shortCount(): number {
+    return this.#shortCount;
+  }
+
+  /** Call it when the node begins to stop. Clients then send their requests to other nodes, before the relay breaks. */
+  stop(): void {
+    this.#isStopping = true;
   }
 
   /** `isTrusted`: the requests need no token. */
@@ -125,9 +145,26 @@ export class KeyspaceRequests {
       if (other !== null) return refuse(other);
       if (!request.needsReplica) return request.answerHere();
       if (shard === null) return refuse(missingKeyspace(path.name));
+      const objects = this.#objectsFor(request, isTrusted);
+      if (objects !== null) return request.answerHere(objects);
       return this.#answerOn(shard, { call, path, refuse, isTrusted });
     };
     return withHeaders(answer(), { [keyspaceIdHeader]: String(found.keyspace.id) });
+  }
+
+  /** The objects as the client may use them. Null unless the request is a call that this node can run. */
+  #objectsFor({ call, path, token }: KeyspaceRequest, isTrusted: boolean): ObjectPort | null {
+    const { gate, objectsIn, port } = this.#options;
+    const { name: keyspace } = path;
+    const objects = objectsIn(keyspace);
+    if (objects === null) return null;
+    const { operations } = routes.resourceOf(path.prefix + path.target);
+    if (operations.get(call.head.method)?.id !== callObject.id) return null;
+    if (isTrusted) return objects;
+    const scope = { keyspace, open: { ...port, objects }, storeOf: () => port.store };
+    const own = this.#objectGates.get(keyspace) ?? new KeyspaceGate(gate, scope);
+    this.#objectGates.set(keyspace, own);
+    return own.portOf(token).objects;
   }
 
   /** Null if the replicas belong to the cluster from which this one was recovered. */
@@ -151,26 +188,21 @@ export class KeyspaceRequests {
 
   #answerOn(shard: Shard, request: ShardRequest): Answering {
     const { call, path, refuse, isTrusted } = request;
-    const { body } = call;
-    if (!(body instanceof Uint8Array)) return refuse(body);
     const replica = this.#options.replicas.preferred(shard);
-    if (replica === null) return this.#route(shard, request, body);
+    if (replica === null && this.#isStopping && !isTrusted) return refuse(stoppingFailure);
+    if (replica === null) return this.#route(shard, request);
     const resource = routes.resourceOf(path.prefix + path.target);
     return this.#apiOf(replica, path.name, shard).answer(resource, call, isTrusted);
   }
 
-  async #route(
-    { group }: Shard,
-    request: ShardRequest,
-    body: Uint8Array,
-  ): Promise<OperationAnswer> {
+  async #route({ group }: Shard, request: ShardRequest): Promise<OperationAnswer> {
     const { self, catalog } = this.#options;
     const { call, path, refuse, isTrusted } = request;
     const { head, requester } = call;
     const { method } = head;
     const target = path.prefix + path.target;
-    const [headers, address] = [relayedHeaders(head), requester.address ?? null];
-    const relayed = { group, method, target, headers, body, address, isTrusted };
+    const address = requester.address ?? null;
+    const relayed = { group, method, target, address, isTrusted, ...relayedContentOf(call) };
     // A short request is answered even if its client has closed its direction of the connection.
     const isShort = laneOf(relayed, routes.resourceOf(target).isData) !== null;
     const signal = isShort ? never : requester.disconnectSignal();
@@ -184,11 +216,13 @@ export class KeyspaceRequests {
         ? ({ kind: "rejected" } as const)
         : ({ kind: "answered", answer } as const);
     };
-    const result = await this.#routing.route({
+    if (isShort) this.#shortCount++;
+    const routed = this.#routing.route({
       ...{ shard, signal, isWrite: isWrite(method, target) },
       attempt: (to) =>
         (to === self ? here() : this.relay.send(to, relayed, signal)).then(attemptOf),
     });
+    const result = await routed.finally(() => void (isShort && this.#shortCount--));
     if (result.kind === "answered") return result.answer;
     if (result.kind === "unknown") return refuse(brokenRelay(path.name));
     const isDeleted = catalog.table.find(path.name) === null;
@@ -212,7 +246,12 @@ export class KeyspaceRequests {
   #apiOf(replica: ServedReplica, keyspace: string, { number: shard }: Shard): ReplicaApi {
     let api = this.#apis.get(replica);
     if (api === undefined) {
-      api = new ReplicaApi(replica, { ...this.#options, keyspace, shard, objects: noObjects });
+      api = new ReplicaApi(replica, {
+        ...this.#options,
+        keyspace,
+        shard,
+        objects: this.#options.objectsIn(keyspace) ?? noObjects,
+      });
       this.#apis.set(replica, api);
     }
     return api;

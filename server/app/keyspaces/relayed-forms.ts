@@ -2,25 +2,38 @@
 
 import { Buffer } from "node:buffer";
 import { HeaderFields } from "../../api/http/head.ts";
-import type { RequestHead } from "../../api/http/answer.ts";
 import { shardHeader } from "../../api/operations/keyspace-request.ts";
 import type { Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import { nodeId } from "../../raft/entry.ts";
 import type { RelayedAnswer, RelayedRequest, RelayResult } from "../../replica/relay/relay.ts";
 import type { RelayAttempt } from "../../replica/relay/routing.ts";
+import type { Failure } from "../../store/failure.ts";
 import { plainTargetOf } from "../../store/format/keyspace-path.ts";
 
-/** The first node has checked these against its own hosts and origins, or they concern only its connection. */
-const ofFirstNode = /^(?:host|origin|sec-|cookie|connection|user-agent|accept-encoding)/;
+/** Has the failure, as JSON, if the first node has not read the body. Some operations ignore the body. */
+const unreadHeader = "x-kv-unread";
 
-export const relayedHeaders = ({ headers }: RequestHead): RelayedRequest["headers"] =>
-  [...(headers as Iterable<[string, string]>)].filter(([name]) => !ofFirstNode.test(name));
+/** The first node has checked these against its own hosts and origins, or they concern only its connection. */
+const ofFirstNode =
+  /^(?:host|origin|sec-|cookie|connection|user-agent|accept-encoding|x-kv-unread)/;
+
+export function relayedContentOf({
+  head,
+  body,
+}: Arrived): Pick<RelayedRequest, "headers" | "body"> {
+  const given = head.headers as Iterable<[string, string]>;
+  const headers = [...given].filter(([name]) => !ofFirstNode.test(name));
+  if (body instanceof Uint8Array) return { headers, body };
+  return { headers: [...headers, [unreadHeader, JSON.stringify(body)]], body: new Uint8Array() };
+}
 
 /** The target of the result has no prefix. */
 export function arrivedOf(request: RelayedRequest, signal: AbortSignal, nowMs: number): Arrived {
-  const { method, body, address } = request;
+  const { method, address } = request;
   const headers = new HeaderFields();
   for (const [name, value] of request.headers) headers.add(name, value);
+  const unread = headers.get(unreadHeader);
+  const body = unread === null ? request.body : (JSON.parse(unread) as Failure);
   const requester = {
     disconnectSignal: () => signal,
     receivedMs: nowMs,

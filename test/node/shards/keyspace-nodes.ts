@@ -33,6 +33,8 @@ export interface WantedKeyspace {
   readonly maxBytes?: number;
   /** Default: that of the node. */
   readonly clusterId?: string;
+  /** The log begins after this index. Default: it follows from the clock. */
+  readonly startIndex?: number;
 }
 
 /** Writes a keyspace into the catalog, and returns its id. Its replicas follow later. */
@@ -48,10 +50,12 @@ export async function recordKeyspace(server: NodeServer, wanted: WantedKeyspace)
     const id = head.nextGroup;
     const keyspace = { id, name, replicas: on.length, maxBytes, zones: null, createdMs: wallMs };
     const place = { group: id, keyspace: id, number: 0, wanted: on.map(nodeId) };
+    const shard = newShard({ ...place, clusterId, wallMs, features });
+    const start = { ...shard.start, index: wanted.startIndex ?? shard.start.index };
     return {
       ...{ nodes, head: { ...head, nextGroup: id + 1 } },
       keyspaces: [...keyspaces, { ...keyspace, isDeleted: false }],
-      shards: [...shards, newShard({ ...place, clusterId, wallMs, features })],
+      shards: [...shards, { ...shard, start }],
     };
   });
   return must(server.shards.catalog.table.find(name), "the keyspace exists").keyspace.id;

@@ -1,4 +1,4 @@
-/** `/keyspaces/NAME` on real nodes, with and without a replica. `keyspace-data.test.ts` runs the whole data API there. */
+/** `/keyspaces/NAME` on real nodes, with and without a replica. `test/recorded/recorded-keyspace.ts` runs the whole data API there. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -111,6 +111,15 @@ scenario("every node answers for a keyspace, and rejects what is wrong", async (
   leaving.abort();
   await until("the watch ends with its client", settleMs, () => store.watcherCount === 0);
 
+  await recordKeyspace(serverOf(1), { name: "full", on: [3], maxBytes: 1 });
+  await untilShardsSettle(serverOf(1));
+  await until(
+    "the keyspace is full",
+    settleMs,
+    async () => (await ask(1, "PUT /keyspaces/full/v1/kv/k")).status === 507,
+  );
+  assert.is((await ask(1, "PUT /keyspaces/shop/v1/kv/k")).status, 201);
+
   await recordKeyspace(serverOf(1), { name: "lost", on: [1], clusterId: "another" });
   assertProblem(await ask(2, "GET /keyspaces/lost/v1/kv"), "503 stale", /kv keyspace restore lost/);
   await planAt(serverOf(1), (catalog) => withoutKeyspace(catalog, 1));
@@ -144,8 +153,8 @@ scenario(
     const [solo, pair] = await Promise.all(
       ["solo", "pair"].map((name) =>
         until("the shard has no leader", settleMs, async () => {
-          const answer = await ask(1, `PUT /keyspaces/${name}/v1/kv/k`, { body: "v" });
-          return answer.status === 503 && answer;
+          const answer = await ask(1, `GET /keyspaces/${name}/v1/kv/k`);
+          return answer.status === 503 && ask(1, `PUT /keyspaces/${name}/v1/kv/k`);
         }),
       ),
     );

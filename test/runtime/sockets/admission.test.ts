@@ -18,8 +18,7 @@ import {
 import { untilHolds } from "../../server/until-holds.ts";
 
 /** As if a queue had stood for long enough in this lane: it takes no more than the least. */
-function overloaded(admission: Admission, lane: Lane): () => void {
-  const limit = admission.lanes[lane];
+function overloaded(admission: Admission, lane: Lane, limit = admission.lanes[lane]): () => void {
   const beganMs = systemClock.monotonicMs();
   const { admissionInFlightMin, admissionIntervalMs } = admissionLimits;
   for (let i = 0; i < 100; i++) limit.began();
@@ -198,6 +197,44 @@ test("when there is room, those who were refused do not wait until they were tol
     assert.ok(performance.now() - began < 1_000 * Math.max(...told));
     for (const connection of all) connection.close();
   }));
+
+test("an overloaded keyspace takes no places of the others", async () => {
+  const ids = new Map([
+    ["busy", 1],
+    ["calm", 2],
+  ]);
+  const admission = new Admission(
+    admissionLimits,
+    systemClock.monotonicMs(),
+    routes,
+    (name) => ids.get(name) ?? null,
+  );
+  const answer = () => ({ status: 200, headers: {}, body: "" });
+  const http = { keyspaces: { answer, probe: () => null } };
+  const listener = await listen(listenOptions(new MapStore(), { admission, http }));
+  const limitOf = (name: string) => {
+    const head = { method: "PUT", target: `/keyspaces/${name}/v1/kv/k`, headers: new Headers() };
+    return admission.limitOf("write", head, { nowMs: () => systemClock.monotonicMs() });
+  };
+  const answers = (...prefixes: string[]) =>
+    Promise.all(
+      prefixes.map(async (prefix) =>
+        statusOfText(await exchange(listener.port, requestText("DELETE", `${prefix}/v1/kv/k`))),
+      ),
+    );
+  const prefixes = ["/keyspaces/busy", "/keyspaces/calm", "/keyspaces/default", ""];
+  try {
+    const relieve = overloaded(admission, "write", limitOf("busy"));
+    assert.equal(await answers(...prefixes), [429, 200, 200, 200]);
+    assert.is(admission.rejectedInKeyspaces("write"), 1);
+    relieve();
+    overloaded(admission, "write");
+    assert.equal(await answers(...prefixes), [200, 200, 429, 429]);
+    assert.is(limitOf("unknown"), limitOf("another"));
+  } finally {
+    await listener.close(0);
+  }
+});
 
 test("a connection that is cut while it is answered leaves its place", async () => {
   const store = new MapStore();
