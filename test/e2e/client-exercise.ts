@@ -1,7 +1,15 @@
 /** All that the client does, tried against real nodes; it runs where the client runs, in browsers too. */
 
 import { equal as same } from "uvu/assert";
-import { bytes, type Client, connect, json, KvError, text } from "../../client/client.ts";
+import {
+  bytes,
+  type Client,
+  connect,
+  type ConnectOptions,
+  json,
+  KvError,
+  text,
+} from "../../client/client.ts";
 
 async function errorOf(promise: Promise<unknown>): Promise<KvError> {
   const error: unknown = await promise.then(
@@ -216,7 +224,11 @@ const parts = [
 ];
 
 /** Rejects with the first thing that is not as it should be. The keys it writes begin with `prefix`. */
-export async function exercise(endpoints: string, prefix: string): Promise<void> {
-  const kv = connect(endpoints.split(","));
+export async function exercise(
+  endpoints: string,
+  prefix: string,
+  options: ConnectOptions = {},
+): Promise<void> {
+  const kv = connect(endpoints.split(","), options);
   for (const part of parts) await part(kv, prefix);
 }

@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { withEachShard, withoutKeyspace } from "../../../server/state/catalog/catalog.ts";
+import { exercise } from "../../e2e/client-exercise.ts";
 import type { ReceivedAnswer } from "../../e2e/http.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
@@ -103,8 +104,13 @@ scenario("every node answers for a keyspace, and rejects what is wrong", async (
   await untilShardsSettle(serverOf(1));
   await assertServed(nodes);
   await assertRejected(nodes);
+  const closing = new AbortController();
+  scope.onEnd(() => closing.abort());
+  const onlyRelayed = { keyspace: "shop", discover: false, signal: closing.signal };
+  await exercise(`127.0.0.1:${nodes.portOf(1)}`, "client/", onlyRelayed);
 
   const { store } = serverOf(3).shards.replicas.serving(1) ?? missing();
+  await until("no watch is left", settleMs, () => store.watcherCount === 0);
   const leaving = new AbortController();
   await fetch(`http://127.0.0.1:${nodes.portOf(1)}/keyspaces/shop/v1/watch`, leaving);
   assert.is(store.watcherCount, 1);
@@ -164,5 +170,22 @@ scenario(
     assert.is((await ask(1, "GET /keyspaces/mail/v1/kv/count")).text, String(count));
   },
 );
+
+scenario("a node that stops answers the writes that it has relayed", async (scope) => {
+  const { ask, create, nodeOf, serverOf } = await keyspaceNodes(scope);
+  await create({ name: "mail", on: [3] });
+  const { store } = serverOf(3).shards.replicas.serving(1) ?? missing();
+  const [put, held] = [store.put.bind(store), Promise.withResolvers<void>()];
+  store.put = (...given) => held.promise.then(() => put(...given));
+  const written = ask(1, "PUT /keyspaces/mail/v1/kv/k");
+  const { keyspaces } = serverOf(1).http;
+  await until("the write is relayed", settleMs, () => keyspaces.shortCount === 1);
+  const stopped = nodeOf(1).stop();
+  const late = await ask(1, "PUT /keyspaces/mail/v1/kv/late");
+  assertProblem(late, "503 no_leader not_applied", /this node is stopping/);
+  held.resolve();
+  assert.is((await written).status, 201);
+  await stopped;
+});
 
 test.run();
