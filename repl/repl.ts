@@ -98,7 +98,8 @@ class TerminalRunner {
       output: options.output,
       prompt: () => (this.#executor.isOpen ? "... " : keyspace.shownIn(options.prompt())),
       history: this.#history.lines,
-      complete: (before) => completer(keyspace.store)(before),
+      complete: (before) =>
+        completer(keyspace.store, undefined, (signal) => keyspace.names(signal))(before),
       onLine: (line) => this.#enter(line),
       onInterrupt: () => this.#interrupt(),
       onEndOfInput: () => {

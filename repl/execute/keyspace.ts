@@ -1,7 +1,9 @@
 /** The keyspace of a prompt, which `use` changes. Commands about the cluster do not depend on it. */
 
+import * as v from "valibot";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Result } from "../../server/store/failure.ts";
+import { parseJson } from "../../server/store/format/json-fields.ts";
 
 export interface NamedStore {
   /** The name of the keyspace. */
@@ -15,6 +17,8 @@ export interface PromptKeyspaces {
   /** Fails if the name is invalid, or if there is no such keyspace. Aborting `signal` ends the wait. */
   readonly open: (name: string, signal?: AbortSignal) => Promise<Result<NamedStore>>;
 }
+
+const namesJson = v.object({ keyspaces: v.array(v.object({ name: v.string() })) });
 
 export class UsedKeyspace {
   readonly #default: NamedStore;
@@ -30,6 +34,15 @@ export class UsedKeyspace {
 
   get store(): CommandStore {
     return this.#current.store;
+  }
+
+  /** The names that `use` takes. If no node tells them, there is only `default`. */
+  async names(signal: AbortSignal): Promise<string[]> {
+    const { name, store } = this.#default;
+    const sent = await store.send({ method: "GET", path: "/v1/keyspaces" }, { signal });
+    const json = sent.ok ? parseJson(sent.bytes) : sent;
+    const listed = v.safeParse(namesJson, json.ok ? json.value : null);
+    return [name, ...(listed.success ? listed.output.keyspaces.map((each) => each.name) : [])];
   }
 
   /** Adds the name to a prompt, as in `kv mail> `. The prompt does not show `default`. */

@@ -1,4 +1,4 @@
-/** Tab completion: commands, actions, flags and keys. The keys come from a local read of this node. */
+/** Tab completion: commands, actions, flags, keyspaces and keys. The keys come from a local read of this node. */
 
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { commandNames, promptUsages } from "../parse/usage.ts";
@@ -34,16 +34,20 @@ const choices: Readonly<Record<string, readonly string[]>> = {
 
 const levels = ["linearizable", "lease", "local"];
 
-/** `deadline` returns the signal that ends the wait for keys. */
+/** `deadline` returns the signal that ends the wait for keys, or for the names of the keyspaces. */
 export function completer(
   store: CommandStore,
   deadline: () => AbortSignal = () => AbortSignal.timeout(completionTimeoutMs),
+  keyspaceNames: (signal: AbortSignal) => Promise<readonly string[]> = async () => [],
 ): Complete {
   return async (before) => {
     const partial = partialWord(before);
     if (partial === null) return null;
     const { start, text } = partial;
-    const offered = offeredFor(partial);
+    const isKeyspace = partial.words.length === 1 && partial.words[0] === "use";
+    const offered = isKeyspace
+      ? ((await until(deadline(), keyspaceNames)) ?? [])
+      : offeredFor(partial);
     if (offered !== "keys") {
       return choose(
         start,
@@ -109,16 +113,24 @@ function partialWord(before: string): PartialWord | null {
   return { words: words.slice(0, -1), start: last.start, text: words.at(-1) ?? "" };
 }
 
+/** Resolves to null when `signal` aborts, also if `ask` goes on. */
+function until<T>(
+  signal: AbortSignal,
+  ask: (signal: AbortSignal) => Promise<T>,
+): Promise<T | null> {
+  const timedOut = new Promise<null>((resolve) => {
+    signal.addEventListener("abort", () => resolve(null), { once: true });
+  });
+  return Promise.race([ask(signal), timedOut]);
+}
+
 async function keysFrom(
   store: CommandStore,
   prefix: string,
   signal: AbortSignal,
 ): Promise<{ keys: string[]; more: boolean } | null> {
   const options = { prefix, keysOnly: true, level: "local", limit: completionKeysMax } as const;
-  const timedOut = new Promise<null>((resolve) => {
-    signal.addEventListener("abort", () => resolve(null), { once: true });
-  });
-  const answer = await Promise.race([store.list({ ...options, signal }), timedOut]);
+  const answer = await until(signal, () => store.list({ ...options, signal }));
   if (answer === null || !answer.ok) return null;
   return { keys: answer.rows.map((row) => row.key), more: answer.more };
 }

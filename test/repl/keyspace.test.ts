@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { PromptKeyspaces } from "../../repl/execute/keyspace.ts";
+import { completer } from "../../repl/terminal/completion.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { MemoryStore } from "./memory-store.ts";
 
@@ -19,7 +20,7 @@ function promptWithMail(isFirst = false) {
     return texts;
   };
   const keys = (): string[][] => [plain, mail.store].map(({ rows }) => [...rows.keys()]);
-  return { executor, run, keys, mail: mail.store };
+  return { executor, run, keys, plain, mail: mail.store };
 }
 
 test("use changes the keyspace of later commands, and the prompt shows it", async () => {
@@ -58,6 +59,17 @@ test("commands about the cluster do not go to the keyspace", async () => {
   Object.assign(mail, { send: wrong, status: wrong });
   const lines = ["status", "member list"];
   assert.equal(await run(...lines), await promptWithMail().run(...lines));
+});
+
+test("Tab completes the names that the cluster lists", async () => {
+  const { executor, plain } = promptWithMail(true);
+  const complete = completer(plain, undefined, (signal) => executor.keyspace.names(signal));
+  const answer = { ok: true, bytes: Buffer.from('{"keyspaces":[{"name":"mail"}]}') };
+  Object.assign(plain, { send: async () => answer });
+  assert.equal((await complete("use "))?.candidates, ["default", "mail"]);
+  assert.is((await complete("use m"))?.text, "mail ");
+  answer.ok = false;
+  assert.equal((await complete("use "))?.candidates, ["default"]);
 });
 
 test.run();
