@@ -35,7 +35,7 @@ export abstract class GroupKeeper {
   #repairs = 0;
   /** The files are being replaced. */
   protected isReplacing = false;
-  /** The files are closed for good, so no repair opens them again. */
+  /** The files are closed for good, so late errors mean nothing, and no repair opens them again. */
   protected isEnded = false;
 
   constructor(options: GroupKeeperOptions) {
@@ -100,7 +100,7 @@ export abstract class GroupKeeper {
     const suspect = suspectOf(error);
     const running = this.#running;
     // Several requests may find one damage.
-    if (suspect && this.isReplacing) return;
+    if (this.isEnded || (suspect && this.isReplacing)) return;
     if (!suspect || !running || this.#repairs >= repairsMax) {
       failed(error);
       return;

@@ -181,9 +181,7 @@ export class NodeStore implements Store, DenoBase {
     this.#ranges = new RangeReads({
       clock,
       limits,
-      // A listing may have waited while the node has closed its files.
-      read: async (query, read) =>
-        this.#watches?.isClosed ? stoppingFailure : this.#read(query, read),
+      read: (query, read) => this.#read(query, read),
       readPast: (read) => this.#readPast(read),
     });
   }
@@ -197,8 +195,8 @@ export class NodeStore implements Store, DenoBase {
       clock: this.#options.clock,
       keys: watches.keys,
       look: (query) => {
-        const found = watches.isClosed ? null : this.#lookUp(node, query, newest);
-        return found?.ok && found.answer.type === "count" ? found.answer : null;
+        const found = this.#lookUp(node, query, newest);
+        return found.ok && found.answer.type === "count" ? found.answer : null;
       },
     });
     for (const run of [...this.#whenFormed]) run();
@@ -585,8 +583,9 @@ export class NodeStore implements Store, DenoBase {
 
   /** Describes the rows of a lease, from this node's data. Throws if the data is damaged, and starts the repair. */
   leaseContent(lease: number): LeaseContent {
+    const node = this.#watches?.isClosed ? undefined : this.#formed?.node;
     try {
-      return this.#formed?.node.machine.leaseContent(lease) ?? { count: 0, hidden: [] };
+      return node?.machine.leaseContent(lease) ?? { count: 0, hidden: [] };
     } catch (error) {
       this.#options.failed(error);
       throw error;
@@ -594,6 +593,8 @@ export class NodeStore implements Store, DenoBase {
   }
 
   #lookUp(node: Node, query: Query, meta: ReadMeta): QueryAnswer {
+    // A read may have waited while the node has closed its files.
+    if (this.#watches?.isClosed || node !== this.#formed?.node) return stoppingFailure;
     try {
       return { ok: true, answer: node.machine.lookup(query), meta, revision: node.appliedIndex };
     } catch (error) {
