@@ -80,28 +80,29 @@ function withLearnerSettled(
 /** Adds a recorded replica. If its node has lost a directory that votes, that one is removed first. */
 function withRecordedReplica(
   current: Configuration,
-  { self, shard }: SteeringGoal,
+  goal: SteeringGoal,
   view: MemberView,
 ): Configuration | null {
+  const { shard } = goal;
   const { members, retired } = current;
   const records = shard.replicas.filter(({ incarnation }) => !retired.includes(incarnation));
   const absent = records.find(({ node, isRetired }) => !isRetired && !memberOf(current, node));
   if (absent) return configuration([...members, memberOfShard(absent, "learner")], current);
-  // Lost voters are replaced one at a time, so the voters are never two fewer than before.
-  if (members.some(({ id, role }) => role === "learner" && view.isConnected(id))) return null;
   const lost = records.find(({ node, incarnation }) => {
     const isOther = (memberOf(current, node)?.incarnation ?? incarnation) !== incarnation;
-    return isOther && !view.isAnswering(node) && isSpare(current, { self, id: node }, view);
+    return isOther && !view.isAnswering(node) && isSpare(node, { ...goal, current }, view);
   });
   return lost ? nextOf(retire(current, lost.node, null)) : null;
 }
 
-/** Whether the other voters can commit without `id`. */
+/** Whether a voter may be removed now, and the others can commit without it. */
 function isSpare(
-  current: Configuration,
-  { self, id }: { readonly self: NodeId; readonly id: NodeId },
+  id: NodeId,
+  { self, shard, current }: SteeringGoal & { readonly current: Configuration },
   view: MemberView,
 ): boolean {
+  // `mayStillCommit` relies on it that the voters are at most one fewer than the catalog says.
+  if (shard.revision < current.revision) return false;
   const left = voters(current).filter((voter) => voter !== id);
   const ready = left.filter((voter) => voter === self || view.isCaughtUp(voter));
   return ready.length >= majority(left.length);
@@ -110,9 +111,10 @@ function isSpare(
 /** When all wanted replicas vote: removes the others, and hands the leadership to the planned node. */
 function stepOfVoters(
   current: Configuration,
-  { self, shard }: SteeringGoal,
+  goal: SteeringGoal,
   view: MemberView,
 ): SteeringStep | null {
+  const { self, shard } = goal;
   const voting = current.members.filter(({ role }) => role === "voter");
   const kept = voting.filter((member) => isWanted(member, shard)).map(({ id }) => id);
   const [planned] = shard.wanted;
@@ -125,7 +127,7 @@ function stepOfVoters(
   // A replica that works stays for as long as a wanted one is down.
   const areKeptUp = kept.every((id) => view.isAnswering(id));
   const leaving = surplus.find(
-    (id) => (areKeptUp || !view.isAnswering(id)) && isSpare(current, { self, id }, view),
+    (id) => (areKeptUp || !view.isAnswering(id)) && isSpare(id, { ...goal, current }, view),
   );
   const next = leaving === undefined ? null : nextOf(retire(current, leaving, null));
   if (next !== null) return { kind: "propose", next };

@@ -133,7 +133,7 @@ export const isSettled = (shard: Shard): boolean =>
 
 /**
  * Whether the replicas that are left of a deleted shard may be enough to commit. Until then, its name must not be given to
- * another keyspace. The voters may be one fewer than reported, because a lost one is removed before it is replaced.
+ * another keyspace. The voters may be one fewer than reported, because a removal is reported after it is committed.
  */
 export function mayStillCommit({ replicas, voters }: Shard): boolean {
   const fewestVoters = Math.max(1, voters.length - 1);
