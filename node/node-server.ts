@@ -273,8 +273,15 @@ export class NodeServer {
     await this.http.listener?.close(0);
     this.http.stop();
     this.#peers.close();
-    this.shards.close();
-    this.#directory?.close();
+    this.#closeFiles();
+  }
+
+  #closeFiles(): void {
+    try {
+      this.shards.close();
+    } finally {
+      this.#directory?.close();
+    }
   }
 
   /** Reads the files of the certificate and of the shared secret again, after SIGHUP. */
@@ -334,11 +341,7 @@ export class NodeServer {
     this.#following.close();
     const unsaved = this.#keeper.running?.saveHistory() ?? null;
     if (unsaved !== null) this.log.warn(`${unsaved}; watchers of this node must start again`);
-    try {
-      this.shards.close();
-    } finally {
-      this.#directory?.close();
-    }
+    this.#closeFiles();
   }
 
   async #openPorts(): Promise<void> {

@@ -63,5 +63,7 @@ export function explainDiskError(directory: string, error: unknown): unknown {
   const where = path.startsWith(directory) ? path : `${directory}: ${path}`;
   const reason = whyNotWritable(path, code);
   const advice = reason ?? "see --data-dir";
-  return new StartError(`${where} cannot be used (${what}); ${advice}`);
+  return new StartError(`${where} cannot be used (${what}); ${advice}`, exitCodes.refused, {
+    cause: error,
+  });
 }

@@ -16,6 +16,7 @@ import type { Identity } from "../../storage/directory/identity.ts";
 import { MemberNote } from "../../storage/directory/member-note.ts";
 import { groupDirectory } from "../../storage/directory/replica-directories.ts";
 import { setStateAside } from "../../storage/directory/set-aside.ts";
+import { closeQuietly } from "../../storage/disk/closing-on-error.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { ownerOf } from "../../storage/disk/owner.ts";
 import { HistoryFiles, type HistoryFilesOptions } from "../../storage/history/history-files.ts";
@@ -90,7 +91,7 @@ export class GroupDirectory {
 
   #open(formed: Configuration, { limits, suspect, warn = () => {} }: Opening): OpenedGroup {
     const { disk, driver } = this.#place;
-    const { group, space } = this.#owner;
+    const { group } = this.#owner;
     const identity = this.#owner.identity();
     // The source of a standby can send everything again.
     const hasPeers = (newest: Configuration | null): boolean =>
@@ -106,7 +107,23 @@ export class GroupDirectory {
     });
     if (!opened.ok)
       throw damagedError(opened.damage, hasPeers(new MemberNote(disk, directory).noted));
-    const { log, machine } = opened.files;
+    try {
+      return this.#completed(opened.files, formed);
+    } catch (error) {
+      const { machine, log, hardState } = opened.files;
+      closeQuietly([machine, log, hardState]);
+      throw error;
+    }
+  }
+
+  #completed(files: GroupFiles<KeyValueStore>, formed: Configuration): OpenedGroup {
+    const { disk, driver } = this.#place;
+    const [{ group, space }, identity, directory] = [
+      this.#owner,
+      this.#owner.identity(),
+      this.path,
+    ];
+    const { log, machine } = files;
     const clusterId = must(identity.clusterId, "a group belongs to a cluster");
     const snapshotOptions = {
       disk,
@@ -125,7 +142,7 @@ export class GroupDirectory {
     });
     const watchHistory = new HistoryFile({ disk, directory, clusterId });
     const commits = new CommitNote(disk, directory);
-    return { ...opened.files, commits, snapshots, copies, backups, watchHistory, space };
+    return { ...files, commits, snapshots, copies, backups, watchHistory, space };
   }
 
   /** Opens the history of the open group. It is closed with the group, after the last flush of the state. */

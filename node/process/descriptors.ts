@@ -5,9 +5,14 @@ import { readSystemFile } from "./system-file.ts";
 /** Descriptors that are reserved for the log, the database, the other nodes and the runtime. */
 const reservedMax = 128;
 /** Further descriptors for each replica of a shard, with a snapshot under way, and for each member after the usual ones. */
-const [perReplica, perMember, usualMembers] = [16, 2, 16];
+const [perReplica, perMember, usualMembers] = [12, 2, 16];
 /** The minimum number of connections, even if there are few descriptors. */
 const connectionsMin = 16;
+
+interface DescriptorUse {
+  readonly replicas: number;
+  readonly members: number;
+}
 
 /** The limit of this process; null if the system does not provide it. */
 export function descriptorsMax(): number | null {
@@ -22,9 +27,21 @@ export function descriptorsMax(): number | null {
 export function connectionsWithin(
   wanted: number,
   descriptors = descriptorsMax(),
-  { replicas, members } = { replicas: 0, members: 0 },
+  use: DescriptorUse = { replicas: 0, members: 0 },
 ): number {
   if (descriptors === null) return wanted;
-  const more = perReplica * replicas + perMember * Math.max(0, members - usualMembers);
-  return Math.max(connectionsMin, Math.min(wanted, descriptors - reservedMax - more));
+  return Math.max(connectionsMin, Math.min(wanted, descriptors - reservedFor(use)));
+}
+
+const reservedFor = ({ replicas, members }: DescriptorUse): number =>
+  reservedMax + perReplica * replicas + perMember * Math.max(0, members - usualMembers);
+
+/** Why the process cannot have that many replicas. Null if it can. */
+export function descriptorShortage(
+  use: DescriptorUse,
+  descriptors = descriptorsMax(),
+): string | null {
+  const needed = reservedFor(use) + connectionsMin;
+  if (descriptors === null || needed <= descriptors) return null;
+  return `this process may open only ${descriptors} files; raise its limit (ulimit -n) to 65536, and start it again`;
 }

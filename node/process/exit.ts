@@ -69,8 +69,8 @@ export class StartError extends Error {
   override name = "StartError";
   readonly exitCode: ExitCode;
 
-  constructor(message: string, exitCode: ExitCode = exitCodes.refused) {
-    super(message);
+  constructor(message: string, exitCode: ExitCode = exitCodes.refused, options?: ErrorOptions) {
+    super(message, options);
     this.exitCode = exitCode;
   }
 }

@@ -76,6 +76,8 @@ export class RunningNode {
     this.node = new Node({
       ...given,
       limits,
+      // A node without group 0 serves no keyspace, so the snapshots of that group wait for no turn.
+      shared: catalog === undefined ? shared : { writes: shared.writes },
       ...{ random: systemRandom, hardState, machine, space, snapshots, repairs: note },
       commits: group.commits,
       formed: formedConfiguration(formed),

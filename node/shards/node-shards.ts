@@ -16,11 +16,17 @@ import {
   reportOfReplicas,
   type ReplicasReport,
 } from "../../server/replica/shards/replica-report.ts";
-import { Replicas, type ReplicaWiring } from "../../server/replica/shards/replicas.ts";
+import {
+  Replicas,
+  type ReplicaHalt,
+  type ReplicaWiring,
+} from "../../server/replica/shards/replicas.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { adviceForReplica } from "../../storage/directory/replica-directories.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
-import { StartError } from "../process/exit.ts";
+import { descriptorShortage } from "../process/descriptors.ts";
+import { exitCodes, StartError } from "../process/exit.ts";
+import { diskErrorIn } from "../process/fatal-error.ts";
 import { labelledLog } from "../process/log.ts";
 import { systemRandom } from "../process/system.ts";
 import { suspectOf, type LocalReader } from "../running/group-keeper.ts";
@@ -54,6 +60,10 @@ export class NodeShards {
       catalog: this.catalog,
       directories: () => this.#directory.replicas,
       run: (wiring) => this.#run(wiring),
+      obstacle: (replicas) => {
+        const members = cluster()?.node.configuration.members.length ?? 0;
+        return descriptorShortage({ replicas, members });
+      },
       warn: (text) => log.warn(text),
       fatal: failed,
     });
@@ -89,11 +99,9 @@ export class NodeShards {
   #run(wiring: ReplicaWiring): ReplicaKeeper | null {
     const { place, replicas, space } = this.#directory;
     const isConfined = (error: unknown): boolean => {
-      const { message } = error as Error;
-      if (error instanceof StartError) wiring.damaged(message);
-      else if (suspectOf(error) === null) return false;
-      else wiring.damaged(`${message}; ${adviceForReplica(replicas.pathOf(wiring.group))}`);
-      return true;
+      const halt = haltFor(error, replicas.pathOf(wiring.group));
+      if (halt !== null) wiring.halted(halt);
+      return halt !== null;
     };
     const keeper = new ReplicaKeeper({
       ...{ ...this.#options, wiring, place, space },
@@ -127,8 +135,26 @@ export class NodeShards {
     for (const replica of this.freeze()) replica.halt();
   }
 
-  /** Throws if the last flush of a replica fails. */
+  /** Throws if the last flush of a replica fails. All replicas are closed then too. */
   close(): void {
-    for (const replica of this.freeze()) replica.close();
+    const errors: unknown[] = [];
+    for (const replica of this.freeze()) {
+      try {
+        replica.close();
+      } catch (error) {
+        errors.push(error);
+      }
+    }
+    if (errors.length > 0) throw errors[0];
   }
+}
+
+/** Null if the error concerns the whole process: a bug, or a failing disk. `path` is the directory of the replica. */
+function haltFor(error: unknown, path: string): ReplicaHalt | null {
+  const { message, cause } = error as Error;
+  if (suspectOf(error) !== null)
+    return { detail: `${message}; ${adviceForReplica(path)}`, mayPass: false };
+  if (!(error instanceof StartError)) return null;
+  if (/^(?:EIO|SQLITE_IOERR)/.test(diskErrorIn(cause)?.code ?? "")) return null;
+  return { detail: message, mayPass: error.exitCode === exitCodes.refused };
 }

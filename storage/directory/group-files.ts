@@ -29,6 +29,7 @@
 import type { Configuration } from "../../server/raft/configuration.ts";
 import { index, type Index } from "../../server/raft/entry.ts";
 import type { StateMachine } from "../../server/state/keys/port.ts";
+import { closeQuietly, closingOnError } from "../disk/closing-on-error.ts";
 import { DiskError, isFullDisk, type Disk, type FileDamage } from "../disk/disk.ts";
 import { ownershipOf, type Owners, type Ownership } from "../disk/owner.ts";
 import type { LogDamage } from "../log/damage.ts";
@@ -99,7 +100,11 @@ const asFileDamage = ({ path, offset, detail }: LogDamage): FileDamage => ({
  * Creates the files of a new member. The state machine creates its own file when it is opened. The caller
  * syncs the directory above `directory`.
  */
-export function createGroup({ disk, directory, group, drawSalt, owner }: GroupOptions): void {
+export function createGroup(options: GroupOptions): void {
+  closingOnError(options.disk, (disk) => createFiles({ ...options, disk }));
+}
+
+function createFiles({ disk, directory, group, drawSalt, owner }: GroupOptions): void {
   disk.makeDirectory(logDirectory(directory));
   RaftLog.create({ disk, directory: logDirectory(directory), group, drawSalt, owner });
   HardStateFile.create(disk, hardStatePath(directory), owner);
@@ -140,6 +145,10 @@ const repairsMax = 16;
  * still have to send. Returns damage if a repair is impossible. Then nothing was changed.
  */
 export function openGroup<M extends StateMachine>(options: OpenGroupOptions<M>): OpenGroup<M> {
+  return closingOnError(options.disk, (disk) => openFiles({ ...options, disk }));
+}
+
+function openFiles<M extends StateMachine>(options: OpenGroupOptions<M>): OpenGroup<M> {
   const { disk, directory, suspect } = options;
   const path = hardStatePath(directory);
   const hardState = HardStateFile.open(disk, path, ownershipOf(options, null));
@@ -164,16 +173,34 @@ export function openGroup<M extends StateMachine>(options: OpenGroupOptions<M>):
       if (repairs < repairsMax && repairState(group, state.damage)) continue;
       return failed(group, state.damage);
     }
+    const opened = openWithState(group, state, repairs < repairsMax);
+    if (opened !== "repaired") return opened;
+  }
+}
+
+/** Opens the log for an open state. Unless the group is open afterwards, the state is closed. */
+function openWithState<M extends StateMachine>(
+  group: Group<M>,
+  state: OpenedMachine<M> & { ok: true },
+  mayRepair: boolean,
+): OpenGroup<M> | "repaired" {
+  const { directory, hardState, note } = group;
+  let damage: LogDamage | null;
+  try {
     // A new node has applied nothing before its first term, so a missing state is normal.
-    if (state.isNew === true && hardState.file.current.term > 0) {
+    if (state.isNew === true && hardState.current.term > 0) {
       note.ensure("state", `${statePath(directory)}: it is missing`);
     }
     const opened = openLog(group, index(state.store.applied.appliedIndex + 1));
     if (opened.ok) return assemble(group, state, opened);
-    const isRepaired = repairs < repairsMax && repairMachineLog(group, state.store, opened.damage);
-    state.store.close();
-    if (!isRepaired) return failed(group, asFileDamage(opened.damage));
+    damage =
+      mayRepair && repairMachineLog(group, state.store, opened.damage) ? null : opened.damage;
+  } catch (error) {
+    closeQuietly([state.store]);
+    throw error;
   }
+  state.store.close();
+  return damage === null ? "repaired" : failed(group, asFileDamage(damage));
 }
 
 type Group<M extends StateMachine> = OpenGroupOptions<M> & {

@@ -15,6 +15,7 @@ import { frameCommand } from "../../server/state/commands/command-header.ts";
 import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { index, nodeId, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import type { AppliedState, StateMachine } from "../../server/state/keys/port.ts";
+import { closeQuietly } from "../disk/closing-on-error.ts";
 import { DiskError } from "../disk/disk.ts";
 import type { BackupReader } from "../snapshots/backup-file.ts";
 import type { SqliteDriver } from "../sqlite/port.ts";
@@ -185,16 +186,8 @@ function close({ machine, log, hardState }: Files): void {
   hardState.close();
 }
 
-/** Closes the files after an error. Some of them may be in an invalid state. */
-function abandon({ machine, log, hardState }: Files): void {
-  for (const part of [machine, log, hardState]) {
-    try {
-      part.close();
-    } catch {
-      // The first error is the one to report.
-    }
-  }
-}
+const abandon = ({ machine, log, hardState }: Files): void =>
+  closeQuietly([machine, log, hardState]);
 
 type Opening = Omit<NewClusterOptions, "wallMs"> & Pick<OpenGroupOptions<KeyValueStore>, "cutsLog">;
 

@@ -6,7 +6,8 @@
 import type { ReplicaDirectories, ReplicaDirectory, ReplicaForming } from "../../server/ports.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import { isFullDisk, type Disk } from "../disk/disk.ts";
+import { DiskError, type Disk } from "../disk/disk.ts";
+import { isFullDatabase } from "../sqlite/port.ts";
 import { readIdentity, writeIdentity, type Identity } from "./identity.ts";
 
 export interface ReplicaFilesOptions {
@@ -23,6 +24,9 @@ export const groupDirectory = (path: string, group = 0): string => `${path}/grou
 
 /** A directory has this ending while it is made or deleted, so that no part of one looks like a damaged replica. */
 const unfinished = ".unfinished";
+
+/** A new replica must not take the last space from those that run. */
+const freeBytesMin = 8 << 20;
 
 export class ReplicaFiles implements ReplicaDirectories {
   readonly #options: ReplicaFilesOptions;
@@ -63,7 +67,7 @@ export class ReplicaFiles implements ReplicaDirectories {
     const { disk, path, nodeId, drawIncarnation } = this.#options;
     const temporary = this.pathOf(group) + unfinished;
     const identity = { nodeId, incarnation: drawIncarnation(), clusterId: null, members: [] };
-    return unlessFull(() => {
+    return this.#unlessFull(() => {
       disk.makeDirectory(temporary);
       writeIdentity(disk, temporary, identity);
       disk.rename(temporary, this.pathOf(group));
@@ -79,7 +83,7 @@ export class ReplicaFiles implements ReplicaDirectories {
     // An earlier attempt has failed. The replica has never run, so these files contain no promises.
     for (const name of disk.list(path)) if (name !== "identity") disk.remove(`${path}/${name}`);
     const identity = { ...empty, clusterId, members };
-    return unlessFull(() => {
+    return this.#unlessFull(() => {
       createFiles(group, identity, start);
       writeIdentity(disk, path, identity);
     });
@@ -95,18 +99,27 @@ export class ReplicaFiles implements ReplicaDirectories {
     disk.removeLarge(`${temporary}/state.sqlite`);
     disk.remove(temporary);
   }
+
+  #unlessFull(write: () => void): "made" | "full" {
+    const { disk, path } = this.#options;
+    return disk.space(path).freeBytes < freeBytesMin ? "full" : unlessFull(write);
+  }
 }
 
 /** How to repair a replica whose files cannot be used. */
 export const adviceForReplica = (path: string): string =>
   `delete ${path} if most other replicas run, and they send all data again; otherwise see kv keyspace restore`;
 
+const shortages = ["ENOSPC", "EMFILE", "ENFILE"];
+
 function unlessFull(write: () => void): "made" | "full" {
   try {
     write();
     return "made";
   } catch (error) {
-    if (isFullDisk(error)) return "full";
+    // Also after a failed sync, because the next attempt discards these files.
+    if ((error instanceof DiskError && shortages.includes(error.code)) || isFullDatabase(error))
+      return "full";
     throw error;
   }
 }

@@ -84,6 +84,7 @@ export interface DiskFile {
   readonly isBehind: boolean;
   /** Shortens the file, or extends it with zeros. */
   truncate(bytes: number): void;
+  /** Further calls do nothing. */
   close(): void;
   /** Closes a file that has no name any more, and frees its space in the background. */
   closeLarge(): void;

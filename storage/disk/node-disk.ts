@@ -52,7 +52,8 @@ class NodeDiskFile implements DiskFile {
   readonly #fd: number;
   #writeBack: WriteBack | null = null;
   /** Set during a background sync. The descriptor stays open until its end, or the system could reuse its number. */
-  #pendingSync: { isClosed: boolean } | null = null;
+  #isSyncing = false;
+  #isClosed = false;
 
   constructor(path: string, mode: OpenMode) {
     this.path = path;
@@ -92,11 +93,10 @@ class NodeDiskFile implements DiskFile {
   }
 
   syncInBackground(done: (error: Error | null) => void): void {
-    const pending = { isClosed: false };
-    this.#pendingSync = pending;
+    this.#isSyncing = true;
     syncUrgently(this.#fd, (error: NodeJS.ErrnoException | null) => {
-      this.#pendingSync = null;
-      if (pending.isClosed) this.#closeQuietly();
+      this.#isSyncing = false;
+      if (this.#isClosed) this.#closeQuietly();
       done(
         error && diskError(this.path, "fdatasync", { code: error.code, message: error.message }),
       );
@@ -105,7 +105,7 @@ class NodeDiskFile implements DiskFile {
 
   #closeQuietly(): void {
     try {
-      this.close();
+      this.#release();
     } catch {
       // The caller of `close` has returned, and relies on nothing that was not synced.
     }
@@ -116,12 +116,18 @@ class NodeDiskFile implements DiskFile {
   }
 
   close(): void {
-    if (this.#pendingSync !== null) this.#pendingSync.isClosed = true;
-    else if (this.#writeBack === null) call(this.path, "close", () => closeSync(this.#fd));
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    if (!this.#isSyncing) this.#release();
+  }
+
+  #release(): void {
+    if (this.#writeBack === null) call(this.path, "close", () => closeSync(this.#fd));
     else this.#writeBack.close();
   }
 
   closeLarge(): void {
+    this.#isClosed = true;
     freeInSteps(this.#fd);
   }
 }

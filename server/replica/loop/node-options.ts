@@ -33,7 +33,8 @@ export interface NodeOptions {
   readonly steer?: Steer;
   readonly limits: Limits;
   /** What this node shares with the other replicas of its process. Default: it is alone. */
-  readonly shared?: Pick<SharedResources, "snapshotTurns" | "writes">;
+  readonly shared?: Pick<SharedResources, "writes"> &
+    Partial<Pick<SharedResources, "snapshotTurns">>;
   readonly clock: Clock;
   readonly random: Random;
   readonly network: Network;

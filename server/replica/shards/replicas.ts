@@ -59,8 +59,14 @@ export interface ReplicaWiring extends Required<Pick<NodeOptions, "network" | "s
   readonly quotaBytes: () => number | null;
   /** Call it when the configuration or the leader has changed. */
   readonly changed: () => void;
-  /** Call it if the files are damaged, and cannot be repaired. The other replicas continue. */
-  readonly damaged: (detail: string) => void;
+  /** Call it if the files cannot be opened or repaired. The other replicas continue. */
+  readonly halted: (halt: ReplicaHalt) => void;
+}
+
+/** Why a replica does not run. If the reason `mayPass`, as a full disk may, its start is tried again. */
+export interface ReplicaHalt {
+  readonly detail: string;
+  readonly mayPass: boolean;
 }
 
 export interface ReplicasOptions<Running extends RunningReplica> {
@@ -73,8 +79,10 @@ export interface ReplicasOptions<Running extends RunningReplica> {
   readonly directories: () => ReplicaDirectories;
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedNode | null;
-  /** Opens the files of a replica, and starts it. Null if it has called `damaged`. */
+  /** Opens the files of a replica, and starts it. Null if it has called `halted`. */
   readonly run: (wiring: ReplicaWiring) => Running | null;
+  /** Why the process cannot run that many replicas. Null if it can. Default: it can. */
+  readonly obstacle?: (replicas: number) => string | null;
   readonly warn: (text: string) => void;
   /** Called when the disk fails or an assertion does. The process must end. */
   readonly fatal: (error: unknown) => void;
@@ -89,17 +97,27 @@ type Held<Running> =
       readonly replica: Running;
       readonly network: ReplicaNetwork;
     }
-  /** It is damaged, or belongs to another cluster. `incarnation` is null if it cannot be read. */
-  | { readonly kind: "unusable"; readonly incarnation: string | null; readonly detail: string };
+  /** It cannot be opened, or belongs to another cluster. `incarnation` is null if it cannot be read. */
+  | {
+      readonly kind: "unusable";
+      readonly incarnation: string | null;
+      readonly detail: string;
+      /** When it is opened again, by the monotonic clock. Default: never. */
+      readonly againMs?: number;
+    };
 
 /** Time between two attempts at a step that has failed or had to wait. */
 const retryMs = 500;
+/** Time between two attempts to open a replica, which may take long. */
+const reopenMs = 3_000;
 /** The catalog is *recent* if this node has known group 0's newest state at most this long ago. */
 const recentMs = 2_000;
 
 export class Replicas<Running extends RunningReplica> {
   readonly #options: ReplicasOptions<Running>;
   readonly #held = new Map<number, Held<Running>>();
+  /** The groups whose files could not be made at the last attempt. */
+  readonly #unmade = new Set<number>();
   /** Texts that were logged, so that each is logged once. */
   readonly #warned = new Set<string>();
   /** Runs only if the cluster has keyspaces. */
@@ -200,7 +218,11 @@ export class Replicas<Running extends RunningReplica> {
   /** One sentence for each directory that an operator has to look at. */
   get problems(): string[] {
     const { catalog, directories, self } = this.#options;
-    return [...this.#held].flatMap(([group, held]) => {
+    const unmade = [...this.#unmade].map(
+      (group) =>
+        `${directories().pathOf(group)} cannot be made: free space on its disk, or close other files`,
+    );
+    const ofHeld = [...this.#held].flatMap(([group, held]) => {
       if (held.kind === "unusable") return [held.detail];
       const shard = catalog.table.shard(group);
       const isNamed = shard !== null && recordOn(shard, self)?.incarnation === held.incarnation;
@@ -210,6 +232,7 @@ export class Replicas<Running extends RunningReplica> {
         `${path} is unknown to the cluster, and is kept; stop the node and delete it if it is not needed`,
       ];
     });
+    return [...unmade, ...ofHeld];
   }
 
   // ------------------------------------------------------------------ following the catalog
@@ -232,8 +255,11 @@ export class Replicas<Running extends RunningReplica> {
       // An operator has deleted it, so that it is made again.
       if (held.kind === "unusable" && !directories().groups().includes(group))
         this.#held.delete(group);
+      else if (held.kind === "unusable" && (held.againMs ?? Infinity) <= clock.monotonicMs())
+        this.open(group);
       if (held.kind === "empty" && this.#isNeedless(group, held.incarnation)) this.#delete(group);
     }
+    this.#unmade.clear();
     for (const shard of shards) this.#followShard(shard);
     for (const problem of this.problems) this.#warnOnce(problem);
     if (hasFeature) this.#record(cluster).catch(this.#options.fatal);
@@ -270,7 +296,7 @@ export class Replicas<Running extends RunningReplica> {
 
   #made(group: number, result: "made" | "full"): void {
     if (result === "made") this.open(group);
-    else this.#warnOnce(`the disk has no space for ${this.#options.directories().pathOf(group)}`);
+    else this.#unmade.add(group);
   }
 
   /** Reads the directory of a group that does not run, and starts its replica if it is formed. */
@@ -291,6 +317,9 @@ export class Replicas<Running extends RunningReplica> {
       this.#held.set(group, { kind: "unusable", incarnation: null, detail });
       return;
     }
+    const obstacle = this.#obstacleTo(group);
+    if (obstacle !== null)
+      return this.#halt(group, incarnation, { detail: obstacle, mayPass: true });
     let replica: Running | null = null;
     const node = (): Node | null => replica?.node ?? null;
     const network = new ReplicaNetwork({ shared: this.#options.network, group, incarnation, node });
@@ -318,12 +347,22 @@ export class Replicas<Running extends RunningReplica> {
       label: () => (keyspace() ? `keyspace ${keyspace()?.name}` : `group ${group}`),
       quotaBytes: () => keyspace()?.maxBytes ?? null,
       changed: () => this.follow(),
-      damaged: (detail: string) => {
-        this.#abandon(group);
-        this.#held.set(group, { kind: "unusable", incarnation, detail });
-        this.#warnOnce(detail);
-      },
+      halted: (halt: ReplicaHalt) => this.#halt(group, incarnation, halt),
     };
+  }
+
+  #halt(group: number, incarnation: string, { detail, mayPass }: ReplicaHalt): void {
+    this.#abandon(group);
+    const againMs = mayPass ? this.#options.clock.monotonicMs() + reopenMs : Infinity;
+    this.#held.set(group, { kind: "unusable", incarnation, detail, againMs });
+    this.#warnOnce(detail);
+  }
+
+  /** Why no further replica can run. Null if one can. */
+  #obstacleTo(group: number): string | null {
+    const { directories, obstacle } = this.#options;
+    const reason = obstacle?.(this.running.size + 1) ?? null;
+    return reason && `${directories().pathOf(group)} does not run: ${reason}`;
   }
 
   #abandon(group: number): void {

@@ -46,7 +46,7 @@ export interface MaintenanceOptions {
   readonly machine: StateMachine;
   readonly snapshots: SnapshotStore;
   /** Default: no other replica sends or receives snapshots. */
-  readonly shared?: Pick<SharedResources, "snapshotTurns">;
+  readonly shared?: Partial<Pick<SharedResources, "snapshotTurns">>;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
   readonly answeredMs: (id: NodeId) => number | null;
   /** Requests a checkpoint soon. `synced` is called after it. */

@@ -109,6 +109,26 @@ scenario("a shard moves away and back, grows, and is deleted", async (scope) => 
   await scene.plan((catalog) => withoutKeyspace(catalog, group));
   await until("the catalog is empty", withinMs, () => !scene.catalog.table.current.keyspaces[0]);
   assert.equal([1, 2, 3].map(scene.pathOf).filter(existsSync), []);
+  const late = await planned.store.get("k", { level: "local" });
+  assert.match(
+    late.ok ? "" : late.detail,
+    "stopping",
+    "a read that has waited finds no closed file",
+  );
+  assert.ok((await scene.serverOf(2).store.put("k", value)).ok, "the node goes on");
+});
+
+scenario("a replica that cannot be opened starts when the obstacle is gone", async (scope) => {
+  const scene = await withKeyspace(scope, [3]);
+  const obstacle = `${scene.pathOf(3)}/standbys`;
+  await scene.restart(3, () => {
+    rmSync(obstacle, { recursive: true });
+    writeFileSync(obstacle, "no directory");
+  });
+  assert.match(scene.serverOf(3).shards.replicas.problems.join(), /standbys.* cannot be used/);
+  rmSync(obstacle);
+  // The failed attempt has closed the database, or its lock would remain.
+  await scene.assertKeyOn(3);
 });
 
 scenario("a lost directory is replaced, and a damaged or unknown one is kept", async (scope) => {

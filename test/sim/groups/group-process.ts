@@ -245,7 +245,7 @@ export class GroupProcess {
       ...{ ...wiring, self, formed, limits, clock, log, hardState, machine, fatal: life.fatal },
       random: this.#random,
       repairs: note,
-      shared,
+      shared: group === 0 ? { writes: shared.writes } : shared,
       snapshots: new SnapshotFiles(ofSnapshots),
       space: new ReservedSpace(this.#hardware.disk, nodePath),
       syncsInBackground: () => shared.hasSeveral,
