@@ -1,6 +1,7 @@
 /** Status, members, leadership, history and backups of a cluster: what its operators need. */
 
 import type { RawRequest, Reply } from "./requests/call.ts";
+import { checkKeyspaceName } from "./keyspaces/keyspace-name.ts";
 import { badArgument } from "./values/error.ts";
 import { withoutIdempotencyKey, type CallOptions } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-names.ts";
@@ -158,9 +159,19 @@ export class ClusterAdmin {
     return json as unknown as CompactionResult;
   }
 
-  /** A backup of all data, as the bytes of an SQLite file. `kv restore` makes a new cluster of it. */
-  async backup(options: CallOptions = {}): Promise<ReadableStream<Uint8Array>> {
-    const call = { method: "GET", path: "/v1/backup", isExclusive: true } as const;
+  /**
+   * A backup of all data: the bytes of an SQLite file, or of a tar file if the cluster has keyspaces. `kv restore` makes a new
+   * cluster of it. With `keyspaces`, it has only these.
+   */
+  async backup(
+    given: CallOptions & { readonly keyspaces?: readonly string[] } = {},
+  ): Promise<ReadableStream<Uint8Array>> {
+    const { keyspaces = [], ...options } = given;
+    if (!Array.isArray(keyspaces))
+      throw badArgument('`keyspaces` is a list, such as ["mail"]', "keyspaces");
+    for (const name of keyspaces) checkKeyspaceName(name);
+    const path = `/v1/backup${keyspaces.length === 0 ? "" : `?keyspace=${keyspaces.join()}`}`;
+    const call = { method: "GET", path, isExclusive: true } as const;
     const { body } = await this.#port().open({ ...call, waitMs: backupMsMax }, options);
     if (body === null) throw notOfNode();
     return body;

@@ -33,7 +33,7 @@ const missing = async (): Promise<Failure> => unsimulated;
 const operations: OperationsPort = {
   ...{ metrics: missing, backup: missing, source: missing, follow: missing, followers: missing },
   ...{ standby: missing, changeStandby: missing, promote: missing, nodes: missing },
-  changeFollower: missing,
+  ...{ changeFollower: missing, uploadBackup: missing, restoreKeyspace: missing },
 };
 
 /** The host of a node in the requests of a story. */

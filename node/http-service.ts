@@ -13,7 +13,6 @@ import { Admission } from "../server/api/http/admission.ts";
 import type { Http1Limits } from "../server/api/http/http-limits.ts";
 import { listen, type Listener, type ListenOptions } from "../server/api/http/server.ts";
 import { DenoDatabases } from "../server/features/deno/databases.ts";
-import type { Backups } from "../server/replica/requests/backups.ts";
 import type { NodeStore } from "../server/app/node-store.ts";
 import type { Clock, Network } from "../server/ports.ts";
 import { assert } from "../server/raft/assert.ts";
@@ -47,6 +46,7 @@ import { connectionsWithin, descriptorsMax } from "./process/descriptors.ts";
 import { localTokenVariable } from "./process/input.ts";
 import { systemRandom } from "./process/system.ts";
 import { version } from "./process/version.ts";
+import type { NodeBackups } from "./backup/node-backups.ts";
 import { CertificateFiles } from "./certificate-files.ts";
 import { plainOptions, together } from "./plain-port.ts";
 import { nodeMetrics, type NodeFigures } from "./node-metrics.ts";
@@ -72,7 +72,7 @@ export interface HttpServiceOptions {
   readonly shards: NodeShards;
   readonly network: Network;
   readonly objects: () => Pick<NodeObjects, "keyspace" | "port">;
-  readonly backups: Backups;
+  readonly backups: NodeBackups;
   readonly offer: Offer;
   readonly following: StandbyPort;
   /** Null before the cluster has formed. */
@@ -153,7 +153,9 @@ export class HttpService {
       operations: {
         nodes: async () => ({ ok: true, answer: await this.#nodes() }),
         metrics: async () => ({ ok: true, text: await this.#metrics() }),
-        backup: () => backups.make(),
+        backup: (keyspaces) => backups.backup(keyspaces),
+        uploadBackup: (piece) => backups.uploadBackup(piece),
+        restoreKeyspace: (asked) => backups.restoreKeyspace(asked),
         source: (isNewest) => offer.source(isNewest),
         follow: (asked) => offer.follow(asked),
         followers: () => offer.followers(),
@@ -200,6 +202,7 @@ export class HttpService {
       gate: this.gate,
       isStandby: () => store.isStandby,
       objectsIn,
+      executeForNode: (request) => backups.executeRelayed(request),
       port: this.#port,
       node: this.#nodeOptions(),
     });
@@ -209,6 +212,7 @@ export class HttpService {
   stop(): void {
     this.certificates?.stop();
     this.#currency.stop();
+    this.#options.backups.stop();
     this.keyspaces.relay.close();
   }
 

@@ -137,7 +137,7 @@ async function unlessAborted(answer: Promise<Response>, signal: AbortSignal): Pr
 
 /** Whether the body arrives over time: that of a watch or a backup. */
 const isStream = ({ headers }: Response): boolean =>
-  /ndjson|event-stream|sqlite/.test(headers.get("content-type") ?? "");
+  /ndjson|event-stream|sqlite|x-tar/.test(headers.get("content-type") ?? "");
 
 function endedBy({ body, status, headers }: Response, signal: AbortSignal): Response {
   const stream = body?.pipeThrough(new TransformStream(), { signal }) ?? null;

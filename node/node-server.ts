@@ -17,6 +17,7 @@ import { resolve as absolute } from "node:path";
 import { formatAddress } from "../server/socket/address.ts";
 import { admissionLimits } from "../server/api/http/admission-limit.ts";
 import { Backups } from "../server/replica/requests/backups.ts";
+import type { FormedNode } from "../server/replica/requests/status.ts";
 import { clusterIdOf, type Formed } from "../server/replica/members/formation.ts";
 import { shownHttp1Limits } from "../server/api/http/http-limits.ts";
 import type { RoleStatus } from "../server/replica/loop/leadership.ts";
@@ -24,10 +25,11 @@ import type { Clock } from "../server/ports.ts";
 import { ReplicaDiffers } from "../server/replica/loop/replica-comparison.ts";
 import { Offer } from "../server/features/standby/offer.ts";
 import type { NodeId } from "../server/raft/entry.ts";
-import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
+import { defaultKeyspace, keyspaceNames } from "../server/state/catalog/catalog.ts";
 import { noObjects } from "../server/store/objects.ts";
 import { syncDirectory } from "../storage/disk/directory-sync.ts";
 import { isLoopback, type NodeConfig } from "./config/node-config.ts";
+import { NodeBackups } from "./backup/node-backups.ts";
 import { HttpService } from "./http-service.ts";
 import { warnOfAccess } from "./access-warnings.ts";
 import { keepClosed } from "./closed-clusters.ts";
@@ -75,7 +77,9 @@ export class NodeServer {
   readonly #removal = Promise.withResolvers<"removed">();
   /** Whether this process has known a leader. */
   #hasServed = false;
+  /** The backups of group 0. */
   readonly #backups: Backups;
+  readonly #wholeBackups: NodeBackups;
   readonly #keeper: NodeKeeper;
   #objects: NodeObjects = { keyspace: defaultKeyspace, port: noObjects, durations: () => null };
   /** The shutdown has begun, or an error has ended the node. */
@@ -165,12 +169,18 @@ export class NodeServer {
       ...context,
       ofStores,
       network: this.#peers.transport,
-      cluster: () => {
-        const { running } = this.#keeper;
-        if (running === null || this.#following.link !== null) return null;
-        return { node: running.node, clusterId: running.formed.clusterId };
-      },
       whenMember: () => this.store.becomeNewest(),
+      cluster: () => this.#member,
+      catalogChanged: () => this.#following.catalogChanged(),
+    });
+    this.#wholeBackups = new NodeBackups({
+      ...context,
+      shards: this.shards,
+      topology: () => this.shards.keyspaces.topology(),
+      ofDefault: this.#backups,
+      cluster: () => this.#member,
+      standbyFailure: () => this.#following.failure,
+      relay: () => this.http.keyspaces.relay,
     });
     this.#offer = new Offer({
       clock,
@@ -185,13 +195,14 @@ export class NodeServer {
     this.#following = new Following({
       ...context,
       running: () => this.#keeper.offered,
+      keyspaces: () => keyspaceNames(this.shards.catalog.table.current),
       differs: (detail) => this.#keeper.failed(new ReplicaDiffers(detail)),
       formed: (formed) => this.#isOver || this.#keeper.start(formed),
       promote: (own, promotedAt) => {
         try {
           const clusterId = this.#keeper.promote(own, promotedAt);
           this.#keepClosed();
-          this.shards.start();
+          this.#startShards();
           return clusterId;
         } catch (error) {
           // A request has asked for it, but the files of the node may be changed in part.
@@ -209,7 +220,7 @@ export class NodeServer {
       shards: this.shards,
       network: this.#peers.transport,
       objects: () => this.#objects,
-      backups: this.#backups,
+      backups: this.#wholeBackups,
       clusterId: () => this.#directory?.identity.clusterId ?? null,
       usesHttps: () => this.#usesHttps,
       secrets: () => this.#peers.secrets?.current ?? [],
@@ -227,6 +238,13 @@ export class NodeServer {
       reports: () => this.#keeper.node?.reports.collect(),
       bugs,
     });
+  }
+
+  /** The node of group 0. Null until the cluster has formed, and on a standby. */
+  get #member(): FormedNode | null {
+    const { running } = this.#keeper;
+    if (running === null || this.#following.link !== null) return null;
+    return { node: running.node, clusterId: running.formed.clusterId };
   }
 
   /** The members that a standby knows are those of its source. */
@@ -251,12 +269,18 @@ export class NodeServer {
     }
     if (identity.clusterId !== null) {
       this.#keeper.start({ clusterId: identity.clusterId, members: identity.members });
-      this.shards.start();
+      this.#startShards();
     } else {
       this.#logFirstLines();
       this.#peers.seek(identity.incarnation);
     }
     this.#peers.transport.dial();
+  }
+
+  /** Call it when group 0 runs as a member of a cluster. */
+  #startShards(): void {
+    this.shards.start();
+    this.#wholeBackups.start();
   }
 
   /** Prints the first lines of the log. If the start fails earlier, the error is the only line. */
@@ -372,7 +396,7 @@ export class NodeServer {
       this.#directory.saveFormation(formed, asks ? { asksForTokens: true } : {});
       this.log.info(`cluster ${formed.clusterId} has formed`);
       this.#keeper.start(formed);
-      this.shards.start();
+      this.#startShards();
       // New connections carry the new identity, which tells nodes that still wait that the cluster has formed.
       this.#peers.transport.redial();
     } catch (error) {

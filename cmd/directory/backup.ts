@@ -14,7 +14,8 @@ import {
 import { basename, dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { KvError } from "../../client/client.ts";
-import { BackupReader } from "../../storage/snapshots/backup-file.ts";
+import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
+import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError } from "../../storage/sqlite/port.ts";
 import { syncDirectory } from "../../storage/disk/directory-sync.ts";
@@ -26,11 +27,14 @@ import { pausesForSignals } from "../process/interruption.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { directClient } from "../remote/direct-client.ts";
 import { removeOnSignal, withTemporaryFile } from "../process/temporary-file.ts";
+import { BackupParts } from "./backup-parts.ts";
 import { untilSilent } from "../../client/values/time.ts";
 
 export interface BackupOptions {
   readonly file: string;
   readonly endpoints: readonly string[];
+  /** The keyspaces to back up. Empty: all. */
+  readonly keyspaces: readonly string[];
   /** Whether an existing file may be replaced. */
   readonly replaces: boolean;
 }
@@ -44,28 +48,31 @@ const presenceMs = 3_000;
 const idleMs = 30_000;
 
 export async function backup(options: BackupOptions): Promise<Report> {
-  return options.file === standardInputName ? toStandardOutput(options.endpoints) : toFile(options);
+  return options.file === standardInputName ? toStandardOutput(options) : toFile(options);
 }
 
 /** Uses a temporary file, so that the backup is verified before its first byte is printed. */
-async function toStandardOutput(endpoints: readonly string[]): Promise<Report> {
+async function toStandardOutput(options: BackupOptions): Promise<Report> {
   if (process.stdout.isTTY) {
     throw new UsageError(
       "a backup cannot be printed on a terminal; name a file or redirect the output",
     );
   }
   return withTemporaryFile(async (path) => {
-    await fetchFromAny(endpoints, path);
-    const summary = await verified(path);
+    await fetchFromAny(options, path);
+    const summary = await verified(options, path).catch((error: unknown) => {
+      throw explainError(error, path);
+    });
     for await (const chunk of createReadStream(path)) {
       if (!(await write(process.stdout, chunk as Buffer))) break;
     }
-    printStderr(summary);
+    for (const line of summary) printStderr(line);
     return { lines: [], code: exitCodes.done };
   });
 }
 
-async function toFile({ file, endpoints, replaces }: BackupOptions): Promise<Report> {
+async function toFile(options: BackupOptions): Promise<Report> {
+  const { file, replaces } = options;
   const path = resolve(file);
   const there = statSync(path, { throwIfNoEntry: false });
   if (there !== undefined && !replaces) {
@@ -81,15 +88,15 @@ async function toFile({ file, endpoints, replaces }: BackupOptions): Promise<Rep
   const keep = removeOnSignal(temporary);
   const pause = pausesForSignals();
   try {
-    await fetchFromAny(endpoints, temporary);
-    const summary = await verified(temporary);
+    await fetchFromAny(options, temporary);
+    const [summary, ...more] = await verified(options, temporary);
     // Handles a signal that has arrived during the verification.
     await pause();
     // Another process may have created the file in the meantime.
     if (replaces) renameSync(temporary, path);
     else renameWithoutReplacing(temporary, path);
     syncDirectory(dirname(path));
-    return { lines: [`${path}: ${summary}`], code: exitCodes.done };
+    return { lines: [`${path}: ${summary}`, ...more], code: exitCodes.done };
   } catch (error) {
     rmSync(temporary, { force: true });
     throw explainError(error, path);
@@ -113,11 +120,11 @@ function renameWithoutReplacing(temporary: string, path: string): void {
 }
 
 /** Asks one node after the other, unless a node refuses the backup. */
-async function fetchFromAny(endpoints: readonly string[], path: string): Promise<void> {
+async function fetchFromAny({ endpoints, keyspaces }: BackupOptions, path: string): Promise<void> {
   let last = new StartError("there are no endpoints", exitCodes.unreachable);
   for (const endpoint of endpoints) {
     try {
-      return await fetchFrom(endpoint, path);
+      return await fetchFrom(endpoint, keyspaces, path);
     } catch (error) {
       if (!(error instanceof StartError) || error.exitCode !== exitCodes.unreachable) throw error;
       last = error;
@@ -127,7 +134,11 @@ async function fetchFromAny(endpoints: readonly string[], path: string): Promise
 }
 
 /** Throws a `StartError`. Its exit code is `unreachable` if another node may succeed. */
-async function fetchFrom(endpoint: string, path: string): Promise<void> {
+async function fetchFrom(
+  endpoint: string,
+  keyspaces: readonly string[],
+  path: string,
+): Promise<void> {
   const { host } = new URL(endpoint);
   const fail = (error: unknown): never => {
     if (!KvError.is(error)) throw error;
@@ -141,7 +152,7 @@ async function fetchFrom(endpoint: string, path: string): Promise<void> {
   await present.request({ method: "GET", path: "/livez" }).catch(fail);
   const given = new AbortController();
   const { cluster } = directClient([endpoint]);
-  const bytes = await cluster.backup({ signal: given.signal }).catch(fail);
+  const bytes = await cluster.backup({ signal: given.signal, keyspaces }).catch(fail);
   const sink = createWriteStream(path, { flags: "w", mode: 0o600, flush: true });
   try {
     await pipeline(untilSilent(bytes, idleMs, given), sink);
@@ -155,16 +166,24 @@ async function fetchFrom(endpoint: string, path: string): Promise<void> {
   }
 }
 
-/** Verifies every page and row. Returns a summary of the content. */
-async function verified(path: string): Promise<string> {
-  const reader = BackupReader.open(await loadSqlite(), path);
-  try {
-    const rowCount = reader.verify();
-    const { applied, clusterId } = reader.head;
-    return `${counted(rowCount, "row", "rows")} of cluster ${clusterId}, as of entry ${applied.appliedIndex}`;
-  } finally {
-    reader.close();
+/** Verifies every page and row. Returns a summary of the content, with a line for each further keyspace. */
+async function verified({ keyspaces }: BackupOptions, path: string): Promise<string[]> {
+  const place = { disk: new NodeDisk(), driver: await loadSqlite(), path };
+  const file = new BackupParts({ ...place, unpackIn: dirname(path) });
+  // Nodes of earlier versions ignore the selection.
+  const lacking = keyspaces.find((name) => !file.parts.some(({ keyspace }) => keyspace === name));
+  if (lacking !== undefined)
+    throw new StartError(`the node has no keyspace ${lacking}; its version has no keyspaces`);
+  const lines: string[] = [];
+  for (const part of file.parts) {
+    await file.read(part, ({ head: { applied, clusterId } }, rowCount) => {
+      const name = part.keyspace === defaultKeyspace ? "" : `keyspace ${part.keyspace}: `;
+      const cluster = lines.length === 0 ? ` of cluster ${clusterId}` : "";
+      const rows = counted(rowCount, "row", "rows");
+      lines.push(`${name}${rows}${cluster}, as of entry ${applied.appliedIndex}`);
+    });
   }
+  return lines;
 }
 
 function explainError(error: unknown, path: string): unknown {

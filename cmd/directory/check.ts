@@ -14,8 +14,13 @@ import { readIdentity } from "../../storage/directory/identity.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
 import { compareNodes, type ComparedNode } from "./comparison.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
-import { adviceAlone } from "../../node/directory/directory-errors.ts";
-import { groupDirectory } from "../../storage/directory/replica-directories.ts";
+import { adviceAlone, adviceToKeepReplicas } from "../../node/directory/directory-errors.ts";
+import {
+  adviceForReplica,
+  groupDirectory,
+  readReplica,
+  replicaGroupsIn,
+} from "../../storage/directory/replica-directories.ts";
 import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
 import { inDirectory } from "../../node/directory/node-directory.ts";
 
@@ -25,6 +30,8 @@ export async function check(dataDir: string): Promise<Report> {
     if (!disk.exists(path)) throw new StartError(`${path} does not exist; see --data-dir`);
     const names = disk.list(path);
     const nodes = names.filter((name) => /^node-\d+$/.test(name)).map((name) => join(path, name));
+    if (nodes.length === 0 && /\/group-[1-9]\d*$/.test(path) && names.includes("identity"))
+      throw new StartError(`${path} is one replica; check the directory of its node`);
     if (nodes.length === 0 && !names.includes("identity")) {
       throw new StartError(`${path} does not contain the files of a node; see --data-dir`);
     }
@@ -48,14 +55,15 @@ export async function check(dataDir: string): Promise<Report> {
 
 interface Progress {
   readonly lines: string[];
-  /** Undamaged nodes, whose data is compared afterwards. */
+  /** Undamaged groups, whose data is compared afterwards. */
   readonly whole: ComparedNode[];
   /** The locks are held until all nodes are compared. */
   readonly locks: DirectoryLock[];
 }
 
 /** Returns the number of findings. */
-async function checkNode(place: DiskPlace, { lines, whole, locks }: Progress): Promise<number> {
+async function checkNode(place: DiskPlace, progress: Progress): Promise<number> {
+  const { lines, locks } = progress;
   const { disk, driver, path } = place;
   // A missing lock file is not created.
   const lock = disk.exists(`${path}/lock`) ? lockOf(driver, path) : undefined;
@@ -64,9 +72,20 @@ async function checkNode(place: DiskPlace, { lines, whole, locks }: Progress): P
     return 1;
   }
   if (lock) locks.push(lock);
+  const findings = checkFirstGroup(place, progress);
+  return replicaGroupsIn(disk, path).reduce(
+    (sum, group) => sum + checkReplica(place, group, progress),
+    findings,
+  );
+}
+
+/** Checks the identity of the node, and group 0. Returns the number of findings. */
+function checkFirstGroup(place: DiskPlace, { lines, whole }: Progress): number {
+  const { disk, path } = place;
   const found = readIdentity(disk, path);
   if (found.kind === "none" && !disk.exists(groupDirectory(path))) {
-    lines.push(`${path}: empty`);
+    const hasReplicas = replicaGroupsIn(disk, path).length > 0;
+    lines.push(`${path}: empty${hasReplicas ? ", except for replicas of keyspaces" : ""}`);
     return 0;
   }
   if (found.kind !== "found") {
@@ -91,6 +110,45 @@ async function checkNode(place: DiskPlace, { lines, whole, locks }: Progress): P
     if (state) whole.push({ path, clusterId, state, group: options });
   }
   return checked.findings.length;
+}
+
+/** Returns the number of findings. */
+function checkReplica(place: DiskPlace, group: number, { lines, whole }: Progress): number {
+  const { disk } = place;
+  const path = groupDirectory(place.path, group);
+  const owner = readIdentity(disk, place.path);
+  const node = owner.kind === "found" ? owner.identity : null;
+  const found = readReplica(disk, path, node?.nodeId);
+  if (found.kind === "damaged") {
+    lines.push(found.detail);
+    return 1;
+  }
+  const { clusterId } = found;
+  if (clusterId === null) {
+    lines.push(`${path}: no damage; the replica has no data yet`);
+    return 0;
+  }
+  const options = groupIn(place, found, group);
+  const checked = checkGroup(options);
+  const { findings, state } = checked;
+  const isLeftOver = node !== null && node.clusterId !== null && node.clusterId !== clusterId;
+  const members = checked.configuration ?? configuration(found.members);
+  const hasPeers = !isLeftOver && hasOtherVoter(members, found.nodeId);
+  for (const finding of findings) lines.push(advisedForReplica(finding, path, hasPeers));
+  if (findings.length > 0) return findings.length;
+  const origin = isLeftOver ? `; it belongs to cluster ${clusterId}, see kv keyspace restore` : "";
+  lines.push(`${path}: no damage: ${summary(checked)}${origin}`);
+  // A replica that has not received its first copy has nothing to compare.
+  if (state && state.appliedIndex > 0) whole.push({ path, clusterId, state, group: options });
+  return 0;
+}
+
+function advisedForReplica(finding: Finding, replica: string, hasPeers: boolean): string {
+  const { path, detail, isRepairedAtStart } = finding;
+  if (isRepairedAtStart || (hasPeers && !path.endsWith("hard-state")))
+    return advised(finding, hasPeers);
+  const alone = "no other node has the data: restore a backup (kv keyspace restore)";
+  return `${path}: ${detail}; ${hasPeers ? adviceForReplica(replica) : alone}`;
 }
 
 /** Null if a node is running. Undefined if the directory is read-only: it is then checked without a lock. */
@@ -126,7 +184,7 @@ function adviceFor(path: string, isRepairedAtStart: boolean, hasPeers: boolean):
   if (isRepairedAtStart) return "start the node, which repairs it";
   if (!hasPeers) return `no other node has the data: ${adviceAlone(path)}`;
   if (/(?:identity|hard-state)$/.test(path)) {
-    return "delete the directory of this node and start it; the other nodes send it all data";
+    return `delete the directory of this node and start it; the other nodes send it all data${adviceToKeepReplicas(path)}`;
   }
   return "start the node while the others run; they send it the lost data";
 }

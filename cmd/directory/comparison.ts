@@ -1,10 +1,11 @@
-/** Compares the data of stopped nodes. The nodes of one cluster have equal data at each entry of the log. */
+/** Compares the data of stopped nodes. The replicas of one group have equal data at each entry of the log. */
 
+import { adviceToKeepReplicas } from "../../node/directory/directory-errors.ts";
 import { digestAt } from "../../storage/directory/digest-at.ts";
 import type { CheckedState, GroupCheckOptions } from "../../storage/directory/group-check.ts";
 import { NoRoomForCopy } from "../../storage/directory/state-copy.ts";
 
-/** A node whose files are undamaged. */
+/** Group 0 of a node, or one of its other replicas, whose files are undamaged. */
 export interface ComparedNode {
   readonly path: string;
   readonly clusterId: string;
@@ -18,11 +19,8 @@ export interface Comparison {
 }
 
 export function compareNodes(nodes: readonly ComparedNode[]): Comparison {
-  const clusters = new Map<string, ComparedNode[]>();
-  for (const node of nodes) {
-    clusters.set(node.clusterId, [...(clusters.get(node.clusterId) ?? []), node]);
-  }
-  const compared = [...clusters.values()].map(compareCluster);
+  const groups = Map.groupBy(nodes, ({ clusterId, group }) => `${clusterId} ${group.group}`);
+  const compared = [...groups.values()].map(compareGroup);
   return {
     lines: compared.flatMap(({ lines }) => lines),
     isEqual: compared.every(({ isEqual }) => isEqual),
@@ -30,7 +28,7 @@ export function compareNodes(nodes: readonly ComparedNode[]): Comparison {
 }
 
 /** Compares the nodes at the newest entry that one of them has applied. */
-function compareCluster(nodes: readonly ComparedNode[]): Comparison {
+function compareGroup(nodes: readonly ComparedNode[]): Comparison {
   const newest = nodes.reduce((a, b) => (b.state.appliedIndex > a.state.appliedIndex ? b : a));
   const { appliedIndex, appliedTerm } = newest.state;
   const lines: string[] = [];
@@ -71,6 +69,12 @@ function differences(sides: readonly (readonly string[])[], at: number): string[
   return wrong.map(
     (path) =>
       `${path}: its data at entry ${at} differs from that of ${most.join(" and ")}; ` +
-      "delete its directory and start it; the other nodes send it all data",
+      adviceIfWrong(path),
   );
+}
+
+function adviceIfWrong(path: string): string {
+  const sent = "the other nodes send it all data";
+  if (/\/group-\d+$/.test(path)) return `delete it and start its node; ${sent}`;
+  return `delete its directory and start it; ${sent}${adviceToKeepReplicas(`${path}/identity`)}`;
 }

@@ -6,8 +6,10 @@
  *     lock                 prevents that two processes use the directory
  *     identity             the ids of the node and its cluster, and the members
  *     group-0/             the log, the state and snapshots
+ *     group-G/             a replica of a keyspace: the files of a group, and an `identity` of its own
  */
 
+import { keyspaceNameProblem } from "../../client/keyspaces/keyspace-name.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import { connectionFlags, endpointsOf } from "../../node/config/endpoints.ts";
 import { standardInputName } from "../../node/process/input.ts";
@@ -21,15 +23,21 @@ const backupCommand = subcommand({
   usage: "backup <file>",
   help: "Write a backup of the running cluster to a file (-: standard output)",
   group: "data",
-  flags: { ...connectionFlags, force: { help: "Replace the file if it exists" } },
+  flags: {
+    ...connectionFlags,
+    keyspace: {
+      value: "NAMES",
+      help: "Back up only these keyspaces, such as default,mail (default: all)",
+    },
+    force: { help: "Replace the file if it exists" },
+  },
   example: "kv backup monday.sqlite",
-  async run({ words, flags: { endpoints, force } }) {
+  async run({ words, flags: { endpoints, force, keyspace } }) {
     settingsOf({});
     const file = backupName(words);
+    const options = { file, keyspaces: keyspacesIn(keyspace), replaces: force === true };
     const { backup } = await import("./backup.ts");
-    return backup({ file, endpoints: endpointsOf(endpoints), replaces: force === true }).then(
-      report,
-    );
+    return backup({ ...options, endpoints: endpointsOf(endpoints) }).then(report);
   },
 });
 
@@ -101,6 +109,16 @@ const dataDirOf = (flags: NodeFlagValues): string => settingsOf(flags).value("da
 function backupName([file = ""]: readonly string[]): string {
   if (file === "") throw new UsageError("the name of the backup is empty; name a file");
   return file;
+}
+
+/** `KV_KEYSPACE` does not select, because a backup job would lose the other keyspaces without a sign. */
+function keyspacesIn(text: string | undefined): string[] {
+  const names = text?.split(",") ?? [];
+  for (const name of names) {
+    const problem = keyspaceNameProblem(name);
+    if (problem !== null) throw new UsageError(`--keyspace: ${problem}`);
+  }
+  return names;
 }
 
 function survivorOf(given: Setting | null): number {

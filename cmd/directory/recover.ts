@@ -11,7 +11,10 @@ import { readIdentity, type Identity } from "../../storage/directory/identity.ts
 import { advised } from "./check.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { becomeCluster } from "../../node/directory/new-cluster.ts";
-import { groupDirectory } from "../../storage/directory/replica-directories.ts";
+import { isActive } from "../../server/state/keys/known-features.ts";
+import { shardsOf } from "../../server/state/catalog/catalog.ts";
+import { catalogAt } from "../../storage/directory/digest-at.ts";
+import { groupDirectory, replicaGroupsIn } from "../../storage/directory/replica-directories.ts";
 import { isLogFile } from "../../node/directory/directory-errors.ts";
 import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
 import { inDirectory } from "../../node/directory/node-directory.ts";
@@ -35,7 +38,7 @@ export async function recover(options: RecoverOptions): Promise<Report> {
       const found = checkGroup(groupIn(place, identity));
       if (found.configuration) refuseNewerFeatures(found.configuration);
       const own = requireRecoverable(identity, found);
-      const warning = warningOf(identity, found);
+      const warning = [...warningOf(identity, found), ...missingKeyspaces(place, identity, found)];
       if (!options.isForced) {
         const lines = [
           ...warning,
@@ -51,6 +54,32 @@ export async function recover(options: RecoverOptions): Promise<Report> {
       lock.release();
     }
   });
+}
+
+/** The new cluster has only group 0. Names the other keyspaces, and says how to fill each. */
+function missingKeyspaces(place: DiskPlace, identity: Identity, found: GroupCheck): string[] {
+  const { configuration: newest, log } = found;
+  if (log === null || !isActive(newest, "keyspaces")) return [];
+  const catalog = catalogAt(groupIn(place, identity), { index: log.lastIndex, term: log.lastTerm });
+  const groups = replicaGroupsIn(place.disk, place.path);
+  const keyspaces = catalog.keyspaces.filter(({ isDeleted }) => !isDeleted);
+  const lines = keyspaces.map((keyspace) => {
+    const shards = shardsOf(catalog, keyspace).filter(({ isDeleted }) => !isDeleted);
+    const command = `  kv keyspace restore ${keyspace.name}`;
+    if (shards.every(({ group }) => groups.includes(group)))
+      return `${command} --from-node ${identity.nodeId}`;
+    const replicas = shards.flatMap(({ group, replicas: all }) =>
+      all.map(({ node }) => `node-${node}/group-${group}`),
+    );
+    return `${command} --file BACKUP   (its replicas were ${replicas.join(", ") || "not made yet"})`;
+  });
+  if (lines.length === 0) return [];
+  const names = keyspaces.map(({ name }) => name).join(", ");
+  return [
+    `MISSING in the new cluster until they are restored: the keyspaces ${names}. When you delete ` +
+      "the directory of another node, leave group-1 and above in it. When this node runs:",
+    ...lines,
+  ];
 }
 
 function identityIn({ disk, path }: DiskPlace, id: number): Identity {

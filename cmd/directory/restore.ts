@@ -1,4 +1,4 @@
-/** `kv restore`: creates the data directories of a new cluster. All nodes get the data of the backup. */
+/** `kv restore`: creates the data directories of a new cluster. All nodes get group 0, and some get each keyspace. */
 
 import { counted } from "../../server/store/format/counted.ts";
 import { createWriteStream } from "node:fs";
@@ -9,16 +9,19 @@ import { transactionOf, type TransactionCommand } from "../../server/state/comma
 import { clusterIdOf, type PlannedMember } from "../../server/replica/members/formation.ts";
 import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
 import { must } from "../../server/raft/assert.ts";
+import { configuration, type Member } from "../../server/raft/configuration.ts";
+import { index, term } from "../../server/raft/entry.ts";
+import { defaultKeyspace, emptyCatalog, type Catalog } from "../../server/state/catalog/catalog.ts";
 import { featuresForMembers } from "../../server/state/keys/known-features.ts";
-import { configuration, type Configuration, type Member } from "../../server/raft/configuration.ts";
-import { BackupReader } from "../../storage/snapshots/backup-file.ts";
+import type { BackupReader } from "../../storage/snapshots/backup-file.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
-import { restoreGroup } from "../../storage/directory/group-making.ts";
+import { restoreGroup, type GroupSource } from "../../storage/directory/group-making.ts";
 import { writeIdentity, type Identity } from "../../storage/directory/identity.ts";
-import { StateDamaged } from "../../storage/tables/state-damaged.ts";
+import { StateHash } from "../../storage/tables/state-hash.ts";
 import { isOnNetwork } from "../../node/config/node-config.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
-import { whyNoDatabase } from "./file-access.ts";
+import { restoringFrom, type BackupParts } from "./backup-parts.ts";
+import { makeReplicas, plannedCatalog, type NewCluster } from "./restored-keyspaces.ts";
 import {
   createDirectory,
   drawIncarnation,
@@ -38,54 +41,93 @@ export interface RestoreOptions {
 }
 
 export async function restore(options: RestoreOptions): Promise<Report> {
-  const { dataDir, plan, keepsTokens } = options;
-  const file = resolve(options.file);
-  return inDirectory(dataDir, async (place) => {
+  return inDirectory(options.dataDir, async (place) => {
     const { disk, path } = place;
-    for (const { id } of plan) requireEmpty(disk, join(path, `node-${id}`));
-    const backup = opened(place, file);
-    try {
-      refuseNewerFeatures(configurationOf(backup));
-      const rowCount = fromBackup(file, () => backup.verify());
-      const members: Member[] = plan.map(({ id, raft, http }) => {
-        return { id, role: "voter", raft, http, incarnation: drawIncarnation() };
-      });
-      const clusterId = clusterIdOf(members);
-      const wallMs = systemClock.wallMs();
-      const tokens = new RestoredTokens(keepsTokens);
-      const before = configurationOf(backup).members;
-      const asksForTokens = (): boolean =>
-        isOnNetwork(plan) && !(tokens.wasOpen && isOnNetwork(before));
-      await makeAll({ ...place, backup, members, clusterId, wallMs, tokens, asksForTokens });
-      const { appliedIndex } = backup.head.applied;
-      const places = members.map(({ id }) => `${path}/node-${id}`);
-      const lines = [
-        `new cluster ${clusterId} with ${counted(rowCount, "row", "rows")} as of entry ${appliedIndex}: ${places.join(", ")}`,
-        "to use several machines, copy each directory to the machine of its node",
-        ...tokens.lines,
-      ];
-      return { lines, code: exitCodes.done };
-    } finally {
-      backup.close();
-    }
+    for (const { id } of options.plan) requireEmpty(disk, join(path, `node-${id}`));
+    const lines = await restoringFrom({ ...place, path: resolve(options.file) }, (file) => {
+      const part = file.parts.find(({ keyspace }) => keyspace === defaultKeyspace);
+      const given = { ...options, ...place, file };
+      if (part === undefined) return makeCluster(given, null);
+      return file.read(part, (backup, rowCount) => makeCluster(given, { backup, rowCount }));
+    });
+    return { lines, code: exitCodes.done };
   });
 }
 
-const configurationOf = ({ head }: BackupReader): Configuration =>
-  must(head.applied.configuration, "a backup has members");
+interface Restoring extends DiskPlace, Pick<RestoreOptions, "plan" | "keepsTokens"> {
+  readonly file: BackupParts;
+}
 
-interface Making extends DiskPlace {
-  readonly backup: BackupReader;
-  readonly members: readonly Member[];
-  readonly clusterId: string;
-  /** Equal for all nodes, because the first index of their logs depends on it. */
-  readonly wallMs: number;
+/** `first` is the backup of group 0, or null if the archive lacks it. Returns the lines for the user. */
+async function makeCluster(
+  restoring: Restoring,
+  first: { readonly backup: BackupReader; readonly rowCount: number } | null,
+): Promise<string[]> {
+  const { file, keepsTokens, path, plan } = restoring;
+  const backup = first?.backup;
+  const before = backup && must(backup.head.applied.configuration, "a backup has members");
+  if (before) refuseNewerFeatures(before);
+  const members: Member[] = plan.map(({ id, raft, http }) => {
+    return { id, role: "voter", raft, http, incarnation: drawIncarnation() };
+  });
+  const cluster = { members, clusterId: clusterIdOf(members), wallMs: systemClock.wallMs() };
+  const archived = file.archive?.contents.keyspaces ?? [];
+  const planned = plannedCatalog(backup?.catalog() ?? emptyCatalog, archived, cluster);
+  const tokens = new RestoredTokens(keepsTokens);
+  // The backup of a shard has no tokens, whether or not its cluster had some.
+  const wasOnNetwork = backup?.isOfShard === false && isOnNetwork(before?.members ?? []);
+  const asksForTokens = (): boolean => isOnNetwork(plan) && !(tokens.wasOpen && wasOnNetwork);
+  const ofKeyspaces = await staged({ ...restoring, members }, async (temporary, pause) => {
+    const place = { ...restoring, ...cluster, path: temporary, pause };
+    const { catalog, lines, ...needed } = await makeReplicas(place, planned);
+    const features = [
+      ...(before?.features ?? []),
+      ...needed.features,
+      ...featuresForMembers(plan.length),
+    ];
+    const source = backup ?? noData;
+    const making = { ...place, source, catalog, features, tokens, asksForTokens };
+    for (const member of members) await makeNode(making, member);
+    return lines;
+  });
+  const data = first
+    ? `with ${counted(first.rowCount, "row", "rows")} as of entry ${first.backup.head.applied.appliedIndex}`
+    : "without tokens and with an empty keyspace default, which the backup lacks";
+  const places = members.map(({ id }) => `${path}/node-${id}`);
+  return [
+    `new cluster ${cluster.clusterId} ${data}: ${places.join(", ")}`,
+    ...ofKeyspaces,
+    "to use several machines, copy each directory to the machine of its node",
+    ...tokens.lines,
+  ];
+}
+
+const noRows = new StateHash(0, 0).toString();
+const noData: GroupSource = {
+  head: {
+    applied: {
+      appliedIndex: index(0),
+      appliedTerm: term(1),
+      appliedTimeMs: 0,
+      configuration: null,
+    },
+    digest: { appliedIndex: index(0), stateHash: noRows, bookHash: noRows, entryChainHash: "0" },
+  },
+  batches: () => [],
+};
+
+/** `path` is the directory that has the directories of the nodes. */
+interface Making extends DiskPlace, NewCluster {
+  readonly source: GroupSource;
+  readonly catalog: Catalog;
+  readonly features: readonly string[];
   readonly tokens: RestoredTokens;
   /**
    * Whether the new cluster asks for tokens before there is one, as each new cluster on a network does. Only a cluster that
    * was open on a network before stays so. Known when the state of a node is there.
    */
   readonly asksForTokens: () => boolean;
+  readonly pause: () => Promise<void>;
 }
 
 /** Removes the tokens from the new state, or says that it has some. */
@@ -126,9 +168,12 @@ class RestoredTokens {
 }
 
 /** Creates all directories under a temporary name, so that a failure or a signal leaves nothing behind. */
-async function makeAll(making: Making): Promise<void> {
-  const { disk, path, members } = making;
-  const temporary = temporaryIn(path);
+async function staged<T>(
+  { disk, path, members }: DiskPlace & Pick<NewCluster, "members">,
+  make: (temporary: string, pause: () => Promise<void>) => Promise<T>,
+): Promise<T> {
+  // If a process was killed, the next restore removes this directory.
+  const temporary = `${path}/.restoring`;
   const isNew = !disk.exists(path);
   const clean = (): void => {
     if (disk.exists(temporary)) disk.remove(temporary);
@@ -136,13 +181,13 @@ async function makeAll(making: Making): Promise<void> {
   };
   if (disk.exists(temporary)) disk.remove(temporary);
   const keep = cleanOnSignal(clean);
-  const pause = pausesForSignals();
   try {
     createDirectory(disk, temporary);
-    for (const member of members) await makeNode(making, member, pause);
+    const made = await make(temporary, pausesForSignals());
     for (const { id } of members) disk.rename(`${temporary}/node-${id}`, `${path}/node-${id}`);
     disk.remove(temporary);
     disk.syncDirectory(path);
+    return made;
   } catch (error) {
     clean();
     throw error;
@@ -151,31 +196,21 @@ async function makeAll(making: Making): Promise<void> {
   }
 }
 
-/** If a process was killed, the next restore removes this directory. */
-const temporaryIn = (path: string): string => `${path}/.restoring`;
-
-async function makeNode(
-  making: Making,
-  { id, incarnation }: Member,
-  pause: () => Promise<void>,
-): Promise<void> {
-  const path = `${temporaryIn(making.path)}/node-${id}`;
-  const { disk, backup, members, clusterId, wallMs, tokens, asksForTokens } = making;
+async function makeNode(making: Making, { id, incarnation }: Member): Promise<void> {
+  const path = `${making.path}/node-${id}`;
+  const { disk, source, members, clusterId, wallMs, catalog, features } = making;
+  const { tokens, asksForTokens, pause } = making;
   const identity: Identity = { nodeId: id, incarnation, clusterId, members };
   disk.makeDirectory(path);
   const work = restoreGroup(
     {
       ...groupIn({ ...making, path }, identity),
-      members: configuration(members, {
-        features: [
-          ...(configurationOf(backup).features ?? []),
-          ...featuresForMembers(members.length),
-        ],
-      }),
+      members: configuration(members, { features }),
       wallMs,
+      catalog,
       changes: (machine) => tokens.changes(machine),
     },
-    backup,
+    source,
   );
   for (const _ of work) await pause();
   disk.syncDirectory(path);
@@ -186,23 +221,6 @@ async function makeNode(
 function requireEmpty(disk: Disk, path: string): void {
   if (!disk.exists(path) || disk.list(path).length === 0) return;
   throw new StartError(`${path} is not empty; use another --data-dir, or delete it`);
-}
-
-function opened({ disk, driver }: DiskPlace, file: string): BackupReader {
-  if (!disk.exists(file)) throw new StartError(`${file} does not exist; use the path of a backup`);
-  const reason = whyNoDatabase(file);
-  if (reason !== null) throw new StartError(`${file} cannot be restored: ${reason}`);
-  return fromBackup(file, () => BackupReader.open(driver, file));
-}
-
-/** Returns what `read` returns. Throws a `StartError` if the backup is damaged. */
-function fromBackup<T>(file: string, read: () => T): T {
-  try {
-    return read();
-  } catch (error) {
-    if (!(error instanceof StateDamaged)) throw error;
-    throw new StartError(`${file} cannot be restored: ${error.detail}`);
-  }
 }
 
 /** Restores the backup from standard input. */

@@ -6,9 +6,12 @@ import { join } from "node:path";
 import { StartError } from "../../node/process/exit.ts";
 import { cleanOnSignal } from "./interruption.ts";
 
-/** Calls `run` with the path of a file that does not exist yet, in a new directory. */
-export async function withTemporaryFile<T>(run: (path: string) => Promise<T>): Promise<T> {
-  const directory = makeDirectory();
+/** Calls `run` with the path of a file that does not exist yet, in a new directory below `parent` or `TMPDIR`. */
+export async function withTemporaryFile<T>(
+  run: (path: string) => Promise<T>,
+  parent?: string,
+): Promise<T> {
+  const directory = parent === undefined ? makeDirectory() : mkdtempSync(join(parent, ".kv-"));
   const keep = removeOnSignal(directory);
   try {
     return await run(join(directory, "backup.sqlite"));

@@ -33,6 +33,7 @@ import {
   parseMode,
   type DataTarget,
 } from "../../node/config/endpoints.ts";
+import type { KeyspaceUpload } from "../directory/keyspace-upload.ts";
 import type { CommandWords } from "./child-command.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./job.ts";
@@ -55,6 +56,14 @@ const shellFlags: Readonly<Record<string, FlagTable>> = {
   put: { file: fileFlag },
   append: { file: fileFlag },
   txn: { file: { ...fileFlag, help: "Read the JSON from a file (-: standard input)" } },
+  keyspace: {
+    file: { value: "FILE", help: "restore: Take the data from this backup", actions: ["restore"] },
+    "from-keyspace": {
+      value: "NAME",
+      help: "restore: The name of the keyspace in the backup, if it differs",
+      actions: ["restore"],
+    },
+  },
   token: {
     "secret-file": {
       value: "FILE",
@@ -125,7 +134,8 @@ async function runClientCommand(
   if (held !== null)
     return hold(command, held, { endpoints, keyspace, mode, flags: options.flags });
   const store = new RemoteStore(endpoints, { keyspace });
-  const answer = await answerOf(store, command, mode);
+  const upload = { endpoints, file: text("file"), source: text("from-keyspace") };
+  const answer = await (restoreOf(command, upload) ?? answerOf(store, command, mode));
   if (answer === null) process.exit(exitCodes.done);
   if (!answer.ok) refuse(answer, mode);
   const { isTTY, columns } = process.stdout;
@@ -155,6 +165,23 @@ function storedIn(
     printStderr(`kv: ${path} ${what}, so the new token is printed here`);
     return said;
   }
+}
+
+/** Null unless the command restores a keyspace from a file. */
+function restoreOf(
+  { command, values }: DeclaredQuestion,
+  {
+    file,
+    ...rest
+  }: Pick<KeyspaceUpload, "endpoints" | "source"> & { readonly file: string | undefined },
+): Promise<ReplyForms | Failure> | null {
+  if (command.name !== "keyspace restore") return null;
+  if (file === undefined && rest.source !== undefined)
+    throw new UsageError("--from-keyspace names a keyspace in a backup; add --file BACKUP");
+  if (file === undefined) return null;
+  return import("../directory/keyspace-upload.ts").then(({ restoreFromFile }) =>
+    restoreFromFile({ ...rest, file, values: values as KeyspaceUpload["values"] }),
+  );
 }
 
 function answerOf(

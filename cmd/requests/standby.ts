@@ -13,7 +13,12 @@ import type { CommandStore } from "../../server/store/command-store.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import type { Result } from "../../server/store/failure.ts";
-import type { FollowerInfo, StandbyInfo } from "../../server/store/standby.ts";
+import {
+  lackOfStandby,
+  type FollowerInfo,
+  type Promoted,
+  type StandbyInfo,
+} from "../../server/store/standby.ts";
 import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
 import { parseRate } from "../../node/config/follow-settings.ts";
 import { UsageError } from "../../node/process/exit.ts";
@@ -39,7 +44,10 @@ export const standbyCommand = subcommand({
   help: "Show, change or promote a standby of another cluster",
   group: "cluster",
   flags: {
-    force: { help: "Promote the standby even if its source still answers", actions: ["promote"] },
+    force: {
+      help: "Promote the standby even if its source still answers, or has keyspaces",
+      actions: ["promote"],
+    },
     ...clientFlags,
   },
   actions: Object.fromEntries(
@@ -164,7 +172,8 @@ export function standbyText(standby: StandbyInfo): string {
     `copied ${counted(copies, "time", "times")}`,
     `received ${(receivedBytes / 1e6).toFixed(1)} MB`,
   ];
-  return `${parts.join("   ")}${problem === null ? "" : `\n${problem}`}`;
+  const lack = standby.missingKeyspaces ? [lackOfStandby(standby.missingKeyspaces)] : [];
+  return [parts.join("   "), ...(problem === null ? [] : [problem]), ...lack].join("\n");
 }
 
 export const followersText = (followers: readonly FollowerInfo[]): string =>
@@ -176,6 +185,9 @@ export const followersText = (followers: readonly FollowerInfo[]): string =>
         )
         .join("\n");
 
-const promotedText = ({ clusterId, revision }: { clusterId: string; revision: number }): string =>
+const promotedText = ({ clusterId, revision, missingKeyspaces = [] }: Promoted): string =>
   `this node is now cluster ${clusterId}, as of entry ${revision} of its source; ` +
-  "add members with kv member add";
+  "add members with kv member add" +
+  missingKeyspaces
+    .map((name) => `\nkeyspace ${name} is missing until kv keyspace restore ${name} --file BACKUP`)
+    .join("");

@@ -3,6 +3,7 @@
  * order mark, or UTF-8. Encodings with one byte for each character look alike, so they are not guessed.
  */
 
+import { archiveStart } from "../../storage/snapshots/backup-archive.ts";
 import { Buffer } from "node:buffer";
 import { InputProblem } from "./entry.ts";
 
@@ -18,6 +19,7 @@ const foreign: readonly (readonly [start: string, advice: string])[] = [
   ["504b0304", "is a workbook or another archive; save it as CSV (UTF-8) first"],
   ["d0cf11e0", "is a workbook of an old version of Excel; save it as CSV (UTF-8) first"],
   ["53514c69746520", "is a database of SQLite; a backup of kv is restored with kv restore"],
+  [archiveStart, "is a backup of kv; it is restored with kv restore"],
 ];
 
 /** Bytes 16 to 19 of a database of bbolt, in which etcd keeps its keys. */
@@ -88,7 +90,7 @@ export class TextSource {
   }
 
   #decoderFor(start: Uint8Array): (chunk: Uint8Array, isLast: boolean) => string {
-    const hex = Buffer.from(start.subarray(0, 8)).toString("hex");
+    const hex = Buffer.from(start.subarray(0, 16)).toString("hex");
     const advice = foreign.find(([first]) => hex.startsWith(first))?.[1];
     if (advice !== undefined) throw new InputProblem(null, advice);
     if (Buffer.from(start.subarray(16, 20)).toString("hex") === boltMark) {

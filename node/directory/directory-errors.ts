@@ -1,9 +1,10 @@
 /** Turns damaged files and disk errors into one line for the user. */
 
 import { dirname } from "node:path";
-import { adviceForReplica } from "../../storage/directory/replica-directories.ts";
+import { adviceForReplica, replicaGroupsIn } from "../../storage/directory/replica-directories.ts";
 import { NoRoomForCopy } from "../../storage/directory/state-copy.ts";
 import type { FileDamage } from "../../storage/disk/disk.ts";
+import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { exitCodes, StartError } from "../process/exit.ts";
 import { diskErrorIn } from "../process/fatal-error.ts";
 import { whyNotWritable } from "../process/permission.ts";
@@ -17,8 +18,17 @@ function adviceFor({ path, isRepairable }: FileDamage, hasPeers: boolean): strin
   if (!hasPeers) return `no other node has the data: ${adviceAlone(path)}`;
   return (
     "delete the directory of this node and start it; the other nodes send it all data while a " +
-    "majority is running"
+    `majority is running${adviceToKeepReplicas(path)}`
   );
+}
+
+/** What to add to the advice to delete the directory of the node that has `file`. Empty if it has no replicas. */
+export function adviceToKeepReplicas(file: string): string {
+  const [, path] = /^(.*)\/(?:identity$|group-0\/)/.exec(file) ?? [];
+  const disk = new NodeDisk();
+  if (path === undefined || !disk.exists(path) || replicaGroupsIn(disk, path).length === 0)
+    return "";
+  return "; leave its directories group-1 and above in place, because they may have the only copy of a keyspace";
 }
 
 /** Whether the file belongs to the log. `kv recover` can use the undamaged part of a log. */

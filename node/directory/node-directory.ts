@@ -101,9 +101,11 @@ export class NodeDirectory {
     writeIdentity(disk, path, this.#identity);
   }
 
-  /** Leaves the cluster of this directory. `saveFormation` deletes the files. */
+  /** Leaves the cluster of this directory. Deletes its replicas, and `saveFormation` deletes the other files. */
   renew(): void {
     const { disk, path } = this.#parts;
+    for (const group of this.replicas.groups()) this.replicas.remove(group);
+    this.replicas.removeUnfinished();
     this.#identity = newIdentity(disk, path, this.#identity.nodeId);
   }
 

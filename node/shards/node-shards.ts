@@ -39,6 +39,8 @@ export interface NodeShardsOptions extends NodeContext, Pick<ReplicaKeeperOption
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedNode | null;
   readonly whenMember: ClusterKeyspacesOptions["whenMember"];
+  /** It must not read the catalog at once. */
+  readonly catalogChanged: () => void;
 }
 
 export class NodeShards {
@@ -51,7 +53,10 @@ export class NodeShards {
     const { clock, cluster, config, failed, log, network } = options;
     this.#options = options;
     this.catalog = new CatalogAccess({
-      table: new CatalogTable(() => this.replicas.follow()),
+      table: new CatalogTable(() => {
+        this.replicas.follow();
+        options.catalogChanged();
+      }),
       ...{ clock, random: systemRandom },
       node: () => cluster()?.node ?? null,
     });

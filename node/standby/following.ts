@@ -17,6 +17,7 @@ import type { LogReader } from "../../server/raft/log-view.ts";
 import { Standby } from "../../server/features/standby/standby.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import {
+  lackOfStandby,
   notStandby,
   type Promoted,
   type SourceInfo,
@@ -37,6 +38,8 @@ import type { NodeContext } from "../running/node-context.ts";
 export interface FollowingOptions extends NodeContext {
   /** Null while there is no node. */
   readonly running: () => { readonly node: Node; readonly log: LogReader } | null;
+  /** The keyspaces of the source besides `default`. A standby has only their names. */
+  readonly keyspaces: () => readonly string[];
   /** The data differs from that of the source, and has to be replaced. */
   readonly differs: (detail: string) => void;
   /** Called when the source is known. Starts the node. */
@@ -84,6 +87,8 @@ export class Following implements StandbyPort {
   readonly #source: HttpSource;
   #standby: Standby | null = null;
   #isActive = false;
+  /** The missing keyspaces that the log has named last. */
+  #namedKeyspaces = "";
 
   constructor(options: FollowingOptions) {
     const { config, directory } = options;
@@ -124,6 +129,18 @@ export class Following implements StandbyPort {
       `this node is a standby of ${source}: send writes and linearizable reads there, ` +
       "read here with level=local, or make this node a cluster with kv standby promote";
     return { ok: false, code: "wrong_host", detail };
+  }
+
+  /** Call it when the catalog has changed. It acts later. */
+  catalogChanged(): void {
+    const { clock, keyspaces, log } = this.#options;
+    if (!this.#isActive) return;
+    clock.soon(() => {
+      const names = keyspaces();
+      if (this.#standby === null || names.join() === this.#namedKeyspaces) return;
+      this.#namedKeyspaces = names.join();
+      if (names.length > 0) log.warn(`${lackOfStandby(names)}; back them up with kv backup`);
+    });
   }
 
   /** Whether a node with this directory is a standby, or should become one. */
@@ -223,6 +240,8 @@ export class Following implements StandbyPort {
       own = `${count} after ${since} that the source lacks`;
       directory.group.leave();
     }
+    const replicas = directory.replicas.groups().length;
+    if (replicas > 0) own += `, and ${counted(replicas, "replica", "replicas")} of keyspaces`;
     const detail = `${this.#options.config.directory} belongs to cluster ${clusterId} and has ${own}`;
     return new StartError(
       `${detail}; add --discard ${clusterId} to delete its data, or use another --data-dir`,
@@ -271,6 +290,7 @@ export class Following implements StandbyPort {
     const { directory, running } = this.#options;
     const { sourceIndex, appliedIndex, ...status } = standby.status;
     const info = running()?.node.info;
+    const missingKeyspaces = this.#options.keyspaces();
     const lagEntries = Math.max(0, sourceIndex - appliedIndex);
     return {
       ok: true,
@@ -284,6 +304,7 @@ export class Following implements StandbyPort {
         status.state === "following" && (lagEntries > 0 || info?.isOlderThan(currentMs) === false),
       lagMs: info?.ageMs ?? null,
       rateBytes: settings.rateBytes,
+      ...(missingKeyspaces.length > 0 && { missingKeyspaces }),
     };
   }
 
@@ -324,6 +345,13 @@ export class Following implements StandbyPort {
     if (this.#standby === null) return notStandby;
     const { node, log } = this.#options.running() ?? {};
     if (!node || !log || node.appliedIndex === 0 || node.info.repairs !== null) return isIncomplete;
+    const missingKeyspaces = this.#options.keyspaces();
+    if (missingKeyspaces.length > 0 && !isForced) {
+      const detail =
+        `${lackOfStandby(missingKeyspaces)}; promote with --force, and fill them from a backup ` +
+        "with kv keyspace restore";
+      return { ok: false, code: "conflict", detail, outcome: "not_applied" };
+    }
     const revision = node.appliedIndex;
     this.close();
     const { nodeId, plan } = this.#options.config;
@@ -332,7 +360,12 @@ export class Following implements StandbyPort {
       "a node is in its own plan",
     );
     const clusterId = this.#options.promote(own, log.lastIndex);
-    return { ok: true, clusterId, revision };
+    return {
+      ok: true,
+      clusterId,
+      revision,
+      ...(missingKeyspaces.length > 0 && { missingKeyspaces }),
+    };
   }
 
   /** Null if no node of the source answers. */
@@ -355,8 +388,10 @@ export class Following implements StandbyPort {
       revisions.length > 0
         ? `has ${counted(missing, "entry", "entries")} that this node lacks`
         : `does not say what this node lacks (${refusals[0]})`;
+    const names = this.#options.keyspaces();
     const detail =
       `the source still answers, and ${has}; ` +
+      (names.length > 0 ? `${lackOfStandby(names)}; ` : "") +
       "both would accept writes: stop the source first, or promote with --force";
     return { ok: false, code: "conflict", detail, outcome: "not_applied" };
   }

@@ -11,6 +11,7 @@ import { keyspaceDeclarations } from "../features/keyspaces/operations.ts";
 import { tokenDeclarations } from "../features/tokens/operations.ts";
 import { standbyDeclarations } from "../features/standby/operations.ts";
 import { objectDeclarations } from "../features/objects/operations.ts";
+import { restoreDeclarations } from "../features/keyspaces/restore-operations.ts";
 import { nodeDeclarations } from "./node-operations.ts";
 
 /** Every keyspace has these paths. */
@@ -27,6 +28,7 @@ export const declared = sortedDeclarations([
   ...ofKeyspaces(objectDeclarations),
   ...clusterDeclarations,
   ...keyspaceDeclarations,
+  ...restoreDeclarations,
   ...tokenDeclarations,
   ...standbyDeclarations,
   ...ofKeyspaces(denoDeclarations),

@@ -96,7 +96,7 @@ export type FollowersAnswer = Result<{ readonly followers: readonly FollowerInfo
 export interface StandbyPort {
   standby(): Promise<Result<StandbyInfo>>;
   changeStandby(change: StandbyChange): Promise<Result<StandbyInfo>>;
-  /** Makes this node a cluster of its own. Fails with `conflict` if the source still answers, unless forced. */
+  /** Makes this node a cluster of its own. Fails with `conflict` if the source still answers or has keyspaces, unless forced. */
   promote(isForced: boolean): Promise<Result<Promoted>>;
 }
 
@@ -116,6 +116,15 @@ export const notStandby: Failure = {
 const standbyStates = ["connecting", "copying", "following", "suspended", "off"] as const;
 export type StandbyState = (typeof standbyStates)[number];
 
+/** Says that a standby does not have these keyspaces. */
+export const lackOfStandby = (names: readonly string[]): string =>
+  `a standby follows only the keyspace default, so this one lacks ${names.join(", ")}`;
+
+const missingKeyspaces = optionalField(
+  frozenList(v.string()),
+  "The keyspaces of the source that this node lacks, if there are any.",
+);
+
 export const standbyJson = openObject({
   state: v.picklist(standbyStates),
   clusterId: v.string(),
@@ -130,6 +139,7 @@ export const standbyJson = openObject({
   receivedBytes: natural,
   copies: documented(natural, "Copies of the whole state since the start of the process."),
   rateBytes: documented(v.nullable(natural), "Maximum bytes in a second. Null: no limit."),
+  missingKeyspaces,
 });
 export type StandbyInfo = ValueOf<typeof standbyJson>;
 
@@ -140,5 +150,6 @@ export type StandbyChange =
 export const promotedJson = v.object({
   clusterId: v.string(),
   revision: documented(indexField, "The last entry of the source that the new cluster has."),
+  missingKeyspaces,
 });
 export type Promoted = ValueOf<typeof promotedJson>;

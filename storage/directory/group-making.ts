@@ -1,6 +1,6 @@
 /**
  * Creates the files of a group whose log does not begin with entry 1: from a backup (`kv restore`), from the
- * files of one remaining node (`kv recover`), or for a founder of a shard. The new log is empty and continues
+ * files of one remaining node (`kv recover`), or for a founder of a new or restored shard. The new log is empty and continues
  * after the state, as after a snapshot.
  */
 
@@ -9,15 +9,31 @@ import {
   encodeConfiguration,
   type Configuration,
 } from "../../server/raft/configuration.ts";
-import { indexByClock, type ShardStart } from "../../server/state/catalog/catalog.ts";
+import { encodeCatalogCommand } from "../../server/state/catalog/catalog-command.ts";
+import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
+import {
+  entriesPerSecondMax,
+  indexByClock,
+  type Catalog,
+  type ShardStart,
+} from "../../server/state/catalog/catalog.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
-import { frameCommand } from "../../server/state/commands/command-header.ts";
+import {
+  frameCommand,
+  machineNumbers,
+  type MachineNumber,
+} from "../../server/state/commands/command-header.ts";
 import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { index, nodeId, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
-import type { AppliedState, StateMachine } from "../../server/state/keys/port.ts";
+import type { LogReader } from "../../server/raft/log-view.ts";
+import type {
+  AppliedState,
+  RowBatch,
+  StateDigest,
+  StateMachine,
+} from "../../server/state/keys/port.ts";
 import { closeQuietly } from "../disk/closing-on-error.ts";
 import { DiskError } from "../disk/disk.ts";
-import type { BackupReader } from "../snapshots/backup-file.ts";
 import type { SqliteDriver } from "../sqlite/port.ts";
 import { KeyValueStore, StateDamaged } from "../state/key-value-store.ts";
 import {
@@ -32,7 +48,19 @@ import { setStateAside } from "./set-aside.ts";
 export interface RestoreGroupOptions extends NewClusterOptions {
   /** Returns changes to the restored state. They must be equal for all members. */
   readonly changes?: (machine: KeyValueStore) => readonly TransactionCommand[];
+  /** Replaces the catalog of the restored state. */
+  readonly catalog?: Catalog;
 }
+
+/** The data that a new group begins with: that of a backup, or of a replica. */
+export interface GroupSource {
+  /** `applied.configuration` is not null. */
+  readonly head: { readonly applied: AppliedState; readonly digest: StateDigest };
+  batches(): Iterable<RowBatch>;
+}
+
+/** "wait": the disk is behind, so a node that serves should pause before the next step. */
+export type MakingSteps = Generator<"wait" | "more", void>;
 
 export interface NewClusterOptions extends GroupOptions {
   readonly driver: SqliteDriver;
@@ -61,6 +89,22 @@ export function indexAfterLoss(last: Index, wallMs: number): Index {
   return index(Math.max(last + lostEntriesMax, Math.min(indexByClock(wallMs), clockIndexMax)));
 }
 
+/** An index that a shard has had, and the time of it in milliseconds since 1970. */
+export type ShardMoment = Pick<ShardStart, "index" | "timeMs">;
+
+/**
+ * Like `indexAfterLoss`, for a shard. Its log has begun at the index of the clock, so the distance from `known` is ahead of
+ * the clock for hours. The result therefore grows with the time since then: a second restore begins above the first one.
+ */
+export function shardIndexAfterLoss(known: readonly ShardMoment[], wallMs: number): Index {
+  const after = known.map(({ index: last, timeMs }) => {
+    const since = Math.floor((Math.max(0, wallMs - timeMs) / 1000) * entriesPerSecondMax);
+    const byTime = Math.min(since, Math.max(0, indexByClock(wallMs)), clockIndexMax / 2);
+    return indexAfterLoss(index(last + byTime), wallMs);
+  });
+  return index(Math.max(...after));
+}
+
 type Files = GroupFiles<KeyValueStore>;
 
 /**
@@ -68,41 +112,108 @@ type Files = GroupFiles<KeyValueStore>;
  * because its content counts as committed. Throws `StateDamaged` if the rows do not have the hashes of the
  * backup. Yields between two steps of the work.
  */
-export function* restoreGroup(options: RestoreGroupOptions, backup: BackupReader): Generator<void> {
-  createGroup(options);
-  const files = open(options);
-  const { machine, log, hardState } = files;
-  try {
-    const { digest } = backup.head;
-    const applied: AppliedState = {
-      ...backup.head.applied,
-      appliedIndex: indexAfterLoss(backup.head.applied.appliedIndex, options.wallMs),
-      configuration: options.members,
-    };
-    const recovery = machine.beginRecovery(applied, digest);
-    for (const batch of backup.batches()) {
-      rejectDamage(options, recovery.add(batch));
-      yield;
-    }
-    rejectDamage(options, recovery.finish());
-    // The caller deletes the files after a failure, so the log may follow the state.
-    recovery.install();
-    for (const change of options.changes?.(machine) ?? []) applyChange(machine, change);
+export function* restoreGroup(options: RestoreGroupOptions, backup: GroupSource): MakingSteps {
+  const applied: AppliedState = {
+    ...backup.head.applied,
+    appliedIndex: indexAfterLoss(backup.head.applied.appliedIndex, options.wallMs),
+    configuration: options.members,
+  };
+  yield* making(options, function* ({ machine, log, hardState }) {
+    yield* fill(machine, { ...options, applied }, backup);
+    for (const change of options.changes?.(machine) ?? [])
+      applyChange(machine, encodeCommand(change), machineNumbers.keys);
+    if (options.catalog) replaceCatalog(machine, options.catalog);
     makeDurable(options, machine);
     const base = { lastIndex: machine.applied.appliedIndex, lastTerm: applied.appliedTerm };
     log.prepareReset(base);
     log.reset(base);
     hardState.save({ term: applied.appliedTerm, vote: null });
-  } catch (error) {
-    abandon(files);
-    throw error;
+  });
+}
+
+export interface SeedGroupOptions extends Omit<NewClusterOptions, "wallMs"> {
+  /** The index of the first entry. It is above all entries of the source. */
+  readonly index: number;
+  /** The log of a replica. Its entries after the source count as committed, because they may have been acknowledged. */
+  readonly log?: LogReader | undefined;
+}
+
+/**
+ * Creates the files of a founder of a shard that begins with data. They are equal on all founders. Throws `StateDamaged` if
+ * the rows do not have the hashes of the source.
+ */
+export function* seedGroup(options: SeedGroupOptions, source: GroupSource): MakingSteps {
+  const { log } = options;
+  yield* making(options, function* (files) {
+    const { machine, hardState } = files;
+    yield* fill(machine, { ...options, applied: source.head.applied }, source);
+    if (log) yield* applyRest(options, { machine, log });
+    const { appliedTerm, appliedTimeMs: timeMs, configuration: last } = machine.applied;
+    hardState.save({ term: appliedTerm, vote: null });
+    const rest = { features: last?.features ?? [], revision: options.index };
+    const members = configuration(options.members.members, rest);
+    beginLogAfter(files, { ...options, members, timeMs });
+  });
+}
+
+/** Creates empty files, and closes them after `work`, also if the caller takes no further step. */
+function* making(options: Opening, work: (files: Files) => MakingSteps): MakingSteps {
+  createGroup(options);
+  const files = openAlone(options);
+  let isDone = false;
+  try {
+    yield* work(files);
+    isDone = true;
+  } finally {
+    if (!isDone) abandonFiles(files);
   }
   close(files);
 }
 
-function applyChange(machine: KeyValueStore, change: TransactionCommand): void {
+/** The caller deletes the files after a failure, so the log may follow the state. */
+function* fill(
+  machine: KeyValueStore,
+  target: Pick<GroupOptions, "directory"> & { readonly applied: AppliedState },
+  source: GroupSource,
+): MakingSteps {
+  const recovery = machine.beginRecovery(target.applied, source.head.digest);
+  try {
+    for (const batch of source.batches()) {
+      rejectDamage(target, recovery.add(batch));
+      yield recovery.isBehind === true ? "wait" : "more";
+    }
+    rejectDamage(target, recovery.finish());
+    recovery.install();
+  } finally {
+    recovery.abandon();
+  }
+}
+
+/** Applies the entries that the state lacks. */
+function* applyRest(
+  place: Pick<GroupOptions, "directory">,
+  { machine, log }: { readonly machine: StateMachine; readonly log: LogReader },
+): MakingSteps {
+  while (machine.applied.appliedIndex < log.lastIndex) {
+    const from = index(machine.applied.appliedIndex + 1);
+    for (const entry of log.entries(from, log.lastIndex, applyBytes)) {
+      machine.apply(entry);
+      yield "more";
+    }
+    makeDurable(place, machine);
+  }
+}
+
+function replaceCatalog(machine: KeyValueStore, catalog: Catalog): void {
+  const table = new CatalogTable();
+  table.load(machine);
+  const writes = table.writesFor(catalog);
+  if (writes.length > 0) applyChange(machine, encodeCatalogCommand(writes), machineNumbers.catalog);
+}
+
+function applyChange(machine: KeyValueStore, command: Uint8Array, number: MachineNumber): void {
   const { appliedIndex, appliedTerm, appliedTimeMs: timeMs } = machine.applied;
-  const data = frameCommand({ origin: nodeId(1), runId: 0, sequence: 0 }, encodeCommand(change));
+  const data = frameCommand({ origin: nodeId(1), runId: 0, sequence: 0 }, command, number);
   const place = { index: index(appliedIndex + 1), term: appliedTerm, timeMs };
   machine.apply({ ...place, kind: "command", data });
 }
@@ -113,13 +224,9 @@ function applyChange(machine: KeyValueStore, change: TransactionCommand): void {
  */
 export function recoverGroup(options: NewClusterOptions): void {
   using({ ...options, cutsLog: true }, (files) => {
-    const { log, machine, note, members } = files;
+    const { machine, note, members } = files;
     members.save(options.members);
-    while (machine.applied.appliedIndex < log.lastIndex) {
-      const from = index(machine.applied.appliedIndex + 1);
-      for (const entry of log.entries(from, log.lastIndex, applyBytes)) machine.apply(entry);
-      makeDurable(options, machine);
-    }
+    for (const _ of applyRest(options, files));
     const { appliedIndex, appliedTimeMs: timeMs } = machine.applied;
     beginLogAfter(files, {
       ...options,
@@ -170,11 +277,11 @@ export function beginLogAfter(
 }
 
 function using(options: Opening, run: (files: Files) => void): void {
-  const files = open(options);
+  const files = openAlone(options);
   try {
     run(files);
   } catch (error) {
-    abandon(files);
+    abandonFiles(files);
     throw error;
   }
   close(files);
@@ -186,12 +293,14 @@ function close({ machine, log, hardState }: Files): void {
   hardState.close();
 }
 
-const abandon = ({ machine, log, hardState }: Files): void =>
+export const abandonFiles = ({ machine, log, hardState }: Files): void =>
   closeQuietly([machine, log, hardState]);
 
-type Opening = Omit<NewClusterOptions, "wallMs"> & Pick<OpenGroupOptions<KeyValueStore>, "cutsLog">;
+type Opening = Omit<NewClusterOptions, "wallMs" | "members"> &
+  Pick<OpenGroupOptions<KeyValueStore>, "cutsLog">;
 
-function open(options: Opening): Files {
+/** Opens the files of a group that gets no help from other members. Throws `StateDamaged`. */
+export function openAlone(options: Opening): Files {
   const { driver } = options;
   const opened = openGroup({
     ...options,
@@ -209,6 +318,6 @@ function makeDurable({ directory }: Pick<GroupOptions, "directory">, machine: St
   throw new DiskError(directory, "write", "ENOSPC", "no space for the applied entries");
 }
 
-function rejectDamage({ directory }: NewClusterOptions, wrong: string | null): void {
+function rejectDamage({ directory }: Pick<GroupOptions, "directory">, wrong: string | null): void {
   if (wrong !== null) throw new StateDamaged(directory, wrong);
 }

@@ -23,7 +23,10 @@ export interface ReplicaFilesOptions {
 export const groupDirectory = (path: string, group = 0): string => `${path}/group-${group}`;
 
 /** A directory has this ending while it is made or deleted, so that no part of one looks like a damaged replica. */
-const unfinished = ".unfinished";
+export const unfinishedEnding = ".unfinished";
+
+/** A restored replica has this file until it is known whether the catalog names it. */
+const provisionalName = "provisional";
 
 /** A new replica must not take the last space from those that run. */
 const freeBytesMin = 8 << 20;
@@ -35,37 +38,60 @@ export class ReplicaFiles implements ReplicaDirectories {
     this.#options = options;
   }
 
-  /** Deletes what a crash has left of directories that were made or deleted. Only the running node may call it. */
+  /** Deletes what a crash has left of uploads, and of directories that were made or deleted. Only the running node may call it. */
   removeUnfinished(): void {
     const { disk, path } = this.#options;
     for (const name of disk.list(path)) {
-      if (name.startsWith("group-") && name.endsWith(unfinished)) disk.remove(`${path}/${name}`);
+      if (name.endsWith(unfinishedEnding)) disk.remove(`${path}/${name}`);
     }
   }
 
   groups(): number[] {
     const { disk, path } = this.#options;
-    const found = disk.list(path).map((name) => /^group-([1-9]\d{0,9})$/.exec(name)?.[1]);
-    return found.filter((text) => text !== undefined).map(Number);
+    return replicaGroupsIn(disk, path);
   }
 
   pathOf(group: number): string {
     return groupDirectory(this.#options.path, group);
   }
 
+  unfinishedPathOf(group: number): string {
+    return this.pathOf(group) + unfinishedEnding;
+  }
+
+  /** Gives a complete directory at `unfinishedPathOf` its name. It is provisional until `confirm`. */
+  finishProvisionally(group: number): void {
+    const { disk, path } = this.#options;
+    const temporary = this.unfinishedPathOf(group);
+    disk.open(`${temporary}/${provisionalName}`, "create").close();
+    disk.syncDirectory(temporary);
+    disk.rename(temporary, this.pathOf(group));
+    disk.syncDirectory(path);
+  }
+
+  provisionalGroups(): number[] {
+    return this.groups().filter((group) => this.#options.disk.exists(this.#noteOf(group)));
+  }
+
+  confirm(group: number): void {
+    const { disk } = this.#options;
+    if (!disk.exists(this.#noteOf(group))) return;
+    disk.remove(this.#noteOf(group));
+    disk.syncDirectory(this.pathOf(group));
+  }
+
+  #noteOf(group: number): string {
+    return `${this.pathOf(group)}/${provisionalName}`;
+  }
+
   read(group: number): ReplicaDirectory {
-    const path = this.pathOf(group);
-    const found = readIdentity(this.#options.disk, path);
-    const isOwn = found.kind === "found" && found.identity.nodeId === this.#options.nodeId;
-    if (isOwn) return { kind: "found", ...found.identity };
-    const reasons = { none: "is missing", damaged: "is damaged", found: "names another node" };
-    const detail = `${path}/identity ${reasons[found.kind]}; ${adviceForReplica(path)}`;
-    return { kind: "damaged", detail };
+    const { disk, nodeId } = this.#options;
+    return readReplica(disk, this.pathOf(group), nodeId);
   }
 
   create(group: number): "made" | "full" {
     const { disk, path, nodeId, drawIncarnation } = this.#options;
-    const temporary = this.pathOf(group) + unfinished;
+    const temporary = this.unfinishedPathOf(group);
     const identity = { nodeId, incarnation: drawIncarnation(), clusterId: null, members: [] };
     return this.#unlessFull(() => {
       disk.makeDirectory(temporary);
@@ -91,9 +117,9 @@ export class ReplicaFiles implements ReplicaDirectories {
 
   remove(group: number): void {
     const { disk, path } = this.#options;
-    const temporary = this.pathOf(group) + unfinished;
-    if (!disk.exists(this.pathOf(group))) return;
+    const temporary = this.unfinishedPathOf(group);
     if (disk.exists(temporary)) disk.remove(temporary);
+    if (!disk.exists(this.pathOf(group))) return;
     disk.rename(this.pathOf(group), temporary);
     disk.syncDirectory(path);
     disk.removeLarge(`${temporary}/state.sqlite`);
@@ -104,6 +130,30 @@ export class ReplicaFiles implements ReplicaDirectories {
     const { disk, path } = this.#options;
     return disk.space(path).freeBytes < freeBytesMin ? "full" : unlessFull(write);
   }
+}
+
+/** The groups of which the directory of a node has a replica, in rising order. */
+export function replicaGroupsIn(disk: Disk, path: string): number[] {
+  const found = disk.list(path).map((name) => /^group-([1-9]\d{0,9})$/.exec(name)?.[1]);
+  return found
+    .filter((text) => text !== undefined)
+    .map(Number)
+    .sort((a, b) => a - b);
+}
+
+/** Reads the identity of the replica at `path`. `nodeId` is undefined if the id of its node is unknown. */
+export function readReplica(
+  disk: Disk,
+  path: string,
+  nodeId: NodeId | undefined,
+): ({ readonly kind: "found" } & Identity) | { readonly kind: "damaged"; readonly detail: string } {
+  const found = readIdentity(disk, path);
+  const isOwn =
+    found.kind === "found" && (nodeId === undefined || found.identity.nodeId === nodeId);
+  if (isOwn) return { kind: "found", ...found.identity };
+  const reasons = { none: "is missing", damaged: "is damaged", found: "names another node" };
+  const detail = `${path}/identity ${reasons[found.kind]}; ${adviceForReplica(path)}`;
+  return { kind: "damaged", detail };
 }
 
 /** How to repair a replica whose files cannot be used. */

@@ -124,7 +124,11 @@ export function writeFully(file: DiskFile, offset: number, bytes: Uint8Array): v
 }
 
 /** Fills `target`, unless the file ends earlier. Returns the number of bytes read. */
-export function readFully(file: DiskFile, offset: number, target: Uint8Array): number {
+export function readFully(
+  file: Pick<DiskFile, "read">,
+  offset: number,
+  target: Uint8Array,
+): number {
   let done = 0;
   while (done < target.byteLength) {
     const got = file.read(offset + done, done === 0 ? target : target.subarray(done));

@@ -8,6 +8,9 @@ import { openSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { configuration, decodeFeatures, decodeMembers } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";
+import { catalogPrefix } from "../../server/state/catalog/catalog-command.ts";
+import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
+import type { Catalog } from "../../server/state/catalog/catalog.ts";
 import type {
   AppliedState,
   RowBatch,
@@ -22,7 +25,7 @@ import {
   type SqliteStatement,
 } from "../sqlite/port.ts";
 import { sizeOf } from "../state/state-replacement.ts";
-import { rowBatches, verifyRows } from "../tables/row-check.ts";
+import { readRow, rowBatches, verifyRows } from "../tables/row-check.ts";
 import { asDamage, isTruncated, stateTables, stateTablesSql, insertSql } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 
@@ -191,6 +194,24 @@ export class BackupReader {
     }
   }
 
+  /** Whether it is the backup of a shard. The members of a shard have no addresses. */
+  get isOfShard(): boolean {
+    return this.head.applied.configuration?.members.every(({ raft }) => raft === "") === true;
+  }
+
+  /** The catalog in a backup of group 0. Call `verify` first. */
+  catalog(): Catalog {
+    const table = new CatalogTable();
+    const rows = this.#database
+      .prepare("SELECT * FROM kv WHERE key >= ? AND key < ?")
+      .all(catalogPrefix, `${catalogPrefix}~`);
+    for (const found of rows) {
+      const key = String(found["key"]);
+      table.changed({ key, row: readRow(key, found) });
+    }
+    return table.current;
+  }
+
   /** Returns the rows of all tables. */
   batches(): Iterable<RowBatch> {
     return rowBatches(this.#database);
@@ -203,7 +224,10 @@ export class BackupReader {
 
 function readHead(path: string, database: SqliteDatabase): BackupHead {
   const id = database.prepare("PRAGMA application_id").get()?.["application_id"];
-  if (id !== applicationId) throw new StateDamaged(path, "it is not a backup of a kv cluster");
+  // A node reads uploaded backups, and the query of a view may never end.
+  const tables = `SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name IN ('backup', 'kv', 'request')`;
+  if (id !== applicationId || database.prepare(tables).all().length !== 3)
+    throw new StateDamaged(path, "it is not a backup of a kv cluster");
   const values: Record<string, string> = {};
   for (const row of database.prepare("SELECT name, value FROM backup").all()) {
     values[String(row["name"])] = String(row["value"]);

@@ -1,6 +1,7 @@
 /** Every fuzz target by name. */
 
 import { listen } from "../../server/api/http/server.ts";
+import { checkArchive, checkArchiveContents } from "./backup-archive.ts";
 import { checkBatch } from "./batch.ts";
 import { checkDeno } from "./deno.ts";
 import * as commandLine from "./command-line.ts";
@@ -59,6 +60,8 @@ export const targets: readonly Target[] = [
   onTape("hard-state", { tapeBytesMax: 128, testRuns: 200 }, smallFiles.checkHardState),
   onTape("identity", { tapeBytesMax: 128, testRuns: 300 }, smallFiles.checkIdentity),
   onTape("truncation-note", { tapeBytesMax: 64, testRuns: 1_000 }, smallFiles.checkNote),
+  onTape("backup-archive", { tapeBytesMax: 128, testRuns: 300 }, checkArchive),
+  onTape("backup-contents", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveContents),
   onTape("token-row", { tapeBytesMax: 128, testRuns: 2_000 }, checkTokenRow),
   onTape("trace-record", { tapeBytesMax: 128, testRuns: 2_000 }, checkTraceRecord),
   onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),

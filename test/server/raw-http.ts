@@ -7,6 +7,7 @@ import { DenoDatabases } from "../../server/features/deno/databases.ts";
 import { Gate, type GateOptions } from "../../server/api/access/gate.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import type { Admission } from "../../server/api/http/admission.ts";
+import { unknownKeyspace } from "../../server/api/operations/keyspace-request.ts";
 import { Backups } from "../../server/replica/requests/backups.ts";
 import { StoreSessionLists } from "../../server/features/leases/session-lists.ts";
 import { bodyBytesMax, createApp, createDirect } from "../../server/app/app.ts";
@@ -70,6 +71,8 @@ export function gateOf(
         nodes: async () => ({ ok: true, answer: { nodes: [] } }),
         metrics: async () => ({ ok: true, text: "up 1\n" }),
         backup: () => new Backups({ clock: systemClock, source: () => null }).make(),
+        uploadBackup: async ({ bytes }) => ({ ok: true, bytes: bytes.byteLength }),
+        restoreKeyspace: async ({ name }) => unknownKeyspace(name),
         source: (isNewest) => offer.source(isNewest),
         follow: (asked) => offer.follow(asked),
         followers: () => offer.followers(),

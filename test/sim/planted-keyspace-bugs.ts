@@ -20,7 +20,7 @@ const bugs: readonly PlantedBug[] = [
     file: "server/replica/shards/replicas.ts",
     find: "    if (record === undefined || record.incarnation !== held.incarnation) return;\n",
     replace:
-      '    if (record?.incarnation !== held.incarnation && held.kind === "running") this.#delete(group);\n' +
+      '    if (record?.incarnation !== held.incarnation && held.kind === "running") this.delete(group);\n' +
       "    if (record === undefined || record.incarnation !== held.incarnation) return;\n",
   },
   {

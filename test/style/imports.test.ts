@@ -184,7 +184,7 @@ const shellRooms: Readonly<Record<string, readonly string[]>> = {
   "cmd/certificates/": ["cmd/process/", "cmd/command-line/"],
   "cmd/directory/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
   "cmd/serve/": ["cmd/process/", "cmd/command-line/", "cmd/remote/", "cmd/directory/"],
-  "cmd/requests/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
+  "cmd/requests/": ["cmd/process/", "cmd/command-line/", "cmd/remote/", "cmd/directory/"],
   "cmd/transfer/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
   "cmd/bench/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
 };

@@ -1,5 +1,6 @@
 /** Everything that a request over HTTP can reach. The gate gives each request its own view of it (`gate.ts`). */
 
+import type { BackupPort } from "../../store/backup.ts";
 import type { DenoPort } from "../../store/deno.ts";
 import type { Result } from "../../store/failure.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
@@ -18,11 +19,9 @@ export interface ClientPort {
 }
 
 /** What operators and their tools ask a node for, besides the store. */
-export interface OperationsPort extends SourcePort, StandbyPort {
+export interface OperationsPort extends SourcePort, StandbyPort, BackupPort {
   /** The text of `/metrics`. */
   metrics(): Promise<Result<{ readonly text: string }>>;
   /** Role, load, disk and memory of the nodes: the answer to `/v1/nodes`. */
   nodes(): Promise<Result<{ readonly answer: object }>>;
-  /** Makes a backup file. The body must be read or canceled, because the file exists until then. */
-  backup(): Promise<Result<{ readonly bytes: number; readonly body: ReadableStream<Uint8Array> }>>;
 }

@@ -142,8 +142,8 @@ export const operationsUntil = (
     const answer = await operations.follow(asked);
     return answer.ok ? { ...answer, body: bodyUntil(answer.body, ended) } : answer;
   },
-  backup: async () => {
-    const answer = await operations.backup();
+  backup: async (keyspaces) => {
+    const answer = await operations.backup(keyspaces);
     return answer.ok ? { ...answer, body: bodyUntil(answer.body, ended) } : answer;
   },
 });

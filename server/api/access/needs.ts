@@ -147,6 +147,8 @@ export const operationsNeeds: NeedsOf<OperationsPort> = {
   metrics: reads(one("monitor")),
   nodes: reads(one("monitor")),
   backup: streams(one("admin")),
+  uploadBackup: writes(one("admin")),
+  restoreKeyspace: writes(one("admin")),
   // Only some tokens see all of it (`source-view.ts`).
   source: reads(one("nothing")),
   // The log shows every key, with its history.

@@ -68,6 +68,8 @@ export interface KeyspaceRequestsOptions {
   readonly isStandby: () => boolean;
   /** Null if this node does not have the methods of the objects in that keyspace. */
   readonly objectsIn: (keyspace: string) => ObjectPort | null;
+  /** Executes a request that was relayed to group 0, and so to this node itself. Null rejects it. */
+  readonly executeForNode?: (request: RelayedRequest) => Promise<RelayedAnswer> | null;
   /** The port of `default`, and its options. */
   readonly port: ClientPort;
   readonly node: HttpOptions;
@@ -233,6 +235,7 @@ export class KeyspaceRequests {
   #execute(request: RelayedRequest, signal: AbortSignal): Promise<RelayedAnswer> | null {
     const { catalog, clock, gate, replicas } = this.#options;
     const { group, target, isTrusted } = request;
+    if (group === 0) return this.#options.executeForNode?.(request) ?? null;
     const name = keyspacePathOf(target)?.name ?? "";
     const shard = catalog.table.find(name)?.shards.find((each) => each.group === group);
     const replica = replicas.serving(group);

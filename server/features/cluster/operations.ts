@@ -1,11 +1,21 @@
 /** The operation of the cluster: the transfer of leadership, compaction and backups, and the list of all its declarations. */
 
 import * as v from "valibot";
+import { problemAnswer } from "../../api/http/problem.ts";
 import { plainKind } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
+import { keyspaceNameForm } from "../../state/catalog/catalog.ts";
 import { compactedJson } from "../../store/cluster.ts";
-import { namedObject, needsWord, nodeIdField, withTraits } from "../../store/field.ts";
+import { invalidValue } from "../../store/failure.ts";
+import {
+  namedObject,
+  needsWord,
+  nodeIdField,
+  optionalField,
+  withTraits,
+} from "../../store/field.ts";
+import { queryOf } from "../../store/format/key-path.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { shortBody, writeRevisionField } from "./fields.ts";
 import { memberDeclarations } from "./member-operations.ts";
@@ -61,21 +71,34 @@ const compact = operation({
 });
 
 const sqliteType = "application/vnd.sqlite3";
+const archiveType = "application/x-tar";
 
 const backup = operation({
   id: "backup",
-  summary: "Makes a backup: all rows of one revision, as an SQLite file",
+  summary: "Makes a backup: an SQLite file, or with keyspaces a tar file of one for each shard",
   route: "GET /v1/backup",
-  isLenient: true,
+  scope: "shard",
+  query: { keyspace: optionalField(v.string(), "Only these keyspaces, such as `default,mail`.") },
   mayStream: true,
   // A HEAD would have to make the whole backup.
   lacksHead: true,
-  ownAnswers: { 200: { description: "The backup.", types: answerBytesTypes(sqliteType) } },
-  async run({ operations }) {
-    const made = await operations.backup();
-    if (!made.ok) return made;
+  ownAnswers: {
+    200: {
+      description: "The backup.",
+      types: { ...answerBytesTypes(sqliteType), ...answerBytesTypes(archiveType) },
+    },
+  },
+  // Released versions ignore all parameters, so other ones stay allowed.
+  async handle({ port, target, keyspace }) {
+    const given = new URLSearchParams(queryOf(target)).getAll("keyspace");
+    const names = keyspace ? [keyspace.name] : given.flatMap((text) => text.split(","));
+    const wrong = names.find((name) => !keyspaceNameForm.test(name));
+    if (wrong !== undefined)
+      return problemAnswer(invalidValue("keyspace", wrong, "names such as default,mail"));
+    const made = await port.operations.backup(names);
+    if (!made.ok) return problemAnswer(made);
     const headers = {
-      "Content-Type": sqliteType,
+      "Content-Type": made.isArchive ? archiveType : sqliteType,
       "Content-Length": String(made.bytes),
       "Cache-Control": "no-store",
     };

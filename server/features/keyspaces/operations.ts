@@ -31,7 +31,7 @@ import { movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
 
 // ------------------------------------------------------------------ fields
 
-const nameField = withTraits(
+export const nameField = withTraits(
   v.pipe(
     v.string(keyspaceNameRule),
     v.regex(keyspaceNameForm, keyspaceNameRule),
@@ -73,7 +73,7 @@ const zonesField = withTraits(
   { jsonSchema: { type: "array", items: { type: "string" }, minItems: 1, maxItems: zonesMax } },
 );
 
-const settingFields = {
+export const settingFields = {
   replicas: withTraits(
     optionalField(v.picklist([1, 3, 5], "1, 3 or 5"), "The number of copies. Default: 3."),
     { label: "N", fromText: Number },

@@ -224,7 +224,7 @@ export const promoteStandby = operation({
   id: "promoteStandby",
   summary: "On a standby: makes it a cluster of its own",
   route: "POST /v1/standby/promote",
-  query: { force: mark("Promote even if the source still answers.") },
+  query: { force: mark("Promote even if the source still answers, or has keyspaces.") },
   answer: plainKind("The new cluster.", promotedJson),
   run: ({ operations }, { force }) => operations.promote(force !== undefined),
 });

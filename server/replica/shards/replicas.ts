@@ -114,6 +114,8 @@ const reopenMs = 3_000;
 const recentMs = 2_000;
 
 export class Replicas<Running extends RunningReplica> {
+  /** Groups that a restore has started here. They are no problem while the catalog does not name them yet. */
+  readonly provisional = new Set<number>();
   readonly #options: ReplicasOptions<Running>;
   readonly #held = new Map<number, Held<Running>>();
   /** The groups whose files could not be made at the last attempt. */
@@ -226,7 +228,8 @@ export class Replicas<Running extends RunningReplica> {
       if (held.kind === "unusable") return [held.detail];
       const shard = catalog.table.shard(group);
       const isNamed = shard !== null && recordOn(shard, self)?.incarnation === held.incarnation;
-      if (isNamed || held.kind === "empty" || !this.#isRecent) return [];
+      const isNew = held.kind === "empty" || this.provisional.has(group);
+      if (isNamed || isNew || !this.#isRecent) return [];
       const path = directories().pathOf(group);
       return [
         `${path} is unknown to the cluster, and is kept; stop the node and delete it if it is not needed`,
@@ -257,7 +260,7 @@ export class Replicas<Running extends RunningReplica> {
         this.#held.delete(group);
       else if (held.kind === "unusable" && (held.againMs ?? Infinity) <= clock.monotonicMs())
         this.open(group);
-      if (held.kind === "empty" && this.#isNeedless(group, held.incarnation)) this.#delete(group);
+      if (held.kind === "empty" && this.#isNeedless(group, held.incarnation)) this.delete(group);
     }
     this.#unmade.clear();
     for (const shard of shards) this.#followShard(shard);
@@ -285,7 +288,7 @@ export class Replicas<Running extends RunningReplica> {
       return;
     }
     if (record === undefined || record.incarnation !== held.incarnation) return;
-    if (record.isRetired || shard.isDeleted) this.#delete(group);
+    if (record.isRetired || shard.isDeleted) this.delete(group);
     else if (held.kind === "empty" && founders !== null) {
       const isFounder = founders.some((founder) => isSameReplica(founder, record));
       const members = founders.map((founder) => memberOfShard(founder, "voter"));
@@ -371,7 +374,8 @@ export class Replicas<Running extends RunningReplica> {
     if (held?.kind === "running") held.replica.abandon();
   }
 
-  #delete(group: number): void {
+  /** Ends the replica of the group, and deletes its directory. */
+  delete(group: number): void {
     this.#abandon(group);
     this.#options.directories().remove(group);
   }

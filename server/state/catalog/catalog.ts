@@ -173,8 +173,20 @@ export function newShard({ wallMs, features, ...place }: NewShard): Shard {
   return { ...place, start, ...empty };
 }
 
+/** The shard whose first voters are these directories, which have its data already. */
+export const withFoundingReplicas = (shard: Shard, founders: readonly ReplicaId[]): Shard => ({
+  ...shard,
+  founders,
+  voters: founders,
+  replicas: founders.map((each) => ({ ...each, isRetired: false })).sort((a, b) => a.node - b.node),
+});
+
+/** The names of the keyspaces that are not deleted. */
+export const keyspaceNames = ({ keyspaces }: Catalog): string[] =>
+  keyspaces.filter(({ isDeleted }) => !isDeleted).map(({ name }) => name);
+
 /** A group writes fewer entries than this in a second, on average. */
-const entriesPerSecondMax = 2 ** 16;
+export const entriesPerSecondMax = 2 ** 16;
 
 /** An index that no log has reached at this time. It is negative if the clock is before 2026. */
 export const indexByClock = (wallMs: number): number =>

@@ -15,7 +15,7 @@ import { startMembers } from "../embedded-nodes.ts";
 
 export const settleMs = 20_000;
 
-async function started(options: EmbeddedNodeOptions, isAwaited = true) {
+export async function startedServer(options: EmbeddedNodeOptions, isAwaited = true) {
   const { node, server, start } = prepareNode(setupOf(options));
   await start();
   if (isAwaited) await node.ready();
@@ -67,13 +67,13 @@ export const untilShardsSettle = ({ shards }: NodeServer) =>
   );
 
 export async function keyspaceNodes(scope: Scope, more: Partial<EmbeddedNodeOptions> = {}) {
-  const members = await startMembers(scope, (options) => started({ ...options, ...more }));
+  const members = await startMembers(scope, (options) => startedServer({ ...options, ...more }));
   const nodes = [...members.nodes];
   const nodeOf = (id: number) => must(nodes[id - 1], "the node exists");
   const serverOf = (id: number) => nodeOf(id).server;
   const portOf = (id: number) => must(serverOf(id).http.listener, "the port is open").port;
   return {
-    ...{ nodeOf, serverOf, portOf, lines: members.lines },
+    ...{ nodeOf, serverOf, portOf, lines: members.lines, options: members.options },
     /** `request` is a method and a target. */
     ask(id: number, request: string, question?: HttpQuestion) {
       const [method = "", target = ""] = request.split(" ");
@@ -87,7 +87,7 @@ export async function keyspaceNodes(scope: Scope, more: Partial<EmbeddedNodeOpti
     /** Starts a stopped node, and does not wait for a leader. */
     async startAgain(id: number): Promise<void> {
       const options = must(members.options[id - 1], "the node exists");
-      const again = await started({ ...options, ...more }, false);
+      const again = await startedServer({ ...options, ...more }, false);
       scope.onEnd(again.stop);
       nodes[id - 1] = again;
     },

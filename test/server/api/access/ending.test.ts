@@ -90,8 +90,8 @@ test("the download of a backup breaks off when its token is revoked", async () =
   const { seen, body } = endless();
   const backup = async () => ({ ok: true, bytes: 2, body: body() }) as const;
   const { operations } = await portOf(gateOf(store, { backup }), text);
-  const sent = await operations.backup();
-  const making = operations.backup();
+  const sent = await operations.backup([]);
+  const making = operations.backup([]);
   await store.tokens.revoke(id);
   for (const answer of [sent, await making]) {
     assert.ok(answer.ok);

@@ -340,7 +340,7 @@ test("after a start without a leader, a standby can be promoted, and other chang
   if (!admission.ok) throw new Error(admission.detail);
   const { operations } = admission.port;
   const codeOf = (answer: { ok: boolean; code?: string }) => answer.code;
-  assert.is(codeOf(await operations.backup()), "no_leader");
+  assert.is(codeOf(await operations.backup([])), "no_leader");
   assert.is(codeOf(await operations.promote(false)), "conflict", "this one is no standby");
   assert.is(codeOf(await operations.changeStandby({ kind: "resume" })), "conflict");
   store.failure = null;

@@ -109,6 +109,8 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   transfer: { right: admin, body: { to: 2 } },
   compact: { right: admin, body: { revision: 1 } },
   backup: { right: admin },
+  uploadBackup: { right: admin, query: "?upload=u&offset=0" },
+  restoreKeyspace: { right: admin, body: { fromNode: 1 } },
   tokens: { right: admin },
   createToken: { right: admin, body: { name: "new", rights: { monitor: true } } },
   ownToken: { right: null },

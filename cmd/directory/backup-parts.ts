@@ -1,0 +1,120 @@
+/** A backup file as the commands read it: one SQLite database, or an archive with a part for each group. */
+
+import { createReadStream, createWriteStream, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { pipeline } from "node:stream/promises";
+import type { DiskPlace } from "../../node/directory/group-directory.ts";
+import { StartError } from "../../node/process/exit.ts";
+import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
+import {
+  archiveStart,
+  nameOfPart,
+  readArchive,
+  type ArchiveLayout,
+  type ArchivePart,
+} from "../../storage/snapshots/backup-archive.ts";
+import { BackupReader } from "../../storage/snapshots/backup-file.ts";
+import { StateDamaged } from "../../storage/tables/state-damaged.ts";
+import { fileStartOf } from "../process/file-start.ts";
+import { withTemporaryFile } from "../process/temporary-file.ts";
+import { whyNoDatabase } from "./file-access.ts";
+
+interface BackupPlace extends DiskPlace {
+  /** The directory in which the parts of an archive are unpacked. Default: `TMPDIR`. */
+  readonly unpackIn?: string | undefined;
+}
+
+export class BackupParts {
+  /** Null if the file is one database. */
+  readonly archive: ArchiveLayout | null;
+  /** A database is one part, which counts as that of the keyspace `default`. */
+  readonly parts: readonly ArchivePart[];
+  readonly #place: BackupPlace;
+
+  /** `path` is the file. Throws `StateDamaged`. */
+  constructor(place: BackupPlace) {
+    const { path } = place;
+    this.#place = place;
+    this.archive = fileStartOf(path) === archiveStart ? archiveAt(place) : null;
+    const whole = { keyspace: defaultKeyspace, shard: 0, offset: 0, bytes: statSync(path).size };
+    this.parts = this.archive?.parts ?? [whole];
+  }
+
+  /** Calls `run` with a part, after every page and row of it is verified. Throws `StateDamaged`. */
+  read<T>(
+    part: ArchivePart,
+    run: (backup: BackupReader, rowCount: number) => T | Promise<T>,
+  ): Promise<T> {
+    const { driver, path, unpackIn } = this.#place;
+    const readFile = async (file: string): Promise<T> => {
+      const backup = this.#naming(part, () => BackupReader.open(driver, file));
+      try {
+        const rowCount = this.#naming(part, () => backup.verify());
+        return await run(backup, rowCount);
+      } finally {
+        backup.close();
+      }
+    };
+    if (this.archive === null) return readFile(path);
+    return withTemporaryFile(async (file) => {
+      await this.#unpack(part, file);
+      return readFile(file);
+    }, unpackIn);
+  }
+
+  /** The bytes of a part, in pieces of at most `pieceBytes`. */
+  bytesOf({ offset, bytes }: ArchivePart, pieceBytes = 1 << 20): AsyncIterable<Uint8Array> {
+    const range = { start: offset, end: offset + Math.max(1, bytes) - 1 };
+    return createReadStream(this.#place.path, { ...range, highWaterMark: pieceBytes });
+  }
+
+  async #unpack(part: ArchivePart, file: string): Promise<void> {
+    try {
+      await pipeline(this.bytesOf(part), createWriteStream(file));
+    } catch (error) {
+      if (!/^(?:ENOSPC|EDQUOT)$/.test((error as NodeJS.ErrnoException).code ?? "")) throw error;
+      const size = `${Math.ceil(part.bytes / 1e6)} MB`;
+      const advice = this.#place.unpackIn === undefined ? "set TMPDIR to" : "use";
+      throw new StartError(
+        `${dirname(dirname(file))} has no room to unpack ${nameOfPart(part)} (${size}); ` +
+          `${advice} a directory with more space`,
+      );
+    }
+  }
+
+  /** Adds the name of the part to the damage that `read` finds. */
+  #naming<T>(part: ArchivePart, read: () => T): T {
+    try {
+      return read();
+    } catch (error) {
+      if (this.archive === null || !(error instanceof StateDamaged)) throw error;
+      throw new StateDamaged(this.#place.path, `in ${nameOfPart(part)}, ${error.detail}`);
+    }
+  }
+}
+
+function archiveAt({ disk, path }: DiskPlace): ArchiveLayout {
+  const file = disk.open(path, "read");
+  try {
+    return readArchive(file);
+  } finally {
+    file.close();
+  }
+}
+
+/** Calls `run` with the backup at `path`, which a user has named. Throws a `StartError` if it is damaged or no backup. */
+export async function restoringFrom<T>(
+  place: DiskPlace,
+  run: (backup: BackupParts) => Promise<T>,
+): Promise<T> {
+  const { disk, path } = place;
+  if (!disk.exists(path)) throw new StartError(`${path} does not exist; use the path of a backup`);
+  const reason = whyNoDatabase(path);
+  if (reason !== null) throw new StartError(`${path} cannot be restored: ${reason}`);
+  try {
+    return await run(new BackupParts(place));
+  } catch (error) {
+    if (!(error instanceof StateDamaged)) throw error;
+    throw new StartError(`${path} cannot be restored: ${error.detail}`);
+  }
+}

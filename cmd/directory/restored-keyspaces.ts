@@ -1,0 +1,168 @@
+/** The part of `kv restore` that places the keyspaces of an archive on the new nodes, and creates their replicas. */
+
+import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
+import { drawIncarnation } from "../../node/directory/node-directory.ts";
+import { StartError } from "../../node/process/exit.ts";
+import { nodesPhrase } from "../../server/features/keyspaces/phrases.ts";
+import {
+  mayHold,
+  replicasOnNodeMax,
+  withReplicasPlaced,
+  type PlacementNode,
+} from "../../server/features/keyspaces/placement.ts";
+import { must } from "../../server/raft/assert.ts";
+import { configuration, type Member } from "../../server/raft/configuration.ts";
+import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
+import { memberOfShard } from "../../server/replica/shards/steering.ts";
+import { parseAddress } from "../../server/socket/address.ts";
+import {
+  newShard,
+  shardsOf,
+  withEachShard,
+  withFoundingReplicas,
+  type Catalog,
+  type Keyspace,
+  type Shard,
+} from "../../server/state/catalog/catalog.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import { seedGroup, shardIndexAfterLoss } from "../../storage/directory/group-making.ts";
+import { writeIdentity } from "../../storage/directory/identity.ts";
+import type { ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
+import type { BackupReader } from "../../storage/snapshots/backup-file.ts";
+import type { BackupParts } from "./backup-parts.ts";
+
+export interface NewCluster {
+  readonly members: readonly Member[];
+  readonly clusterId: string;
+  /** Equal for all nodes, because the first index of their logs depends on it. */
+  readonly wallMs: number;
+}
+
+/** `path` is the directory that has the directories of the nodes. */
+interface KeyspaceMaking extends DiskPlace, NewCluster {
+  readonly file: BackupParts;
+  readonly pause: () => Promise<void>;
+}
+
+/**
+ * The catalog of the new cluster, whose shards have no replicas yet. `old` is the catalog in the backup. Its keyspaces that
+ * are not in the archive stay, and are missing. Throws a `StartError` if the nodes are too few.
+ */
+export function plannedCatalog(
+  old: Catalog,
+  archived: readonly ArchivedKeyspace[],
+  { members, clusterId, wallMs }: NewCluster,
+): Catalog {
+  const missing = old.keyspaces.filter(
+    ({ name, isDeleted }) => !isDeleted && !archived.some((each) => each.name === name),
+  );
+  let nextGroup = Math.max(old.head.nextGroup, ...archived.map(({ id }) => id + 1));
+  const shards = archived.flatMap(({ id: keyspace, shardBytes }) =>
+    shardBytes.map((_, number) => {
+      const place = { group: nextGroup++, keyspace, number, clusterId, wanted: [] };
+      return newShard({ ...place, wallMs, features: [] });
+    }),
+  );
+  const restored = archived.map((each): Keyspace => {
+    const { shardBytes: _, ...settings } = each;
+    return { ...settings, isDeleted: false };
+  });
+  const kept = missing.flatMap((each) => shardsOf(old, each)).filter((each) => !each.isDeleted);
+  const catalog: Catalog = {
+    head: { ...old.head, nextGroup },
+    keyspaces: [...missing, ...restored].sort((a, b) => a.id - b.id),
+    shards: [...kept, ...shards],
+    // Each node records its zone when it starts.
+    nodes: [],
+  };
+  const nodes = members.map(({ id, raft }): PlacementNode => {
+    const zone = old.nodes.find((node) => node.id === id)?.zone ?? null;
+    return { id, zone, host: parseAddress(raft)?.host ?? "", isUp: true, isDrained: false };
+  });
+  const room = nodes.length * replicasOnNodeMax;
+  if (shards.length > room) {
+    throw new StartError(
+      `the backup has ${shards.length} shards, and a node holds at most ${replicasOnNodeMax}; ` +
+        `name at least ${Math.ceil(shards.length / replicasOnNodeMax)} nodes in --cluster`,
+    );
+  }
+  // Every shard gets its first replica before any gets a further one, because the nodes may become full.
+  const mostReplicas = Math.max(0, ...restored.map(({ replicas }) => replicas));
+  let placed = catalog;
+  for (let count = 1; count <= Math.min(mostReplicas, nodes.length); count++) {
+    const keyspaces = restored.map((each) => fitted(each, nodes, count));
+    placed = withReplicasPlaced({ ...placed, keyspaces }, { clusterId, nodes }, () => true).catalog;
+  }
+  return { ...placed, keyspaces: catalog.keyspaces };
+}
+
+/** The keyspace with at most `count` replicas. Its zones only count if the nodes with these ids were in them. */
+function fitted(keyspace: Keyspace, nodes: readonly PlacementNode[], count: number): Keyspace {
+  const allowed = nodes.filter((node) => mayHold(node, keyspace)).length;
+  const fits = allowed >= Math.min(keyspace.replicas, nodes.length);
+  const replicas = Math.min(keyspace.replicas, count);
+  return { ...keyspace, replicas, zones: fits ? keyspace.zones : null };
+}
+
+/** Creates the replicas that `planned` wants. Returns the catalog that records them, and what to tell the user. */
+export async function makeReplicas(making: KeyspaceMaking, planned: Catalog) {
+  const { file, clusterId } = making;
+  const made = new Map<number, Shard>();
+  const lines: string[] = [];
+  const features = new Set<string>();
+  for (const keyspace of planned.keyspaces) {
+    const shards = shardsOf(planned, keyspace);
+    if (shards.some((shard) => shard.clusterId !== clusterId)) {
+      const fill = `kv keyspace restore ${keyspace.name} --file BACKUP`;
+      lines.push(`keyspace ${keyspace.name} is not in the backup, and is missing until ${fill}`);
+      continue;
+    }
+    let rows = 0;
+    for (const shard of shards) {
+      const part = file.parts.find(
+        (each) => each.keyspace === keyspace.name && each.shard === shard.number,
+      );
+      await file.read(must(part, "the archive has each shard"), async (backup, rowCount) => {
+        const founded = await makeShard(making, shard, backup);
+        made.set(shard.group, founded);
+        for (const name of founded.start.features) features.add(name);
+        rows += rowCount;
+      });
+    }
+    lines.push(restoredLine(keyspace, shards, rows));
+  }
+  const catalog = withEachShard(planned, (shard) => made.get(shard.group) ?? shard);
+  return { catalog, lines, features: made.size === 0 ? [] : [...features, "keyspaces"] };
+}
+
+async function makeShard(
+  { disk, driver, path, clusterId, wallMs, pause }: KeyspaceMaking,
+  shard: Shard,
+  backup: BackupReader,
+): Promise<Shard> {
+  const { appliedIndex, appliedTimeMs, configuration: last } = backup.head.applied;
+  const before = must(last, "a backup has members");
+  refuseNewerFeatures(before);
+  const index = shardIndexAfterLoss([{ index: appliedIndex, timeMs: appliedTimeMs }], wallMs);
+  const founders = shard.wanted.map((node) => ({ node, incarnation: drawIncarnation() }));
+  const members = configuration(founders.map((founder) => memberOfShard(founder, "voter")));
+  for (const { node: nodeId, incarnation } of founders) {
+    const identity = { nodeId, incarnation, clusterId, members: members.members };
+    const group = groupIn({ disk, driver, path: `${path}/node-${nodeId}` }, identity, shard.group);
+    for (const _ of seedGroup({ ...group, members, index }, backup)) await pause();
+    writeIdentity(disk, group.directory, identity);
+  }
+  const start = { index, timeMs: wallMs, features: before.features ?? [] };
+  return withFoundingReplicas({ ...shard, start }, founders);
+}
+
+function restoredLine(keyspace: Keyspace, shards: readonly Shard[], rows: number): string {
+  const { name, replicas, zones } = keyspace;
+  const fewest = Math.min(...shards.map(({ wanted }) => wanted.length));
+  const where = nodesPhrase(shards.flatMap(({ wanted }) => wanted));
+  const line = `keyspace ${name} with ${counted(rows, "row", "rows")}: ${where}`;
+  if (fewest < replicas)
+    return `${line}; only ${fewest} of its ${replicas} replicas: add nodes, then run kv rebalance`;
+  if (zones === null) return line;
+  return `${line}; if these are not in its zones (${zones.join(", ")}), run kv rebalance`;
+}

@@ -1,0 +1,365 @@
+/**
+ * Restores a shard into a running cluster, as a new group (`server/features/keyspaces/restoring.ts` says when). This node
+ * makes the first replica, which is called the *seed*:
+ *
+ *   1. reserve    take the number of a group from the catalog
+ *   2. build      copy the source into `group-G.unfinished`, in steps between other work
+ *   3. start      rename it to `group-G`, with the file `provisional` in it, and run it as the only voter
+ *   4. commit     one entry of the catalog gives the name to the seed, and deletes the old shard
+ *   5. settle     delete `provisional` if the catalog has the seed, and otherwise the whole directory
+ *
+ * The usual steering then adds the other replicas. Only step 4 changes what clients see. After a crash, the start deletes
+ * an unfinished directory, and repeats step 5 for a provisional one.
+ */
+
+import { delay } from "../../server/delay.ts";
+import { replicasOnNodeMax, type Topology } from "../../server/features/keyspaces/placement.ts";
+import {
+  replacedShard,
+  restoreConflict,
+  withRestoredShard,
+  type ReplacedShard,
+  type ShardSeed,
+} from "../../server/features/keyspaces/restoring.ts";
+import { must } from "../../server/raft/assert.ts";
+import { configuration } from "../../server/raft/configuration.ts";
+import type { FormedNode } from "../../server/replica/requests/status.ts";
+import { memberOfShard } from "../../server/replica/shards/steering.ts";
+import { isSettled, recordOn, type Catalog } from "../../server/state/catalog/catalog.ts";
+import type { RestoredShard, RestoreRequest, UploadPiece } from "../../server/store/backup.ts";
+import {
+  badRequest,
+  notApplied,
+  staleFailure,
+  type Failure,
+  type Result,
+} from "../../server/store/failure.ts";
+import {
+  seedGroup,
+  shardIndexAfterLoss,
+  type MakingSteps,
+} from "../../storage/directory/group-making.ts";
+import { writeIdentity } from "../../storage/directory/identity.ts";
+import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
+import { isFullDatabase, SqliteError } from "../../storage/sqlite/port.ts";
+import { StateDamaged } from "../../storage/tables/state-damaged.ts";
+import { groupIn } from "../directory/group-directory.ts";
+import { drawIncarnation, type NodeDirectory } from "../directory/node-directory.ts";
+import type { NodeContext } from "../running/node-context.ts";
+import type { NodeShards } from "../shards/node-shards.ts";
+import { BackupUpload, unknownUpload } from "./backup-upload.ts";
+import { replicaSource, uploadedSource, type SeedSource } from "./seed-sources.ts";
+
+export interface KeyspaceRestorerOptions extends Pick<NodeContext, "clock" | "failed" | "log"> {
+  readonly directory: NodeDirectory;
+  readonly shards: Pick<NodeShards, "catalog" | "replicas">;
+  /** The node of group 0. */
+  readonly cluster: () => FormedNode;
+  readonly topology: () => Topology;
+}
+
+/** The copy works for this long, and then pauses for as long, so that other work continues. */
+const sliceMs = 5;
+/** The answer waits at most this long for the other replicas. */
+const growthMs = 10_000;
+const pollMs = 50;
+/** Time between two attempts to settle a seed. */
+const settleMs = 500;
+
+const busy: Failure = {
+  ok: false,
+  code: "overloaded",
+  detail: "this node is restoring a keyspace; try again when it has finished",
+  retryAfterSeconds: 5,
+};
+const noSpace: Failure = {
+  ok: false,
+  code: "no_space",
+  detail: "this node's disk has no room for the keyspace; free space there, or ask another node",
+};
+const stopping = staleFailure("this node is stopping; try again");
+
+export class KeyspaceRestorer {
+  readonly #options: KeyspaceRestorerOptions;
+  readonly #upload: BackupUpload;
+  #isBusy = false;
+  #isStopped = false;
+  /** Closes the files of the copy that is under way. */
+  #interrupt: (() => void) | null = null;
+
+  /** Settles the seeds that a crash has left. Call it after the replicas have started. */
+  constructor(options: KeyspaceRestorerOptions) {
+    const { clock, directory } = options;
+    this.#options = options;
+    this.#upload = new BackupUpload(directory.place, clock);
+    for (const group of directory.replicas.provisionalGroups()) this.#settleLater(group);
+  }
+
+  /** Afterwards, no file is open and none is changed. */
+  stop(): void {
+    if (this.#isStopped) return;
+    this.#isStopped = true;
+    this.#interrupt?.();
+    this.#upload.remove();
+  }
+
+  async upload(piece: UploadPiece): Promise<Result<{ readonly bytes: number }>> {
+    while (this.#upload.isBehind) await delay(this.#options.clock, sliceMs);
+    const obstacle = this.#obstacle;
+    if (obstacle !== null) return notApplied(obstacle);
+    try {
+      const added = this.#upload.add(piece);
+      return added.ok ? added : notApplied(added);
+    } catch (error) {
+      this.#upload.remove();
+      return notApplied(failureOfFiles(error));
+    }
+  }
+
+  get #obstacle(): Failure | null {
+    if (this.#isStopped) return stopping;
+    if (this.#isBusy) return busy;
+    return this.#options.cluster().node.info.disk.room === "ok" ? null : noSpace;
+  }
+
+  async restore(asked: RestoreRequest): Promise<Result<RestoredShard>> {
+    const obstacle = this.#obstacle;
+    if (obstacle !== null) return notApplied(obstacle);
+    const isUsed = asked.upload !== null && !asked.isDryRun;
+    const file = isUsed ? this.#upload.take(asked.upload) : null;
+    if (isUsed && file === null) return notApplied(unknownUpload);
+    this.#isBusy = true;
+    try {
+      const answer = await this.#restore(asked, file);
+      return answer.ok || answer.outcome === "unknown" ? answer : notApplied(answer);
+    } finally {
+      this.#isBusy = false;
+      if (file !== null && !this.#isStopped) this.#upload.remove();
+    }
+  }
+
+  async #restore(asked: RestoreRequest, file: string | null): Promise<Result<RestoredShard>> {
+    const { directory, log, shards } = this.#options;
+    const { name, shard } = asked;
+    const newest = await shards.catalog.newest();
+    const found = newest.ok ? this.#replacedIn(newest.catalog, asked) : newest;
+    if (!found.ok) return found;
+    const { old } = found;
+    const { replicas } = old?.keyspace ?? asked.settings;
+    if (asked.isDryRun)
+      return { ok: true, name, shard, replicas, revision: null, wanted: [], voters: [] };
+    const reserved = await this.#reserve();
+    if (!reserved.ok) return notApplied(reserved);
+    const { group } = reserved;
+    const built = await this.#build(group, old, file);
+    if (!built.ok) return built;
+    const committed = await this.#commit(asked, old, built.seed);
+    if (!committed.ok) return committed;
+    const source = file === null && old ? directory.replicas.pathOf(old.shard.group) : "a backup";
+    log.info(`keyspace ${name} is restored from ${source}, as group ${group}`);
+    // Nothing else deletes a directory that the catalog does not name, such as one of another cluster.
+    if (file === null && old !== null && !this.#isStopped) shards.replicas.delete(old.shard.group);
+    return {
+      ok: true,
+      name,
+      shard,
+      replicas,
+      revision: built.entry,
+      ...(await this.#grown(group)),
+    };
+  }
+
+  get #clusterId(): string {
+    return this.#options.cluster().clusterId;
+  }
+
+  #replacedIn(catalog: Catalog, asked: RestoreRequest): Result<{ readonly old: ReplacedShard }> {
+    const { directory, shards } = this.#options;
+    const found = replacedShard(catalog, asked, this.#clusterId);
+    if (!found.ok) return found;
+    const running = shards.replicas.running;
+    // The voters in the catalog may be old.
+    const { shard } = found.old ?? {};
+    const isRecorded = shard && recordOn(shard, directory.identity.nodeId) !== undefined;
+    const leader = isRecorded && running.get(shard.group)?.node?.leadership.leaderId;
+    if (typeof leader === "number")
+      return restoreConflict(
+        `keyspace ${asked.name} has a leader, node ${leader}, so it is not lost`,
+      );
+    const others = [...running.keys()].filter((group) => !shards.replicas.provisional.has(group));
+    if (asked.fromNode !== null || others.length < replicasOnNodeMax) return found;
+    return restoreConflict(`this node has ${replicasOnNodeMax} replicas already; ask another node`);
+  }
+
+  async #reserve(): Promise<Result<{ readonly group: number }>> {
+    const { directory, shards } = this.#options;
+    const answer = await shards.catalog.plan(({ head, ...rest }) => {
+      // A directory of the cluster before a recovery may be newer than the catalog.
+      const group = Math.max(head.nextGroup, ...directory.replicas.groups().map((own) => own + 1));
+      return { ok: true, catalog: { ...rest, head: { ...head, nextGroup: group + 1 } } };
+    });
+    return answer.ok ? { ok: true, group: answer.catalog.head.nextGroup - 1 } : answer;
+  }
+
+  /** Makes the directory of the seed. After a failure, nothing of it is left. */
+  async #build(
+    group: number,
+    old: ReplacedShard,
+    file: string | null,
+  ): Promise<Result<{ readonly seed: ShardSeed; readonly entry: number }>> {
+    const { directory, shards } = this.#options;
+    if (this.#isStopped) return stopping;
+    try {
+      const source =
+        file === null
+          ? replicaSource(
+              directory,
+              must(old, "a replica has a shard").shard,
+              shards.replicas.running,
+            )
+          : uploadedSource(directory.place.driver, file);
+      return source.ok ? await this.#copy(group, old, source) : source;
+    } catch (error) {
+      if (!this.#isStopped) directory.replicas.remove(group);
+      return failureOfFiles(error, file);
+    }
+  }
+
+  async #copy(group: number, old: ReplacedShard, source: SeedSource) {
+    const { clock, cluster, directory } = this.#options;
+    const { place, replicas, identity: own } = directory;
+    const { appliedIndex, appliedTimeMs, configuration: last } = source.head.applied;
+    const features = last?.features ?? [];
+    const inForce = cluster().node.configurations.committed.features ?? [];
+    const newer = features.filter((name) => !inForce.includes(name));
+    if (newer.length > 0) {
+      source.close();
+      return restoreConflict(
+        `the data needs the features ${newer.join(", ")}; upgrade all nodes first`,
+      );
+    }
+    const timeMs = Math.floor(clock.wallMs());
+    const end = { index: source.log?.lastIndex ?? appliedIndex, timeMs: appliedTimeMs };
+    const index = shardIndexAfterLoss(old === null ? [end] : [end, old.shard.start], timeMs);
+    const founder = { node: own.nodeId, incarnation: drawIncarnation() };
+    const members = configuration([memberOfShard(founder, "voter")]);
+    const { node: nodeId, incarnation } = founder;
+    const identity = { nodeId, incarnation, clusterId: this.#clusterId, members: members.members };
+    const target = {
+      ...groupIn(place, identity, group),
+      directory: replicas.unfinishedPathOf(group),
+    };
+    const steps = seedGroup({ ...target, members, index, log: source.log }, source);
+    if (!(await this.#work(steps, source))) return stopping;
+    writeIdentity(place.disk, target.directory, identity);
+    replicas.finishProvisionally(group);
+    const seed = { ...founder, group, start: { index, timeMs, features } };
+    return { ok: true, seed, entry: end.index } as const;
+  }
+
+  /** Takes all steps, and closes the source. Returns false if the node stops. */
+  async #work(steps: MakingSteps, source: SeedSource): Promise<boolean> {
+    const { clock } = this.#options;
+    this.#interrupt = () => {
+      this.#interrupt = null;
+      steps.return();
+      source.close();
+    };
+    try {
+      for (let endMs = clock.monotonicMs() + sliceMs; !this.#isStopped;) {
+        const step = steps.next();
+        if (step.done === true) return true;
+        if (step.value === "more" && clock.monotonicMs() < endMs) continue;
+        await delay(clock, sliceMs);
+        endMs = clock.monotonicMs() + sliceMs;
+      }
+      return false;
+    } finally {
+      this.#interrupt?.();
+    }
+  }
+
+  async #commit(
+    asked: RestoreRequest,
+    old: ReplacedShard,
+    seed: ShardSeed,
+  ): Promise<Result<object>> {
+    const { shards, topology } = this.#options;
+    const { group } = seed;
+    if (this.#isStopped) return stopping;
+    // If the catalog named a directory that does not run yet, the node would make an empty one.
+    shards.replicas.provisional.add(group);
+    shards.replicas.open(group);
+    if (!shards.replicas.running.has(group)) {
+      const problem = shards.replicas.problems.find((text) => text.includes(`/group-${group}`));
+      this.#settle(group, false);
+      return restoreConflict(`the restored replica does not start (${problem}); ask another node`);
+    }
+    const answer = await shards.catalog.plan((newest) => {
+      const found = this.#replacedIn(newest, asked);
+      if (!found.ok) return found;
+      if (found.old?.shard.group !== old?.shard.group)
+        return restoreConflict(
+          `keyspace ${asked.name} was changed meanwhile; see kv keyspace show`,
+        );
+      const placing = { asked, old: found.old, seed, topology: topology() };
+      return { ok: true, catalog: withRestoredShard(newest, placing) };
+    });
+    if (answer.ok || answer.outcome !== "unknown") {
+      this.#settle(group, answer.ok);
+      return answer;
+    }
+    this.#settleLater(group);
+    const detail = `the restore may still happen (${answer.detail}); see kv keyspace show ${asked.name}`;
+    return { ...answer, detail };
+  }
+
+  /** Finds out whether the seed was committed. A plan of its own keeps an entry that is still on its way from applying. */
+  #settleLater(group: number): void {
+    const { clock, failed, shards } = this.#options;
+    const isNamed = (catalog: Catalog) => catalog.shards.some((shard) => shard.group === group);
+    const find = async (): Promise<void> => {
+      while (!this.#isStopped) {
+        const answer = await shards.catalog.plan((newest) => ({
+          ok: true,
+          catalog: isNamed(newest) ? newest : { ...newest },
+        }));
+        if (answer.ok) return this.#settle(group, isNamed(answer.catalog));
+        if (!this.#isStopped) await delay(clock, settleMs);
+      }
+    };
+    shards.replicas.provisional.add(group);
+    find().catch(failed);
+  }
+
+  #settle(group: number, isKept: boolean): void {
+    const { directory, shards } = this.#options;
+    if (this.#isStopped) return;
+    shards.replicas.provisional.delete(group);
+    if (isKept) directory.replicas.confirm(group);
+    else shards.replicas.delete(group);
+  }
+
+  async #grown(group: number): Promise<Pick<RestoredShard, "wanted" | "voters">> {
+    const { clock, shards } = this.#options;
+    const endMs = clock.monotonicMs() + growthMs;
+    for (;;) {
+      const shard = shards.catalog.table.shard(group);
+      if (shard === null) return { wanted: [], voters: [] };
+      if (isSettled(shard) || this.#isStopped || clock.monotonicMs() >= endMs)
+        return { wanted: shard.wanted, voters: shard.voters.map(({ node }) => node) };
+      await delay(clock, pollMs);
+    }
+  }
+}
+
+/** No error of a restore ends the node, because its files are not those of a running group. `upload` may be any bytes. */
+function failureOfFiles(error: unknown, upload: string | null = null): Failure {
+  if (isFullDisk(error) || isFullDatabase(error)) return noSpace;
+  const { message } = error as Error;
+  if (error instanceof DiskError) return { ok: false, code: "internal", detail: message };
+  if (upload === null)
+    return restoreConflict(`${message}; name another node, or a backup (--file)`);
+  const isOfFile = error instanceof StateDamaged || error instanceof SqliteError;
+  return badRequest(`the backup cannot be restored: ${isOfFile ? error.detail : message}`);
+}

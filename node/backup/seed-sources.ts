@@ -1,0 +1,86 @@
+/** The sources from which a node restores a shard: an uploaded backup, or a replica that it has. None is changed. */
+
+import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
+import type { LogReader } from "../../server/raft/log-view.ts";
+import type { Shard } from "../../server/state/catalog/catalog.ts";
+import type { RowBatch, StateView } from "../../server/state/keys/port.ts";
+import { badRequest, staleFailure, type Result } from "../../server/store/failure.ts";
+import type { GroupFiles } from "../../storage/directory/group-files.ts";
+import { abandonFiles, openAlone, type GroupSource } from "../../storage/directory/group-making.ts";
+import { readReplica } from "../../storage/directory/replica-directories.ts";
+import { BackupReader } from "../../storage/snapshots/backup-file.ts";
+import type { SqliteDriver } from "../../storage/sqlite/port.ts";
+import type { KeyValueStore } from "../../storage/state/key-value-store.ts";
+import { groupIn } from "../directory/group-directory.ts";
+import type { NodeDirectory } from "../directory/node-directory.ts";
+import type { ReplicaKeeper } from "../shards/replica-keeper.ts";
+
+export interface SeedSource extends GroupSource {
+  /** The log of a replica. */
+  readonly log?: LogReader;
+  close(): void;
+}
+
+/** Bytes of rows that are copied in one step. */
+const batchBytes = 128 << 10;
+
+/** The rows are verified while they are copied. */
+export function uploadedSource(driver: SqliteDriver, path: string): Result<SeedSource> {
+  const backup = BackupReader.open(driver, path);
+  const { head, isOfShard } = backup;
+  if (isOfShard)
+    return { ok: true, head, batches: () => backup.batches(), close: () => backup.close() };
+  backup.close();
+  return badRequest("this is a backup of the keyspace default; only kv restore restores it");
+}
+
+/** The replica may run. A directory of another cluster does not. Throws if its files are damaged. */
+export function replicaSource(
+  directory: NodeDirectory,
+  shard: Shard,
+  keepers: ReadonlyMap<number, ReplicaKeeper>,
+): Result<SeedSource> {
+  const { place, replicas, identity } = directory;
+  const path = replicas.pathOf(shard.group);
+  const running = keepers.get(shard.group)?.running;
+  if (running) return sourceIn(running.group, path);
+  const found = place.disk.exists(path) ? readReplica(place.disk, path, identity.nodeId) : null;
+  if (found?.kind === "damaged") return restoreConflict(found.detail);
+  if (found?.clusterId !== shard.clusterId) return withoutData(path);
+  const files = openAlone({ ...groupIn(place, found, shard.group), cutsLog: true });
+  let source: Result<SeedSource> | undefined;
+  try {
+    source = sourceIn(files, path);
+  } finally {
+    if (source?.ok !== true) abandonFiles(files);
+  }
+  if (!source.ok) return source;
+  const opened = source;
+  const close = (): void => {
+    opened.close();
+    abandonFiles(files);
+  };
+  return { ...opened, close };
+}
+
+const withoutData = (path: string) =>
+  restoreConflict(
+    `this node has no data of the keyspace in ${path}; name another node, or a backup (--file)`,
+  );
+
+function sourceIn(
+  { machine, log, note }: GroupFiles<KeyValueStore>,
+  path: string,
+): Result<SeedSource> {
+  if (note.current.state !== null || machine.applied.configuration === null)
+    return withoutData(path);
+  const view = machine.prepareSnapshot();
+  if (typeof view === "string")
+    return staleFailure(`${path} cannot be copied now (${view}); try again`);
+  return { ok: true, head: view, batches: () => batchesOf(view), log, close: () => view.close() };
+}
+
+function* batchesOf(view: StateView): Generator<RowBatch> {
+  for (let batch = view.read(batchBytes); batch !== null; batch = view.read(batchBytes))
+    yield batch;
+}

@@ -1,0 +1,130 @@
+/**
+ * The decisions of `kv keyspace restore`. A restored shard is always a new group, so no replica of the old one can take part
+ * in it. A shard may be restored in three cases:
+ *
+ * | The shard | Because | It needs |
+ * |---|---|---|
+ * | is *missing* | the cluster was recovered or promoted, and has only group 0 | a backup, or a replica of the old cluster |
+ * | is *lost* | most of its voters were removed, or have lost their directories | a backup or a replica, and `force` |
+ * | does not exist | its keyspace was deleted | a backup |
+ */
+
+import type { NodeId } from "../../raft/entry.ts";
+import {
+  mayStillCommit,
+  newShard,
+  shardsOf,
+  votesOn,
+  withEachShard,
+  withFoundingReplicas,
+  type Catalog,
+  type Keyspace,
+  type ReplicaId,
+  type Shard,
+  type ShardStart,
+} from "../../state/catalog/catalog.ts";
+import type { RestoreRequest } from "../../store/backup.ts";
+import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import { keyspaceNamed } from "./catalog-views.ts";
+import { nodesPhrase } from "./phrases.ts";
+import { withReplicasPlaced, type Topology } from "./placement.ts";
+
+/** Null if the keyspace does not exist. */
+export type ReplacedShard = { readonly keyspace: Keyspace; readonly shard: Shard } | null;
+
+export const restoreConflict = (detail: string): Failure => ({
+  ok: false,
+  code: "conflict",
+  detail,
+});
+
+/** The shard that the request replaces, or why it must not. */
+export function replacedShard(
+  catalog: Catalog,
+  asked: RestoreRequest,
+  clusterId: string,
+): Result<{ readonly old: ReplacedShard }> {
+  const { name, isForced } = asked;
+  const named = keyspaceNamed(catalog, { clusterId }, name);
+  const keyspace = named?.isDeleted === false ? named : undefined;
+  const shards = keyspace ? shardsOf(catalog, keyspace).filter((each) => !each.isDeleted) : [];
+  const shard = shards.find(({ number }) => number === asked.shard);
+  if (shard === undefined && asked.shard > 0)
+    return badRequest(`keyspace ${name} has no shard ${asked.shard}; the first one is 0`, "shard");
+  if (keyspace === undefined || shard === undefined) {
+    if (asked.fromNode !== null) {
+      const detail = `there is no keyspace ${name}; only a backup restores a deleted one (--file)`;
+      return { ok: false, code: "no_keyspace", detail };
+    }
+    if (named === undefined) return { ok: true, old: null };
+    return restoreConflict(
+      `keyspace ${name} is still being deleted; start or remove the nodes that have its replicas, and try again`,
+    );
+  }
+  const old = { keyspace, shard };
+  if (shard.clusterId !== clusterId) return { ok: true, old };
+  const left = shard.voters.map(({ node }) => node).filter((id) => votesOn(shard, id));
+  // The voters may be one fewer than reported. The replica that is the source ends with the restore.
+  const others = shard.replicas.filter(
+    ({ node }) => left.includes(node) && node !== asked.fromNode,
+  );
+  const isAlive =
+    left.length > shard.voters.length / 2 || mayStillCommit({ ...shard, replicas: others });
+  if (shard.founders === null || isAlive) {
+    const nodes = nodesPhrase(shard.founders === null ? shard.wanted : left);
+    return restoreConflict(
+      `keyspace ${name} exists, and most of its replicas are left (${nodes}); to replace its data, delete it ` +
+        "first; if these replicas are lost for good, remove their nodes (kv member remove --force), " +
+        `or delete their directories group-${shard.group}`,
+    );
+  }
+  if (isForced) return { ok: true, old };
+  return restoreConflict(
+    `keyspace ${name} has lost most of its replicas; a restore deletes the others, and loses for good ` +
+      "all writes that its source lacks; add --force to do so",
+  );
+}
+
+/** A directory that has the data of a shard, and is the only voter of its new group. */
+export interface ShardSeed extends ReplicaId {
+  readonly group: number;
+  readonly start: ShardStart;
+}
+
+export interface SeedPlacing {
+  readonly asked: RestoreRequest;
+  readonly old: ReplacedShard;
+  readonly seed: ShardSeed;
+  readonly topology: Topology;
+}
+
+/** The catalog in which the seed has the name. The old shard is deleted, and the new one grows to the wanted nodes. */
+export function withRestoredShard(catalog: Catalog, placing: SeedPlacing): Catalog {
+  const { asked, old, seed, topology } = placing;
+  const { group, node, incarnation, start } = seed;
+  const keyspace: Keyspace = old?.keyspace ?? {
+    ...{ id: group, name: asked.name, ...asked.settings },
+    ...{ createdMs: start.timeMs, isDeleted: false },
+  };
+  // A node that had a replica keeps one. A backup may have reached any node.
+  const wanted: NodeId[] = asked.fromNode === null ? [] : [node];
+  const place = { group, keyspace: keyspace.id, number: asked.shard, wanted };
+  const empty = newShard({
+    ...place,
+    clusterId: topology.clusterId,
+    wallMs: start.timeMs,
+    features: [],
+  });
+  const others = withEachShard(catalog, (shard) =>
+    shard.group === old?.shard.group ? { ...shard, wanted: [], isDeleted: true } : shard,
+  );
+  const added = {
+    ...others,
+    keyspaces: old === null ? [...catalog.keyspaces, keyspace] : catalog.keyspaces,
+    shards: [...others.shards, withFoundingReplicas({ ...empty, start }, [{ node, incarnation }])],
+  };
+  const placed = withReplicasPlaced(added, topology, (shard) => shard.group === group).catalog;
+  return withEachShard(placed, (shard) =>
+    shard.group === group && shard.wanted.length === 0 ? { ...shard, wanted: [node] } : shard,
+  );
+}

@@ -1,0 +1,64 @@
+/** The part of the contract about backups, and about keyspaces that are restored into a running cluster. */
+
+import * as v from "valibot";
+import type { NodeId } from "../raft/entry.ts";
+import type { Keyspace } from "../state/catalog/catalog.ts";
+import type { Result } from "./failure.ts";
+import {
+  documented,
+  frozenList,
+  namedObject,
+  natural,
+  nodeIdField,
+  type ValueOf,
+} from "./field.ts";
+
+/** A backup file. The body must be read or canceled, because the file exists until then. */
+export interface BackupBody {
+  readonly bytes: number;
+  readonly body: ReadableStream<Uint8Array>;
+}
+
+/** An archive has several groups. Any other backup is an SQLite database. */
+export type MadeBackup = Result<BackupBody & { readonly isArchive?: true }>;
+
+export interface BackupPort {
+  /** `keyspaces` selects. Without names, the backup has all. */
+  backup(keyspaces: readonly string[]): Promise<MadeBackup>;
+  /** Stores a piece of the backup of a shard on this node. Returns the bytes that the upload has by now. */
+  uploadBackup(piece: UploadPiece): Promise<Result<{ readonly bytes: number }>>;
+  restoreKeyspace(asked: RestoreRequest): Promise<Result<RestoredShard>>;
+}
+
+export interface UploadPiece {
+  /** The client chooses this name. */
+  readonly upload: string;
+  /** The size of the earlier pieces. 0 begins an upload, and ends any other one. */
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Either `upload` or `fromNode` is set. */
+export interface RestoreRequest {
+  readonly name: string;
+  readonly shard: number;
+  readonly upload: string | null;
+  /** The node whose replica has the data. */
+  readonly fromNode: NodeId | null;
+  /** Whether a shard that has lost its majority may be replaced. */
+  readonly isForced: boolean;
+  /** Only checks the request, before the upload. */
+  readonly isDryRun: boolean;
+  /** They count only if the keyspace does not exist. */
+  readonly settings: Pick<Keyspace, "replicas" | "maxBytes" | "zones">;
+}
+
+export const restoredShardJson = namedObject("RestoredShard", {
+  name: v.string(),
+  shard: natural,
+  revision: documented(v.nullable(natural), "The last entry of the source. Null after a dry run."),
+  replicas: documented(natural, "The number of replicas that the keyspace asks for."),
+  wanted: documented(frozenList(nodeIdField), "The nodes that get a replica."),
+  voters: documented(frozenList(nodeIdField), "The nodes that have the data by now."),
+});
+export type RestoredShard = ValueOf<typeof restoredShardJson>;

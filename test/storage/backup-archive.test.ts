@@ -1,0 +1,61 @@
+/** The archive of a backup is a tar file, and no part of it can be missing unnoticed. */
+
+import { execFileSync } from "node:child_process";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { indexByClock } from "../../server/state/catalog/catalog.ts";
+import { shardIndexAfterLoss } from "../../storage/directory/group-making.ts";
+import { archiveLayout, type ArchiveContents } from "../../storage/snapshots/backup-archive.ts";
+import { archiveIn, bytesOfArchive } from "../fuzz/backup-archive.ts";
+
+const mail = { id: 1, name: "mail", replicas: 3, maxBytes: null, zones: null, createdMs: 5 };
+const contents: ArchiveContents = {
+  ...{ clusterId: "c".repeat(32), createdMs: 1.8e12, defaultBytes: 700 },
+  keyspaces: [{ ...mail, shardBytes: [512] }],
+};
+const whole = bytesOfArchive(archiveLayout(contents));
+
+const tar = (input: Uint8Array, ...words: string[]): Buffer =>
+  execFileSync("tar", words, { input, stdio: "pipe" });
+
+test("tar lists the parts, and unpacks them", () => {
+  assert.is(String(tar(whole, "-tf", "-")), "kv-backup.json\ndefault.sqlite\nmail.0.sqlite\n");
+  assert.ok(tar(whole, "-xOf", "-", "mail.0.sqlite").equals(Buffer.alloc(512, 2)));
+  assert.is(JSON.parse(String(tar(whole, "-xOf", "-", "kv-backup.json"))).format, 5);
+});
+
+test("tar reads the size of a part of more than 8 GiB", () => {
+  const [first = new Uint8Array()] = archiveLayout({
+    ...contents,
+    defaultBytes: 2 ** 34 + 1,
+  }).frames;
+  try {
+    tar(first, "-tvf", "-");
+    assert.unreachable("the part is missing");
+  } catch (error) {
+    assert.match(String((error as { stdout?: Buffer }).stdout), /17179869185 .* default\.sqlite/);
+  }
+});
+
+test("an archive that ends early or late is rejected, wherever it ends", () => {
+  for (let length = 0; length < whole.length; length++)
+    assert.is(archiveIn(whole.subarray(0, length)), "its end is missing");
+  assert.match(String(archiveIn(Buffer.concat([whole, whole]))), /more bytes/);
+});
+
+test("a keyspace cannot be removed from the contents", () => {
+  const changed = Buffer.from(whole).toString("latin1").replace('"mail"', '"mall"');
+  assert.match(String(archiveIn(Buffer.from(changed, "latin1"))), /does not match its checksum/);
+});
+
+test("each later restore of a young shard begins above the entries of the one before", () => {
+  const timeMs = Date.UTC(2026, 5);
+  const backup = { index: indexByClock(timeMs) + 9, timeMs };
+  const first = shardIndexAfterLoss([backup], timeMs + 1_000);
+  assert.ok(first >= backup.index + 2 ** 32);
+  assert.ok(shardIndexAfterLoss([backup], timeMs + 61_000) >= first + 60 * 50_000);
+  const replaced = { index: first + 2 ** 33, timeMs: timeMs + 1_000 };
+  assert.ok(shardIndexAfterLoss([backup, replaced], timeMs + 2_000) >= replaced.index + 2 ** 32);
+});
+
+test.run();
