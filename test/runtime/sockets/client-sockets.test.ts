@@ -52,10 +52,9 @@ test("calls at the same time have connections of their own, and keep them", () =
   withServer(
     () => rawEntry("v"),
     async (kv, server) => {
+      // A count shares no request.
       const some = () =>
-        Promise.all(
-          [1, 2, 3].map((by) => kv.incr("n", by, { idempotencyKey: `${by}` }).catch(() => null)),
-        );
+        Promise.all(["a", "b", "c"].map((prefix) => kv.count({ prefix }).catch(() => null)));
       await some();
       assert.is(server.connections, 3);
       await some();
