@@ -109,6 +109,15 @@ test("a missing key of a keyspace is no error", async () => {
   assert.is(await kv.keyspace("mail").get("a"), undefined);
 });
 
+test("a rejection for overload names no keyspace, and is not taken for a missing one", async () => {
+  const answers = [problem(429, "overloaded", { outcome: "not_applied" })];
+  const { kv, asked } = fakeClient(() => answers.pop() ?? of(1, written(7)), {
+    ...{ keyspace: "mail", discover: false },
+  });
+  assert.is((await kv.put("a", "1")).revision, 7);
+  assert.equal(asked.map(idIn), [null, null]);
+});
+
 test("the retry of a write does not reach a new keyspace of the same name, and a new call does", async () => {
   const { kv, asked } = fakeClient((request, turn) => {
     if (turn === 1) return of(1, written(7));

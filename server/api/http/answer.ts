@@ -33,9 +33,10 @@ export interface Requester {
 }
 
 /** Requests that are a POST only because what they read is in the body: batches of reads and of queries, and reads of Deno KV. */
-const readPaths = /^\/v1\/batch\/(?:read|queries)$|\/v2\/(?:snapshot_read|watch)$/;
+const readPaths =
+  /^(?:\/v1\/batch\/(?:read|queries)|(?:\/deno\/[^/]+)?\/v2\/(?:snapshot_read|watch))$/;
 
-/** Whether a request can change something. */
+/** Whether a request can change something. If it cannot, a node may relay it again after a broken relay. */
 export function isWrite(method: string, target: string): boolean {
   if (method === "POST") return !readPaths.test(pathOf(plainTargetOf(target)));
   return method !== "GET" && method !== "HEAD" && method !== "OPTIONS";

@@ -1,10 +1,16 @@
 /** The client library on keyspaces of real nodes. Node 1 has no replica. */
 
 import * as library from "@deno/kv";
+import { promisify } from "node:util";
+import { createStorage } from "unstorage";
+import httpDriver from "unstorage/drivers/http";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { secondaryStorage } from "../../../client/adapters/better-auth.ts";
 import { fetcherOf, openKv } from "../../../client/adapters/deno-kv.ts";
+import { sessionStore } from "../../../client/adapters/express-session.ts";
 import { keyvStore } from "../../../client/adapters/keyv.ts";
+import { rateLimiter } from "../../../client/adapters/rate-limiter-flexible.ts";
 import {
   connect,
   json,
@@ -15,14 +21,19 @@ import {
 import { decodeV8 } from "../../../client/v8/reader.ts";
 import { encodeV8 } from "../../../client/v8/writer.ts";
 import { object } from "../../../node/service/service.ts";
+import { must } from "../../../server/raft/assert.ts";
+import { nodeId } from "../../../server/raft/entry.ts";
 import { kvErrorOf } from "../../client/errors.ts";
+import { limits, session } from "../../client/libraries.ts";
 import { scenario, shared, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
 
 const nodes = shared(async (scope) => {
   const started = await keyspaceNodes(scope);
-  await started.create(...["remote", "embedded", "again"].map((name) => ({ name, on: [3] })));
+  await started.create(
+    ...["remote", "embedded", "again", "adapters"].map((name) => ({ name, on: [3] })),
+  );
   return started;
 });
 
@@ -118,6 +129,46 @@ for (const name of ["remote", "embedded"]) {
     },
   );
 }
+
+scenario("sessions, rate limits, Better Auth and unstorage use a keyspace", async (scope) => {
+  const ofDefault = connected(scope, { discover: false });
+  const kv = ofDefault.keyspace("adapters");
+  const sessions = sessionStore(session, kv);
+  await promisify(sessions.set.bind(sessions))("s", { visits: 1 });
+  assert.equal(await promisify(sessions.all.bind(sessions))(), { s: { visits: 1 } });
+  const limiter = rateLimiter(limits, kv, { points: 5, duration: 600, keyPrefix: "web" });
+  await limiter.consume("ada");
+  assert.is((await limiter.consume("ada")).remainingPoints, 3);
+  const auth = secondaryStorage(kv);
+  await auth.set("once", "1", 600);
+  assert.equal([await auth.getAndDelete("once"), await auth.increment("tries", 600)], ["1", 1]);
+  const base = `${originOf(1)}/keyspaces/adapters/v1/unstorage/shop`;
+  const storage = createStorage({ driver: httpDriver({ base }) });
+  await storage.setItem("user:ada", { age: 36 });
+  assert.equal(await storage.getItem("user:ada"), { age: 36 });
+  assert.equal(await storage.getKeys(), ["user:ada"]);
+  const keys = await Array.fromAsync(kv.list(), ({ key }) => key);
+  assert.equal(keys, ["better-auth/tries", "rate-limits/web:ada", "session/s", "shop/user/ada"]);
+  assert.is(await ofDefault.count(), 0);
+});
+
+scenario("a write whose relay breaks is executed once, whatever its key is", async () => {
+  const { ask, serverOf } = nodes();
+  const { group = 0 } = serverOf(3).shards.catalog.table.find("remote")?.shards[0] ?? {};
+  const { store } = must(serverOf(3).shards.replicas.serving(group), "the replica runs");
+  const atomic = store.atomic.bind(store);
+  store.atomic = async (...given) => {
+    store.atomic = atomic;
+    const answer = await atomic(...given);
+    serverOf(1).http.keyspaces.relay.disconnected(nodeId(3));
+    return answer;
+  };
+  // The key ends as a read of Deno KV does.
+  const path = "/keyspaces/remote/v1/kv/api/v2/watch";
+  const answer = await ask(1, `POST ${path}?op=incr`);
+  assert.is((await ask(1, `GET ${path}`)).text, "1");
+  assert.equal([answer.status, answer.json()["outcome"]], [504, "unknown"]);
+});
 
 scenario("a client finds the node that has the keyspace", async (scope) => {
   let last = "";
