@@ -52,7 +52,7 @@ export type RoutingResult<Answer> =
 /** What this node has learned about one shard from its requests. */
 interface Experience {
   leader: NodeId | null;
-  /** Nodes whose last attempt has failed. */
+  /** Nodes whose last attempt has failed, or that knew no leader then. The oldest such attempt is first. */
   readonly failed: Set<NodeId>;
   /** The number of requests that wait for their next round. */
   held: number;
@@ -98,8 +98,10 @@ export class ShardRouting {
     let last: RoutingResult<Answer> | null = null;
     for (const to of this.#inOrder(shard, known)) {
       const attempt = await request.attempt(to);
+      known.failed.delete(to);
       if (attempt.kind === "answered") {
-        known.failed.delete(to);
+        // The failures of Deno KV and of an `EventSource` count as answers. Their retries must reach another replica.
+        if (attempt.leader === null) known.failed.add(to);
         known.leader = attempt.leader;
         return attempt;
       }
@@ -117,9 +119,9 @@ export class ShardRouting {
   #inOrder(shard: Shard, { leader, failed }: Experience): NodeId[] {
     const { isSilent, nodesFor } = this.#options;
     const rankOf = (id: NodeId): number => {
-      if (isSilent(id)) return 3;
+      if (isSilent(id)) return 2 + failed.size;
       if (id === leader) return 0;
-      return failed.has(id) ? 2 : 1;
+      return failed.has(id) ? 2 + [...failed].indexOf(id) : 1;
     };
     return [...nodesFor(shard)].sort((a, b) => rankOf(a) - rankOf(b));
   }

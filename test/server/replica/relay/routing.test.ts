@@ -89,7 +89,7 @@ test("replicas that cannot serve are asked once, and the client gets the last re
 
 test("the leader comes first, and nodes that have failed or are silent come last", async () => {
   const scene = new Scene();
-  await scene.route("read", (to) => (to === 1 ? broken : answered()));
+  await scene.route("read", (to) => (to === 1 ? broken : answered(4)));
   await scene.route("read", () => answered(3));
   assert.equal(scene.asked, [2]);
   await scene.route("read", () => answered(3));
@@ -97,6 +97,16 @@ test("the leader comes first, and nodes that have failed or are silent come last
   scene.silent = [3];
   await scene.route("read", () => unavailable(""));
   assert.equal(scene.asked, [2, 1, 3]);
+});
+
+test("a replica that knows no leader does not get the next request, whatever it has answered", async () => {
+  const scene = new Scene();
+  const asked: number[] = [];
+  for (let count = 0; count < 5; count++) {
+    await scene.route("read", () => answered(null));
+    asked.push(...scene.asked);
+  }
+  assert.equal(asked, [1, 2, 3, 1, 2]);
 });
 
 test("no attempt follows when the client has left, or the shard is deleted", async () => {
