@@ -63,13 +63,18 @@ export class LineExecutor {
     return text === null ? noOutput : this.#execute(text, options);
   }
 
-  #execute(text: string, options: ExecuteOptions): Promise<ExecutedLine> {
+  async #execute(text: string, options: ExecuteOptions): Promise<ExecutedLine> {
     const clock = this.#monotonicMs === undefined ? {} : { monotonicMs: this.#monotonicMs };
     const state = { settings: this.#settings, keyspace: this.keyspace };
-    return executeLine(this.#store, text, { ...options, ...clock, ...state });
+    const executed = await executeLine(this.#store, text, { ...options, ...clock, ...state });
+    const isFailedUse = executed.failure !== undefined && hasUse.test(text);
+    return isFailedUse ? { ...executed, isFailedUse } : executed;
   }
 }
 
 const startsTransaction = /^\s*txn(?:\s|$)/;
+
+/** Also matches a `use` that cannot be parsed, and one that an incomplete transaction has taken for its next line. */
+const hasUse = /(?:^|\n)[ \t]*["']?use\b/i;
 
 const isWhole = (text: string): boolean => endOfJson(text.trimStart().slice("txn".length)) !== null;

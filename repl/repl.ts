@@ -119,6 +119,14 @@ class TerminalRunner {
   }
 
   #interrupt(): boolean {
+    const count = this.#discardWaiting();
+    this.#running?.abort();
+    if (this.#executor.drop()) return true;
+    return count > 0 || this.#running !== null;
+  }
+
+  /** Returns the number of discarded lines. */
+  #discardWaiting(): number {
     const count = this.#waiting.length;
     this.#waiting.length = 0;
     if (count > 0) {
@@ -126,9 +134,7 @@ class TerminalRunner {
         `${count} waiting ${count === 1 ? "line was" : "lines were"} discarded`,
       );
     }
-    this.#running?.abort();
-    if (this.#executor.drop()) return true;
-    return count > 0 || this.#running !== null;
+    return count;
   }
 
   #runWaiting(): void {
@@ -147,7 +153,7 @@ class TerminalRunner {
   }
 
   async #run(line: string, signal: AbortSignal): Promise<void> {
-    const { text, exit, warning } = await this.#executor.execute(line, {
+    const { text, exit, warning, isFailedUse } = await this.#executor.execute(line, {
       signal,
       columns: this.terminal.columns,
       print: (shown) => {
@@ -157,6 +163,7 @@ class TerminalRunner {
     });
     if (warning !== undefined) this.terminal.printAbove(warning);
     if (text !== null) this.terminal.printAbove(text);
+    if (isFailedUse === true) this.#discardWaiting();
     await this.terminal.drained();
     this.#running = null;
     if (exit) this.#end();
@@ -195,7 +202,8 @@ const notText: Problem = {
 
 /**
  * Executes the lines of the input as commands and prints the answers, without a prompt. After an error,
- * the next line is executed. Returns "exit" after the command `exit`, and "end" at the end of the input.
+ * the next line is executed. Returns "exit" after the command `exit`, and "end" at the end of the input,
+ * or after a `use` that has failed.
  * The last line needs no newline. Values are escaped as on a terminal, so each takes one line. If the
  * reader of the output is gone, the remaining lines are still executed.
  */
@@ -206,14 +214,17 @@ export async function runPipe(options: RunPipeOptions): Promise<"exit" | "end"> 
   const executor = new LineExecutor(options.store, options.monotonicMs, options.keyspaces);
   const print = (shown: string): Promise<void> => printer.print(shown);
   const warn: (text: string) => unknown = options.warn ?? ((text) => errors.print(text));
-  const show = async (executed: ExecutedLine): Promise<boolean> => {
+  /** Resolves to null if the next line may be executed. */
+  const show = async (executed: ExecutedLine): Promise<"exit" | "end" | null> => {
     const { text, warning, failure, isErrorText = false } = executed;
     if (failure !== undefined) options.onFailure?.(failure);
     if (warning !== undefined) await warn(warning);
     if (text !== null) await (isErrorText ? errors : printer).print(text);
-    return executed.exit;
+    if (executed.isFailedUse !== true) return executed.exit ? "exit" : null;
+    await warn("no further line is executed, because use has failed");
+    return "end";
   };
-  const run = async (line: Line): Promise<boolean> =>
+  const run = async (line: Line) =>
     show(
       line.ok
         ? await executor.execute(line.text, { columns: null, print })
@@ -221,12 +232,15 @@ export async function runPipe(options: RunPipeOptions): Promise<"exit" | "end"> 
     );
   const text = new TextInput();
   for await (const chunk of options.input) {
-    for (const line of splitter.push(text.push(chunk))) if (await run(line)) return "exit";
+    for (const line of splitter.push(text.push(chunk))) {
+      const end = await run(line);
+      if (end !== null) return end;
+    }
   }
   const last = splitter.end();
-  const exit = last !== null && (await run(last));
+  const end = last === null ? null : await run(last);
   await show(await executor.end({ columns: null }));
-  return exit ? "exit" : "end";
+  return end ?? "end";
 }
 
 /** Writes answers. It waits for a slow reader, so that answers do not accumulate in memory. */

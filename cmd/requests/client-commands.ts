@@ -11,7 +11,7 @@ import type { FlagTable } from "../../node/config/flag.ts";
 import type { Invocation, Subcommand } from "../command-line/subcommand.ts";
 import { usageOf } from "../../repl/parse/usage.ts";
 import { declared } from "../../server/app/operations.ts";
-import type { Family } from "../../server/api/operations/command.ts";
+import { runsInKeyspace, type Family } from "../../server/api/operations/command.ts";
 import { existsSync, writeFileSync } from "node:fs";
 import type { Failure, WriteOutcome } from "../../server/store/failure.ts";
 import type { EnterValues } from "../../server/features/leases/entering.ts";
@@ -85,10 +85,11 @@ const shellUsage = (usage: string): string =>
     .replaceAll(/ ([A-Z]+)/g, " <$1>")
     .toLowerCase();
 
-function requestCommand({ family: name, subject, inShell }: Family): Subcommand {
+function requestCommand(family: Family): Subcommand {
+  const { family: name, subject, inShell } = family;
   const { actions, flags, commands, ...atPrompt } = usageOf(name);
   const help = inShell?.help ?? atPrompt.help;
-  const isData = subject !== "cluster";
+  const isData = runsInKeyspace(family);
   const needsAction = commands.every((command) => command.name !== name);
   return {
     usage: shellUsage(atPrompt.usage),
@@ -130,7 +131,7 @@ async function runClientCommand(
   if (out !== undefined && existsSync(out)) throw new UsageError(`--out: ${out} exists already`);
   const { own: before, command: held } = cutCommand(words, wordsBehind, name);
   const command = await givenCommand(name, before, options);
-  if (name === "compact") process.exit(await askEach(endpoints, command, mode));
+  if (name === "compact") process.exit(await askEach({ endpoints, keyspace }, command, mode));
   if (held !== null)
     return hold(command, held, { endpoints, keyspace, mode, flags: options.flags });
   const store = new RemoteStore(endpoints, { keyspace });
@@ -198,17 +199,18 @@ function answerOf(
 
 /** Sends a request to every endpoint. The exit code is that of the last failure. */
 async function askEach(
-  endpoints: readonly string[],
+  { endpoints, keyspace }: DataTarget,
   question: DeclaredQuestion,
   mode: Mode,
 ): Promise<ExitCode> {
   let code: ExitCode = exitCodes.done;
   for (const endpoint of endpoints) {
-    const answer = await ask(new RemoteStore([endpoint]), question);
+    const answer = await ask(new RemoteStore([endpoint], { keyspace }), question);
     if (answer.ok) {
       await write(process.stdout, `${renderReply(mode, answer, null)}\n`);
       continue;
     }
+    if (answer.code === "no_keyspace") refuse(answer, mode);
     code = exitCodeOf(answer);
     const address = endpoint.replace(/^https?:\/\//, "");
     const isNamed = answer.detail.startsWith(address);

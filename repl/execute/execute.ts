@@ -7,6 +7,7 @@
  * A stream such as `watch` prints while it runs, so it has its own path in `watch.ts`.
  */
 
+import { runsInKeyspace } from "../../server/api/operations/command.ts";
 import { assert } from "../../server/raft/assert.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
@@ -32,6 +33,8 @@ export interface ExecutedLine {
   readonly failure?: Failure["code"];
   /** Whether `text` is an error for a person. With `.mode json`, an error is an answer like all others. */
   readonly isErrorText?: boolean;
+  /** The line was to change the keyspace, and has failed. The lines after it were written for another keyspace. */
+  readonly isFailedUse?: boolean;
   /** A line to print before `text`. */
   readonly warning?: string;
 }
@@ -82,7 +85,7 @@ async function executeCommand(
       settings.showsTime = command.isOn ?? settings.showsTime;
       return print(`timing ${settings.showsTime ? "on" : "off"}`);
     case "declared": {
-      const store = command.family.subject === "cluster" ? ofCluster : keyspace.store;
+      const store = runsInKeyspace(command.family) ? keyspace.store : ofCluster;
       if (command.command.follow !== undefined) {
         const text = await printStream(store, command, { ...options, mode });
         // Without a signal, nothing would end the stream, so it was refused.

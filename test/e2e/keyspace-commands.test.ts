@@ -62,11 +62,12 @@ scenario("commands about data use the keyspace, and leave default empty", async 
   assert.match(held, /^0 .*token/);
   assert.is(shell, "0 keyspace mail\n1\nkeyspace default\n0\n");
   assert.match(members, /^0 member/);
+  assert.match(await kv("compact"), /^0 node 3: /);
 });
 
 scenario("an unknown keyspace is one line and exit code 2", async (scope) => {
   const lines = ["get a", "getdel a", "put a 1", "watch a", "export", "import", "bench", "shell"];
-  for (const line of [...lines, "lock acquire l -- true", "job take q -- true"]) {
+  for (const line of [...lines, "compact", "lock acquire l -- true", "job take q -- true"]) {
     const answer = await run(scope, cluster(), line, { KV_KEYSPACE: "male" });
     assert.match(answer, /^2 kv: .*no keyspace.*male.*\n$/, `${line}: ${answer}`);
   }
@@ -98,9 +99,9 @@ scenario(
       /^0 (\S+)/.exec(await run(scope, cluster(), `token create ${words}`, more))?.[1] ?? "";
     const admin = { KV_TOKEN: await tokenOf("root --admin") };
     const KV_TOKEN = await tokenOf("web --keyspace mail --write cart/", admin);
-    const input = "use mail\nuse male\nput cart/1 x\n";
+    const input = "use mail\nput cart/1 x\nuse male\nput cart/2 x\n";
     const answer = await run(scope, cluster(), "shell", { KV_TOKEN, input });
-    assert.match(answer, /^1 keyspace mail\ncreated, .*\nerror: .*male.*\n$/);
+    assert.match(answer, /^1 keyspace mail\ncreated, .*\nerror: .*male.*\nno further line .*\n$/);
   },
 );
 

@@ -1,10 +1,13 @@
 /** `use` at the prompt. */
 
+import { PassThrough, Readable } from "node:stream";
+import { text as textOf } from "node:stream/consumers";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { PromptKeyspaces } from "../../repl/execute/keyspace.ts";
 import { completer } from "../../repl/terminal/completion.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
+import { runPipe } from "../../repl/repl.ts";
 import { MemoryStore } from "./memory-store.ts";
 
 function promptWithMail(isFirst = false) {
@@ -20,7 +23,7 @@ function promptWithMail(isFirst = false) {
     return texts;
   };
   const keys = (): string[][] => [plain, mail.store].map(({ rows }) => [...rows.keys()]);
-  return { executor, run, keys, plain, mail: mail.store };
+  return { executor, run, keys, open, plain, mail: mail.store };
 }
 
 test("use changes the keyspace of later commands, and the prompt shows it", async () => {
@@ -51,6 +54,29 @@ test("an unknown name is one line, and the keyspace stays", async () => {
   await run("put a 1");
   assert.equal(keys(), [[], ["a"]]);
   assert.equal(await run(".mode json", "use"), ["mode json", '{"keyspace":"mail"}']);
+});
+
+test("a pipe executes no line after a `use` that has failed", async () => {
+  for (const failing of ["use male", "use mail now", 'use "mail', "txn {\nuse mail\n"]) {
+    const { keys, open, plain } = promptWithMail();
+    const input = Readable.from([
+      Buffer.from(`put a 1\nwrong\nput b 1\n${failing}\nput c 1\nput d 1`),
+    ]);
+    const output = new PassThrough();
+    assert.is(await runPipe({ store: plain, keyspaces: { open }, input, output }), "end");
+    assert.equal(keys(), [["a", "b"], []], failing);
+    assert.match(
+      await textOf(output.end()),
+      /\nno further line is executed, because use has failed\n$/,
+    );
+  }
+});
+
+test("compact concerns the keyspace", async () => {
+  const { run, plain } = promptWithMail(true);
+  const wrong = () => Promise.reject(new Error("default was asked"));
+  Object.assign(plain, { send: wrong, compact: wrong });
+  assert.equal(await run("compact"), await promptWithMail().run("compact"));
 });
 
 test("commands about the cluster do not go to the keyspace", async () => {

@@ -34,6 +34,8 @@ export interface Family {
   };
   /** The kind of data that the commands change. It selects the message for a failed write. */
   readonly subject: "key" | "session" | "cluster";
+  /** The commands run in the current keyspace, though their subject is the cluster. */
+  readonly isOfKeyspace?: boolean;
   /** The command that shows whether a write has happened. */
   readonly checkWith: string;
   /** The action if the line has none. */
@@ -43,6 +45,10 @@ export interface Family {
   /** Replaces the error for an action that does not exist. */
   readonly wrongAction?: (action: string) => string;
 }
+
+/** Whether `--keyspace` and `use` concern the commands of the family. */
+export const runsInKeyspace = ({ subject, isOfKeyspace }: Family): boolean =>
+  subject !== "cluster" || isOfKeyspace === true;
 
 /** A problem that concerns several words or flags. The message points to the field `at`, or to the end of the line. */
 export interface CommandProblem {

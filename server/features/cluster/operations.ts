@@ -125,6 +125,7 @@ export const clusterDeclarations: readonly Declaration[] = [
       example: "kv compact 1200 --endpoints 127.0.0.1:8001,127.0.0.1:8002",
     },
     subject: "cluster",
+    isOfKeyspace: true,
     checkWith: "status",
   },
   ...[transfer, compact, backup],

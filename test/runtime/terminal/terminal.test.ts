@@ -158,6 +158,13 @@ test("Ctrl-C drops the line, and on an empty line tells how to leave", async () 
   assert.equal(screen.store.calls, []);
 });
 
+test("lines that wait behind a `use` that fails are discarded", async () => {
+  const screen = new Screen();
+  screen.type("use mail\rput a 1\r");
+  await screen.shows("1 waiting line was discarded", prompt);
+  assert.equal(screen.store.calls, []);
+});
+
 test("Ctrl-C gives up a command that hangs, says that it may have happened, drops the rest", async () => {
   const screen = new Screen();
   screen.store.gate = new Promise(() => {});
