@@ -42,6 +42,7 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
     this.store = new NodeStore({
       ...ofStores,
       plan: [],
+      emptyRevision: wiring.emptyRevision,
       identityOf: (peer) => network.identityOf(peer),
       failed: (error) => this.failed(error),
     });

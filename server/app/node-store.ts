@@ -42,7 +42,6 @@ import type { MemberChange, CompactAnswer, MembersAnswer } from "../store/cluste
 import { barrierMs } from "../replica/members/barriers.ts";
 import type { ClusterAnswer, ClusterRequest } from "../replica/members/membership.ts";
 import type { Node } from "../replica/loop/node.ts";
-import type { ReadAnswer } from "../replica/loop/pending-reads.ts";
 import type { Random } from "../ports.ts";
 import { assert } from "../raft/assert.ts";
 import type { NodeId } from "../raft/entry.ts";
@@ -121,7 +120,7 @@ import {
 import { whyNotReady } from "../replica/requests/readiness.ts";
 import { doubtAt, TokenOwner, OwnedStore } from "./owned-store.ts";
 import { StoreTokens } from "../features/tokens/tokens.ts";
-import { openWatch, whenKnown } from "../replica/requests/watching.ts";
+import { openWatch, watchAt } from "../replica/requests/watching.ts";
 
 export interface NodeStoreOptions extends StatusOptions {
   /** Called when reading the state has failed: the state is damaged, and must not be read any more. */
@@ -131,6 +130,8 @@ export interface NodeStoreOptions extends StatusOptions {
   readonly random: Pick<Random, "bytes">;
   /** On a standby: the failure of every write, and of every read that is not local. Otherwise null. Default: null. */
   readonly standbyFailure?: () => Failure | null;
+  /** The last revision before the first write, for which a watch from revision 0 stands. Default: 0. */
+  readonly emptyRevision?: () => number;
   /** Whether the catalog of this node has the keyspace. Default: it has none. */
   readonly hasKeyspace?: (name: string) => boolean;
 }
@@ -288,14 +289,7 @@ export class NodeStore implements Store, DenoBase {
     const node = await this.#node();
     const watches = this.#watches;
     if (!node || !watches) return this.#noLeader();
-    // Changes reach a standby late in any case, so its watchers do not wait for the newest state.
-    if (this.#standbyFailure === null) {
-      const answer = await new Promise<ReadAnswer>((resolve) =>
-        whenKnown({ watches, node }, options.since, resolve),
-      );
-      if (!answer.ok) return readFailure(answer, node);
-    }
-    return openWatch({ watches, clock: this.#options.clock }, options);
+    return watchAt({ ...this.#options, node, watches, isStandby: this.isStandby }, options);
   }
 
   /** Waits until this node has applied every write that was acknowledged before. Or returns why it has not. */

@@ -1,9 +1,10 @@
 /** Watches on the node in this process. It translates between the contract (`store/watching.ts`) and `watch/`. */
 
 import { type Failure, type Result, badRequest, bugFailure } from "../../store/failure.ts";
-import { stoppingFailure, unreadableHistory } from "./failures.ts";
+import { readFailure, stoppingFailure, unreadableHistory } from "./failures.ts";
 import { barrierMs } from "../members/barriers.ts";
 import type { RoleStatus } from "../loop/leadership.ts";
+import type { Node } from "../loop/node.ts";
 import type { NodeInfo } from "../loop/node-info.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { Clock, Timer } from "../../ports.ts";
@@ -120,6 +121,28 @@ export function whenKnown(
   const isCurrent = node.leadership.leaderId !== null && !node.info.isOlderThan(barrierMs);
   if (since !== undefined && since <= watches.appliedIndex && isCurrent) done({ ok: true });
   else node.read(done);
+}
+
+interface WatchPlace {
+  readonly node: Node;
+  readonly watches: Watches;
+  readonly clock: Clock;
+  readonly isStandby: boolean;
+  /** The last revision before the first write, for which revision 0 stands. Default: 0. */
+  readonly emptyRevision?: () => number;
+}
+
+/** Starts a watch as soon as the node is up to date. */
+export async function watchAt(place: WatchPlace, asked: WatchOptions): Promise<WatchAnswer> {
+  const options = asked.since === 0 ? { ...asked, since: place.emptyRevision?.() ?? 0 } : asked;
+  // Changes reach a standby late in any case, so its watchers do not wait for the newest state.
+  if (!place.isStandby) {
+    const answer = await new Promise<ReadAnswer>((resolve) =>
+      whenKnown(place, options.since, resolve),
+    );
+    if (!answer.ok) return readFailure(answer, place.node);
+  }
+  return openWatch(place, options);
 }
 
 export function openWatcher(

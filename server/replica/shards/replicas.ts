@@ -57,6 +57,8 @@ export interface ReplicaWiring extends Required<Pick<NodeOptions, "network" | "s
   readonly label: () => string;
   /** The part of the keyspace's quota for this shard. Null: no quota. */
   readonly quotaBytes: () => number | null;
+  /** The last revision before the first write to the shard. 0 if the shard began with rows. */
+  readonly emptyRevision: () => number;
   /** Call it when the configuration or the leader has changed. */
   readonly changed: () => void;
   /** Call it if the files cannot be opened or repaired. The other replicas continue. */
@@ -349,6 +351,10 @@ export class Replicas<Running extends RunningReplica> {
       ...{ group, incarnation, steer },
       label: () => (keyspace() ? `keyspace ${keyspace()?.name}` : `group ${group}`),
       quotaBytes: () => keyspace()?.maxBytes ?? null,
+      emptyRevision: () => {
+        const start = table.shard(group)?.start;
+        return start?.isEmpty === true ? start.index : 0;
+      },
       changed: () => this.follow(),
       halted: (halt: ReplicaHalt) => this.#halt(group, incarnation, halt),
     };

@@ -64,6 +64,8 @@ export interface ShardStart {
   readonly index: number;
   readonly timeMs: number;
   readonly features: readonly string[];
+  /** Set if the shard has no rows at `index`. A restored one has some. */
+  readonly isEmpty?: true;
 }
 
 export interface Shard {
@@ -168,7 +170,8 @@ export interface NewShard extends Pick<
 /** The log begins at an index that follows from the clock, so a keyspace that is created again repeats no revision. */
 export function newShard({ wallMs, features, ...place }: NewShard): Shard {
   const byClock = Math.min(Math.max(1, indexByClock(wallMs)), indexesOfShard / 2);
-  const start = { index: place.number * indexesOfShard + byClock, timeMs: wallMs, features };
+  const index = place.number * indexesOfShard + byClock;
+  const start: ShardStart = { index, timeMs: wallMs, features, isEmpty: true };
   const empty = { replicas: [], founders: null, voters: [], revision: 0, isDeleted: false };
   return { ...place, start, ...empty };
 }

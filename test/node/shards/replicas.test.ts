@@ -118,6 +118,20 @@ scenario("a shard moves away and back, grows, and is deleted", async (scope) => 
   assert.ok((await scene.serverOf(2).store.put("k", value)).ok, "the node goes on");
 });
 
+scenario("a watch from revision 0 begins with the first write to the keyspace", async (scope) => {
+  const scene = await withKeyspace(scope, [1]);
+  const { store } = await scene.replicaOn(1);
+  const earlier = await store.watch({ prefix: "", since: 7 });
+  assert.is(earlier.ok || earlier.code, "compacted", "a revision of an earlier keyspace");
+  const watch = await store.watch({ prefix: "", since: 0 });
+  assert.ok(watch.ok, JSON.stringify(watch));
+  for await (const batch of watch.ok ? watch.batches : []) {
+    const change = batch.find(({ type }) => type !== "progress");
+    if (change !== undefined) return assert.is(change.type, "put");
+  }
+  assert.unreachable("the watch has ended");
+});
+
 scenario("a replica that cannot be opened starts when the obstacle is gone", async (scope) => {
   const scene = await withKeyspace(scope, [3]);
   const obstacle = `${scene.pathOf(3)}/standbys`;
