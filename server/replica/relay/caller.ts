@@ -11,6 +11,7 @@ import type {
 import { AnswerTurns } from "./answer-turns.ts";
 import { RelayCall, type RelayOrder } from "./call.ts";
 import type { RelayLine } from "./line.ts";
+import { RelayLoad } from "./load.ts";
 import { headBytesOf } from "./relayed.ts";
 import { RelaySession } from "./session.ts";
 
@@ -36,21 +37,21 @@ export class RelayCaller {
   readonly #answers: AnswerTurns;
   /** No id is used twice, also in different sessions. So a late answer never meets another request. */
   #lastId = 0;
-  #open = 0;
-  #bytes = 0;
+  readonly #load: RelayLoad;
   #isClosed = false;
 
   constructor(line: RelayLine) {
     this.#line = line;
+    this.#load = new RelayLoad(line.limits);
     this.#answers = new AnswerTurns(line.limits.answersBytesMax);
   }
 
   get open(): number {
-    return this.#open;
+    return this.#load.open;
   }
 
   get needsTicks(): boolean {
-    return this.#open > 0 || [...this.#executors.values()].some(({ quietTicks }) => quietTicks > 0);
+    return this.open > 0 || [...this.#executors.values()].some(({ quietTicks }) => quietTicks > 0);
   }
 
   isSilent(peer: NodeId): boolean {
@@ -59,15 +60,12 @@ export class RelayCaller {
   }
 
   send(to: NodeId, order: RelayOrder): void {
-    const { exchangesMax, requestsBytesMax } = this.#line.limits;
-    const bytes = bytesOf(order);
-    const hasRoom = this.#open < exchangesMax && this.#bytes + bytes <= requestsBytesMax;
-    if (!hasRoom || this.#isClosed || !this.#line.isConnected(to)) {
+    const [{ group }, bytes] = [order.request, bytesOf(order)];
+    if (!this.#load.hasRoom(group, bytes) || this.#isClosed || !this.#line.isConnected(to)) {
       order.resolve({ kind: "rejected" });
       return;
     }
-    this.#open++;
-    this.#bytes += bytes;
+    this.#load.add(group, 1, bytes);
     this.#line.startTicks();
     const executor = this.#executors.get(to) ?? this.#meet(to);
     if (executor.session === null) executor.waiting.push(order);
@@ -107,8 +105,7 @@ export class RelayCaller {
   }
 
   #release(order: RelayOrder): void {
-    this.#open--;
-    this.#bytes -= bytesOf(order);
+    this.#load.add(order.request.group, -1, -bytesOf(order));
   }
 
   /** Any message of the relay shows that `peer` reacts. */

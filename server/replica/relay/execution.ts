@@ -1,6 +1,7 @@
 /** The executor's side of one exchange: it collects the request, executes it, and sends the answer. */
 
 import { assert } from "../../raft/assert.ts";
+import type { RelayLoad } from "./load.ts";
 import type { RelayRequestHead } from "../../relay-message.ts";
 import { isCutOff } from "../../store/failure.ts";
 import { CollectedBody, noBodyBytes, RelayExchange } from "./exchange.ts";
@@ -11,7 +12,7 @@ export interface ExecutionOptions {
   readonly execute: ExecuteRelayed;
   readonly onBug: (error: unknown) => void;
   /** The open executions of this node, and the bytes that they hold. Each execution counts itself. */
-  readonly load: { open: number; bytes: number };
+  readonly load: RelayLoad;
 }
 
 /** A source that has failed rejects the cancellation with its own error, which no longer matters. */
@@ -40,7 +41,7 @@ export class RelayExecution extends RelayExchange {
   /** `bytes` is the size of the whole request. */
   start(bytes: number): void {
     const { data, bodyBytes } = this.#head;
-    this.#options.load.open++;
+    this.#options.load.add(this.#head.group, 1, 0);
     this.#hold(bytes);
     this.receivedHead(data);
     if (data.byteLength === bodyBytes) return this.#execute(data);
@@ -50,7 +51,7 @@ export class RelayExecution extends RelayExchange {
 
   #hold(bytes: number): void {
     this.#bytes += bytes;
-    this.#options.load.bytes += bytes;
+    this.#options.load.add(this.#head.group, 0, bytes);
   }
 
   protected take(data: Uint8Array): void {
@@ -144,7 +145,7 @@ export class RelayExecution extends RelayExchange {
 
   #finish(): boolean {
     if (!this.end()) return false;
-    this.#options.load.open--;
+    this.#options.load.add(this.#head.group, -1, 0);
     this.#hold(-this.#bytes);
     return true;
   }

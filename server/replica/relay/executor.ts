@@ -11,6 +11,7 @@ import type {
 } from "../../relay-message.ts";
 import { RelayExecution, type ExecutionOptions } from "./execution.ts";
 import type { RelayLine } from "./line.ts";
+import { RelayLoad } from "./load.ts";
 import { headBytesOf } from "./relayed.ts";
 import { RelaySession } from "./session.ts";
 
@@ -37,11 +38,12 @@ export class RelayExecutor {
   readonly #options: ExecutionOptions;
   /** A session outlasts its connection, because the caller may not have noticed a break, and uses the session again. */
   readonly #callers = new Map<NodeId, Caller>();
-  readonly #load = { open: 0, bytes: 0 };
+  readonly #load: RelayLoad;
   #isClosed = false;
 
   constructor(line: RelayLine, options: Omit<ExecutionOptions, "load">) {
     this.#line = line;
+    this.#load = new RelayLoad(line.limits);
     this.#options = { ...options, load: this.#load };
   }
 
@@ -96,10 +98,8 @@ export class RelayExecutor {
   }
 
   #begin(session: RelaySession<RelayExecution>, head: RelayRequestHead): void {
-    const { exchangesMax, requestsBytesMax } = this.#line.limits;
     const bytes = headBytesOf(head) + head.bodyBytes;
-    const hasRoom = this.#load.open < exchangesMax && this.#load.bytes + bytes <= requestsBytesMax;
-    if (!hasRoom || this.#isClosed) {
+    if (!this.#load.hasRoom(head.group, bytes) || this.#isClosed) {
       session.send({ kind: "rejection", session: session.id, id: head.id });
       return;
     }

@@ -157,6 +157,19 @@ test("above the limits of either side, requests are rejected until there is room
   }
 });
 
+test("a shard that uses up the limits leaves room for the others, but not without end", async () => {
+  const { pair, executed } = await serving(never, { exchangesMax: 64 });
+  const executedOf = async (groups: readonly number[]): Promise<number> => {
+    const before = executed.length;
+    for (const group of groups) pair.send({ group });
+    await pair.run(10);
+    return executed.length - before;
+  };
+  assert.is(await executedOf(Array.from({ length: 100 }, () => 1)), 64);
+  assert.is(await executedOf([2, 2, 2]), 2);
+  assert.is(await executedOf(Array.from({ length: 100 }, (_, at) => 3 + at)), 14);
+});
+
 test("large answers take turns if they do not fit into memory together", async () => {
   const body = pattern(1 << 20);
   const { pair } = await serving(() => body, { answersBytesMax: 1_000 });
