@@ -30,5 +30,6 @@ ENV KV_DATA_DIR=/data KV_HTTP=0.0.0.0:8001 KV_RAFT=0.0.0.0:63001 KV_NO_REPL=1
 # The health check uses it too. With a certificate, set it and KV_CA_FILE as docs/deployment.md says.
 ENV KV_ENDPOINTS=127.0.0.1:8001
 
-HEALTHCHECK --start-period=30s CMD ["kv", "health"]
+# One keyspace without a majority must not make every container unhealthy.
+HEALTHCHECK --start-period=30s CMD ["kv", "health", "--ignore-keyspaces"]
 ENTRYPOINT ["kv"]

@@ -20,12 +20,16 @@ export const healthCommand = subcommand({
   usage: "health",
   help: "Check whether each node is ready; exit code 1 if one is not",
   group: "cluster",
-  flags: clientFlags,
+  flags: {
+    "ignore-keyspaces": { help: "Check only the keyspace default, as /readyz does" },
+    ...clientFlags,
+  },
   example: "kv health --endpoints 127.0.0.1:8001",
   footer: aboutRequests,
   async run({ flags }) {
     const mode = parseMode(flags.output);
-    process.exit(await runHealth(endpointsOf(flags.endpoints), mode));
+    const path = flags["ignore-keyspaces"] ? "/readyz" : withFindingsPath;
+    process.exit(await runHealth(endpointsOf(flags.endpoints), path, mode));
   },
 });
 
@@ -44,8 +48,12 @@ interface Health {
 }
 
 /** Asks all nodes in parallel, and prints one line for each, and each finding about keyspaces once. The exit code is 1 if one is not ready. */
-async function runHealth(endpoints: readonly string[], mode: Mode): Promise<ExitCode> {
-  const found = await Promise.all(endpoints.map(healthOf));
+async function runHealth(
+  endpoints: readonly string[],
+  path: string,
+  mode: Mode,
+): Promise<ExitCode> {
+  const found = await Promise.all(endpoints.map((endpoint) => healthOf(endpoint, path)));
   for (const health of found) {
     const line = mode === "json" ? jsonLine(health) : textOf(health);
     if (health.ready || mode === "json") await write(process.stdout, `${line}\n`);
@@ -60,11 +68,11 @@ async function runHealth(endpoints: readonly string[], mode: Mode): Promise<Exit
 }
 
 /** `/readyz` says whether the node has caught up with a leader. An overloaded node answers it too. */
-async function healthOf(endpoint: string): Promise<Health> {
+async function healthOf(endpoint: string, path: string): Promise<Health> {
   const url = new URL(endpoint);
   const startMs = performance.now();
   const kv = directClient([endpoint], { timeout: timeoutMs });
-  const answer = await answered(() => kv.request({ method: "GET", path: readyPath }));
+  const answer = await answered(() => kv.request({ method: "GET", path }));
   const tookMs = Math.round(10 * (performance.now() - startMs)) / 10;
   const health = { endpoint: url.host, ready: answer.ok, tookMs };
   if (!answer.ok) return { ...health, detail: answer.detail.replace(`${url.host}: `, "") };
@@ -77,7 +85,7 @@ async function healthOf(endpoint: string): Promise<Health> {
 }
 
 /** A probe has no token, and gets only the numbers. An older node ignores the parameter. */
-const readyPath = "/readyz?findings=count";
+const withFindingsPath = "/readyz?findings=count";
 
 type FindingCounts = Readonly<Record<keyof KeyspaceHealth, number>>;
 

@@ -1,59 +1,14 @@
 /** The shell commands of the manual print what stands below them. */
 
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { spawnSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { skipped } from "../harness/skipped.ts";
 import { manualPages } from "../style/manual.ts";
-import { Cluster, type ClusterNode } from "./cluster.ts";
+import { Cluster } from "./cluster.ts";
 import { Numbers, stepsIn } from "./console.ts";
-import { cleanEnvironment, executable } from "./executable.ts";
-import { scenario, type Scope, shared } from "./scope.ts";
-import { inTime } from "./wait.ts";
-
-const commandMs = 20_000;
-
-/** Runs commands that name the built-in cluster on the nodes of the test. */
-class Shell {
-  readonly #directory: string;
-  readonly #environment: Record<string, string>;
-  readonly #places: readonly { readonly manual: string; readonly real: string }[];
-
-  constructor(scope: Scope, nodes: readonly ClusterNode[]) {
-    this.#directory = scope.temporaryDirectory();
-    this.#places = nodes.flatMap(({ id, httpPort, raftPort }) => [
-      { manual: `127.0.0.1:800${id}`, real: `127.0.0.1:${httpPort}` },
-      { manual: `localhost:800${id}`, real: `127.0.0.1:${httpPort}` },
-      { manual: `127.0.0.1:6300${id}`, real: `127.0.0.1:${raftPort}` },
-    ]);
-    const endpoints = nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
-    this.#environment = { CURL_HOME: this.#directory, KV_ENDPOINTS: endpoints.join(",") };
-    writeFileSync(join(this.#directory, ".curlrc"), "silent\n");
-    symlinkSync(executable, join(this.#directory, "kv"));
-  }
-
-  /** What a terminal would show. */
-  async run(command: string): Promise<string> {
-    const real = this.#places.reduce(
-      (text, place) => text.replaceAll(place.manual, place.real),
-      command,
-    );
-    const child = spawn("sh", ["-c", `exec 2>&1\n${real}`], {
-      cwd: this.#directory,
-      env: cleanEnvironment(this.#environment),
-      stdio: ["ignore", "pipe", "ignore"],
-    });
-    let output = "";
-    child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
-    await inTime(command, commandMs, once(child, "close"));
-    return this.#places
-      .reduce((text, place) => text.replaceAll(place.real, place.manual), output)
-      .trimEnd();
-  }
-}
+import { ManualShell } from "./manual-shell.ts";
+import { scenario, shared } from "./scope.ts";
 
 test("steps are cut into commands and outputs", () => {
   const text = "```console\n$ a '{\n>  b}'\nc\nd\n$ e\n```\n```sh\n$ f\n```\n";
@@ -74,7 +29,10 @@ test("a revision in the manual stands for one of the run, and always for the sam
 });
 
 const cluster = shared((scope) => Cluster.start(scope));
-const pages = manualPages().map(({ path, text }) => ({ path, steps: stepsIn(text) }));
+// That page starts clusters of its own: `manual-keyspaces.release.test.ts`.
+const pages = manualPages()
+  .filter(({ path }) => path !== "docs/keyspaces.md")
+  .map(({ path, text }) => ({ path, steps: stepsIn(text) }));
 
 for (const { path, steps } of pages.filter((page) => page.steps.length > 0)) {
   scenario(`the shell commands of ${path} print what it says`, async (scope) => {
@@ -82,7 +40,7 @@ for (const { path, steps } of pages.filter((page) => page.steps.length > 0)) {
     const { nodes } = cluster();
     const emptied = await nodes[0]?.ask("DELETE", "/v1/kv?prefix=");
     assert.is(emptied?.status, 200, emptied?.text);
-    const shell = new Shell(scope, nodes);
+    const shell = new ManualShell(scope, nodes);
     const numbers = new Numbers();
     for (const { command, prints } of steps) {
       const actual = await shell.run(numbers.inCommand(command));

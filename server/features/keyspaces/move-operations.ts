@@ -15,8 +15,14 @@ import { movePlanJson, type MovePlan } from "../../store/keyspaces.ts";
 import { moveLine } from "./keyspace-text.ts";
 import { listMoves, movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
 
+/** The properties of all operations that read the catalog. */
+export const readingCatalog = {
+  ifUnknownPath: "the asked node runs a version without keyspaces; update all nodes first",
+};
+
 /** The properties of all operations that change the catalog. */
 export const changingCatalog = {
+  ...readingCatalog,
   refusesKey:
     "this request takes no `Idempotency-Key`; remove it, because a repeated request has no further effect",
   isExclusive: true,
@@ -85,7 +91,7 @@ const rebalanceCommand = ownCommand({
     const plan = sent.answer;
     const copies = counted(plan.moves.flatMap(({ to }) => to).length, "replica", "replicas");
     const leaders = plan.moves.filter(({ leader }) => leader !== null).length;
-    const moved = `${copies} and ${counted(leaders, "leader", "leaders")}`;
+    const moved = leaders === 0 ? copies : `${copies} and ${counted(leaders, "leader", "leaders")}`;
     const summary = (verb: string) => (plan.moves[0] ? `${verb} ${moved}` : "nothing to move");
     if (dryRun)
       return planReply([...plan.moves.map(moveLine), summary("would move")].join("\n"), plan);

@@ -26,7 +26,7 @@ import {
   type KeyspaceInfo,
 } from "../../store/keyspaces.ts";
 import { detailsReply, keyspaceReply, keyspacesReply } from "./keyspace-text.ts";
-import { changingCatalog, moveDeclarations } from "./move-operations.ts";
+import { changingCatalog, moveDeclarations, readingCatalog } from "./move-operations.ts";
 import { movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
 
 // ------------------------------------------------------------------ fields
@@ -142,6 +142,7 @@ const createKeyspace = operation({
 });
 
 const listKeyspaces = operation({
+  ...readingCatalog,
   id: "keyspaces",
   summary: "Lists the keyspaces that the token has rights for, without `default`",
   route: "GET /v1/keyspaces",
@@ -158,6 +159,7 @@ const listKeyspaces = operation({
 });
 
 const showKeyspace = operation({
+  ...readingCatalog,
   id: "keyspace",
   summary: "Shows a keyspace with the role, lag and size of each replica",
   route: "GET /v1/keyspaces/{name}",

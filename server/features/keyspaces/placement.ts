@@ -186,9 +186,7 @@ class Draft {
     candidates: readonly PlacementNode[],
   ): readonly PlacementNode[] {
     if (chosen.length >= each.keyspace.replicas) return chosen;
-    const free = candidates.filter(
-      (node) => !chosen.includes(node) && (each.nodes.includes(node) || this.#mayGet(each, node)),
-    );
+    const free = candidates.filter((node) => !chosen.includes(node) && this.#mayHave(each, node));
     const best = lowest(free, (node) => [
       crowding(node, chosen),
       Number(!isOld(each, node)),
@@ -200,8 +198,9 @@ class Draft {
     return best === undefined ? chosen : this.#filled(each, [...chosen, best], candidates);
   }
 
-  #mayGet({ keyspace }: DraftShard, node: PlacementNode): boolean {
-    return mayHold(node, keyspace) && this.#all.replicas.on(node).size < replicasOnNodeMax;
+  #mayHave({ keyspace, nodes }: DraftShard, node: PlacementNode): boolean {
+    const hasRoom = nodes.includes(node) || this.#all.replicas.on(node).size < replicasOnNodeMax;
+    return hasRoom && mayHold(node, keyspace);
   }
 
   evenOutReplicas(

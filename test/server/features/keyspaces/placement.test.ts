@@ -177,6 +177,21 @@ test("any cluster is spread as far as it can be, and a second rebalance plans no
   }
 });
 
+test("a keyspace leaves the zones that it may no longer use, and a rebalance keeps it out", () => {
+  for (const seed of upTo(30)) {
+    const random = new SeededRandom(seed);
+    const nodes = nodesOf(between(random, 9, 30), (id) => ({ zone: "abc"[id % 3] ?? null }));
+    const before = withKeyspaces(between(random, 1, 20), nodes);
+    const allowed = before.keyspaces.map(() => random.pick([["a"], ["b", "c"], ["a", "b", "c"]]));
+    const keyspaces = before.keyspaces.map((each, at) => ({ ...each, zones: allowed[at] ?? null }));
+    const limited = placed({ ...before, keyspaces }, nodes).catalog;
+    for (const { shards } of [limited, balanced(limited, nodes)]) {
+      const used = shards.map((shard) => [...new Set(placesOf(shard, nodes, "zone"))].sort());
+      assert.equal(used, allowed, `seed ${seed}`);
+    }
+  }
+});
+
 test("the shards of one keyspace are even among themselves", () => {
   const before = upTo(3).reduce((each) => created(each, nodesOf(3), {}, 6).catalog, emptyCatalog);
   const nodes = nodesOf(9, (id) => ({ zone: "abc"[id % 3] ?? null }));

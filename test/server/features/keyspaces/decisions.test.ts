@@ -1,0 +1,77 @@
+/** The changes of an operator, on clusters that would be slow to start. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import {
+  withDrain,
+  withNewKeyspace,
+  withoutFormerMembers,
+  withSettings,
+} from "../../../../server/features/keyspaces/decisions.ts";
+import {
+  replicasOnNodeMax,
+  type Topology,
+} from "../../../../server/features/keyspaces/placement.ts";
+import { nodeId } from "../../../../server/raft/entry.ts";
+import type { CatalogAnswer } from "../../../../server/replica/shards/catalog-access.ts";
+import { emptyCatalog, type Catalog } from "../../../../server/state/catalog/catalog.ts";
+import type { KeyspaceSettings } from "../../../../server/store/keyspaces.ts";
+
+/** One letter for the zone of each node. A capital letter: the node is down. */
+const clusterOf = (zones: string): Topology => ({
+  clusterId: "c",
+  nodes: zones.split("").map((letter, at) => {
+    const zone = letter.toLowerCase();
+    return { id: nodeId(at + 1), zone, host: "h", isUp: zone === letter, isDrained: false };
+  }),
+});
+
+const create = (catalog: Catalog, zones: string, settings: KeyspaceSettings = {}) =>
+  withNewKeyspace(catalog, clusterOf(zones), {
+    ...{ name: `k${catalog.head.nextGroup}`, wallMs: 0, features: [], ...settings },
+  });
+
+function done(answer: CatalogAnswer): Catalog {
+  if (!answer.ok) throw new Error(answer.detail);
+  return answer.catalog;
+}
+
+const refusal = (answer: CatalogAnswer): string => (answer.ok ? "none" : answer.detail);
+const wantedIn = ({ shards }: Catalog): string =>
+  shards.map(({ wanted }) => wanted.join()).join(" ");
+
+test("a refusal says why each node cannot have a replica", () => {
+  assert.is(
+    refusal(create(emptyCatalog, "aAbb", { zones: ["a"] })),
+    "the keyspace k1 needs 3 nodes, but finds 1: node 2 is down, nodes 3, 4 are not in the zones a; start or add nodes, or give it --replicas 1",
+  );
+  assert.match(refusal(create(emptyCatalog, "abc", { zones: ["d"] })), "the zones are a, b, c");
+  let full = emptyCatalog;
+  for (let count = 0; count < replicasOnNodeMax; count++) full = done(create(full, "abc"));
+  assert.match(refusal(create(full, "abc")), "nodes 1, 2, 3 are at the limit of 64 replicas");
+});
+
+test("new zones move only the replicas outside of them", () => {
+  const before = done(create(emptyCatalog, "abcabc"));
+  const set = (catalog: Catalog, zones: readonly string[] | null) =>
+    done(withSettings(catalog, clusterOf("abcabc"), { name: "k1", zones }));
+  const limited = set(before, ["a", "b"]);
+  assert.equal([before, limited, set(limited, null)].map(wantedIn), ["1,2,3", "1,2,4", "1,2,4"]);
+});
+
+test("a keyspace that lacks a node holds up neither its quota nor other keyspaces", () => {
+  const short = withoutFormerMembers(done(create(emptyCatalog, "abc")), clusterOf("ab"));
+  assert.is(wantedIn(short), "1,2");
+  const raised = done(withSettings(short, clusterOf("ab"), { name: "k1", maxBytes: 2e6 }));
+  assert.is(raised.keyspaces[0]?.maxBytes, 2e6);
+  assert.is(wantedIn(done(create(short, "ab", { replicas: 1 }))), "1,2 2");
+});
+
+test("a drained replica stays in its zone, and the node keeps its zone while it is down", () => {
+  const before = done(create(emptyCatalog, "abcabc"));
+  const drained = done(withDrain(before, clusterOf("abCabc"), { id: nodeId(3), isDrained: true }));
+  assert.is(wantedIn(drained), "1,2,6");
+  assert.equal(drained.nodes, [{ id: 3, zone: "c", isDrained: true }]);
+});
+
+test.run();
