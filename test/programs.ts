@@ -35,6 +35,10 @@ const bench: Record<string, Program> = {
     summary: "how cost grows with keys, sizes, nodes and connections",
     command: ["bun", "test/bench/scale.ts"],
   },
+  keyspaces: {
+    summary: "the time to create a keyspace, and puts to one and to three with syncs of 1 ms",
+    command: ["node", "test/bench/keyspaces.ts"],
+  },
   latency: {
     summary: "one client's put beside the bare syncs and messages that it needs",
     command: ["bun", "test/bench/put-latency.ts"],
@@ -114,6 +118,15 @@ const soak: Record<string, Program> = {
     summary: "real processes under random faults, for --minutes M or until a check fails",
     command: ["node", "test/faults/long.ts"],
     environment: { KV_FAULTS: "long" },
+  },
+  keyspaces: {
+    summary: "kills, power losses, partitions and wipes while replicas move, for --minutes M",
+    command: ["node", "test/soak/keyspaces.ts"],
+    environment: { KV_FAULTS: "long" },
+  },
+  growth: {
+    summary: "from 3 to 9 nodes and back under load, and the loss of one of three zones",
+    command: ["node", "test/soak/growth/growth.ts"],
   },
   restarts: {
     summary: "ten rolling restarts under load; no request may fail",

@@ -32,6 +32,8 @@ interface Status {
 
 export interface ClusterOptions {
   readonly size?: number;
+  /** So many nodes form the cluster, and `join` adds the others. Default: all. */
+  readonly founders?: number;
   /** Of each node in the order of ids; default: the executable everywhere. */
   readonly forms?: readonly ProgramForm[];
   /** Given to every node at every start. */
@@ -75,6 +77,8 @@ export class ClusterNode {
   environment: Record<string, string> = {};
   /** What every process from now on is started under: a program that becomes the node's own. */
   wrapper: readonly string[] = [];
+  /** Given to every process from now on, after those of the cluster. */
+  flags: readonly string[] = [];
   /** Of a machine that came after the formation; otherwise the cluster's. */
   spec: string | null = null;
   readonly #scope: Scope;
@@ -118,7 +122,7 @@ export class ClusterNode {
   get command(): string[] {
     const own = ["--nodeid", String(this.id), "--data-dir", this.#cluster.dataDirectory];
     const common = ["--cluster", this.spec ?? this.#cluster.spec, ...this.#cluster.flags];
-    const command = [...commandLineOf(this.form), ...own, ...common];
+    const command = [...commandLineOf(this.form), ...own, ...common, ...this.flags];
     if (this.raftListenPort === this.raftPort) return command;
     return [...command, "--raft", `127.0.0.1:${this.raftListenPort}`];
   }
@@ -220,7 +224,24 @@ export class Cluster {
       const own = { id: offset + 1, raftPort, raftListenPort, httpPort, form };
       return new ClusterNode(scope, this, own);
     });
-    this.spec = this.nodes.map(memberSpecOf).join(",");
+    const founders = this.nodes.slice(0, options.founders ?? size);
+    this.spec = founders.map(memberSpecOf).join(",");
+    for (const node of this.nodes.slice(founders.length)) {
+      node.spec = `${this.spec},${memberSpecOf(node)}`;
+    }
+  }
+
+  /** Adds a running node that is no founder as a learner, and waits until it is ready. */
+  async join(node: ClusterNode): Promise<void> {
+    const { id, raftPort, httpPort } = node;
+    const member = { id, raft: `127.0.0.1:${raftPort}`, http: `127.0.0.1:${httpPort}` };
+    const headers = { "If-Match": "*", "Content-Type": "application/json" };
+    const founder = this.node(1);
+    await until(`node ${id} is a member`, formationMs, async () => {
+      await founder.ask("POST", "/v1/members", { headers, body: JSON.stringify(member) });
+      return (await founder.status()).members.some((each) => each.id === id);
+    });
+    await until(`node ${id} is ready`, formationMs, () => node.isReady());
   }
 
   /** A machine that is no member, with an address of its own. It is started like any other. */

@@ -18,6 +18,10 @@ interface ClientOptions {
   readonly slots?: number;
   /** Of every key, so that no other clients have written it before. Default: none. */
   readonly prefix?: string;
+  /** Default: the paths name no keyspace. */
+  readonly keyspace?: string;
+  /** Between two requests of a client. */
+  readonly pauseMs?: number;
 }
 
 /**
@@ -27,8 +31,8 @@ interface ClientOptions {
 const requestsMs = [400, 400, 1_500, 6_000] as const;
 /** Of a client's requests for the keys, by client: some mostly read, and see what others write. */
 const readShares = [0.9, 0.5, 0.1] as const;
-/** Between two requests of a client. The short form leaves processor time to the tests beside it. */
-const pauseMs = isLongForm ? 3 : 15;
+/** The short form leaves processor time to the tests beside it. */
+const pauseMsDefault = isLongForm ? 3 : 15;
 /**
  * A slot goes on to a new key after so many writes of unknown outcome, each of which stays open for
  * ever and doubles what the checker has to look at, or after so many operations.
@@ -62,13 +66,18 @@ export class FaultClients {
   readonly #slots: Slot[];
   readonly #keys: string[] = [];
   readonly #ledgerPrefix: string;
+  /** The beginning of every path. */
+  readonly #base: string;
+  readonly #pauseMs: number;
   /** The revision of every acknowledged ledger key. */
   readonly #ledger = new Map<string, number>();
   readonly #running: Promise<void>[];
   #stopped = false;
 
   private constructor(cluster: Cluster, options: ClientOptions) {
-    const { seed, clients = 12, slots = 2, prefix = "" } = options;
+    const { seed, clients = 12, slots = 2, prefix = "", keyspace } = options;
+    this.#base = keyspace === undefined ? "" : `/keyspaces/${keyspace}`;
+    this.#pauseMs = options.pauseMs ?? pauseMsDefault;
     this.#cluster = cluster;
     this.#ledgerPrefix = `${prefix}ledger/`;
     this.#slots = Array.from({ length: slots }, (_, slot) => {
@@ -138,7 +147,7 @@ export class FaultClients {
         await this.#write(slot, { kind: "put", value: `${client}.${turn}` }, at);
       } else await this.#write(slot, { kind: "delete" }, at);
       this.#renew(slot);
-      await pauseFor(pauseMs);
+      await pauseFor(this.#pauseMs);
     }
     agent.destroy();
   }
@@ -208,14 +217,14 @@ export class FaultClients {
     let answer: ReceivedAnswer;
     try {
       const question = { agent, timeoutMs, ...(body === undefined ? {} : { body }) };
-      answer = await askPort(node.httpPort, method, kvPath(key), question);
+      answer = await askPort(node.httpPort, method, this.#base + kvPath(key), question);
     } catch (error) {
       if (!(error instanceof NoAnswer)) throw error;
       return { kind: error.neverSent ? "failed" : "unknown", answer: null };
     }
     const { status } = answer;
     if (status === 200 || status === 201) return { kind: "done", answer };
-    const told = `node ${node.id} answered ${method} ${key} with ${status} ${answer.text}`;
+    const told = `node ${node.id} answered ${method} ${this.#base} ${key} with ${status} ${answer.text}`;
     if (method === "GET") {
       if (![404, 429, 503, 504].includes(status)) this.#violation(told);
       return { kind: "failed", answer };
@@ -231,7 +240,7 @@ export class FaultClients {
     let cursor: string | undefined;
     do {
       const after = cursor === undefined ? "" : `&cursor=${encodeURIComponent(cursor)}`;
-      const path = `/v1/kv?prefix=${encodeURIComponent(this.#ledgerPrefix)}&limit=5000&keys${after}`;
+      const path = `${this.#base}/v1/kv?prefix=${encodeURIComponent(this.#ledgerPrefix)}&limit=5000&keys${after}`;
       const answer = await until(`a page of the ledger on node ${node.id}`, 10_000, async () => {
         const tried = await askPort(node.httpPort, "GET", path, { agent });
         if (tried.status !== 200) throw new Error(`${tried.status} ${tried.text}`);

@@ -28,6 +28,8 @@ export interface FaultKind {
   readonly lasts?: boolean;
   /** Why it cannot be injected here; null where it can. */
   whyNot(): string | null;
+  /** Called before each fault of this kind. */
+  readonly prepare?: () => Promise<void>;
   /** Everything random about it is drawn here, so that the seed alone determines it. */
   draw(random: Random): Fault;
 }

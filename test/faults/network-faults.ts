@@ -30,6 +30,14 @@ function chosenLinks(world: World, node: ClusterNode, ways: Ways): Link[] {
   }
 }
 
+/** Resolves with the number of bytes that the links hold back, as soon as there are some. */
+export async function cutLinks(links: readonly Link[]): Promise<number> {
+  const count = (): number => links.reduce((sum, { held }) => sum + held, 0);
+  const before = count();
+  for (const link of links) link.set({ isCut: true });
+  return until("bytes held back by a cut link", proofMs, () => count() - before);
+}
+
 class Cut implements Fault {
   readonly name: string;
   readonly #target: FaultTarget;
@@ -46,11 +54,8 @@ class Cut implements Fault {
   async start(world: World): Promise<string> {
     this.#victim = await world.claim(this.#target);
     this.#links = chosenLinks(world, this.#victim, this.#ways);
-    const count = (): number => this.#links.reduce((sum, { held }) => sum + held, 0);
-    const before = count();
-    for (const link of this.#links) link.set({ isCut: true });
-    await until("bytes held back by a cut link", proofMs, () => count() > before);
-    return `node ${this.#victim.id}, ${this.#links.length} links: ${count() - before} bytes held`;
+    const held = await cutLinks(this.#links);
+    return `node ${this.#victim.id}, ${this.#links.length} links: ${held} bytes held`;
   }
 
   async heal(world: World): Promise<void> {

@@ -14,6 +14,12 @@ export function processState(pid: number): string {
   return stat.charAt(stat.lastIndexOf(")") + 2);
 }
 
+/** Resolves when the process has stopped. SIGCONT continues it. */
+export async function freeze({ process }: ClusterNode): Promise<void> {
+  process.signal("SIGSTOP");
+  await until("the process is stopped", 2_000, () => processState(process.pid) === "T");
+}
+
 class Kill implements Fault {
   readonly name: string;
   readonly #target: FaultTarget;
@@ -68,8 +74,7 @@ class Stop implements Fault {
   async start(world: World): Promise<string> {
     const victim = await world.claim(this.#target);
     this.#victim = victim;
-    victim.process.signal("SIGSTOP");
-    await until("the process is stopped", 2_000, () => processState(victim.process.pid) === "T");
+    await freeze(victim);
     return `node ${victim.id} is in state T`;
   }
 

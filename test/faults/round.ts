@@ -73,21 +73,41 @@ function drawSchedule(random: Random, kinds: readonly FaultKind[]): Step[] {
   return steps;
 }
 
-/** Rejects with everything that is needed to look into it. */
-export async function playRound(scope: Scope, options: RoundOptions): Promise<RoundResult> {
-  const { seed, kinds } = options;
+/** Passes each line to `options.tell` with its time, and repeats all lines after a failure. */
+export function timedLog(scope: Scope, options: Omit<RoundOptions, "kinds">): RoundOptions["tell"] {
   const startedMs = performance.now();
   const log: string[] = [];
-  const tell = (line: string): void => {
+  scope.onFailure(() => `  seed ${options.seed}, what happened:\n    ${log.join("\n    ")}\n`);
+  return (line) => {
     log.push(`${((performance.now() - startedMs) / 1000).toFixed(3).padStart(8)} s  ${line}`);
     options.tell(log.at(-1) ?? "");
   };
-  scope.onFailure(() => `  seed ${seed}, what happened:\n    ${log.join("\n    ")}\n`);
-  const steps = drawSchedule(new Random(seed), kinds);
+}
+
+/** Rejects with everything that is needed to look into it. */
+export async function playRound(scope: Scope, options: RoundOptions): Promise<RoundResult> {
+  const { seed, kinds } = options;
+  const tell = timedLog(scope, options);
   const world = await World.start(scope);
   const clients = FaultClients.start(world.cluster, { seed });
   scope.onEnd(() => clients.stop());
   await clients.progresses(50, 10_000);
+  const injected = await playFaults(world, { seed, kinds, tell });
+  await clients.progresses(20, 10_000);
+  await clients.stop();
+  await world.cluster.assertSameState(wholeMs);
+  await clients.readAll();
+  assertSound(clients);
+  tell(clients.summary());
+  return { injected, summary: clients.summary() };
+}
+
+/** Injects and heals the faults, and waits until all nodes are ready. Returns how often each kind was injected. */
+export async function playFaults(
+  world: World,
+  { seed, kinds, tell }: RoundOptions,
+): Promise<Map<string, number>> {
+  const steps = drawSchedule(new Random(seed), kinds);
   const injected = new Map<string, number>();
   let standing: Step | null = null;
   for (const step of steps) {
@@ -99,6 +119,7 @@ export async function playRound(scope: Scope, options: RoundOptions): Promise<Ro
       }
       standing = null;
     }
+    await step.kind.prepare?.();
     tell(`${step.fault.name}: ${await step.fault.start(world)}`);
     injected.set(step.kind.name, (injected.get(step.kind.name) ?? 0) + 1);
     await pauseFor(step.standsMs);
@@ -111,13 +132,7 @@ export async function playRound(scope: Scope, options: RoundOptions): Promise<Ro
   world.network.heal();
   const leader = await world.whole(wholeMs);
   tell(`all are well again, node ${leader.id} leads`);
-  await clients.progresses(20, 10_000);
-  await clients.stop();
-  await world.cluster.assertSameState(wholeMs);
-  await clients.readAll();
-  assertSound(clients);
-  tell(clients.summary());
-  return { injected, summary: clients.summary() };
+  return injected;
 }
 
 async function heal(world: World, step: Step, tell: (line: string) => void): Promise<void> {

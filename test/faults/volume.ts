@@ -10,6 +10,7 @@ import {
   mkdirSync,
   mkdtempSync,
   openSync,
+  readdirSync,
   readFileSync,
   rmSync,
   rmdirSync,
@@ -104,6 +105,12 @@ export class Volume {
   hold(node: ClusterNode): void {
     mkdirSync(dirname(node.directory), { recursive: true });
     symlinkSync(this.point, node.directory);
+  }
+
+  /** Deletes the files of a node that does not run. */
+  wipe(): void {
+    const paths = readdirSync(this.point).map((name) => join(this.point, name));
+    for (const path of paths) if (path !== this.#witness) rmSync(path, { recursive: true });
   }
 
   /** Nothing of what was not synced is there after `restorePower`; nobody may use it any more. */

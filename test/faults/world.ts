@@ -2,7 +2,7 @@
 
 import * as assert from "uvu/assert";
 import { must } from "../../server/raft/assert.ts";
-import { Cluster, type ClusterNode, formationMs } from "../e2e/cluster.ts";
+import { Cluster, type ClusterNode, type ClusterOptions, formationMs } from "../e2e/cluster.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { fakeClocks } from "./clock-faults.ts";
@@ -13,15 +13,18 @@ import { Volume, whyNoVolumes } from "./volume.ts";
 /** How long a fault may wait for somebody whom it can meet. */
 const targetMs = 15_000;
 
-export interface WorldOptions {
+export interface WorldOptions extends Pick<ClusterOptions, "size" | "founders"> {
   readonly fakesClocks?: boolean;
   readonly hasVolumes?: boolean;
+  readonly volumeBytes?: number;
 }
 
 export class World {
   readonly scope: Scope;
   readonly cluster: Cluster;
   readonly network: ProxyNetwork;
+  /** The id of the node that a fault should meet. If it is null or not free, the roles in group 0 decide. */
+  aim: (target: FaultTarget) => number | null = () => null;
   readonly #volumes: readonly Volume[];
   /** Nodes that a fault disables at the moment; the next one meets somebody else. */
   readonly #claimed = new Set<ClusterNode>();
@@ -39,17 +42,18 @@ export class World {
 
   /** With clocks that can jump and disks that can fill up, where the machine has what they need. */
   static async start(scope: Scope, options: WorldOptions = {}): Promise<World> {
-    const { fakesClocks = true, hasVolumes = true } = options;
-    const cluster = await Cluster.prepare(scope, { behindProxies: true });
+    const { fakesClocks = true, hasVolumes = true, volumeBytes, ...sizes } = options;
+    const cluster = await Cluster.prepare(scope, { ...sizes, behindProxies: true });
     const network = await ProxyNetwork.start(scope, cluster);
     if (fakesClocks) fakeClocks(scope, cluster);
     const volumes: Volume[] = [];
     for (const node of hasVolumes && whyNoVolumes() === null ? cluster.nodes : []) {
-      const volume = new Volume(scope);
+      const volume = new Volume(scope, volumeBytes);
       volume.hold(node);
       volumes.push(volume);
     }
     cluster.startAll();
+    for (const node of cluster.nodes) if (node.spec !== null) await cluster.join(node);
     await cluster.whole();
     return new World(scope, cluster, { network, volumes });
   }
@@ -66,9 +70,10 @@ export class World {
         free.map(async (each) => ({ each, status: await each.status().catch(() => null) })),
       );
       const fit = known.filter(({ status }) => status !== null && status.leaderId !== null);
-      const wanted = fit.find(
-        ({ status }) => (status?.role === "leader") === (target === "leader"),
-      );
+      const aimed = this.aim(target);
+      const wanted =
+        fit.find(({ each }) => each.id === aimed) ??
+        fit.find(({ status }) => (status?.role === "leader") === (target === "leader"));
       // The leader may be somebody else's victim, and then there is none to be had.
       return (wanted ?? (this.#claimed.size > 0 ? fit[0] : undefined))?.each;
     });
