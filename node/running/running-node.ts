@@ -38,6 +38,7 @@ export interface RunningNodeOptions extends Pick<
   | "report"
   | "self"
   | "steer"
+  | "tracedEntries"
 > {
   readonly clock: Clock;
   readonly formed: Formed;

@@ -5,6 +5,7 @@ import type { DiskSpace } from "../../server/ports.ts";
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { Backups } from "../../server/replica/requests/backups.ts";
 import type { ReplicaWiring, RunningReplica } from "../../server/replica/shards/replicas.ts";
+import { tracedShardEntries } from "../../server/replica/trace/entry-times.ts";
 import type { Suspect } from "../../storage/directory/group-files.ts";
 import { GroupDirectory, type DiskPlace } from "../directory/group-directory.ts";
 import type { Log } from "../process/log.ts";
@@ -62,6 +63,7 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
     return new RunningNode({
       ...{ self, incarnation, shared, formed, group, history, clock, log, network, steer },
       quotaBytes: wiring.quotaBytes,
+      tracedEntries: tracedShardEntries,
       hooks: null,
       logStore: undefined,
       fatal: (error) => this.failed(error),

@@ -8,7 +8,7 @@
  *   ██████████████████████████   █████████░░░░░░░░░░░░░░░░░
  *
  * When the newer one is full, the older one is emptied and becomes the newer one. So the last `keysMax` keys
- * are always in one of them.
+ * are always in one of them. A filter is allocated with its first key, because a node may have many replicas without any.
  */
 
 import { hashOfText } from "./text-hash.ts";
@@ -16,10 +16,13 @@ import { hashOfText } from "./text-hash.ts";
 /** Each key sets three bits of one word. A full filter takes about one new key in a hundred for a stored one. */
 const words = 1 << 17;
 
+/** Stands for each filter that has no key yet. It is never written. */
+const noKeys = new Uint32Array(words);
+
 export class KnownKeys {
   readonly #keysMax: number;
-  #older = new Uint32Array(words);
-  #newer = new Uint32Array(words);
+  #older = noKeys;
+  #newer = noKeys;
   /** Number of keys in `#newer`. */
   #count = 0;
 
@@ -38,9 +41,10 @@ export class KnownKeys {
   add(key: string): void {
     if (this.#count === this.#keysMax) {
       [this.#older, this.#newer] = [this.#newer, this.#older];
-      this.#newer.fill(0);
       this.#count = 0;
     }
+    if (this.#newer === noKeys) this.#newer = new Uint32Array(words);
+    else if (this.#count === 0) this.#newer.fill(0);
     const hash = hashOfText(key);
     this.#newer[hash & (words - 1)] = (this.#newer[hash & (words - 1)] as number) | bitsOf(hash);
     this.#count++;

@@ -34,7 +34,7 @@ export interface NodeOptions {
   readonly limits: Limits;
   /** What this node shares with the other replicas of its process. Default: it is alone. */
   readonly shared?: Pick<SharedResources, "writes"> &
-    Partial<Pick<SharedResources, "snapshotTurns">>;
+    Partial<Pick<SharedResources, "hasSeveral" | "snapshotTurns">>;
   readonly clock: Clock;
   readonly random: Random;
   readonly network: Network;
@@ -67,6 +67,8 @@ export interface NodeOptions {
   readonly leadershipChanged: (now: RoleStatus) => void;
   /** Called when the log gets a configuration, and again when that configuration is committed. */
   readonly configurationChanged: (now: Configurations) => void;
+  /** Number of entries whose steps are remembered for traces. Default: `tracedEntries`. */
+  readonly tracedEntries?: number;
   /** Functions of the program around the node that hear of each step. */
   readonly hooks?: Hooks;
   /** Logs a sentence. A warning about a peer is given once, however often its reason recurs. */

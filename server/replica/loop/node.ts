@@ -115,6 +115,9 @@ export class Node {
       ...{ clock, tickMs: limits.tickMs },
       tick: (count) => this.#tick(count),
       restTicks: () => this.#restTicks,
+      // The heartbeats of a leader wake its followers, so their rests are aligned too.
+      commonRestMs: () =>
+        options.shared?.hasSeveral && raft.role.kind === "leader" ? limits.restHeartbeatMs : null,
       lag: this.measures.eventLoopLag,
     });
     const firstRequestId = (): number => Math.floor(random.fraction() * 2 ** 31) * 2 ** 20;

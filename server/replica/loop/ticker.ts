@@ -17,6 +17,11 @@ export interface TickerOptions {
   readonly tick: (count: number) => void;
   /** Number of ticks that may pass before the next call of `tick`. 1 while the node has work. */
   readonly restTicks: () => number;
+  /**
+   * A rest of this length ends at a multiple of it on the clock, so that the replicas of a node wake up together. The first such
+   * rest is shorter. Default: null, which moves no rest.
+   */
+  readonly commonRestMs?: () => number | null;
   /** Gets the delays of timers, because the event loop was busy. */
   readonly lag: Histogram;
 }
@@ -25,6 +30,9 @@ export interface TickerOptions {
 const pauseMsMin = 60_000;
 /** After a pause, the node has read the requests that waited in its sockets within this time. */
 const backlogMs = 2_000;
+
+/** A timer may fire this much before its time. */
+const earlyMs = 2;
 
 export class Ticker {
   readonly #options: TickerOptions;
@@ -68,7 +76,7 @@ export class Ticker {
   takePassed(): number {
     if (this.#sinceMs === null || this.#left === 1) return 0;
     const { clock, tickMs } = this.#options;
-    const passed = Math.floor((clock.monotonicMs() - this.#sinceMs) / tickMs);
+    const passed = Math.max(0, Math.floor((clock.monotonicMs() - this.#sinceMs) / tickMs));
     const taken = Math.min(passed, this.#left - 1);
     this.#left -= taken;
     this.#sinceMs += taken * tickMs;
@@ -84,7 +92,7 @@ export class Ticker {
     const { clock, tickMs } = this.#options;
     const nowMs = clock.monotonicMs();
     const count = Math.min(Math.floor((nowMs - this.#sinceMs) / tickMs), this.#left);
-    if (count === 0) return false;
+    if (count <= 0) return false;
     this.#timer?.cancel();
     // The started tick counts for the next rest. After a stall at most one tick does.
     this.#run(count, Math.max(this.#sinceMs + count * tickMs, nowMs - tickMs));
@@ -140,9 +148,11 @@ export class Ticker {
     const { clock, tickMs } = this.#options;
     this.cancel();
     this.#left = ticks;
-    this.#sinceMs = sinceMs;
+    const restMs = ticks * tickMs;
+    const isCommon = restMs === this.#options.commonRestMs?.();
+    this.#sinceMs = isCommon ? Math.floor((sinceMs + earlyMs) / restMs) * restMs : sinceMs;
     const nowMs = clock.monotonicMs();
-    this.#dueMs = Math.max(sinceMs + ticks * tickMs, nowMs);
+    this.#dueMs = Math.max(this.#sinceMs + restMs, nowMs);
     this.#timer = clock.after(this.#dueMs - nowMs, () => this.#endRest());
   }
 }

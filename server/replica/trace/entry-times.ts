@@ -1,6 +1,6 @@
 /**
  * The times of the newest log entries on one node, in numbers only: an entry takes 11 of them, and two for
- * each peer. A new entry takes the place of the one that is `tracedEntries` older.
+ * each peer. A new entry takes the place of the oldest one.
  *
  * A step that happens several times, such as a repeated message, counts when it happened first.
  */
@@ -10,6 +10,8 @@ import type { Index, NodeId, Term } from "../../raft/entry.ts";
 
 /** Number of entries that a node remembers. */
 export const tracedEntries = 4_096;
+/** The replica of a shard remembers fewer, because a node may have many replicas. */
+export const tracedShardEntries = 512;
 
 /** Steps of a node that need no other node's name, in the order in which they are stored. */
 export const ownSteps = [
@@ -65,19 +67,22 @@ export interface EntryRecord {
 
 export class EntryTimes {
   readonly #self: NodeId;
-  readonly #cells = new Float64Array(tracedEntries * cellsPerEntry);
+  readonly #size: number;
+  readonly #cells: Float64Array;
   readonly #peers = new Map<NodeId, PeerTimes>();
   #first = 0;
   #newest = 0;
   #acknowledgedThrough = 0;
 
-  constructor(self: NodeId) {
+  constructor(self: NodeId, size = tracedEntries) {
+    this.#size = size;
+    this.#cells = new Float64Array(size * cellsPerEntry);
     this.#self = self;
   }
 
   /** The oldest index that may be remembered. 0 if there is none yet. */
   get oldest(): number {
-    return Math.max(this.#first, this.#newest - tracedEntries + 1);
+    return Math.max(this.#first, this.#newest - this.#size + 1);
   }
 
   /** `leader` has sent the entries to this node. */
@@ -95,7 +100,7 @@ export class EntryTimes {
     const peer = this.#peer(to);
     for (const entry of entries) {
       if (this.#cellOf(entry) < 0 || peer === null) continue;
-      peer.sent[entry.index % tracedEntries] ||= atMs;
+      peer.sent[entry.index % this.#size] ||= atMs;
     }
   }
 
@@ -110,7 +115,7 @@ export class EntryTimes {
 
   /** This node has told the leader that its log is on disk up to `through`. */
   acknowledged(through: Index, atMs: number): void {
-    const start = Math.max(this.#acknowledgedThrough + 1, through - tracedEntries + 1);
+    const start = Math.max(this.#acknowledgedThrough + 1, through - this.#size + 1);
     for (let at = start; at <= through; at++) this.#noteAt(at, "acknowledged", atMs);
     this.#acknowledgedThrough = through;
   }
@@ -119,9 +124,9 @@ export class EntryTimes {
   accepted(from: NodeId, through: Index, atMs: number): void {
     const peer = this.#peer(from);
     if (peer === null) return;
-    const start = Math.max(peer.acceptedThrough + 1, through - tracedEntries + 1);
+    const start = Math.max(peer.acceptedThrough + 1, through - this.#size + 1);
     for (let at = start; at <= through; at++) {
-      const place = at % tracedEntries;
+      const place = at % this.#size;
       if (this.#cells[place * cellsPerEntry] === at) peer.accepted[place] ||= atMs;
     }
     peer.acceptedThrough = through;
@@ -140,7 +145,7 @@ export class EntryTimes {
 
   /** Null if this node does not remember the entry. */
   recordOf(index: number): EntryRecord | null {
-    const place = index % tracedEntries;
+    const place = index % this.#size;
     const cell = place * cellsPerEntry;
     const cells = this.#cells;
     if (index === 0 || cells[cell] !== index) return null;
@@ -159,7 +164,7 @@ export class EntryTimes {
 
   /** Returns the first cell of the entry, and clears it for a new entry. -1 if a newer entry has its place. */
   #cellOf({ index, term }: EntryPlace): number {
-    const place = index % tracedEntries;
+    const place = index % this.#size;
     const cell = place * cellsPerEntry;
     const cells = this.#cells;
     const [knownIndex = 0, knownTerm = 0] = [cells[cell], cells[cell + 1]];
@@ -187,7 +192,7 @@ export class EntryTimes {
   }
 
   #noteAt(index: number, step: OwnStep, atMs: number): void {
-    const cell = (index % tracedEntries) * cellsPerEntry;
+    const cell = (index % this.#size) * cellsPerEntry;
     if (this.#cells[cell] === index) this.#note(cell, step, atMs);
   }
 
@@ -196,8 +201,8 @@ export class EntryTimes {
     if (known !== undefined) return known;
     if (this.#peers.size >= peersMax) return null;
     const peer = {
-      sent: new Float64Array(tracedEntries),
-      accepted: new Float64Array(tracedEntries),
+      sent: new Float64Array(this.#size),
+      accepted: new Float64Array(this.#size),
       acceptedThrough: 0,
     };
     this.#peers.set(id, peer);

@@ -43,6 +43,8 @@ export interface TracerOptions {
   readonly limits: Limits;
   readonly log: LogStore;
   readonly network: Network;
+  /** Default: `tracedEntries`. */
+  readonly tracedEntries?: number;
   /** Functions that hear of each step too. */
   readonly hooks?: Hooks;
 }
@@ -84,7 +86,7 @@ export class Tracer implements Network {
 
   constructor(options: TracerOptions) {
     this.#options = options;
-    this.#times = new EntryTimes(options.self);
+    this.#times = new EntryTimes(options.self, options.tracedEntries);
   }
 
   // ------------------------------------------------------------------ steps of this node

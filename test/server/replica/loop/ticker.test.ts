@@ -19,7 +19,7 @@ interface Scene {
   onTick: () => void;
 }
 
-function started(restTicks: number): Scene {
+function started(restTicks: number, commonRestMs: number | null = null): Scene {
   const time = new VirtualTime();
   const clock = time.clock();
   const calls: Scene["calls"] = [];
@@ -31,6 +31,7 @@ function started(restTicks: number): Scene {
       scene.onTick();
     },
     restTicks: () => scene.restTicks,
+    commonRestMs: () => commonRestMs,
     lag,
   });
   const scene: Scene = { time, ticker, calls, lag, restTicks, onTick: () => {} };
@@ -45,6 +46,17 @@ test("one tick comes after the other while there is something to do", () => {
     calls,
     [25, 50, 75, 100].map((at) => [at, 1]),
   );
+});
+
+test("a rest that replicas have in common ends at a multiple of its length", () => {
+  const { time, calls } = started(8, 200);
+  time.run(650);
+  assert.equal(calls, [
+    [25, 1],
+    [200, 8],
+    [400, 8],
+    [600, 8],
+  ]);
 });
 
 test("several pass at once while there is nothing, and none is lost", () => {
