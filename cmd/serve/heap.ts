@@ -2,11 +2,16 @@
  * Bun collects garbage when its heap has grown by a part of the machine's memory. On a large machine a busy
  * node so holds twice as much memory as it needs. Bun reads this setting only when a process starts, so the
  * node replaces its own process, which keeps its id, terminal and pipes. That takes a few milliseconds.
+ *
+ * The new process also gets more threads for background syncs. Bun has one for each core, but these threads only wait for
+ * the disk, and each replica of a node may need one. They are started when they are needed.
  */
 
 const variable = "BUN_JSC_forceRAMSize";
 /** The memory that the garbage collector shall reckon with. It is no limit: the heap may become larger. */
 const reckonedBytes = 400_000_000;
+
+const threads = 16;
 
 /** Executables are started with their own files under this path. */
 const embeddedPath = "/$bunfs/";
@@ -18,6 +23,7 @@ export function useSmallHeap(): void {
   if (env[variable] !== undefined || process.execve === undefined) return;
   try {
     process.execve(execPath, [execPath, ...argv.slice(2)], {
+      UV_THREADPOOL_SIZE: String(threads),
       ...env,
       [variable]: String(reckonedBytes),
     });

@@ -1,8 +1,9 @@
 /**
  * Syncs a file on another thread.
  *
- * The runtime has few such threads: four on Node.js, and one for each core on Bun. A sync of a large file can take
- * seconds. So once a log is synced here, other syncs wait in a queue and leave half of the threads to the logs.
+ * The runtime has few such threads: four on Node.js, and one for each core on Bun, or `UV_THREADPOOL_SIZE`. A sync of a
+ * large file can take seconds. So once a log is synced here, other syncs wait in a queue and leave half of the threads
+ * to the logs.
  *
  * On Deno, `fdatasync` of `node:fs` works on a duplicate of the descriptor and closes it. That drops
  * SQLite's locks on the file (see `held-files.ts`), so there the function of the C library is called
