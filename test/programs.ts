@@ -47,6 +47,10 @@ const bench: Record<string, Program> = {
     summary: "disk, memory and latency while the same keys are overwritten",
     command: ["node", "test/bench/overwrites.ts"],
   },
+  replicas: {
+    summary: "memory and CPU time with 32 idle and 64 busy replicas; fails above the targets",
+    command: ["node", "test/bench/replicas.ts"],
+  },
   tokens: {
     summary: "gets with an access token and without one; fails if a token costs over 2 %",
     command: ["node", "test/bench/tokens.ts"],

@@ -33,11 +33,11 @@ export class AwaitedConnection {
     });
   }
 
-  /** Sends a PUT and resolves with the status of its answer. One at a time. */
-  put(key: string, value: string): Promise<number> {
+  /** Sends a PUT and resolves with the status of its answer. One at a time. `base` is the path of a keyspace. */
+  put(key: string, value: string, base = ""): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#settle = { resolve, reject };
-      this.#connection.put(`/v1/kv/${key}`, Buffer.from(value, "latin1"));
+      this.#connection.put(`${base}/v1/kv/${key}`, Buffer.from(value, "latin1"));
     });
   }
 
