@@ -126,7 +126,8 @@ export class WriteBack {
     syncInBackground(this.#fd, (error) => {
       this.#isUnderWay = false;
       this.#error ??= error;
-      if (this.#isOwed) this.#begin();
+      // A caller that waits writes nothing, so no write would begin the next sync.
+      if (this.#isOwed || (this.isBehind && !this.#isClosed)) this.#begin();
       else if (this.#isClosed) closeKeepingLocks(this.#fd);
     });
   }

@@ -77,4 +77,12 @@ test("a sync that failed on another thread is told to the next who writes", asyn
   await until(() => failure(() => writeBack.wrote(1)) === "EBADF");
 });
 
+test("a writer that waits for the disk can continue without a further write", async () => {
+  const writeBack = new WriteBack(openSync(join(directory, "behind"), "w"));
+  writeBack.wrote(2 << 20);
+  writeBack.wrote(32 << 20);
+  await until(() => !writeBack.isBehind);
+  writeBack.close();
+});
+
 test.run();
