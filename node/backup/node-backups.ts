@@ -91,14 +91,25 @@ export class NodeBackups implements BackupPort {
     const { config, shards } = this.#options;
     let failure = noReplica;
     for (const id of shards.replicas.nodesFor(shard)) {
-      const made =
-        id === config.nodeId
-          ? await shards.replicas.serving(shard.group)?.backups.make()
-          : await this.#fetch(id, shard, name);
+      const made = await (id === config.nodeId
+        ? this.#makeHere(shard)
+        : this.#fetch(id, shard, name));
       if (made?.ok === true) return made;
       if (made) failure = { ...made, detail: `node ${id}: ${made.detail}` };
     }
     return failure;
+  }
+
+  /** Null if no replica serves here. Damage must not reach the caller, which would take it for damage of group 0. */
+  async #makeHere({ group }: Shard): Promise<Result<BackupBody> | null> {
+    const replica = this.#options.shards.replicas.serving(group);
+    if (replica === null) return null;
+    try {
+      return await replica.backups.make();
+    } catch (error) {
+      if (!replica.repairs(error)) throw error;
+      return staleFailure("its replica is damaged; see kv health");
+    }
   }
 
   /** Null if the node does not answer. */

@@ -18,9 +18,10 @@ import { frameCommand } from "../../../server/state/commands/command-header.ts";
 import { index, nodeId } from "../../../server/raft/entry.ts";
 import { abandonFiles, openAlone } from "../../../storage/directory/group-making.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
+import { until } from "../../e2e/wait.ts";
 import { freeCluster } from "../embedded-nodes.ts";
 import { backupScene, loneNode, refusalOf } from "./backup-scene.ts";
-import { untilShardsSettle } from "./keyspace-nodes.ts";
+import { settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
 
 const sqlite = "SQLite format 3";
 const partsOf = (file: string): string =>
@@ -77,6 +78,30 @@ scenario("a part that breaks off ends the download, and frees the other parts", 
   await scene.nodeOf(1).kv.keyspace("shop").put("leader", "is elected");
   await scene.backUp("others", ["default", "shop"]);
 });
+
+scenario(
+  "damage that a backup finds in a replica is repaired there, and not in group 0",
+  async (scope) => {
+    const scene = await backupScene(scope);
+    await scene.nodeOf(1).kv.keyspace("shop").get("k");
+    await scene.nodeOf(1).stop();
+    const path = `${scene.dataDir}/node-1/group-2/state.sqlite`;
+    writeFileSync(path, readFileSync(path, "latin1").replaceAll("kshop", "kShop"), "latin1");
+    await scene.startAgain(1);
+    const { catalog, replicas } = scene.serverOf(1).shards;
+    await until("node 1 would make the part", settleMs, () => {
+      return replicas.preferred(must(catalog.table.shard(2), "the shard exists")) !== null;
+    });
+    const outcome = await scene.backUp("shop", ["shop"]).then(partsOf, String);
+    const repairs = scene.lines.filter((line) => /until the damage is repaired/.test(line));
+    assert.equal(
+      repairs.map((line) => /^\[1\] .*keyspace shop/.test(line)),
+      [true],
+      repairs.join("\n"),
+    );
+    assert.is(outcome, "kv-backup.json shop.0.sqlite");
+  },
+);
 
 scenario("a restore brings back all that the file has, also onto fewer nodes", async (scope) => {
   const scene = await backupScene(scope);
