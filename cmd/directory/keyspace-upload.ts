@@ -34,6 +34,10 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
   return inDirectory(file, (place) =>
     restoringFrom(place, async (backup) => {
       const { part, settings } = partOf(backup, source, resolve(file));
+      // This comes first, because a node may advise to delete the keyspace that the file should replace.
+      await backup.read(part, ({ isOfShard }) => {
+        if (!isOfShard) throw lacking(resolve(file), source, []);
+      });
       const asked = { ...values, ...settings, upload: randomUUID() };
       const chosen = await firstReady(endpoints, (node) =>
         sendRestore(node, { ...asked, dryRun: true }),
@@ -41,9 +45,6 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
       if (!chosen.ok) return notApplied(chosen);
       const { node } = chosen;
       try {
-        await backup.read(part, ({ isOfShard }) => {
-          if (!isOfShard) throw lacking(resolve(file), source, []);
-        });
         let offset = 0;
         for await (const body of backup.bytesOf(part, uploadPieceBytesMax)) {
           const piece = { name: asked.name, upload: asked.upload, offset };

@@ -43,6 +43,7 @@ import { writeIdentity } from "../../storage/directory/identity.ts";
 import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
 import { isFullDatabase, SqliteError } from "../../storage/sqlite/port.ts";
 import { StateDamaged } from "../../storage/tables/state-damaged.ts";
+import { isLogFile } from "../directory/directory-errors.ts";
 import { groupIn } from "../directory/group-directory.ts";
 import { drawIncarnation, type NodeDirectory } from "../directory/node-directory.ts";
 import type { NodeContext } from "../running/node-context.ts";
@@ -105,7 +106,7 @@ export class KeyspaceRestorer {
 
   async upload(piece: UploadPiece): Promise<Result<{ readonly bytes: number }>> {
     while (this.#upload.isBehind) await delay(this.#options.clock, sliceMs);
-    const obstacle = this.#obstacle;
+    const obstacle = this.#admit();
     if (obstacle !== null) return notApplied(obstacle);
     try {
       const added = this.#upload.add(piece);
@@ -116,14 +117,24 @@ export class KeyspaceRestorer {
     }
   }
 
-  get #obstacle(): Failure | null {
+  /** Returns why a request is rejected, or null. Without room it deletes the upload, because all groups need the disk. */
+  #admit(): Failure | null {
     if (this.#isStopped) return stopping;
     if (this.#isBusy) return busy;
-    return this.#options.cluster().node.info.disk.room === "ok" ? null : noSpace;
+    if (this.#hasRoom) return null;
+    this.#upload.remove();
+    return noSpace;
+  }
+
+  /** It measures itself, because a restore writes much between two measurements of the node. */
+  get #hasRoom(): boolean {
+    const { cluster, directory } = this.#options;
+    const { room, neededBytes } = cluster().node.info.disk;
+    return room === "ok" && directory.space.measure().freeBytes >= neededBytes;
   }
 
   async restore(asked: RestoreRequest): Promise<Result<RestoredShard>> {
-    const obstacle = this.#obstacle;
+    const obstacle = this.#admit();
     if (obstacle !== null) return notApplied(obstacle);
     const isUsed = asked.upload !== null && !asked.isDryRun;
     const file = isUsed ? this.#upload.take(asked.upload) : null;
@@ -151,7 +162,7 @@ export class KeyspaceRestorer {
     const reserved = await this.#reserve();
     if (!reserved.ok) return notApplied(reserved);
     const { group } = reserved;
-    const built = await this.#build(group, old, file);
+    const built = await this.#build(group, old, { file, cutsLog: asked.isForced });
     if (!built.ok) return built;
     const committed = await this.#commit(asked, old, built.seed);
     if (!committed.ok) return committed;
@@ -205,18 +216,15 @@ export class KeyspaceRestorer {
   async #build(
     group: number,
     old: ReplacedShard,
-    file: string | null,
+    { file, cutsLog }: { readonly file: string | null; readonly cutsLog: boolean },
   ): Promise<Result<{ readonly seed: ShardSeed; readonly entry: number }>> {
     const { directory, shards } = this.#options;
     if (this.#isStopped) return stopping;
+    const keepers = shards.replicas.running;
     try {
       const source =
         file === null
-          ? replicaSource(
-              directory,
-              must(old, "a replica has a shard").shard,
-              shards.replicas.running,
-            )
+          ? replicaSource(must(old, "a replica has a shard").shard, { directory, keepers, cutsLog })
           : uploadedSource(directory.place.driver, file);
       return source.ok ? await this.#copy(group, old, source) : source;
     } catch (error) {
@@ -257,9 +265,9 @@ export class KeyspaceRestorer {
     return { ok: true, seed, entry: end.index } as const;
   }
 
-  /** Takes all steps, and closes the source. Returns false if the node stops. */
+  /** Takes all steps, and closes the source. Returns false if the node stops. Throws if the disk is nearly full. */
   async #work(steps: MakingSteps, source: SeedSource): Promise<boolean> {
-    const { clock } = this.#options;
+    const { clock, directory } = this.#options;
     this.#interrupt = () => {
       this.#interrupt = null;
       steps.return();
@@ -268,8 +276,10 @@ export class KeyspaceRestorer {
     try {
       for (let endMs = clock.monotonicMs() + sliceMs; !this.#isStopped;) {
         const step = steps.next();
-        if (step.done === true) return true;
         if (step.value === "more" && clock.monotonicMs() < endMs) continue;
+        if (!this.#hasRoom)
+          throw new DiskError(directory.place.path, "write", "ENOSPC", "nearly full");
+        if (step.done === true) return true;
         await delay(clock, sliceMs);
         endMs = clock.monotonicMs() + sliceMs;
       }
@@ -358,8 +368,11 @@ function failureOfFiles(error: unknown, upload: string | null = null): Failure {
   if (isFullDisk(error) || isFullDatabase(error)) return noSpace;
   const { message } = error as Error;
   if (error instanceof DiskError) return { ok: false, code: "internal", detail: message };
-  if (upload === null)
-    return restoreConflict(`${message}; name another node, or a backup (--file)`);
+  if (upload === null) {
+    const isOfLog = error instanceof StateDamaged && isLogFile(error.path);
+    const cut = isOfLog ? "; --force uses this replica, and loses the writes after the damage" : "";
+    return restoreConflict(`${message}; name another node, or a backup (--file)${cut}`);
+  }
   const isOfFile = error instanceof StateDamaged || error instanceof SqliteError;
   return badRequest(`the backup cannot be restored: ${isOfFile ? error.detail : message}`);
 }

@@ -1,4 +1,4 @@
-/** The sources from which a node restores a shard: an uploaded backup, or a replica that it has. None is changed. */
+/** The sources from which a node restores a shard: an uploaded backup, or a replica that it has. */
 
 import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
@@ -34,11 +34,17 @@ export function uploadedSource(driver: SqliteDriver, path: string): Result<SeedS
   return badRequest("this is a backup of the keyspace default; only kv restore restores it");
 }
 
+export interface ReplicaSourceOptions {
+  readonly directory: NodeDirectory;
+  readonly keepers: ReadonlyMap<number, ReplicaKeeper>;
+  /** Whether a damaged log is truncated. That loses the entries after the damage. */
+  readonly cutsLog: boolean;
+}
+
 /** The replica may run. A directory of another cluster does not. Throws if its files are damaged. */
 export function replicaSource(
-  directory: NodeDirectory,
   shard: Shard,
-  keepers: ReadonlyMap<number, ReplicaKeeper>,
+  { directory, keepers, cutsLog }: ReplicaSourceOptions,
 ): Result<SeedSource> {
   const { place, replicas, identity } = directory;
   const path = replicas.pathOf(shard.group);
@@ -47,7 +53,7 @@ export function replicaSource(
   const found = place.disk.exists(path) ? readReplica(place.disk, path, identity.nodeId) : null;
   if (found?.kind === "damaged") return restoreConflict(found.detail);
   if (found?.clusterId !== shard.clusterId) return withoutData(path);
-  const files = openAlone({ ...groupIn(place, found, shard.group), cutsLog: true });
+  const files = openAlone({ ...groupIn(place, found, shard.group), cutsLog });
   let source: Result<SeedSource> | undefined;
   try {
     source = sourceIn(files, path);

@@ -70,19 +70,33 @@ export function replacedShard(
   );
   const isAlive =
     left.length > shard.voters.length / 2 || mayStillCommit({ ...shard, replicas: others });
-  if (shard.founders === null || isAlive) {
-    const nodes = nodesPhrase(shard.founders === null ? shard.wanted : left);
-    return restoreConflict(
-      `keyspace ${name} exists, and most of its replicas are left (${nodes}); to replace its data, delete it ` +
-        "first; if these replicas are lost for good, remove their nodes (kv member remove --force), " +
-        `or delete their directories group-${shard.group}`,
-    );
-  }
+  if (shard.founders === null) return notLost(asked, shard, shard.wanted);
+  if (isAlive) return notLost(asked, shard, left);
   if (isForced) return { ok: true, old };
   return restoreConflict(
     `keyspace ${name} has lost most of its replicas; a restore deletes the others, and loses for good ` +
       "all writes that its source lacks; add --force to do so",
   );
+}
+
+/** `left` are the nodes that have a replica. The advice never deletes the source. */
+function notLost(
+  { name, fromNode }: RestoreRequest,
+  { group }: Shard,
+  left: readonly NodeId[],
+): Failure {
+  const others = left.filter((id) => id !== fromNode);
+  const parts = [
+    `keyspace ${name} exists, and most of its replicas are left (${nodesPhrase(left)})`,
+  ];
+  if (fromNode === null) parts.push("to replace its data, delete it first");
+  if (others.length > 0) {
+    parts.push(
+      `if it is lost for good on ${nodesPhrase(others)}, use kv member remove --force, ` +
+        `or delete the directory group-${group} there`,
+    );
+  }
+  return restoreConflict(parts.join("; "));
 }
 
 /** A directory that has the data of a shard, and is the only voter of its new group. */

@@ -1,12 +1,22 @@
-/** Bad cases on real nodes: a damaged upload, a node that ends in the middle of a restore, and a lost identity. */
+/** Bad cases on real nodes: a damaged source, a full disk, a node that ends in the middle of a restore, and a lost identity. */
 
-import { rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { check } from "../../../cmd/directory/check.ts";
+import { recover } from "../../../cmd/directory/recover.ts";
+import { nodeId } from "../../../server/raft/entry.ts";
+import { NodeDisk } from "../../../storage/disk/node-disk.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
-import { backupScene, groupsIn, restoreAt, readStatusIn, untilGroups } from "./backup-scene.ts";
+import {
+  backupScene,
+  groupsIn,
+  loneNode,
+  restoreAt,
+  readStatusIn,
+  untilGroups,
+} from "./backup-scene.ts";
 import { settleMs } from "./keyspace-nodes.ts";
 
 scenario("an upload that is no whole backup of a shard changes nothing", async (scope) => {
@@ -42,6 +52,47 @@ scenario("an upload that is no whole backup of a shard changes nothing", async (
   assert.is((await finish()).status, 200);
   await scene.assertRestored(scene.nodeOf(2).kv, "new", "shop");
 });
+
+scenario("a restore that would fill the disk gives its space back at once", async (scope) => {
+  const scene = await backupScene(scope);
+  const [file, path] = [await scene.backUp("all"), `${scene.dataDir}/node-1`];
+  const { space } = NodeDisk.prototype;
+  scope.onEnd(() => void (NodeDisk.prototype.space = space));
+  for (const large of ["upload.unfinished", "group-3.unfinished"]) {
+    NodeDisk.prototype.space = function (at) {
+      const found = space.call(this, at);
+      return existsSync(`${at}/${large}`) ? { ...found, freeBytes: 1 << 20 } : found;
+    };
+    const answer = await restoreAt(scene.serverOf(1), "copy", { file, source: "mail" });
+    assert.match(answer, /^no_space/, large);
+    assert.equal(groupsIn(path), ["group-0", "group-2"]);
+    await until("node 1 has room", settleMs, async () => {
+      const headers = { "Content-Type": "application/json" };
+      const body = JSON.stringify({ upload: "u", dryRun: true });
+      return (
+        (await scene.ask(1, "POST /v1/keyspaces/copy/restore", { headers, body })).status === 200
+      );
+    });
+  }
+});
+
+scenario(
+  "a replica of another cluster whose log is damaged is cut only with force",
+  async (scope) => {
+    const scene = await backupScene(scope);
+    await scene.stopAll();
+    const { dataDir } = scene;
+    await recover({ nodeId: 2, dataDir, isForced: true });
+    const path = `${dataDir}/node-2/group-1`;
+    rmSync(`${path}/synced`);
+    const { kv, server } = await loneNode(scope, scene.options[1]);
+    const fromNode = nodeId(2);
+    assert.match(await restoreAt(server, "mail", { fromNode }), /^conflict: .*synced.* --force/);
+    assert.not.ok(existsSync(`${path}/synced`), "the source is unchanged");
+    assert.match(await restoreAt(server, "mail", { fromNode, force: true }), /is restored/);
+    await scene.assertRestored(kv, "mail");
+  },
+);
 
 for (const moment of ["while it copies", "before its commit", "after its commit"] as const) {
   scenario(`a node that ends a restore ${moment} leaves nothing half done`, async (scope) => {

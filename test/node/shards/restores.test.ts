@@ -36,10 +36,9 @@ scenario(
       await restoreAt(server, "shop", { file, force: true }),
       /^conflict: .* exists.* delete it first/,
     );
-    assert.match(
-      await restoreAt(server, "mail", { ...fromNode(2), force: true }),
-      /^conflict: .* exists/,
-    );
+    const living = await restoreAt(server, "shop", { ...fromNode(2), force: true });
+    assert.match(living, /^conflict: .* exists.* lost for good on nodes 1, 3,/);
+    assert.not.match(living, /delete it/, "that would delete the source");
     assert.match(await restoreAt(server, "mail", fromNode(7)), /node 7 is not a member/);
     assert.match(await restoreAt(server, "mail", { ...fromNode(2), shard: 1 }), /has no shard 1/);
     assert.match(await restoreAt(server, "gone", fromNode(2)), /^no_keyspace/);
@@ -49,7 +48,8 @@ scenario(
       /has no keyspace gone.*: mail, shop/,
     );
     const plain = await scene.backUp("plain", ["default"]);
-    assert.match(await refusalOf(restoreAt(server, "gone", { file: plain })), /only kv restore/);
+    // The advice to delete a keyspace must come only with a file that can replace it.
+    assert.match(await refusalOf(restoreAt(server, "shop", { file: plain })), /only kv restore/);
 
     await planAt(server, (catalog) => withoutKeyspace(catalog, 1));
     await untilGroups(`${scene.dataDir}/node-2`, 0, 2);
