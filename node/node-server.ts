@@ -103,7 +103,7 @@ export class NodeServer {
     });
     const bugs = new RequestBugs({
       log: this.log,
-      repairs: (error) => this.#keeper.repairs(error),
+      repairs: (error) => this.shards.repairs(error) || this.#keeper.repairs(error),
     });
     const { observe } = options;
     this.#hooks = observe ? new Hooks(observe, (text) => this.log.warn(text)) : null;

@@ -100,7 +100,7 @@ export class NodeBackups implements BackupPort {
     return failure;
   }
 
-  /** Null if no replica serves here. Damage must not reach the caller, which would take it for damage of group 0. */
+  /** Null if no replica serves here. Damage is only a failure, so that another replica is asked. */
   async #makeHere({ group }: Shard): Promise<Result<BackupBody> | null> {
     const replica = this.#options.shards.replicas.serving(group);
     if (replica === null) return null;

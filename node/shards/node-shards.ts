@@ -3,6 +3,7 @@
  * exist. If the files of one cannot be repaired, only that replica stops. A failing disk ends the process.
  */
 
+import { relative } from "node:path";
 import type { Metric } from "../../server/api/metrics/metrics.ts";
 import {
   ClusterKeyspaces,
@@ -23,6 +24,8 @@ import {
 } from "../../server/replica/shards/replicas.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { adviceForReplica } from "../../storage/directory/replica-directories.ts";
+import { LogDamaged } from "../../storage/log/damage.ts";
+import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
 import { descriptorShortage } from "../process/descriptors.ts";
 import { exitCodes, StartError } from "../process/exit.ts";
@@ -127,6 +130,17 @@ export class NodeShards {
   readerOf(keyspace: string): LocalReader | null {
     const shard = this.catalog.table.find(keyspace)?.shards[0];
     return (shard && this.replicas.preferred(shard)?.reader()) ?? null;
+  }
+
+  /** Returns true if the error says that files of a replica are damaged. That replica is repaired, if it still runs. */
+  repairs(error: unknown): boolean {
+    const file =
+      error instanceof LogDamaged ? error.damage : error instanceof StateDamaged && error;
+    if (file === false) return false;
+    const name = relative(this.#directory.place.path, file.path);
+    const group = Number(/^group-(\d+)/.exec(name)?.[1] ?? 0);
+    this.replicas.running.get(group)?.repairs(error);
+    return group > 0;
   }
 
   /** From now on no replica starts or is deleted. Returns those that run. */

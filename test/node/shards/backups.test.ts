@@ -8,9 +8,11 @@ import * as assert from "uvu/assert";
 import { check } from "../../../cmd/directory/check.ts";
 import { restore } from "../../../cmd/directory/restore.ts";
 import { NodeSettings } from "../../../node/config/node-settings.ts";
+import type { HttpOptions } from "../../../server/api/operations/http-options.ts";
 import { must } from "../../../server/raft/assert.ts";
 import { readIdentity } from "../../../storage/directory/identity.ts";
 import { NodeDisk } from "../../../storage/disk/node-disk.ts";
+import { StateDamaged } from "../../../storage/tables/state-damaged.ts";
 import { groupIn, type DiskPlace } from "../../../node/directory/group-directory.ts";
 import { inDirectory } from "../../../node/directory/node-directory.ts";
 import { encodeCommand } from "../../../server/state/commands/command-codec.ts";
@@ -100,6 +102,17 @@ scenario(
       repairs.join("\n"),
     );
     assert.is(outcome, "kv-backup.json shop.0.sqlite");
+
+    // Streams and objects report their errors to the node as a whole.
+    const { onBug } = scene.serverOf(2).http.reach.node as HttpOptions;
+    for (const group of [9, 1])
+      onBug?.(
+        new StateDamaged(`${scene.dataDir}/node-2/group-${group}/state.sqlite`, "a wrong row"),
+      );
+    const reported = scene.lines.filter((line) =>
+      /a wrong row; the node stops|a bug in kv/.test(line),
+    );
+    assert.match(reported.join("\n"), /^\[2\] .*keyspace mail: .*$/);
   },
 );
 
