@@ -121,4 +121,8 @@ export const failedSeeds: readonly FailedSeed[] = [
     found:
       "a node that doubts its state rejected a write, and the simulator expected no such answer",
   },
+  {
+    seed: 94,
+    found: "a watcher polled without end for a history that waited for a background sync",
+  },
 ];

@@ -485,7 +485,10 @@ export class Node {
 
   /** Steps 2 to 5 of a turn. If the turn pauses, `resumeTurn` calls this again. */
   #finishTurn(): void {
-    if (this.#ready.run(this.#options.syncsInBackground?.() ?? false) === "paused") return;
+    if (this.#ready.run(this.#options.syncsInBackground?.() ?? false) === "paused") {
+      this.#catchUpHistory();
+      return;
+    }
     // Cluster requests are answered before the configuration changes: a node that asked for its own
     // removal is disconnected then.
     this.#clusterRequests.settle();
@@ -496,6 +499,19 @@ export class Node {
     this.#damageMarker.update();
     this.#commitSaver.update();
     if (this.#restTicks === 1) this.#ticker.wake();
+  }
+
+  /** Watchers and reads at a revision poll while the history is behind, so it also catches up while a turn is paused. */
+  #catchUpHistory(): void {
+    const { clock, history } = this.#options;
+    if (history?.isBehind !== true) return;
+    clock.soon(() =>
+      this.#guarded(() => {
+        if (!this.#ready.isPaused) return;
+        history.catchUp();
+        this.#catchUpHistory();
+      }),
+    );
   }
 
   /** Called when the background sync has ended. Finishes the turn, and then handles what has arrived meanwhile. */
