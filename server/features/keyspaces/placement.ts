@@ -113,6 +113,12 @@ function crowding(node: PlacementNode, others: readonly PlacementNode[]): number
 const crowdingOfAll = (nodes: readonly PlacementNode[]): number =>
   nodes.reduce((sum, node) => sum + crowding(node, nodes), 0);
 
+/** No placement of that many nodes is less crowded: the zones have equal shares, and each node has its own host. */
+function leastCrowding(nodeCount: number, zoneCount: number): number {
+  const [share, larger] = [Math.floor(nodeCount / zoneCount), nodeCount % zoneCount];
+  return 16 * (larger * (share + 1) ** 2 + (zoneCount - larger) * share ** 2) + nodeCount;
+}
+
 /** The first node with the lowest rank. Earlier numbers of a rank count more. */
 function lowest(
   nodes: readonly PlacementNode[],
@@ -168,8 +174,11 @@ class Draft {
 
   /** Moves replicas to further zones and hosts. Returns whether it has moved one. */
   spread(shards: readonly DraftShard[]): boolean {
+    const zoneCount = new Set(this.#open.map(({ zone }) => zone)).size;
     let hasMoved = false;
     for (const each of shards) {
+      // The search takes most of the time of a rebalance, in which the node does nothing else.
+      if (crowdingOfAll(each.nodes) <= leastCrowding(each.nodes.length, zoneCount)) continue;
       const best = this.#filled(each, [], this.#open);
       if (best.length < each.nodes.length || crowdingOfAll(best) >= crowdingOfAll(each.nodes))
         continue;
