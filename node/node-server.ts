@@ -161,6 +161,7 @@ export class NodeServer {
         failed: (error) => this.#keeper.failed(error),
         standbyFailure: () => this.#following.failure,
         removeMember: (asked, remove) => this.shards.keyspaces.removeMember(asked, remove),
+        replaceMember: (id, change) => this.shards.keyspaces.replaceMember(id, change),
         hasKeyspace: (name) => this.shards.catalog.table.find(name) !== null,
       },
       () => this.http.reach,

@@ -11,24 +11,29 @@ import type { Taking } from "../../server/store/jobs.ts";
 
 export interface PromptStoreOptions extends NodeStoreOptions {
   readonly removeMember: ClusterKeyspaces["removeMember"];
+  readonly replaceMember: ClusterKeyspaces["replaceMember"];
 }
 
 export class PromptStore extends NodeStore implements CommandStore {
   readonly random: CommandStore["random"];
   readonly #reach: () => Reach;
   readonly #removeMember: PromptStoreOptions["removeMember"];
+  readonly #replaceMember: PromptStoreOptions["replaceMember"];
 
   /** `reach` is first called with the first command. */
   constructor(options: PromptStoreOptions, reach: () => Reach) {
     super(options);
     this.random = options.random;
     this.#removeMember = options.removeMember;
+    this.#replaceMember = options.replaceMember;
     let known: Reach | undefined;
     this.#reach = () => (known ??= reach());
   }
 
   /** Only group 0 knows which members have replicas of keyspaces. */
   override changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
+    if (change.kind === "replace")
+      return this.#replaceMember(change.id, () => super.changeMembers(change, revision));
     if (change.kind !== "remove") return super.changeMembers(change, revision);
     const { kind, id } = change;
     return this.#removeMember(change, () => super.changeMembers({ kind, id }, revision));

@@ -37,8 +37,10 @@ import {
   keyspacesOn,
   lackText,
   removalObstacle,
+  replacementObstacle,
   withDeletion,
   withDrain,
+  withDrainMark,
   withNewKeyspace,
   withoutFormerMembers,
   withSettings,
@@ -74,6 +76,7 @@ type Planned = Result<{ readonly before: Catalog; readonly catalog: Catalog }>;
 
 export class ClusterKeyspaces implements KeyspacePort {
   readonly #options: ClusterKeyspacesOptions;
+  #health: Promise<Result<KeyspaceHealth>> | null = null;
 
   constructor(options: ClusterKeyspacesOptions) {
     this.#options = options;
@@ -173,32 +176,59 @@ export class ClusterKeyspaces implements KeyspacePort {
     );
   }
 
-  async health(): Promise<Result<KeyspaceHealth>> {
+  /** Concurrent calls share one check, because probes need no token and a check reads all shards. */
+  health(): Promise<Result<KeyspaceHealth>> {
+    return (this.#health ??= this.#checkHealth().finally(() => (this.#health = null)));
+  }
+
+  async #checkHealth(): Promise<Result<KeyspaceHealth>> {
     const { cluster, self } = this.#options;
     if (cluster() === null || !this.#hasFeature) return { ok: true, problems: [], warnings: [] };
     return { ok: true, ...keyspaceHealth(await this.#survey(), self) };
   }
 
+  /** Calls `replace` unless a shard would lose its majority with the member's directory. */
+  async replaceMember(id: NodeId, replace: () => Promise<MembersAnswer>): Promise<MembersAnswer> {
+    if (this.#options.cluster() === null) return replace();
+    const failure =
+      (await this.#refresh()) ?? replacementObstacle(this.#catalog, this.topology(), id);
+    return failure === null ? replace() : notApplied(failure);
+  }
+
   /**
-   * Calls `remove` unless the member has replicas. Then it wants other nodes for the replicas that a forced removal has lost, or that a
-   * plan has put on the member meanwhile. If that fails, `health` asks for a rebalance.
+   * Calls `remove` unless the member has replicas. The member counts as drained from the check on, so that no plan puts a replica
+   * there. Afterwards it wants other nodes for the replicas that a forced removal has lost. If that fails, `health` asks for a rebalance.
    */
   async removeMember(
     { id, isForced = false }: MemberRemoval,
     remove: () => Promise<MembersAnswer>,
   ): Promise<MembersAnswer> {
     if (this.#options.cluster() === null) return remove();
-    const failure = (await this.#refresh()) ?? this.#removalObstacle(id, isForced);
+    const failure = await this.#refresh();
     if (failure !== null) return notApplied(failure);
-    const answer = await remove();
-    const isNeeded = this.#hasFeature && id !== this.#options.self;
-    if (answer.ok && isNeeded) {
+    const wasDrained = nodeIn(this.topology(), id)?.isDrained ?? true;
+    const checked = await this.#plan(
+      (newest) => this.#removalObstacle(id, isForced) ?? this.#marked(newest, id, true),
+    );
+    // If group 0 takes no writes, as with a full disk, it takes no plan either, and the removal may be the remedy.
+    if (!checked.ok && ["conflict", "overloaded"].includes(checked.code)) return checked;
+    const obstacle = checked.ok ? null : this.#removalObstacle(id, isForced);
+    const answer = obstacle === null ? await remove() : notApplied(obstacle);
+    if (answer.ok && id !== this.#options.self && this.#hasFeature) {
       await this.#plan((newest, topology) => ({
         ok: true,
         catalog: withoutFormerMembers(newest, topology),
       }));
     }
+    if (!answer.ok && answer.outcome !== "unknown" && !wasDrained && this.#hasFeature)
+      await this.#plan((newest) => this.#marked(newest, id, false));
     return answer;
+  }
+
+  /** A record would bring the feature into force, so a cluster without keyspaces gets none. */
+  #marked(catalog: Catalog, id: NodeId, isDrained: boolean): CatalogAnswer {
+    const node = this.#hasFeature ? nodeIn(this.topology(), id) : undefined;
+    return { ok: true, catalog: node ? withDrainMark(catalog, node, isDrained) : catalog };
   }
 
   #removalObstacle(id: NodeId, isForced: boolean): Failure | null {

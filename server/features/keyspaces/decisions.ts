@@ -9,6 +9,7 @@ import type { CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import {
   newShard,
   recordOn,
+  votesOn,
   withCatalogNode,
   withoutKeyspace,
   type Catalog,
@@ -111,6 +112,13 @@ export function withDeletion(catalog: Catalog, topology: Topology, name: string)
 
 // ------------------------------------------------------------------ nodes
 
+/** Says only whether the node gets new replicas. */
+export function withDrainMark(catalog: Catalog, node: PlacementNode, isDrained: boolean): Catalog {
+  const { id, zone } = node;
+  const row = { ...catalog.nodes.find((each) => each.id === id), id, zone, isDrained };
+  return node.isDrained === isDrained ? catalog : withCatalogNode(catalog, row);
+}
+
 /** The end of a drain moves nothing back. */
 export function withDrain(
   catalog: Catalog,
@@ -119,8 +127,7 @@ export function withDrain(
 ): CatalogAnswer {
   const node = nodeIn(topology, id);
   if (node === undefined) return conflict(`node ${id} is not a member; see kv member list`);
-  const row = { ...catalog.nodes.find((each) => each.id === id), id, zone: node.zone, isDrained };
-  const marked = node.isDrained === isDrained ? catalog : withCatalogNode(catalog, row);
+  const marked = withDrainMark(catalog, node, isDrained);
   if (!isDrained) return { ok: true, catalog: marked };
   const nodes = topology.nodes.map((each) => (each === node ? { ...node, isDrained } : each));
   const selects = ({ wanted }: Shard): boolean => wanted.includes(id);
@@ -140,6 +147,33 @@ export function removalObstacle(catalog: Catalog, topology: Topology, id: NodeId
   if (names.length === 0 || nodeIn(topology, id) === undefined) return null;
   return conflict(
     `node ${id} has replicas of ${keyspacesPhrase(names)}; move them with kv member drain ${id}, or abandon them with --force`,
+  );
+}
+
+/**
+ * Why the member must not be replaced: only a majority of a shard can give a replica to the successor. If the member
+ * runs, that majority must run too, because a node that is down may be lost.
+ */
+export function replacementObstacle(
+  catalog: Catalog,
+  topology: Topology,
+  id: NodeId,
+): Failure | null {
+  const node = nodeIn(topology, id);
+  if (node === undefined) return null;
+  const isLeft = (other: NodeId): boolean => {
+    const found = other === id ? undefined : nodeIn(topology, other);
+    return found !== undefined && (found.isUp || !node.isUp);
+  };
+  const needing = liveShards(catalog, topology).filter((shard) => {
+    const left = shard.voters.filter((voter) => votesOn(shard, voter.node) && isLeft(voter.node));
+    return votesOn(shard, id) && 2 * left.length <= shard.voters.length;
+  });
+  if (needing.length === 0) return null;
+  const names = keyspacesPhrase(needing.map((shard) => nameOfShard(catalog, shard)));
+  return conflict(
+    `without node ${id}, too few replicas of ${names} are left to copy the data; start the nodes that are down, ` +
+      `or move the replicas with kv member drain ${id}, or abandon them with kv member remove ${id} --force`,
   );
 }
 

@@ -2,35 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { executeLine } from "../../../repl/execute/execute.ts";
-import { must } from "../../../server/raft/assert.ts";
+import { nodeId } from "../../../server/raft/entry.ts";
 import type { KeyspaceDetails } from "../../../server/store/keyspaces.ts";
-import { scenario, type Scope } from "../../e2e/scope.ts";
+import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
-import { keyspaceNodes, recordKeyspace, settleMs } from "./keyspace-nodes.ts";
-
-async function managedNodes(scope: Scope) {
-  const nodes = await keyspaceNodes(scope);
-  const features = async () =>
-    (await nodes.ask(1, "GET /v1/status")).json()["features"] as string[];
-  await until("the features are in force", settleMs, async () => (await features()).length);
-  return {
-    ...{ ...nodes, features },
-    type: async (line: string, id = 1) =>
-      must(
-        (await executeLine(nodes.serverOf(id).store, line, { columns: null })).text,
-        "it answers",
-      ),
-    send: (request: string, json?: object, token?: string) =>
-      nodes.ask(1, request, {
-        headers: {
-          "content-type": "application/json",
-          ...(token && { authorization: `Bearer ${token}` }),
-        },
-        ...(json && { body: JSON.stringify(json) }),
-      }),
-  };
-}
+import { recordKeyspace, settleMs } from "./keyspace-nodes.ts";
+import { freeMember, managedNodes } from "./managed-nodes.ts";
 
 scenario("bad input gets one line, and changes nothing, not even the features", async (scope) => {
   const { features, send, serverOf, type } = await managedNodes(scope);
@@ -76,6 +53,8 @@ scenario("bad input gets one line, and changes nothing, not even the features", 
   }
   assert.is(await type("rebalance"), "nothing to move");
   assert.match(await type("member drain 3"), /no keyspaces, so nothing was changed/);
+  await type(`member add ${await freeMember(4)}`);
+  assert.match(await type("member remove 4"), /\(3 members/);
   assert.is(await type("keyspace list"), "no keyspaces besides default");
   assert.is(serverOf(1).shards.catalog.table.current.head.plans, 0);
   assert.not.ok((await features()).includes("keyspaces"));
@@ -109,6 +88,33 @@ scenario("a keyspace is created, changed, moved and deleted, and keeps its data"
   assert.is(await type("keyspace delete mail --confirm mail"), "mail: deleted");
   assert.match(await type("keyspace create mail", 3), /^mail: ready/);
   assert.is((await ask(3, "GET /keyspaces/mail/v1/kv/k")).json()["code"], "not_found");
+});
+
+scenario("a replacement or a removal takes no keyspace with it", async (scope) => {
+  const { create, nodeOf, serverOf, type } = await managedNodes(scope);
+  await create({ name: "solo", on: [2] });
+  const replace = `member replace ${await freeMember(2)}`;
+  const refusal = /^error.* without node 2, .* keyspace solo .*drain 2.*remove 2 --force[^\n]*$/;
+  assert.match(await type(replace), refusal);
+
+  // The check of the removal has passed, and the leader has not decided yet.
+  const { keyspaces } = serverOf(1).shards;
+  let meanwhile = "";
+  await keyspaces.removeMember({ kind: "remove", id: nodeId(3) }, async () => {
+    meanwhile = await type("keyspace create mail", 2);
+    return { ok: false, code: "conflict", detail: "rejected", outcome: "not_applied" };
+  });
+  assert.match(meanwhile, /^error.*node 3 is drained/);
+  assert.is(await type("keyspace create mail", 2), "mail: ready, 3 replicas on nodes 1, 2, 3");
+
+  const [first, second] = await Promise.all([keyspaces.health(), keyspaces.health()]);
+  assert.is(first, second, "probes share one check");
+
+  await nodeOf(2).stop();
+  await until("node 2 is down", settleMs, async () =>
+    /2: down/.test(await type("keyspace show solo")),
+  );
+  assert.match(await type(replace), refusal);
 });
 
 scenario("of two creations of one name, one succeeds", async (scope) => {

@@ -1,0 +1,43 @@
+/** Nodes in the process of the test that are managed by commands, as an operator does it. */
+
+import * as assert from "uvu/assert";
+import { executeLine } from "../../../repl/execute/execute.ts";
+import { must } from "../../../server/raft/assert.ts";
+import { freePorts } from "../../e2e/ports.ts";
+import type { Scope } from "../../e2e/scope.ts";
+import { until } from "../../e2e/wait.ts";
+import { loneNode } from "./backup-scene.ts";
+import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
+
+/** `ID=RAFT/HTTP` with free ports. */
+export async function freeMember(id: number): Promise<string> {
+  const [raft, http] = await freePorts(2);
+  return `${id}=127.0.0.1:${raft}/127.0.0.1:${http}`;
+}
+
+export async function managedNodes(scope: Scope) {
+  const nodes = await keyspaceNodes(scope);
+  const features = async () =>
+    (await nodes.ask(1, "GET /v1/status")).json()["features"] as string[];
+  await until("the features are in force", settleMs, async () => (await features()).length);
+  const type = async (line: string, id = 1) =>
+    must((await executeLine(nodes.serverOf(id).store, line, { columns: null })).text, "it answers");
+  return {
+    ...{ ...nodes, features, type },
+    /** Starts a new machine after `member add` or `member replace`. */
+    async join(action: "add" | "replace", id: number) {
+      const [member, [{ cluster }]] = [await freeMember(id), nodes.options];
+      assert.not.match(await type(`member ${action} ${member}`), /^error/);
+      const options = { id, cluster: `${cluster},${member}`, dataDir: scope.temporaryDirectory() };
+      return { ...(await loneNode(scope, options)), options };
+    },
+    send: (request: string, json?: object, token?: string) =>
+      nodes.ask(1, request, {
+        headers: {
+          "content-type": "application/json",
+          ...(token && { authorization: `Bearer ${token}` }),
+        },
+        ...(json && { body: JSON.stringify(json) }),
+      }),
+  };
+}
