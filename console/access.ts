@@ -9,7 +9,7 @@ import { dayText } from "./format.ts";
 import { errorNote, openDialog } from "./view.ts";
 
 /** Key prefixes for each action, or `true`. */
-type PlainRights = Readonly<{
+export type PlainRights = Readonly<{
   [right in "write" | "read" | "watch"]?: readonly string[];
 }> & { readonly [right in "monitor" | "admin"]?: true };
 

@@ -146,20 +146,22 @@ export const nameCell = (text = ""): HTMLElement => h("span.name", keyText(text)
 export const row = (...cells: readonly Child[]): HTMLElement =>
   h("tr", ...cells.map((cell) => h("td", cell)));
 
-/**
- * A table that follows a list. The row of an item stays the same element while the item is in the list. Returns the function
- * that shows a list: for each item an id, and its cells.
- */
+/** Shows a list: for each item an id, and its cells. */
+type ShowRows = (items: readonly (readonly [id: string, ...cells: readonly Child[]])[]) => void;
+
+/** A table that follows a list. */
 export function liveTable(
   label: string,
   ...columns: readonly string[]
-): readonly [
-  element: HTMLElement,
-  show: (items: readonly (readonly [id: string, ...cells: readonly Child[]])[]) => void,
-] {
+): readonly [element: HTMLElement, show: ShowRows] {
   const body = h("tbody");
+  return [table(label, columns, body), liveRows(body)];
+}
+
+/** The row of an item stays the same element while the item is in the list. */
+export function liveRows(body: Element): ShowRows {
   let rows = new Map<string, Element>();
-  const show = (items: readonly (readonly [id: string, ...cells: readonly Child[]])[]): void => {
+  return (items) => {
     const before = rows;
     rows = new Map(
       items.map(([id, ...cells]) => {
@@ -174,5 +176,4 @@ export function liveTable(
       if (body.children[at] !== line) body.insertBefore(line, body.children[at] ?? null);
     }
   };
-  return [table(label, columns, body), show];
 }

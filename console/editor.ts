@@ -13,6 +13,7 @@ import { base64Of } from "../client/values/bytes.ts";
 import { change } from "./api.ts";
 import { h, labelled, replace, scrolling, setText, textField } from "./dom.ts";
 import { countText } from "./format.ts";
+import { chosenKeyspace, dataPath } from "./keyspace-choice.ts";
 import {
   expectsJson,
   formatted,
@@ -38,7 +39,10 @@ interface Draft {
 
 const drafts = new Map<string, Draft>();
 
-export const hasDraft = (key: string): boolean => drafts.has(key);
+/** A draft belongs to one keyspace. The key of a new one is null. */
+const draftName = (key: string | null): string => `${chosenKeyspace()}/${key ?? ""}`;
+
+export const hasDraft = (key: string): boolean => drafts.has(draftName(key));
 
 /** Longer values are replaced by a file. */
 const editedBytesMax = 256 << 10;
@@ -82,7 +86,8 @@ interface Written {
 export function editor(options: EditorOptions): HTMLElement {
   const { key, folder, seen: first, signal, said, done } = options;
   const isNew = key === null;
-  const draft = drafts.get(key ?? "");
+  const kept = draftName(key);
+  const draft = drafts.get(kept);
   // The draft of a new key may have met another key, which existed.
   let { seen } = isNew || draft === undefined ? { seen: first } : draft;
   const stored = seen.row === null ? "" : textIn(valueIn(seen.row));
@@ -99,10 +104,10 @@ export function editor(options: EditorOptions): HTMLElement {
 
   const tell = (tone: "warn" | "bad", text: string): void => replace(said, note(tone, text));
   const keep = (): void => {
-    drafts.set(key ?? "", { text: field.value, seen });
+    drafts.set(kept, { text: field.value, seen });
   };
   const leave = (written: SavedValue | null): void => {
-    drafts.delete(key ?? "");
+    drafts.delete(kept);
     done(written);
   };
 
@@ -127,7 +132,7 @@ export function editor(options: EditorOptions): HTMLElement {
     replace(said);
     try {
       const { succeeded, results, revision } = await change<Written>(
-        "/v1/txn",
+        dataPath("/v1/txn"),
         { method: "POST", body, signal },
         () => tell("warn", "It is not known whether this was saved. The page sends it again."),
       );

@@ -2,6 +2,7 @@
 
 import type { ChangeJson } from "../client/watch/watch-place.ts";
 import { codeOf, sleep, stream, withQuery } from "./api.ts";
+import { dataPath } from "./keyspace-choice.ts";
 
 export interface FollowedKeys {
   /** `key` or `prefix`. */
@@ -27,7 +28,7 @@ export async function* followChanges(
   while (!signal.aborted) {
     const { selection, since } = following;
     try {
-      const path = withQuery("/v1/watch", { ...selection, since: since?.toString() });
+      const path = withQuery(dataPath("/v1/watch"), { ...selection, since: since?.toString() });
       for await (const lines of stream<Line>(path, signal)) {
         for (const { type, last, revision } of lines) {
           if (type === "progress" || last) following.since = revision;
@@ -37,7 +38,7 @@ export async function* followChanges(
     } catch (error) {
       if (signal.aborted) return;
       const code = codeOf(error);
-      if (code === "forbidden" || code === "bad_request") throw error;
+      if (["forbidden", "bad_request", "no_keyspace"].includes(code)) throw error;
       if (code === "compacted") {
         following.since = undefined;
         yield null;

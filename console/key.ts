@@ -8,6 +8,7 @@ import { followChanges, type FollowedKeys } from "./follow.ts";
 import { valueIn } from "./value.ts";
 import { bytesText, countText, keyText, leftText, timeText } from "./format.ts";
 import { crumbs, keyCrumbs, pastNote } from "./keys.ts";
+import { dataPath } from "./keyspace-choice.ts";
 import { valuePanel } from "./value-panel.ts";
 import {
   confirmed,
@@ -41,7 +42,7 @@ export function keyView(view: OpenView): View {
 /** Reads the key with a listing of this key alone: only that has the lease, and it takes every key. */
 function listingOfKey(key: string, { query, signal }: OpenView) {
   const when = { level: query.get("level"), revision: query.get("revision") };
-  const path = withQuery("/v1/kv", { start: key, end: `${key}\u0001`, ...when });
+  const path = withQuery(dataPath("/v1/kv"), { start: key, end: `${key}\u0001`, ...when });
   return askNode<{ rows: JsonEntry[]; revision: number }>(path, { signal });
 }
 
@@ -193,7 +194,7 @@ async function remove(
   if (!(await confirmed({ title: "Delete this key?", text, action: "Delete" }))) return;
   const body = { if: [{ key, revision }], then: [{ op: "delete", key }] };
   const request = { method: "POST", body, signal } as const;
-  const { succeeded } = await change<{ succeeded: boolean }>("/v1/txn", request);
+  const { succeeded } = await change<{ succeeded: boolean }>(dataPath("/v1/txn"), request);
   if (succeeded) go("keys", { prefix: key.slice(0, key.lastIndexOf("/") + 1) });
   else replace(said, note("warn", "This key has changed meanwhile, so it was not deleted."));
 }

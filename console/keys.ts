@@ -5,6 +5,7 @@ import { ownToken } from "./access.ts";
 import { askNode, change, codeOf, stream, withQuery, type QueryParameters } from "./api.ts";
 import { h, icon, replace, row, searchField, setText, table } from "./dom.ts";
 import { amountText, countText, keyText } from "./format.ts";
+import { chosenKeyspace, dataPath, grantedIn } from "./keyspace-choice.ts";
 import { viewAddress, confirmed, tellIn, go, note, type OpenView, type View } from "./view.ts";
 
 interface KeyRow {
@@ -112,7 +113,7 @@ function tools({ query, signal, fail }: OpenView, folder: string, text: string):
 }
 
 const keysFrom = (selection: QueryParameters, signal: AbortSignal): Promise<Listing> =>
-  askNode<Listing>(withQuery("/v1/kv", { keys: "true", ...selection }), { signal });
+  askNode<Listing>(withQuery(dataPath("/v1/kv"), { keys: "true", ...selection }), { signal });
 
 // ------------------------------------------------------------------ a folder
 
@@ -148,7 +149,8 @@ function listing({ query, signal, fail }: OpenView, folder: string): HTMLElement
       setText(status, body.children.length === 0 ? "There are no keys here." : "");
     } catch (error) {
       const code = codeOf(error);
-      if (code === "forbidden" && folder === "") body.append(...(await grantedFolders(at)));
+      const granted = code === "forbidden" && folder === "" ? await grantedFolders(at) : [];
+      if (granted.length > 0) body.append(...granted);
       else fail(error);
       replace(status, code === "no_leader" && oldData(folder));
     } finally {
@@ -161,10 +163,8 @@ function listing({ query, signal, fail }: OpenView, folder: string): HTMLElement
 
 /** The top of the tree for a token that may read some folders only. */
 async function grantedFolders(at: string | null): Promise<HTMLElement[]> {
-  const { write = [], read = [] } = (await ownToken())?.rights ?? {};
-  return [...new Set([...write, ...read])]
-    .sort()
-    .map((key) => item("", { key, revision: null }, at));
+  const { readable } = grantedIn((await ownToken())?.rights ?? {}, chosenKeyspace());
+  return [...new Set(readable)].sort().map((key) => item("", { key, revision: null }, at));
 }
 
 const oldData = (folder: string): HTMLElement =>
@@ -208,7 +208,7 @@ function finds({ query, signal, fail }: OpenView, folder: string, text: string):
     const tell = (how: string): void =>
       setText(status, `Searched ${amountText(keys, "key")}${how}, found ${countText(found)}.`);
     try {
-      const path = withQuery("/v1/kv", { keys: "true", prefix: folder, revision });
+      const path = withQuery(dataPath("/v1/kv"), { keys: "true", prefix: folder, revision });
       for await (const rows of stream<KeyRow>(path, either)) {
         keys += rows.length;
         const some = rows.filter(({ key }) =>
@@ -235,7 +235,7 @@ function finds({ query, signal, fail }: OpenView, folder: string, text: string):
 // ------------------------------------------------------------------ deleting
 
 async function removeAll({ signal }: OpenView, folder: string, said: Element): Promise<void> {
-  const range = withQuery("/v1/kv", { prefix: folder });
+  const range = withQuery(dataPath("/v1/kv"), { prefix: folder });
   const { count } = await askNode<{ count: number }>(`${range}&count`, { signal });
   const isMeant = await confirmed({
     title: `Delete ${amountText(count, "key")}?`,

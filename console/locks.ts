@@ -3,6 +3,7 @@
 import { askNode, change, withQuery } from "./api.ts";
 import { h, liveTable, nameCell, replace, setText, type Child } from "./dom.ts";
 import { leftText } from "./format.ts";
+import { dataPath } from "./keyspace-choice.ts";
 import { textIn, valueIn } from "./value.ts";
 import { confirmed, tellIn, note, poll, type OpenView, type View } from "./view.ts";
 
@@ -81,7 +82,7 @@ function sessionTable(
     const what = name ?? `lease ${id}`;
     const text = accessToken ? `The access token ${accessToken} ends with it.` : warning;
     if (!(await confirmed({ title: `${action} ${what}?`, text, action }))) return;
-    const path = `/v1/${kind}/${encodeURIComponent(name ?? String(id))}`;
+    const path = dataPath(`/v1/${kind}/${encodeURIComponent(name ?? String(id))}`);
     await change(withQuery(path, { token: token?.toString() }), { method: "DELETE", signal });
     replace(said, note("good", `${action}d ${what}.`));
   };
@@ -98,7 +99,7 @@ function sessionTable(
   const read = async (visible: AbortSignal): Promise<void> => {
     // Leases have no names.
     const prefix = title === "Leases" ? null : query.get("prefix");
-    const path = withQuery(`/v1/${kind}`, { limit: String(shownMax), prefix });
+    const path = withQuery(dataPath(`/v1/${kind}`), { limit: String(shownMax), prefix });
     const answer = await askNode<Record<string, readonly Session[]>>(path, { signal: visible });
     const sessions = answer[kind] ?? [];
     show(

@@ -11,13 +11,15 @@
  *   changes.ts   changes as they happen                     follow.ts    a watch that connects again
  *   locks.ts     locks, elections and leases                access.ts    the token of this tab
  *   tokens.ts    access tokens, for admins                  series.ts    charts of numbers over time
+ *   keyspaces.ts replicas on nodes (`shard-grid.ts`)        keyspace-choice.ts  the keyspace of the views of data
  *   view.ts      what the views share                       dom.ts       elements, charts, tables
  *   api.ts       requests                                   format.ts    numbers and times
  *
  * The server allows only this script and its style (`Content-Security-Policy`), and no text is parsed as HTML.
  */
 
-import { logIn, ownToken, showToken, type OwnToken } from "./access.ts";
+import { keyspaceNameProblem, nameOfDefault } from "../client/keyspaces/keyspace-name.ts";
+import { logIn, ownToken, showToken, type OwnToken, type TokenRights } from "./access.ts";
 import { askNode, listenToRequests, setToken } from "./api.ts";
 import { changesView } from "./changes.ts";
 import { clusterView, otherNodes } from "./cluster.ts";
@@ -25,6 +27,9 @@ import { h, icon, replace, row, setAttribute } from "./dom.ts";
 import { timeText } from "./format.ts";
 import { keyView } from "./key.ts";
 import { keysView } from "./keys.ts";
+import { chooseKeyspace, chosenKeyspace, grantedIn, keyspaceOfTabs } from "./keyspace-choice.ts";
+import { keyspacesView } from "./keyspaces.ts";
+import { keyspaceSelector } from "./keyspace-selector.ts";
 import { locksView } from "./locks.ts";
 import { seriesView } from "./series.ts";
 import { tokensView } from "./tokens.ts";
@@ -42,6 +47,7 @@ import {
 
 const views: Readonly<Record<ViewName, (place: OpenView) => View>> = {
   cluster: clusterView,
+  keyspaces: keyspacesView,
   keys: keysView,
   key: keyView,
   versions: versionsView,
@@ -54,6 +60,7 @@ const views: Readonly<Record<ViewName, (place: OpenView) => View>> = {
 const tabs = (
   [
     ["cluster", "Cluster", "c"],
+    ["keyspaces", "Keyspaces", "p"],
     ["keys", "Keys", "k"],
     ["changes", "Changes", "h"],
     ["series", "Series", "s"],
@@ -74,6 +81,9 @@ const shortcuts: readonly (readonly [keys: string, what: string])[] = [
 // ------------------------------------------------------------------ the frame of the page
 
 const help = h("button.plain", { "aria-label": "Keyboard shortcuts", click: showHelp }, "?");
+const [selector, showSelector] = keyspaceSelector((keyspace) => {
+  go(openTab, { keyspace, prefix: grantedIn(rights ?? {}, keyspace).watchable[0] });
+});
 const account = h("span");
 const lost = h("div", { role: "alert" });
 const heading = h("h1", { tabindex: -1 });
@@ -85,6 +95,7 @@ document.body.prepend(
     h("a.brand", { href: "#cluster" }, icon("brand"), "kv"),
     h("nav", { "aria-label": "Views" }, ...tabs.map(({ link }) => link)),
     h("span.host", location.host),
+    selector,
     account,
     help,
   ),
@@ -105,6 +116,9 @@ function showHelp(): void {
 let current = new AbortController();
 /** The view has no data because of an error. */
 let hasFailed = false;
+let openTab: ViewName = "cluster";
+/** The rights of this tab. Null until the node has told them. */
+let rights: TokenRights | null = null;
 
 function open(): void {
   current.abort();
@@ -122,18 +136,45 @@ function open(): void {
       replace(failure, errorNote(error));
     },
   };
-  const { title, heading: text = title, body } = views[name](place);
+  const keyspace = place.query.get("keyspace") || nameOfDefault;
+  const problem = keyspaceNameProblem(keyspace);
+  chooseKeyspace(problem === null ? keyspace : nameOfDefault);
+  const view: View =
+    problem === null
+      ? views[name](place)
+      : { title: "Invalid address", body: [errorNote(new Error(problem))] };
+  const { title, heading: text = title, body } = view;
   document.title = `${title} · kv`;
   replace(heading, text);
   replace(main, heading, failure, ...body);
-  const tab = name === "key" || name === "versions" ? "keys" : name;
-  for (const each of tabs) setAttribute(each.link, "aria-current", each.name === tab && "page");
+  openTab = name === "key" || name === "versions" ? "keys" : name;
+  for (const each of tabs) setAttribute(each.link, "aria-current", each.name === openTab && "page");
+  showTabs();
+}
+
+/** Shows the views that the token allows in the keyspace, each with the first prefix that was granted. */
+function showTabs(): void {
+  if (rights === null) return;
+  const keyspace = keyspaceOfTabs(rights, chosenKeyspace());
+  const { readable, watchable } = grantedIn(rights, keyspace);
+  const { admin = false, monitor = admin } = rights;
+  const ofCluster: Partial<Record<ViewName, boolean>> = {
+    cluster: monitor,
+    keyspaces: monitor,
+    tokens: admin,
+  };
+  for (const { name, link } of tabs) {
+    link.hidden = !(ofCluster[name] ?? (name === "changes" ? watchable : readable).length > 0);
+    link.href = viewAddress(name, { keyspace, prefix: watchable[0] });
+  }
+  showSelector(openTab in ofCluster ? null : rights);
 }
 
 addEventListener("hashchange", () => {
   open();
   scrollTo(0, 0);
-  heading.focus({ preventScroll: true });
+  // The arrow keys change the selector, so it keeps the focus.
+  if (document.activeElement !== selector) heading.focus({ preventScroll: true });
 });
 
 // ------------------------------------------------------------------ a node that does not answer
@@ -177,17 +218,10 @@ async function refused(): Promise<void> {
   if (hasFailed) open();
 }
 
-/** Shows the views that the token allows, each with the first prefix that was granted. Without tokens, that is everything. */
+/** Without tokens, everything is allowed. */
 function offer(token: OwnToken | null): void {
-  const { admin, monitor, ...granted } = token?.rights ?? { admin: true };
-  const { write = [], read = [], watch = [] } = granted;
-  const canRead = admin || write.length + read.length > 0;
-  const [prefix] = admin ? [] : [...write, ...read, ...watch];
-  const parts = [admin || monitor, canRead, canRead || watch.length > 0, canRead, canRead, admin];
-  for (const [at, { name, link }] of tabs.entries()) {
-    link.hidden = !parts[at];
-    link.href = viewAddress(name, { prefix });
-  }
+  rights = token?.rights ?? { admin: true };
+  showTabs();
   replace(account, token && h("button.plain", { click: () => showToken(token) }, token.name));
   if (location.hash === "") tabs.find(({ link }) => !link.hidden)?.link.click();
 }

@@ -5,6 +5,7 @@ import { askNode, withQuery } from "./api.ts";
 import { h, replace, searchField, setText } from "./dom.ts";
 import { chartOf, valueOf } from "./figures/chart.ts";
 import { keyText, momentText, numberText } from "./format.ts";
+import { dataPath } from "./keyspace-choice.ts";
 import { go, poll, tellIn, viewAddress, type OpenView, type View } from "./view.ts";
 
 /** The answer to `GET /v1/series?names`. */
@@ -36,14 +37,19 @@ export function seriesView({ query, signal }: OpenView): View {
   });
   const find = (text: string): void => go("series", { prefix: text, from });
   const read = async (visible: AbortSignal): Promise<void> => {
-    const page = withQuery("/v1/series", { names: "true", limit: pageCharts, prefix, cursor });
+    const page = withQuery(dataPath("/v1/series"), {
+      names: "true",
+      limit: pageCharts,
+      prefix,
+      cursor,
+    });
     const found = await askNode<Names>(page, { signal: visible });
     if (found.names.length === 0) {
       setText(status, "There are no series here.");
       return;
     }
     const names = found.names.map((name) => `&name=${encodeURIComponent(name)}`).join("");
-    const answer = await askNode<SeriesData>(`/v1/series?from=${from}${names}`, {
+    const answer = await askNode<SeriesData>(dataPath(`/v1/series?from=${from}${names}`), {
       signal: visible,
     });
     replace(charts, ...found.names.map((name) => chart(name, answer)));

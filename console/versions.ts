@@ -6,6 +6,7 @@ import { valueCell } from "./changes.ts";
 import { h, row, setText, table } from "./dom.ts";
 import { countText } from "./format.ts";
 import { keyCrumbs } from "./keys.ts";
+import { dataPath } from "./keyspace-choice.ts";
 import { viewAddress, type OpenView, type View } from "./view.ts";
 
 interface VersionPage {
@@ -25,7 +26,11 @@ export function versionsView({ query, signal, fail }: OpenView): View {
   const next = async (): Promise<void> => {
     older.disabled = true;
     try {
-      const path = withQuery("/v1/history", { key, revision, limit: String(pageVersions) });
+      const path = withQuery(dataPath("/v1/history"), {
+        key,
+        revision,
+        limit: String(pageVersions),
+      });
       const { versions, more, oldestRevision } = await askNode<VersionPage>(path, { signal });
       const rows = versions.map(versionRow);
       const hadFocus = document.activeElement === older;

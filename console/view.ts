@@ -1,7 +1,9 @@
 /** The common part of all views: addresses, errors, and work that stops while the tab is hidden. */
 
+import { nameOfDefault } from "../client/keyspaces/keyspace-name.ts";
 import { sleep, withQuery, type QueryParameters } from "./api.ts";
 import { h, icon, labelled, refresh, textField, type Child } from "./dom.ts";
+import { chosenKeyspace } from "./keyspace-choice.ts";
 
 /** The part of the page that an address such as `#keys?prefix=user/` opens. */
 export interface View {
@@ -22,6 +24,7 @@ export interface OpenView {
 
 export type ViewName =
   | "cluster"
+  | "keyspaces"
   | "keys"
   | "key"
   | "versions"
@@ -30,9 +33,14 @@ export type ViewName =
   | "locks"
   | "tokens";
 
-/** The address of a view. */
-export const viewAddress = (view: ViewName, parameters: QueryParameters = {}): string =>
-  withQuery(`#${view}`, parameters);
+/** The address of a view. It keeps the chosen keyspace, unless the parameters name another. */
+export function viewAddress(view: ViewName, parameters: QueryParameters = {}): string {
+  const { keyspace = chosenKeyspace(), ...others } = parameters;
+  return withQuery(`#${view}`, {
+    keyspace: keyspace === nameOfDefault ? null : keyspace,
+    ...others,
+  });
+}
 
 /** Opens another view, as a click on a link does. */
 export const go = (view: ViewName, parameters?: QueryParameters): void => {

@@ -10,6 +10,7 @@ import {
   natural,
   nodeIdField,
   nullableText,
+  optionalField,
   type ValueOf,
 } from "./field.ts";
 
@@ -17,6 +18,8 @@ export interface KeyspacePort {
   list(): Promise<Result<{ readonly keyspaces: readonly KeyspaceInfo[] }>>;
   /** Asks the nodes that have the replicas. */
   show(name: string): Promise<Result<KeyspaceDetails>>;
+  /** All that `show`, `moves` and `health` say, from one survey. Needs no leader of group 0. */
+  overview(): Promise<Result<KeyspaceOverview>>;
   /** Resolves when the keyspace has a leader, or after some seconds with the state `forming`. */
   create(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>>;
   /** Resolves before replicas have moved. */
@@ -43,6 +46,7 @@ export const noKeyspaces: KeyspacePort = {
   ...{ list: withoutKeyspaces, show: withoutKeyspaces, create: withoutKeyspaces },
   ...{ set: withoutKeyspaces, remove: withoutKeyspaces, rebalance: withoutKeyspaces },
   ...{ drain: withoutKeyspaces, moves: withoutKeyspaces, health: withoutKeyspaces },
+  overview: withoutKeyspaces,
 };
 
 /** A setting that is left out stays as it is, or gets its default. */
@@ -125,3 +129,30 @@ export const keyspaceHealthJson = namedObject("KeyspaceHealth", {
   warnings: documented(sentences, "Risks, and directories that an operator has to look at."),
 });
 export type KeyspaceHealth = ValueOf<typeof keyspaceHealthJson>;
+
+const placeJson = namedObject("ReplicaPlace", {
+  id: nodeIdField,
+  zone: nullableText,
+  isUp: v.boolean(),
+  isDrained: v.boolean(),
+});
+
+/** The optional fields are those of `KeyspaceOverview`. */
+export const keyspaceListJson = namedObject("Keyspaces", {
+  keyspaces: frozenList(
+    namedObject("ListedKeyspace", {
+      ...keyspaceJson.entries,
+      shards: optionalField(frozenList(shardJson), "With `details`."),
+    }),
+  ),
+  nodes: optionalField(frozenList(placeJson), "With `details`: all members."),
+  moves: optionalField(frozenList(pendingMoveJson), "With `details`: as in `/v1/moves`."),
+  problems: optionalField(sentences, "With `details`: as in `/v1/health`."),
+  warnings: optionalField(sentences, "With `details`: as in `/v1/health`."),
+});
+
+export interface KeyspaceOverview extends KeyspaceHealth {
+  readonly keyspaces: readonly KeyspaceDetails[];
+  readonly nodes: readonly ValueOf<typeof placeJson>[];
+  readonly moves: readonly PendingMove[];
+}

@@ -14,6 +14,7 @@ import {
   type Look,
   openConsole,
   Pages,
+  setHidden,
   startBrowser,
   tabTo,
 } from "./web-page.ts";
@@ -27,6 +28,7 @@ const phone = { viewport: { width: 320, height: 700 } };
 /** Each view, and a text that it shows when it is complete. */
 const views = {
   "#cluster": "Node 3",
+  "#keyspaces": "kv keyspace create NAME",
   "#keys": "page/",
   "#keys?prefix=page/": "json",
   "#keys?find=json": "found 1.",
@@ -105,7 +107,7 @@ function scenarios(path: string): void {
       opened(scope, ""),
       opened(scope, "#key?name=lamp/kitchen", { id: 2 }),
     ]);
-    await writer.getByRole("link", { name: "Keys" }).click();
+    await writer.getByRole("link", { name: "Keys", exact: true }).click();
     await writer.getByRole("link", { name: "lamp/" }).click();
     await writer.getByRole("link", { name: "kitchen" }).click();
     await button(writer, "Edit").click();
@@ -429,18 +431,13 @@ function scenarios(path: string): void {
   scenario("a hidden tab sends nothing, and continues when it is shown", async (scope) => {
     const page = await opened(scope, "");
     await page.getByText(allUp).waitFor();
-    const show = (isHidden: boolean): Promise<void> =>
-      page.evaluate((hidden) => {
-        Object.defineProperty(document, "hidden", { configurable: true, value: hidden });
-        document.dispatchEvent(new Event("visibilitychange"));
-      }, isHidden);
-    await show(true);
+    await setHidden(page, true);
     let requests = 0;
     page.on("request", () => requests++);
     // The page asks every two seconds.
     await page.evaluate(() => new Promise((resolve) => setTimeout(resolve, 2_500)));
     assert.is(requests, 0);
-    await show(false);
+    await setHidden(page, false);
     await until("the page asks again", 5_000, () => requests > 0);
   });
 

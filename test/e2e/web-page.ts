@@ -10,6 +10,7 @@ import {
   type Page,
 } from "playwright-core";
 import * as assert from "uvu/assert";
+import type { ReplicaLayout } from "../../console/shard-grid.ts";
 import { findBrowser } from "./browser.ts";
 import type { ClusterNode } from "./cluster.ts";
 import type { Scope } from "./scope.ts";
@@ -112,6 +113,26 @@ export async function openConsole(
   scope.onEnd(() => assert.equal(wrong, [], "what went wrong in the page"));
   await page.goto(consoleOf(node) + view);
   return page;
+}
+
+export async function logInWith(page: Page, token: string): Promise<void> {
+  const dialog = page.getByRole("dialog", { name: "This cluster asks for a token" });
+  await dialog.getByLabel("Token").fill(token);
+  await dialog.getByRole("button", { name: "Log in" }).click();
+  await dialog.waitFor({ state: "detached" });
+}
+
+/** Tells the page that its tab is hidden, or shown. */
+export const setHidden = (page: Page, isHidden: boolean): Promise<void> =>
+  page.evaluate((hidden) => {
+    Object.defineProperty(document, "hidden", { configurable: true, value: hidden });
+    document.dispatchEvent(new Event("visibilitychange"));
+  }, isHidden);
+
+/** Opens the view Keyspaces, and answers its requests in place of the node. */
+export async function showLayout(page: Page, json: ReplicaLayout): Promise<void> {
+  await page.route(/\/v1\/keyspaces\?details/, (route) => route.fulfill({ json }));
+  await page.getByRole("link", { name: "Keyspaces" }).click();
 }
 
 /** Presses Tab until a control has the focus, as a person does who looks for it. */

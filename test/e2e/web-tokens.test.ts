@@ -6,16 +6,17 @@ import * as assert from "uvu/assert";
 import { skipped } from "../harness/skipped.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
-import { browserPath, findingsOf, openConsole, Pages, startBrowser, tabTo } from "./web-page.ts";
+import {
+  browserPath,
+  findingsOf,
+  logInWith,
+  openConsole,
+  Pages,
+  startBrowser,
+  tabTo,
+} from "./web-page.ts";
 
 const json = { "Content-Type": "application/json" };
-
-async function logIn(page: Page, token: string): Promise<void> {
-  const dialog = page.getByRole("dialog", { name: "This cluster asks for a token" });
-  await dialog.getByLabel("Token").fill(token);
-  await dialog.getByRole("button", { name: "Log in" }).click();
-  await dialog.waitFor({ state: "detached" });
-}
 
 function scenarios(path: string): void {
   const scene = shared(async (scope) => {
@@ -60,7 +61,7 @@ function scenarios(path: string): void {
       await dialog.getByText(/This token is not valid/).waitFor();
       assert.is(await page.locator("main td").count(), 0);
       assert.equal(await findingsOf(page), []);
-      await logIn(page, scene().admin);
+      await logInWith(page, scene().admin);
       await page.getByRole("link", { name: "billing/" }).waitFor();
       await page.reload();
       await page.getByRole("link", { name: "billing/" }).waitFor();
@@ -73,7 +74,7 @@ function scenarios(path: string): void {
     const held = Promise.withResolvers<Route>();
     await page.route("**/v1/locks?*", (route) => held.resolve(route), { times: 1 });
     const request = await held.promise;
-    await logIn(page, scene().admin);
+    await logInWith(page, scene().admin);
     await request.continue();
     // The next request has the token.
     await page.getByText("There are no locks now.").waitFor();
@@ -83,7 +84,7 @@ function scenarios(path: string): void {
     const { node, admin } = scene();
     const { token } = await made(node, admin, { read: ["app/"] });
     const page = await opened(scope, "");
-    await logIn(page, token);
+    await logInWith(page, token);
     await page.getByRole("link", { name: "a", exact: true }).click();
     const links = page.getByRole("navigation").getByRole("link");
     assert.equal(await links.allInnerTexts(), ["Keys", "Changes", "Series", "Locks"]);
@@ -106,10 +107,10 @@ function scenarios(path: string): void {
     const { node, admin } = scene();
     const { id, token } = await made(node, admin, { read: ["app/"] });
     const page = await opened(scope, "#changes?prefix=app/");
-    await logIn(page, token);
+    await logInWith(page, token);
     await page.getByText("Waiting for changes.").waitFor();
     const other = await opened(scope, "#locks");
-    await logIn(other, admin);
+    await logInWith(other, admin);
     // The lease of a token is a lease like others, but ends more than keys.
     await other
       .getByRole("row", { name: `access token ${id}` })

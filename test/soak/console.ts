@@ -7,9 +7,10 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
+import { largeLayout } from "../console/large-layout.ts";
 import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { pauseFor } from "../e2e/wait.ts";
-import { browserPath, openConsole, Pages, startBrowser } from "../e2e/web-page.ts";
+import { browserPath, openConsole, Pages, showLayout, startBrowser } from "../e2e/web-page.ts";
 import { run } from "./run.ts";
 
 const json = { "Content-Type": "application/json" };
@@ -37,6 +38,8 @@ const pictures: readonly (readonly [
   view: string,
   before?: (page: Page) => Promise<void>,
 ])[] = [
+  ["keyspaces", "#keyspaces"],
+  ["in-keyspace", "#keys?keyspace=mail"],
   ["keys", "#keys"],
   ["folder", "#keys?prefix=shop/orders/"],
   ["search", "#keys?find=o"],
@@ -54,6 +57,14 @@ const pictures: readonly (readonly [
   ["revoke-lease", "#locks", press("Revoke…")],
   ["tokens", "#tokens"],
   ["shortcuts", "#keys", press("Keyboard shortcuts")],
+  [
+    "many-shards",
+    "#tokens",
+    async (page) => {
+      await showLayout(page, largeLayout());
+      await page.getByText("Zone a").waitFor();
+    },
+  ],
 ];
 
 async function fill(node: ClusterNode): Promise<void> {
@@ -88,6 +99,9 @@ async function fill(node: ClusterNode): Promise<void> {
   await take("/v1/series", { values: waves.map((each) => ({ name: "cpu/web1", ...each })) });
   const visits = times.map(({ at, time }) => ({ time, value: (at * 31) % 17, count: true }));
   await take("/v1/series", { values: visits.map((each) => ({ name: "visits", ...each })) });
+  await take("/v1/keyspaces", { name: "mail", maxBytes: "1MB" });
+  await take("/v1/keyspaces", { name: "cache", replicas: 1 });
+  await node.ask("PUT", "/keyspaces/mail/v1/kv/inbox/ada", { body: new Uint8Array(400_000) });
   await take("/v1/locks/deploy", { ttl: "10m" });
   await take("/v1/elections/scheduler", { ttl: "10m", value: "10.0.0.7:9000" });
 }
@@ -131,7 +145,7 @@ await run(async (scope) => {
   const inManual = await open(await Pages.of(browser, manual), "#cluster");
   const save = async (page: Page, how: string, name: string): Promise<void> => {
     // The shade behind a dialog covers the window only.
-    const fullPage = (await page.getByRole("dialog").count()) === 0;
+    const fullPage = name !== "many-shards" && (await page.getByRole("dialog").count()) === 0;
     await page.screenshot({ path: join(directory, `${how}-${name}.png`), fullPage });
   };
 

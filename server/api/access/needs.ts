@@ -134,6 +134,7 @@ export const keyspaceNeeds: NeedsOf<KeyspacePort> = {
   // A token sees only the keyspaces that concern it (`keyspace-view.ts`).
   list: reads(one("nothing")),
   show: reads(one("monitor")),
+  overview: reads(one("monitor")),
   create: writes(one("admin")),
   set: writes(one("admin")),
   remove: writes(one("admin")),

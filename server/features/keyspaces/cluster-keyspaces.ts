@@ -20,7 +20,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import type { FormedNode } from "../../replica/requests/status.ts";
 import type { CatalogAccess, CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import { replicasReportIn, type ReplicasReport } from "../../replica/shards/replica-report.ts";
-import { shardsOf, type Catalog, type Keyspace } from "../../state/catalog/catalog.ts";
+import type { Catalog, Keyspace } from "../../state/catalog/catalog.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { MemberRemoval, MembersAnswer } from "../../store/cluster.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
@@ -28,6 +28,7 @@ import type {
   KeyspaceDetails,
   KeyspaceHealth,
   KeyspaceInfo,
+  KeyspaceOverview,
   KeyspacePort,
   KeyspaceSettings,
   MovePlan,
@@ -48,7 +49,7 @@ import {
 import { keyspaceHealth } from "./health.ts";
 import { nodesAre } from "./phrases.ts";
 import { withReplicasBalanced, type Topology } from "./placement.ts";
-import { pendingMoves, shardInfo, type ShardSurvey } from "./shard-survey.ts";
+import { keyspaceDetails, pendingMoves, type ShardSurvey } from "./shard-survey.ts";
 import { nodeIn, topologyOf, type TopologySources } from "./topology.ts";
 
 export interface ClusterKeyspacesOptions extends Pick<
@@ -74,6 +75,9 @@ type Decision = (newest: Catalog, topology: Topology) => CatalogAnswer;
 /** The catalog on which a decision was made, and its result. */
 type Planned = Result<{ readonly before: Catalog; readonly catalog: Catalog }>;
 
+const listed = <Info extends KeyspaceInfo>(all: readonly Info[]): Info[] =>
+  all.filter(({ state }) => state !== "deleted").sort((a, b) => (a.name < b.name ? -1 : 1));
+
 export class ClusterKeyspaces implements KeyspacePort {
   readonly #options: ClusterKeyspacesOptions;
   #health: Promise<Result<KeyspaceHealth>> | null = null;
@@ -92,9 +96,10 @@ export class ClusterKeyspaces implements KeyspacePort {
   async list(): Promise<Result<{ readonly keyspaces: readonly KeyspaceInfo[] }>> {
     const failure = await this.#refresh();
     if (failure !== null) return failure;
-    const all = this.#catalog.keyspaces.map((each) => this.#infoOf(each));
-    const keyspaces = all.filter(({ state }) => state !== "deleted");
-    return { ok: true, keyspaces: keyspaces.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+    return {
+      ok: true,
+      keyspaces: listed(this.#catalog.keyspaces.map((each) => this.#infoOf(each))),
+    };
   }
 
   async show(name: string): Promise<Result<KeyspaceDetails>> {
@@ -103,10 +108,24 @@ export class ClusterKeyspaces implements KeyspacePort {
     const survey = await this.#survey();
     const keyspace = keyspaceNamed(survey.catalog, survey.topology, name);
     if (keyspace === undefined) return unknownKeyspace(name);
-    const shards = shardsOf(survey.catalog, keyspace)
-      .filter(({ isDeleted }) => isDeleted === keyspace.isDeleted)
-      .map((shard) => shardInfo(survey, shard));
-    return { ok: true, ...keyspaceInfo(survey.catalog, survey.topology, keyspace), shards };
+    return { ok: true, ...keyspaceDetails(survey, keyspace) };
+  }
+
+  async overview(): Promise<Result<KeyspaceOverview>> {
+    const failure = await this.#whenMember();
+    if (failure !== null) return failure;
+    // Without keyspaces, the other nodes have nothing to report.
+    const survey = this.#hasFeature
+      ? await this.#survey()
+      : { catalog: this.#catalog, topology: this.topology(), reports: new Map() };
+    const { catalog, topology } = survey;
+    return {
+      ok: true,
+      keyspaces: listed(catalog.keyspaces.map((each) => keyspaceDetails(survey, each))),
+      nodes: topology.nodes.map(({ id, zone, isUp, isDrained }) => ({ id, zone, isUp, isDrained })),
+      moves: pendingMoves(survey),
+      ...keyspaceHealth(survey, this.#options.self),
+    };
   }
 
   async create(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>> {

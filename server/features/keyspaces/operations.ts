@@ -9,20 +9,13 @@ import { sendOperation } from "../../api/operations/sending.ts";
 import { isZoneName } from "../../peer-identity.ts";
 import { defaultKeyspace, keyspaceNameForm } from "../../state/catalog/catalog.ts";
 import { badRequest, notImplemented } from "../../store/failure.ts";
-import {
-  countField,
-  frozenList,
-  namedObject,
-  needsWord,
-  optionalField,
-  parsedBy,
-  withTraits,
-} from "../../store/field.ts";
+import { countField, needsWord, optionalField, parsedBy, withTraits } from "../../store/field.ts";
 import { parseBytes } from "../../store/format/byte-size.ts";
 import {
   keyspaceDetailsJson,
   keyspaceHealthJson,
   keyspaceJson,
+  keyspaceListJson,
   type KeyspaceInfo,
 } from "../../store/keyspaces.ts";
 import { detailsReply, keyspaceReply, keyspacesReply } from "./keyspace-text.ts";
@@ -146,11 +139,14 @@ const listKeyspaces = operation({
   id: "keyspaces",
   summary: "Lists the keyspaces that the token has rights for, without `default`",
   route: "GET /v1/keyspaces",
-  answer: plainKind(
-    "The keyspaces.",
-    namedObject("Keyspaces", { keyspaces: frozenList(keyspaceJson) }),
-  ),
-  run: ({ keyspaces }) => keyspaces.list(),
+  query: {
+    details: optionalField(
+      booleanField,
+      "Adds replicas, nodes, moves and findings, as this node sees them. Needs the right `monitor`.",
+    ),
+  },
+  answer: plainKind("The keyspaces.", keyspaceListJson),
+  run: ({ keyspaces }, { details }) => (details ? keyspaces.overview() : keyspaces.list()),
   command: {
     name: "keyspace list",
     help: "List the keyspaces",

@@ -2,9 +2,20 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { ReplicaReport, ReplicasReport } from "../../replica/shards/replica-report.ts";
-import { votesOn, type Catalog, type Shard } from "../../state/catalog/catalog.ts";
-import type { PendingMove, ReplicaInfo, ShardInfo } from "../../store/keyspaces.ts";
-import { holdersOf, isInPlace, liveShards, nameOfShard } from "./catalog-views.ts";
+import {
+  shardsOf,
+  votesOn,
+  type Catalog,
+  type Keyspace,
+  type Shard,
+} from "../../state/catalog/catalog.ts";
+import type {
+  KeyspaceDetails,
+  PendingMove,
+  ReplicaInfo,
+  ShardInfo,
+} from "../../store/keyspaces.ts";
+import { holdersOf, isInPlace, keyspaceInfo, liveShards, nameOfShard } from "./catalog-views.ts";
 import { nodesAre, nodesPhrase } from "./phrases.ts";
 import type { Topology } from "./placement.ts";
 import { nodeIn } from "./topology.ts";
@@ -38,6 +49,13 @@ export const silentVoters = (survey: ShardSurvey, shard: Shard): NodeId[] =>
 export const hasMajority = (survey: ShardSurvey, shard: Shard): boolean =>
   2 * silentVoters(survey, shard).length < shard.voters.length &&
   shard.voters.some(({ node }) => isServing(survey, shard, node));
+
+export function keyspaceDetails(survey: ShardSurvey, keyspace: Keyspace): KeyspaceDetails {
+  const shards = shardsOf(survey.catalog, keyspace)
+    .filter(({ isDeleted }) => isDeleted === keyspace.isDeleted)
+    .map((shard) => shardInfo(survey, shard));
+  return { ...keyspaceInfo(survey.catalog, survey.topology, keyspace), shards };
+}
 
 export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
   const { number, group, wanted, start } = shard;

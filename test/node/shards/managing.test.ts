@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeId } from "../../../server/raft/entry.ts";
-import type { KeyspaceDetails } from "../../../server/store/keyspaces.ts";
+import type { KeyspaceDetails, KeyspaceOverview } from "../../../server/store/keyspaces.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { recordKeyspace, settleMs } from "./keyspace-nodes.ts";
@@ -144,7 +144,23 @@ scenario("a token lists its own keyspaces, and only an admin changes them", asyn
   assert.equal(await namesFor(tokens.other), []);
   assert.equal(await namesFor(tokens.monitor), ["lost missing", "mail ready"]);
   assert.is((await send("GET /v1/keyspaces")).status, 401);
-  for (const request of ["GET /v1/keyspaces/mail", "GET /v1/moves", "GET /v1/health"]) {
+  const all = (await send("GET /v1/keyspaces?details", undefined, tokens.monitor)).json();
+  const { keyspaces, nodes, moves, problems } = all as unknown as KeyspaceOverview;
+  assert.equal(
+    keyspaces.map(({ name, shards }) => [name, shards[0]?.replicas.map(({ role }) => role)]),
+    [
+      ["lost", []],
+      ["mail", ["leader"]],
+    ],
+  );
+  assert.equal(
+    nodes,
+    [1, 2, 3].map((id) => ({ id, zone: null, isUp: true, isDrained: false })),
+  );
+  assert.equal(moves, []);
+  assert.match(problems.join(), /^keyspace lost: missing/);
+  for (const path of ["keyspaces/mail", "keyspaces?details", "moves", "health"]) {
+    const request = `GET /v1/${path}`;
     assert.is((await send(request, undefined, tokens.own)).status, 403, request);
     assert.is((await send(request, undefined, tokens.monitor)).status, 200, request);
   }
