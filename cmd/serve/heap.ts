@@ -31,3 +31,22 @@ export function useSmallHeap(): void {
     // The executable may have been replaced or deleted. The node then starts as it is.
   }
 }
+
+const lookEveryMs = 10_000;
+/** The process is idle if it has used less than this share of a core since the last look. */
+const idleShareMax = 0.15;
+
+/**
+ * Heartbeats make garbage too slowly for the collector to begin, so the memory of a node with many idle replicas would grow
+ * by a third. A collection of an idle node takes some milliseconds. A busy node collects by itself.
+ */
+export function collectWhileIdle(hasReplicas: () => boolean): void {
+  if (!("Bun" in globalThis)) return;
+  let before = process.cpuUsage();
+  const look = (): void => {
+    const { user, system } = process.cpuUsage(before);
+    if (hasReplicas() && user + system < idleShareMax * lookEveryMs * 1_000) Bun.gc(true);
+    before = process.cpuUsage();
+  };
+  setInterval(look, lookEveryMs).unref();
+}
