@@ -192,6 +192,10 @@ const sim: Record<string, Program> = {
     summary: "keyspaces whose replicas move under faults: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/sim/groups/run.ts"],
   },
+  rates: {
+    summary: "puts in a simulated second to one keyspace and to three, with assumed costs",
+    command: ["bun", "test/sim/groups/rates.ts"],
+  },
   standby: {
     summary: "a source and its standby under faults: --seeds A-B",
     command: ["bun", "test/server/features/standby/simulation.ts"],

@@ -45,18 +45,32 @@ export class GroupMachine {
     const isAlive = (): boolean => this.#life === life;
     const enter = (run: () => void): void => {
       if (!isAlive()) return;
-      if (time.nowMs < this.#pausedUntilMs) time.at(this.#pausedUntilMs, () => enter(run));
-      else this.#guarded(run);
+      backlog.push(run);
+      if (backlog.length === 1) workOff();
+    };
+    const backlog: (() => void)[] = [];
+    const workOff = (): void => {
+      for (let run = backlog[0]; run !== undefined && isAlive(); run = backlog[0]) {
+        if (time.nowMs < this.#pausedUntilMs) return void time.at(this.#pausedUntilMs, workOff);
+        this.#guarded(run);
+        backlog.shift();
+      }
     };
     this.disk.inBackground = (sync) => {
       this.pendingSyncs++;
-      time.after(2 * options.syncMs * random.float(), () =>
+      time.after(options.costs ? options.syncMs : 2 * options.syncMs * random.float(), () =>
         enter(() => {
           this.pendingSyncs--;
           sync();
         }),
       );
     };
+    if (options.costs?.blocksForSyncs === true) {
+      this.disk.interfere = (operation) => {
+        if (operation === "sync") this.spend(options.syncMs);
+        return { kind: "none" };
+      };
+    }
     trace.note(time.nowMs, "starts", this.id);
     this.#guarded(() => {
       const fatal = (error: unknown): void => void (isAlive() && this.#ended(error));
@@ -75,6 +89,12 @@ export class GroupMachine {
 
   pause(ms: number): void {
     this.#pausedUntilMs = this.#world.time.nowMs + ms;
+  }
+
+  /** The thread is busy for this time. Returns when it is free again. */
+  spend(ms: number): number {
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#world.time.nowMs) + ms;
+    return this.#pausedUntilMs;
   }
 
   kill(losesPower: boolean): void {

@@ -25,23 +25,13 @@ export async function changeAKeyspace(process: GroupProcess, world: GroupWorld):
   const [doomed] =
     isDeletion && random.float() < 0.5 ? (process.catalog.table.find(name)?.shards ?? []) : [];
   for (const id of doomed?.wanted.slice(0, 2) ?? []) if (id !== process.id) world.ageCatalog(id);
-  const wallMs = process.clock.wallMs();
   let done = "";
 
   const created = (catalog: Catalog): Catalog => {
-    const { head, keyspaces, shards } = catalog;
-    const earlier = keyspaces.filter((each) => each.name === name);
+    const earlier = catalog.keyspaces.filter((each) => each.name === name);
     if (earlier.some((each) => shardsOf(catalog, each).some(mayStillCommit))) return catalog;
-    const id = head.nextGroup;
-    const { features = [] } = process.cluster.node.configurations.committed;
-    const settings = { replicas: wanted.length, maxBytes: null, zones: null };
-    const place = { group: id, keyspace: id, number: 0, clusterId, wanted };
     done = "created";
-    return {
-      ...{ ...catalog, head: { ...head, nextGroup: id + 1 } },
-      keyspaces: [...keyspaces, { ...settings, id, name, createdMs: wallMs, isDeleted: false }],
-      shards: [...shards, newShard({ ...place, wallMs, features })],
-    };
+    return withSimKeyspace(catalog, { process, clusterId, name, wanted });
   };
   const decided = (catalog: Catalog): Catalog => {
     const found = catalog.keyspaces.find((each) => each.name === name && !each.isDeleted);
@@ -62,4 +52,21 @@ export async function changeAKeyspace(process: GroupProcess, world: GroupWorld):
 function drawNodes({ random, options }: GroupWorld, count: number): NodeId[] {
   const left = Array.from({ length: options.nodeCount }, (_, at) => nodeId(at + 1));
   return Array.from({ length: count }).flatMap(() => left.splice(random.below(left.length), 1));
+}
+
+export function withSimKeyspace(
+  catalog: Catalog,
+  asked: { process: GroupProcess; clusterId: string; name: string; wanted: readonly NodeId[] },
+): Catalog {
+  const { process, clusterId, name, wanted } = asked;
+  const { head, keyspaces, shards } = catalog;
+  const [id, wallMs] = [head.nextGroup, process.clock.wallMs()];
+  const { features = [] } = process.cluster.node.configurations.committed;
+  const settings = { replicas: wanted.length, maxBytes: null, zones: null };
+  const place = { group: id, keyspace: id, number: 0, clusterId, wanted };
+  return {
+    ...{ ...catalog, head: { ...head, nextGroup: id + 1 } },
+    keyspaces: [...keyspaces, { ...settings, id, name, createdMs: wallMs, isDeleted: false }],
+    shards: [...shards, newShard({ ...place, wallMs, features })],
+  };
 }

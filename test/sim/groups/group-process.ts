@@ -36,7 +36,6 @@ import { executeCall } from "./group-calls.ts";
 import type { GroupWorld } from "./group-world.ts";
 
 export const nodePath = "node";
-const logSizes = { segmentBytes: 2_000, preallocateBytes: 512, cacheBytes: 1_000 };
 
 /** What outlasts a process. */
 interface Hardware {
@@ -45,6 +44,7 @@ interface Hardware {
   readonly clock: SimClock;
   readonly files: Map<number, MachineFile>;
   drawIncarnation(): string;
+  spend(ms: number): number;
 }
 
 interface ProcessLife {
@@ -128,6 +128,7 @@ export class GroupProcess {
   }
 
   receive({ from, message, incarnation, route }: Delivery): void {
+    this.#spendOn(message);
     if (route !== undefined) this.replicas.receive(from, route, message);
     else if (message.type === "relay") this.relay.receive(from, message);
     else this.cluster.node.receive(from, message, incarnation);
@@ -144,8 +145,15 @@ export class GroupProcess {
     this.relay.disconnected(peer);
   }
 
+  /** Returns the time at which the work on the message is done. */
+  #spendOn({ type }: PeerMessage): number {
+    const { options, time } = this.#world;
+    if (options.costs === undefined) return time.nowMs;
+    return this.#hardware.spend(type === "append" ? options.costs.appendMs : 0);
+  }
+
   #network(): SharedNetwork {
-    const { network, time, clusterId } = this.#world;
+    const { network, clusterId } = this.#world;
     const isConnected = (peer: NodeId): boolean =>
       this.life.isAlive() && this.#world.isUp(peer) && network.isUp(this.id, peer);
     const send = (to: NodeId, message: PeerMessage, route?: ReplicaRoute): boolean => {
@@ -155,7 +163,7 @@ export class GroupProcess {
         message.type !== "appendAccepted" || this.#hardware.disk.isSynced(log),
         () => `node ${this.id} acknowledges entries before ${log} is synced`,
       );
-      network.send(this.id, to, { message, route, sentAtMs: time.nowMs });
+      network.send(this.id, to, { message, route, sentAtMs: this.#spendOn(message) });
       return true;
     };
     const about = { clusterId, members: [], revision: 0, features: knownFeatures };
@@ -195,7 +203,8 @@ export class GroupProcess {
   }
 
   #groupOptions({ group, incarnation }: GroupPlace) {
-    const { clusterId, random } = this.#world;
+    const { clusterId, options, random } = this.#world;
+    const { logSizes } = options;
     return {
       ...{ disk: this.#hardware.disk, directory: groupDirectory(nodePath, group), group, logSizes },
       owner: ownerOf(clusterId, incarnation),
@@ -213,8 +222,11 @@ export class GroupProcess {
         if (file.isDamaged) return { ok: false, damage: { path, detail: "a page is damaged" } };
         const store: SimMachine = new SimMachine(file, {
           ...{ formed, changes: null, version: "newer" },
-          onApplied: (point) =>
-            this.#world.checks.applied(group, point, store.applied.configuration),
+          onApplied: (point) => {
+            const { checks, options } = this.#world;
+            if (options.costs !== undefined) this.#hardware.spend(options.costs.entryMs);
+            checks.applied(group, point, store.applied.configuration);
+          },
         });
         return { ok: true, store };
       },
@@ -248,7 +260,7 @@ export class GroupProcess {
       shared: group === 0 ? { writes: shared.writes } : shared,
       snapshots: new SnapshotFiles(ofSnapshots),
       space: new ReservedSpace(this.#hardware.disk, nodePath),
-      syncsInBackground: () => shared.hasSeveral,
+      syncsInBackground: () => shared.hasSeveral && !this.#world.options.costs?.blocksForSyncs,
       configurationChanged: (now) => {
         members.update(now.committed);
         checks.committed(group, now.committed);

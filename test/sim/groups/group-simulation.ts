@@ -3,22 +3,16 @@
  * the faults end, and the cluster must reach what the catalog wants. The history of each keyspace must be linearizable.
  */
 
-import { incarnationOf, memberNamed } from "../../../lab/process/directories.ts";
-import { SimNetwork, type Delivery } from "../../../lab/world/network.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
-import { SimTime } from "../../../lab/world/time.ts";
-import { claim, Coverage, Trace } from "../../../lab/world/trace.ts";
+import { claim, type Coverage, type Trace } from "../../../lab/world/trace.ts";
 import { must } from "../../../server/raft/assert.ts";
-import { configuration } from "../../../server/raft/configuration.ts";
-import { nodeId, type NodeId } from "../../../server/raft/entry.ts";
-import { clusterIdOf } from "../../../server/replica/members/formation.ts";
 import { isSettled } from "../../../server/state/catalog/catalog.ts";
-import { GroupChecks } from "./group-checks.ts";
 import { GroupClients } from "./group-clients.ts";
+import { GroupCluster } from "./group-cluster.ts";
 import { GroupFaults } from "./group-faults.ts";
-import { GroupMachine } from "./group-machine.ts";
+import type { GroupMachine } from "./group-machine.ts";
 import { changeAKeyspace } from "./group-operator.ts";
-import { drawGroupOptions, type GroupWorld } from "./group-world.ts";
+import { drawGroupOptions } from "./group-world.ts";
 
 export interface GroupRun {
   readonly seed: number;
@@ -32,7 +26,8 @@ export interface GroupRun {
 const settleMsMax = 60_000;
 
 export async function simulateGroups(seed: number): Promise<GroupRun> {
-  const simulation = new GroupSimulation(seed);
+  const random = new SeededRandom(seed);
+  const simulation = new GroupSimulation(random, drawGroupOptions(random));
   const failure = await simulation.run().catch((error: unknown) => error as Error);
   const { time, coverage, trace } = simulation;
   return { seed, simulatedMs: time.nowMs, coverage, trace, failure };
@@ -44,98 +39,30 @@ export function describeGroupRun({ seed, failure, trace }: GroupRun, eventCount:
   return [head, ...trace.lastEvents.slice(-eventCount), replay].join("\n");
 }
 
-class GroupSimulation implements GroupWorld {
-  readonly time = new SimTime();
-  readonly trace = new Trace();
-  readonly coverage = new Coverage();
-  readonly checks = new GroupChecks();
-  readonly random: SeededRandom;
-  readonly options: GroupWorld["options"];
-  readonly network: SimNetwork;
-  readonly members: GroupWorld["members"];
-  readonly clusterId: string;
-  readonly #machines: readonly GroupMachine[];
+class GroupSimulation extends GroupCluster {
   #isCalm = false;
-  #failure: { readonly error: unknown } | null = null;
-
-  constructor(seed: number) {
-    const random = new SeededRandom(seed);
-    this.random = random;
-    this.options = drawGroupOptions(random);
-    const { nodeCount } = this.options;
-    const ids = Array.from({ length: nodeCount }, (_, at) => nodeId(at + 1));
-    this.members = configuration(
-      ids.map((id) => ({
-        ...memberNamed(id, incarnationOf(id, 1)),
-        role: id > 3 ? "learner" : "voter",
-      })),
-    );
-    this.clusterId = clusterIdOf(this.members.members);
-    this.network = new SimNetwork({
-      ...{ time: this.time, random, nodeCount, latencyMs: random.pick([0.2, 3]) },
-      incarnationOf: (id) => incarnationOf(id, 1),
-      deliver: (delivery) => this.#deliver(delivery),
-    });
-    this.#machines = ids.map((id) => new GroupMachine(id, this));
-  }
-
-  isUp(id: NodeId): boolean {
-    return this.#machine(id).process !== null;
-  }
-
-  ageCatalog(id: NodeId): void {
-    this.#machine(id).deafUntilMs = this.time.nowMs + 6_000 * this.random.float();
-  }
-
-  died(id: NodeId): void {
-    const { network, random, time } = this;
-    for (const { id: other, process } of this.#machines) {
-      // Messages on the way to the ended process do not reach the next one.
-      network.link(other, id).epoch++;
-      if (network.link(id, other).isCut) continue;
-      time.after(1, () => process?.life.enter(() => process.disconnected(id)));
-    }
-    time.after(random.pick([20, 500, 3_000]) * (0.5 + random.float()), () =>
-      this.#machine(id).start(),
-    );
-  }
-
-  fail(error: unknown): void {
-    this.#failure ??= { error };
-  }
 
   async run(): Promise<null> {
     const { options, random, time } = this;
-    const faults = new GroupFaults(this, this.#machines);
-    const clients = new GroupClients(this, () => random.pick(this.#machines).process);
-    for (const machine of this.#machines) machine.start();
-    await this.#runUntil(1_000);
+    const faults = new GroupFaults(this, this.machines);
+    const clients = new GroupClients(this, () => random.pick(this.machines).process);
+    for (const machine of this.machines) machine.start();
+    await this.runUntil(1_000);
     this.#repeat(options.faultEveryMs, () => faults.strike());
     this.#repeat(options.planEveryMs, () => {
-      const { process } = random.pick(this.#machines);
+      const { process } = random.pick(this.machines);
       process?.life.enter(
         () => void changeAKeyspace(process, this).catch((error: unknown) => this.fail(error)),
       );
     });
     this.#repeat(options.thinkMs / 8, () => clients.call());
-    await this.#runUntil(time.nowMs + options.durationMs);
+    await this.runUntil(time.nowMs + options.durationMs);
     this.#isCalm = true;
     await this.#settle();
-    clients.readAll(must(this.#machines[0]?.process, "the node runs"));
-    await this.#runUntil(time.nowMs + 500);
+    clients.readAll(must(this.machines[0]?.process, "the node runs"));
+    await this.runUntil(time.nowMs + 500);
     clients.check();
     return null;
-  }
-
-  #machine(id: NodeId): GroupMachine {
-    return must(this.#machines[id - 1], "ids count from 1");
-  }
-
-  #deliver(delivery: Delivery): void {
-    const { process, deafUntilMs } = this.#machine(delivery.to);
-    const isOfCatalog = delivery.route === undefined && delivery.message.type !== "relay";
-    if (isOfCatalog && this.time.nowMs < deafUntilMs) return;
-    process?.life.enter(() => process.receive(delivery));
   }
 
   #repeat(meanMs: number, run: () => void): void {
@@ -146,20 +73,14 @@ class GroupSimulation implements GroupWorld {
     });
   }
 
-  async #runUntil(endMs: number): Promise<void> {
-    // Each promise of a chain continues one event later, which is one of the orders that a real process has.
-    while (this.#failure === null && this.time.step(endMs)) await Promise.resolve();
-    if (this.#failure !== null) throw this.#failure.error;
-  }
-
   /** A fault or a plan may still be under way, so the cluster must be settled for some seconds in a row. */
   async #settle(): Promise<void> {
     const endMs = this.time.nowMs + settleMsMax;
     for (let calmSeconds = 0; calmSeconds < 4;) {
       this.network.heal();
-      for (const machine of this.#machines) machine.heal();
-      await this.#runUntil(this.time.nowMs + 1_000);
-      const open = this.#machines.flatMap((machine) => whatIsOpen(machine, this.#machines));
+      for (const machine of this.machines) machine.heal();
+      await this.runUntil(this.time.nowMs + 1_000);
+      const open = this.machines.flatMap((machine) => whatIsOpen(machine, this.machines));
       claim(open.length === 0 || this.time.nowMs < endMs, () => `no end: ${open.join("\n")}`);
       calmSeconds = open.length === 0 ? calmSeconds + 1 : 0;
     }

@@ -7,6 +7,7 @@ import type { Coverage, Trace } from "../../../lab/world/trace.ts";
 import { defaultLimits, type Limits } from "../../../server/limits.ts";
 import type { Configuration } from "../../../server/raft/configuration.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
+import type { LogSizes } from "../../../storage/directory/group-files.ts";
 import type { GroupChecks } from "./group-checks.ts";
 
 export interface GroupRunOptions {
@@ -17,6 +18,20 @@ export interface GroupRunOptions {
   readonly planEveryMs: number;
   readonly syncMs: number;
   readonly thinkMs: number;
+  readonly latencyMs: number;
+  readonly logSizes: LogSizes;
+  /** Default: work takes no time, and the time of a sync varies. */
+  readonly costs?: AssumedCosts;
+}
+
+/** The time that the one thread of a node needs for its work. With these, each sync takes `syncMs`. */
+export interface AssumedCosts {
+  /** To send or to receive an append. */
+  readonly appendMs: number;
+  /** To store and apply an entry. */
+  readonly entryMs: number;
+  /** Syncs block the thread, as they do on a node without keyspaces. */
+  readonly blocksForSyncs: boolean;
 }
 
 export function drawGroupOptions(random: SeededRandom): GroupRunOptions {
@@ -37,6 +52,8 @@ export function drawGroupOptions(random: SeededRandom): GroupRunOptions {
     planEveryMs: random.pick([300, 1_000, 3_000]),
     syncMs: random.pick([0.2, 2, 15]),
     thinkMs: random.pick([100, 400]),
+    latencyMs: random.pick([0.2, 3]),
+    logSizes: { segmentBytes: 2_000, preallocateBytes: 512, cacheBytes: 1_000 },
   };
 }
 

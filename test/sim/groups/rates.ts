@@ -1,0 +1,70 @@
+/**
+ * `npm run sim -- rates`: three nodes that each have a core and a disk of their own, in simulated time. The nodes are real, and
+ * the costs of their work are assumed. 192 clients put to the leader of one keyspace, and then to the leaders of three. It
+ * fails if three keyspaces write less than one. The runs with blocking syncs show what the background syncs are for.
+ */
+
+import { SeededRandom } from "../../../lab/world/random.ts";
+import { claim } from "../../../lab/world/trace.ts";
+import { defaultLimits } from "../../../server/limits.ts";
+import { must } from "../../../server/raft/assert.ts";
+import { nodeId } from "../../../server/raft/entry.ts";
+import { GroupCluster } from "./group-cluster.ts";
+import { withSimKeyspace } from "./group-operator.ts";
+import { drawGroupOptions } from "./group-world.ts";
+
+const assumed = { syncMs: 1, latencyMs: 0.1, appendMs: 0.05, entryMs: 0.014, requestMs: 0.02 };
+const [clients, warmUpMs, measuredMs] = [192, 100, 500];
+const value = new Uint8Array(100);
+
+async function putsPerSecond(keyspaces: number, blocksForSyncs: boolean): Promise<number> {
+  const random = new SeededRandom(1);
+  const cluster = new GroupCluster(random, {
+    ...{ ...drawGroupOptions(random), ...assumed, nodeCount: 3, limits: defaultLimits },
+    logSizes: { segmentBytes: 1 << 20, preallocateBytes: 1 << 16, cacheBytes: 1 << 20 },
+    costs: { ...assumed, blocksForSyncs },
+  });
+  const { clusterId, machines, time } = cluster;
+  for (const machine of machines) machine.start();
+  await cluster.runUntil(2_000);
+  const process = must(machines[0]?.process, "the node runs");
+  for (let at = 0; at < keyspaces; at++) {
+    const wanted = [0, 1, 2].map((next) => nodeId(((at + next) % 3) + 1));
+    const asked = { process, clusterId, name: `k${at}`, wanted };
+    void process.catalog.plan((newest) => ({ ok: true, catalog: withSimKeyspace(newest, asked) }));
+    await cluster.runUntil(time.nowMs + 4_000);
+  }
+
+  let puts = 0;
+  for (let client = 0; client < clients; client++) {
+    const at = client % keyspaces;
+    const machine = must(machines[at], "each keyspace has a node of its own as leader");
+    const { life, replicas } = must(machine.process, "the node runs");
+    const { node, store } = must(replicas.serving(at + 1), "the replica votes");
+    claim(node.leadership.role === "leader", () => `node ${machine.id} does not lead`);
+    const put = async (): Promise<void> => {
+      machine.spend(assumed.requestMs);
+      const answer = await store.put(`key-${client}`, value);
+      claim(answer.ok, () => JSON.stringify(answer));
+      puts++;
+      send();
+    };
+    const run = (): void => void put().catch((error: unknown) => cluster.fail(error));
+    const send = (): void => void time.after(2 * assumed.latencyMs, () => life.enter(run));
+    send();
+  }
+  await cluster.runUntil(time.nowMs + warmUpMs);
+  puts = 0;
+  await cluster.runUntil(time.nowMs + measuredMs);
+  return (puts * 1_000) / measuredMs;
+}
+
+for (const blocksForSyncs of [true, false]) {
+  const one = await putsPerSecond(1, blocksForSyncs);
+  const three = await putsPerSecond(3, blocksForSyncs);
+  console.log(
+    `${blocksForSyncs ? "blocking" : "background"} syncs: one keyspace ${one} puts a second, ` +
+      `three ${three}; ratio ${(three / one).toFixed(2)}`,
+  );
+  if (!blocksForSyncs && three < one) process.exitCode = 1;
+}
