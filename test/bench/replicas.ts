@@ -10,8 +10,8 @@ import { AwaitedConnection } from "./http-connection.ts";
 import { cpuUs } from "./processor-time.ts";
 
 const { values: flags } = parseArgs({ options: { seconds: { type: "string", default: "60" } } });
-/** For this time after a change, the runtime still compiles the code of idle replicas. */
-const restMs = 45_000;
+/** For this time after the start, and after the creation of replicas, the runtime still compiles the code of idle nodes. */
+const [startRestMs, replicasRestMs] = [45_000, 150_000];
 const idleMs = 15_000;
 const idle = { replicas: 32, addedMbMax: 50, addedPercentMax: 7 };
 const busy = { replicas: 64, mbMax: 600, connections: 4, keys: 20_000, valueBytes: 1_000 };
@@ -20,7 +20,7 @@ const cluster = await BenchCluster.start(3);
 const { httpPort } = await cluster.leader();
 
 /** The share of a core in percent, and the memory, of each node. */
-async function measureIdle(): Promise<{ percent: number; mb: number }[]> {
+async function measureIdle(restMs: number): Promise<{ percent: number; mb: number }[]> {
   const spentUs = (): number[] => cluster.nodes.map(({ process: { pid = 0 } }) => cpuUs([pid]));
   await pause(restMs);
   const before = spentUs();
@@ -62,9 +62,9 @@ async function load(keyspace: number, port: number, endMs: number): Promise<void
 const listed = (values: readonly number[], digits: number): string =>
   values.map((value) => value.toFixed(digits)).join(", ");
 
-const alone = await measureIdle();
+const alone = await measureIdle(startRestMs);
 await createKeyspaces(0, idle.replicas);
-const withIdle = await measureIdle();
+const withIdle = await measureIdle(replicasRestMs);
 const added = (name: "percent" | "mb"): number[] =>
   withIdle.map((each, at) => each[name] - (alone[at]?.[name] ?? NaN));
 const of = (name: "percent" | "mb"): number[] => alone.map((each) => each[name]);
