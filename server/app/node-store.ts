@@ -121,6 +121,7 @@ import { whyNotReady } from "../replica/requests/readiness.ts";
 import { doubtAt, TokenOwner, OwnedStore } from "./owned-store.ts";
 import { StoreTokens } from "../features/tokens/tokens.ts";
 import { openWatch, watchAt } from "../replica/requests/watching.ts";
+import { changeCurrentMembers } from "./current-members.ts";
 
 export interface NodeStoreOptions extends StatusOptions {
   /** Called when reading the state has failed: the state is damaged, and must not be read any more. */
@@ -374,9 +375,8 @@ export class NodeStore implements Store, DenoBase {
   }
 
   async changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
-    const based = revision === undefined ? await this.members() : ({ ok: true, revision } as const);
-    if (!based.ok) return notApplied(based);
-    const answer = await this.#askLeader({ kind: "change", change, revision: based.revision });
+    if (revision === undefined) return changeCurrentMembers(this, change);
+    const answer = await this.#askLeader({ kind: "change", change, revision });
     return answer.ok ? membersAnswer(answer.configuration) : answer;
   }
 

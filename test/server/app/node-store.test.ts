@@ -8,7 +8,7 @@ import { hashOf } from "../../../server/api/access/token-text.ts";
 import { bytesOf } from "../../../client/values/bytes.ts";
 import { defaultLimits } from "../../../server/limits.ts";
 import { must } from "../../../server/raft/assert.ts";
-import type { NodeId } from "../../../server/raft/entry.ts";
+import { nodeId, type NodeId } from "../../../server/raft/entry.ts";
 import type { TransactionCommand } from "../../../server/state/commands/transaction.ts";
 import type { WatchBatches } from "../../../server/store/watching.ts";
 import { SimulatedNodes } from "../simulated-nodes.ts";
@@ -258,6 +258,23 @@ test("a log is given up as far as the state stands for it, and nobody needs it",
   );
   const future = await untilSettled(nodes, client.compact(lastLogIndex + 9));
   assert.ok(!future.ok && future.code === "bad_request");
+});
+
+test("a change of members that names no revision is not refused for another change at the same time", async () => {
+  const nodes = new SimulatedNodes({ count: 3 });
+  const store = storeOf(nodes, nodes.awaitLeader());
+  const add = (id: number) =>
+    store.changeMembers({
+      kind: "add",
+      id: nodeId(id),
+      raft: `node${id}:63000`,
+      http: `node${id}:8000`,
+    });
+  const answers = await untilSettled(nodes, Promise.all([add(4), add(5)]));
+  assert.equal(
+    answers.map((answer) => answer.ok || answer.detail),
+    [true, true],
+  );
 });
 
 test.run();
