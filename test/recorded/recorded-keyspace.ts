@@ -87,12 +87,15 @@ class RecordedKeyspace extends RecordedData {
   }
 }
 
+/** The runtime words this error, and these nodes do not run on the runtime of the recording. */
+const withoutParserText = (line: string): string => line.replace(/(?<=is not valid JSON): .*/, "");
+
 /** The log of a keyspace begins at another index, and its replica is on another node. */
 function expected(line: string, recorded: readonly string[]): readonly string[] {
   // The metrics of the shared node have the requests of all transcripts.
   if (line === "metrics") return [];
   return recorded.map((answer) =>
-    answer
+    withoutParserText(answer)
       .replace('"oldestRevision":0', `"oldestRevision":${startIndex}`)
       .replace(
         /"nodeId":1(.*)"firstLogIndex":1/,
@@ -108,7 +111,9 @@ export function playOnKeyspaces(names: readonly string[]): void {
   const player: Player = async (scope, cases) => {
     const keyspace = await new RecordedKeyspace(nodes(), `played-${++count}`).start(scope);
     const answers = await new HttpPlayer(scope, keyspace).playAll(cases);
-    return answers.map((answer, at) => (cases[at] === "metrics" ? [] : answer));
+    return answers.map((answer, at) =>
+      cases[at] === "metrics" ? [] : answer.map(withoutParserText),
+    );
   };
   playTranscripts("http", player, { names, expected });
 }
