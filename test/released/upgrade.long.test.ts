@@ -99,7 +99,7 @@ for (const release of releases) {
     stage(
       "after the upgrade calls share a request, and its client is served",
       async ({ cluster, modules }) => {
-        assert.equal(await batchStatusesAt(cluster.node(2), "upgraded"), [200, 200]);
+        assert.equal(await batchStatusesAt(cluster.node(2), "upgraded"), [200, 200, 200, 200]);
         using older = modules[0]?.connect(
           `127.0.0.1:${cluster.node(3).httpPort}`,
         ) as unknown as Client;

@@ -7,7 +7,7 @@ import { describeGroupRun, simulateGroups } from "./group-simulation.ts";
 
 const coverage = new Coverage();
 
-for (let seed = 1; seed <= 12; seed++) {
+for (let seed = 11; seed <= 22; seed++) {
   test(`seed ${seed} holds`, async () => {
     const run = await simulateGroups(seed);
     coverage.merge(run.coverage);
