@@ -15,7 +15,7 @@ async function run(
   scope: Scope,
   all: Cluster,
   line: string,
-  { input = "", ...environment } = {} as Record<string, string>,
+  { input = "", ...environment }: Record<string, string> = {},
 ) {
   const child = new KvProcess(scope, {
     name: `kv ${line}`,

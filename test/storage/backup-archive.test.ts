@@ -40,12 +40,15 @@ test("tar reads the size of a part of more than 8 GiB", () => {
 test("an archive that ends early or late is rejected, wherever it ends", () => {
   for (let length = 0; length < whole.length; length++)
     assert.is(archiveIn(whole.subarray(0, length)), "its end is missing");
-  assert.match(String(archiveIn(Buffer.concat([whole, whole]))), /more bytes/);
+  assert.match(JSON.stringify(archiveIn(Buffer.concat([whole, whole]))), /more bytes/);
 });
 
 test("a keyspace cannot be removed from the contents", () => {
   const changed = Buffer.from(whole).toString("latin1").replace('"mail"', '"mall"');
-  assert.match(String(archiveIn(Buffer.from(changed, "latin1"))), /does not match its checksum/);
+  assert.match(
+    JSON.stringify(archiveIn(Buffer.from(changed, "latin1"))),
+    /does not match its checksum/,
+  );
 });
 
 test("each later restore of a young shard begins above the entries of the one before", () => {

@@ -104,9 +104,9 @@ scenario(
     assert.is(outcome, "kv-backup.json shop.0.sqlite");
 
     // Streams and objects report their errors to the node as a whole.
-    const { onBug } = scene.serverOf(2).http.reach.node as HttpOptions;
+    const options = scene.serverOf(2).http.reach.node as HttpOptions;
     for (const group of [9, 1])
-      onBug?.(
+      options.onBug?.(
         new StateDamaged(`${scene.dataDir}/node-2/group-${group}/state.sqlite`, "a wrong row"),
       );
     const reported = scene.lines.filter((line) =>

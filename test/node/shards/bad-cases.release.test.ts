@@ -9,13 +9,13 @@ import { NodeSettings } from "../../../node/config/node-settings.ts";
 import type { NodeServer } from "../../../node/node-server.ts";
 import { useAccessToken } from "../../../node/outbound/access-token.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
-import { NodeDisk } from "../../../storage/disk/node-disk.ts";
 import { askPort } from "../../e2e/http.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { endpointOf, loneNode, restoreAt } from "./backup-scene.ts";
 import { recordKeyspace, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
 import { freeMember, managedNodes } from "./managed-nodes.ts";
+import { fillDisks } from "./full-disk.ts";
 
 /** Asks for the key `k`. A put writes `v`. */
 const askKey = ({ http }: NodeServer, method: string, name: string, token?: string) =>
@@ -113,12 +113,7 @@ scenario(
     const { options } = await join("add", 4);
     await create({ name: "full", on: [4] }, { name: "other", on: [1, 2, 3] });
     await untilWritten(serverOf(1), "full");
-    const { space } = NodeDisk.prototype;
-    scope.onEnd(() => void (NodeDisk.prototype.space = space));
-    NodeDisk.prototype.space = function (path) {
-      const found = space.call(this, path);
-      return path.startsWith(options.dataDir) ? { ...found, freeBytes: 1 << 20 } : found;
-    };
+    fillDisks(scope, (path) => path.startsWith(options.dataDir));
     await until("the keyspace is full", settleMs, async () => {
       return (await askKey(serverOf(1), "PUT", "full")).status === 507;
     });

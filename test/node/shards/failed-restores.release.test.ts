@@ -6,7 +6,6 @@ import * as assert from "uvu/assert";
 import { check } from "../../../cmd/directory/check.ts";
 import { recover } from "../../../cmd/directory/recover.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
-import { NodeDisk } from "../../../storage/disk/node-disk.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import {
@@ -18,6 +17,7 @@ import {
   untilGroups,
 } from "./backup-scene.ts";
 import { settleMs } from "./keyspace-nodes.ts";
+import { fillDisks } from "./full-disk.ts";
 
 scenario("an upload that is no whole backup of a shard changes nothing", async (scope) => {
   const scene = await backupScene(scope);
@@ -56,13 +56,8 @@ scenario("an upload that is no whole backup of a shard changes nothing", async (
 scenario("a restore that would fill the disk gives its space back at once", async (scope) => {
   const scene = await backupScene(scope);
   const [file, path] = [await scene.backUp("all"), `${scene.dataDir}/node-1`];
-  const { space } = NodeDisk.prototype;
-  scope.onEnd(() => void (NodeDisk.prototype.space = space));
   for (const large of ["upload.unfinished", "group-3.unfinished"]) {
-    NodeDisk.prototype.space = function (at) {
-      const found = space.call(this, at);
-      return existsSync(`${at}/${large}`) ? { ...found, freeBytes: 1 << 20 } : found;
-    };
+    fillDisks(scope, (at) => existsSync(`${at}/${large}`));
     const answer = await restoreAt(scene.serverOf(1), "copy", { file, source: "mail" });
     assert.match(answer, /^no_space/, large);
     assert.equal(groupsIn(path), ["group-0", "group-2"]);

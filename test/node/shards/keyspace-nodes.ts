@@ -75,17 +75,17 @@ export async function keyspaceNodes(scope: Scope, more: Partial<EmbeddedNodeOpti
   return {
     ...{ nodeOf, serverOf, portOf, lines: members.lines, options: members.options },
     /** `request` is a method and a target. */
-    ask(id: number, request: string, question?: HttpQuestion) {
+    ask: (id: number, request: string, question?: HttpQuestion) => {
       const [method = "", target = ""] = request.split(" ");
       return askPort(portOf(id), method, target, question);
     },
-    async create(...all: WantedKeyspace[]): Promise<void> {
+    create: async (...all: WantedKeyspace[]): Promise<void> => {
       for (const wanted of all) await recordKeyspace(serverOf(1), wanted);
       await Promise.all([1, 2, 3].map((id) => serverOf(id).shards.catalog.newest()));
       await Promise.all([1, 2, 3].map((id) => untilShardsSettle(serverOf(id))));
     },
     /** Starts a stopped node, and does not wait for a leader. */
-    async startAgain(id: number): Promise<void> {
+    startAgain: async (id: number): Promise<void> => {
       const options = must(members.options[id - 1], "the node exists");
       const again = await startedServer({ ...options, ...more }, false);
       scope.onEnd(again.stop);

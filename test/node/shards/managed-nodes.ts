@@ -25,7 +25,7 @@ export async function managedNodes(scope: Scope) {
   return {
     ...{ ...nodes, features, type },
     /** Starts a new machine after `member add` or `member replace`. */
-    async join(action: "add" | "replace", id: number) {
+    join: async (action: "add" | "replace", id: number) => {
       const [member, [{ cluster }]] = [await freeMember(id), nodes.options];
       assert.not.match(await type(`member ${action} ${member}`), /^error/);
       const options = { id, cluster: `${cluster},${member}`, dataDir: scope.temporaryDirectory() };

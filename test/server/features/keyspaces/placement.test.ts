@@ -186,7 +186,9 @@ test("a keyspace leaves the zones that it may no longer use, and a rebalance kee
     const keyspaces = before.keyspaces.map((each, at) => ({ ...each, zones: allowed[at] ?? null }));
     const limited = placed({ ...before, keyspaces }, nodes).catalog;
     for (const { shards } of [limited, balanced(limited, nodes)]) {
-      const used = shards.map((shard) => [...new Set(placesOf(shard, nodes, "zone"))].sort());
+      const used = shards.map((shard) =>
+        [...new Set(placesOf(shard, nodes, "zone"))].map(String).sort(),
+      );
       assert.equal(used, allowed, `seed ${seed}`);
     }
   }
