@@ -374,10 +374,12 @@ export class NodeStore implements Store, DenoBase {
     return answer.ok ? membersAnswer(node.configurations.committed) : readFailure(answer, node);
   }
 
-  async changeMembers(change: MemberChange, revision?: number): Promise<MembersAnswer> {
-    if (revision === undefined) return changeCurrentMembers(this, change);
-    const answer = await this.#askLeader({ kind: "change", change, revision });
-    return answer.ok ? membersAnswer(answer.configuration) : answer;
+  changeMembers(change: MemberChange, named?: number): Promise<MembersAnswer> {
+    const changeAt = async (revision: number): Promise<MembersAnswer> => {
+      const answer = await this.#askLeader({ kind: "change", change, revision });
+      return answer.ok ? membersAnswer(answer.configuration) : answer;
+    };
+    return named === undefined ? changeCurrentMembers(this, changeAt) : changeAt(named);
   }
 
   async transferLeadership(to: NodeId): Promise<Result<{ readonly leader: NodeId }>> {
