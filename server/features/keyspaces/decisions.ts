@@ -29,6 +29,7 @@ import {
   type Topology,
 } from "./placement.ts";
 import { nodeIn } from "./topology.ts";
+import { groupedBy } from "../../state/commands/grouped.ts";
 
 export const defaultReplicas = 3;
 
@@ -208,7 +209,7 @@ export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspac
     const count = shards.filter(({ wanted }) => wanted.includes(node.id)).length;
     return count >= replicasOnNodeMax ? `at the limit of ${replicasOnNodeMax} replicas` : null;
   };
-  const byObstacle = Map.groupBy(topology.nodes, obstacleOf);
+  const byObstacle = groupedBy(topology.nodes, obstacleOf);
   const reasons = [...byObstacle].flatMap(([obstacle, nodes]) => {
     const ids = nodes.map(({ id }) => id);
     return obstacle === null ? [] : [nodesAre(ids, obstacle)];

@@ -16,6 +16,7 @@ import {
   type ShardSurvey,
 } from "./shard-survey.ts";
 import { nodeIn } from "./topology.ts";
+import { groupedBy } from "../../state/commands/grouped.ts";
 
 export function keyspaceHealth(survey: ShardSurvey, self: NodeId): KeyspaceHealth {
   const { catalog, reports } = survey;
@@ -91,7 +92,7 @@ function concentrationOf({ topology }: ShardSurvey, { wanted }: Shard, keyspace:
     const placeOf = (node: PlacementNode) => node[kind];
     const places = new Set(allowed.map(placeOf)).size;
     const [place] =
-      [...Map.groupBy(nodes, placeOf)].find(([, own]) => 2 * own.length > wanted.length) ?? [];
+      [...groupedBy(nodes, placeOf)].find(([, own]) => 2 * own.length > wanted.length) ?? [];
     if (place === undefined || places < 2) continue;
     const where = place === null ? "the nodes without a zone have" : `${kind} ${place} has`;
     const advice = places < 3 ? `use three ${kind}s` : "run kv rebalance";

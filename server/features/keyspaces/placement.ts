@@ -21,6 +21,7 @@ import {
   type Shard,
 } from "../../state/catalog/catalog.ts";
 import { evenOut } from "./even-out.ts";
+import { groupedBy } from "../../state/commands/grouped.ts";
 
 export const replicasOnNodeMax = 64;
 
@@ -260,7 +261,7 @@ class Draft {
     },
   ): void {
     const movable = new Set(shards);
-    const byKeyspace = Map.groupBy(shards, ({ ofKeyspace }) => ofKeyspace);
+    const byKeyspace = groupedBy(shards, ({ ofKeyspace }) => ofKeyspace);
     const ofSeveral = [...byKeyspace].filter(([, own]) => own.length > 1).map(([each]) => each);
     for (const tallies of [...ofSeveral, this.#all]) {
       const isOfAll = tallies === this.#all;

@@ -8,6 +8,7 @@ import { httpStatusOf, type Failure } from "../../store/failure.ts";
 import { frozenList, namedObject } from "../../store/field.ts";
 import { pendingMoveJson, type PendingMove } from "../../store/keyspaces.ts";
 import { keyspacesPhrase } from "./phrases.ts";
+import { groupedBy } from "../../state/commands/grouped.ts";
 
 export const listMoves = operation({
   id: "moves",
@@ -66,7 +67,7 @@ const unfinished = (reason: string): Failure => ({
 
 /** Null if one of the moves can go on. */
 function obstacleOfAll(moves: readonly PendingMove[]): string | null {
-  const byObstacle = Map.groupBy(moves, ({ obstacle }) => obstacle);
+  const byObstacle = groupedBy(moves, ({ obstacle }) => obstacle);
   if (byObstacle.has(null)) return null;
   const parts = [...byObstacle].map(([obstacle, own]) => {
     return `${keyspacesPhrase(own.map(({ keyspace }) => keyspace))} must wait, because ${obstacle}`;

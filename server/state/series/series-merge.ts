@@ -3,7 +3,7 @@
 import type { Index } from "../../raft/entry.ts";
 import type { Rows } from "../keys/rows.ts";
 import { pageOfBucket, type PageWriter } from "./bucket-page.ts";
-import { groupedBy } from "./grouped.ts";
+import { groupedBy } from "../commands/grouped.ts";
 import { OpenBuckets } from "./open-buckets.ts";
 import type { NumberedValue } from "./packed.ts";
 import { keptLevelsIn, levels, levelsKey } from "./series-levels.ts";

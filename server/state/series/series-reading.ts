@@ -11,7 +11,7 @@ import type {
 import type { RowReader } from "../keys/rows.ts";
 import { bucketsInPage, pageOfBucket, type PageBucket } from "./bucket-page.ts";
 import { bucketWith } from "./buckets.ts";
-import { groupedBy } from "./grouped.ts";
+import { groupedBy } from "../commands/grouped.ts";
 import { OpenBuckets } from "./open-buckets.ts";
 import { pendingValuesOf } from "./pending-reading.ts";
 import { levels, type Level } from "./series-levels.ts";

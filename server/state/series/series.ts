@@ -21,7 +21,7 @@ import type { LogEntry } from "../../raft/entry.ts";
 import { expiredPerEntry } from "../keys/deadlines.ts";
 import type { Rows } from "../keys/rows.ts";
 import { packedPageWith, plainPageWith } from "./bucket-page.ts";
-import { groupedBy } from "./grouped.ts";
+import { groupedBy } from "../commands/grouped.ts";
 import { numberedValue } from "./open-buckets.ts";
 import { PendingValues, type TreeLimits } from "./pending-values.ts";
 import { lengthen } from "./series-levels.ts";

@@ -8,7 +8,7 @@
  */
 
 import type { SeriesValue } from "../commands/series.ts";
-import { groupedBy } from "./grouped.ts";
+import { groupedBy } from "../commands/grouped.ts";
 import { numberedValue } from "./open-buckets.ts";
 import {
   packedNameAt,
