@@ -21,12 +21,12 @@ import { CommittedChanges } from "./state/changes.ts";
 import { epochMs } from "./simulated-globals.ts";
 import { SimNetwork } from "./world/network.ts";
 import { SeededRandom } from "./world/random.ts";
-import { SimTime, type SimTask } from "./world/time.ts";
+import { SimTime } from "./world/time.ts";
 import { Coverage, Trace } from "./world/trace.ts";
 
 const latencyMs = 0.5;
 
-const processOptions: ProcessOptions = {
+export const labOptions: ProcessOptions = {
   limits: { ...defaultLimits, diskFreeBytesMin: 0, diskReserveBytes: 0 },
   logSizes: { segmentBytes: 1 << 20, preallocateBytes: 1 << 12, cacheBytes: 1 << 20 },
   watcherLimits: defaultWatcherLimits,
@@ -50,9 +50,6 @@ export class LabCluster {
   readonly #died: (life: Life) => void;
   /** The node that led last. */
   #leader: SimProcess;
-
-  /** Events that may continue the story by themselves: the ends of its timers, and of messages to and from it. */
-  storyEvents = 0;
 
   /** `died` is called when a process has ended. */
   constructor(options: {
@@ -106,14 +103,6 @@ export class LabCluster {
     this.#meetings.start();
   }
 
-  /** Calls `run` in the story. */
-  after(ms: number, run: () => void): SimTask {
-    return this.time.after(ms, () => {
-      this.storyEvents++;
-      run();
-    });
-  }
-
   process(id: NodeId): SimProcess {
     return must(this.processes[id - 1], "ids count from 1");
   }
@@ -147,15 +136,8 @@ export class LabCluster {
 
   // ------------------------------------------------------------------ faults
 
-  /** Only nodes of one group reach each other. A node that no group names is alone. */
   partition(groups: readonly (readonly number[])[]): void {
-    const groupOf = (id: number): number => groups.findIndex((group) => group.includes(id));
-    for (const { id: from } of this.processes) {
-      for (const { id: to } of this.processes) {
-        const isTogether = groupOf(from) >= 0 && groupOf(from) === groupOf(to);
-        this.#network.link(from, to).isCut = from !== to && !isTogether;
-      }
-    }
+    this.#network.partition(groups);
   }
 
   slowDisk(process: SimProcess, syncMs: number): void {
@@ -182,7 +164,7 @@ export class LabCluster {
 
   #surroundings(): Surroundings {
     return {
-      options: processOptions,
+      options: labOptions,
       time: this.time,
       trace: this.trace,
       coverage: new Coverage(),

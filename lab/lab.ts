@@ -26,16 +26,45 @@ export interface LabNode {
   fullDisk(): void;
 }
 
+/** The keyspace that has the data and the objects of a story. The settings are those of `kv keyspace create`. */
+export interface LabKeyspace {
+  /** Default: `test`. */
+  readonly name?: string;
+  /** Default: 1. */
+  readonly shards?: number;
+  /** The number of segments of a key that choose its shard. Default: 2. */
+  readonly shardDepth?: number;
+  /** Copies of each shard: 1, 3 or 5. Default: 3, or 1 with fewer than three nodes. */
+  readonly replicas?: number;
+}
+
+/** One shard of the keyspace of a story. */
+export interface LabShard {
+  /** Its place in the keyspace, from 0. */
+  readonly number: number;
+  /** The nodes whose replicas vote. */
+  readonly nodes: readonly LabNode[];
+  /** The node that leads. While there is no leader, the node that led last. */
+  readonly leader: LabNode;
+  /**
+   * Moves the replicas to the nodes with these ids, while the shard serves. Resolves when they vote and the first one leads.
+   * Rejects if that takes a simulated minute, because nodes are down.
+   */
+  move(nodes: readonly number[]): Promise<void>;
+}
+
 export interface Lab {
   /** The seed of this run. */
   readonly seed: number;
   /** Simulated milliseconds since the beginning of the story. */
   readonly now: number;
   readonly nodes: readonly LabNode[];
-  /** The node that leads. While there is no leader, the node that led last. */
+  /** The node that leads; with a keyspace, its first shard. While there is no leader, the node that led last. */
   readonly leader: LabNode;
-  /** The client of `kv/client`. It asks another node if one does not answer. */
+  /** The client of `kv/client`, for the keyspace if there is one. It asks another node if one does not answer. */
   readonly kv: Client;
+  /** The shards of the keyspace. Empty without the option `keyspace`. */
+  readonly shards: readonly LabShard[];
   /** An object, called on a node that runs. The call is rejected if that node dies. */
   get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
   /** A number from 0 to less than 1, which the seed determines. */

@@ -12,24 +12,28 @@
  * elected, and what a power failure leaves of unsynced data. A story fails if it throws.
  */
 
+import { keyspaceNameProblem } from "../client/keyspaces/keyspace-name.ts";
 import type { AnyKind } from "../client/objects/object-run.ts";
 import type { Kind } from "../client/objects/kind.ts";
-import type { Story } from "./lab.ts";
+import { membersMax } from "../server/raft/configuration.ts";
+import type { LabKeyspace, Story } from "./lab.ts";
 import { runStory } from "./story-run.ts";
 
 export { checkLogStore } from "./ports/check-log-store.ts";
 export type { LogStore, MakeLogStore } from "./ports/check-log-store.ts";
 export { checkNetwork } from "./ports/check-network.ts";
 export type { MakeNetworks, Network, NetworkPair, PeerMessage } from "./ports/check-network.ts";
-export type { Lab, LabNode, Story } from "./lab.ts";
+export type { Lab, LabKeyspace, LabNode, LabShard, Story } from "./lab.ts";
 
 export interface SimulateOptions {
   /** The story runs with the seeds from 1 to this number. Default: 10. `KV_SEED` selects one seed. */
   readonly seeds?: number;
-  /** Number of nodes: 1 to 7. Default: 3. */
+  /** Number of nodes: 1 to 7, or to 64 with `keyspace`. Default: 3. */
   readonly nodes?: number;
   /** The kinds of objects that the nodes serve. */
   readonly objects?: readonly Kind[];
+  /** Puts the data and the objects of the story into a keyspace: `{ shards: 4 }`. Default: they are in `default`. */
+  readonly keyspace?: LabKeyspace;
 }
 
 /** A story has failed. `cause` is the error that it has thrown. */
@@ -51,15 +55,26 @@ const [seedMax, nodesMax] = [2 ** 31, 7];
 
 /** Rejects with a `StoryFailure` at the first seed that fails. Only one simulation can run at a time. */
 export async function simulate(options: SimulateOptions, story: Story): Promise<void> {
-  const { seeds = seedsDefault, nodes = nodesDefault, objects = [] } = options;
-  const nodeCount = wholeNumber(nodes, "nodes", nodesMax);
+  const { seeds = seedsDefault, nodes = nodesDefault, objects = [], keyspace } = options;
+  const nodeCount = wholeNumber(nodes, "nodes", keyspace === undefined ? nodesMax : membersMax);
+  if (keyspace !== undefined) checkKeyspace(keyspace);
   const kinds = objects as readonly AnyKind[];
   const only = process.env["KV_SEED"];
   const last = wholeNumber(only === undefined ? seeds : Number(only), "seeds", seedMax);
   for (let seed = only === undefined ? 1 : last; seed <= last; seed++) {
-    const { failure, storyMs } = await runStory({ seed, nodeCount, kinds }, story);
+    const { failure, storyMs } = await runStory({ seed, nodeCount, kinds, keyspace }, story);
     if (failure !== null) throw new StoryFailure(seed, storyMs, failure.error);
   }
+}
+
+/** The nodes check the other settings. */
+function checkKeyspace(keyspace: unknown): void {
+  if (typeof keyspace !== "object" || keyspace === null) {
+    throw new TypeError('`keyspace` is not an object; use one such as { name: "shop", shards: 4 }');
+  }
+  const { name } = keyspace as LabKeyspace;
+  const problem = name === undefined ? null : keyspaceNameProblem(name);
+  if (problem !== null) throw new TypeError(`\`keyspace\` is rejected: ${problem}`);
 }
 
 function wholeNumber(value: number, name: string, max: number): number {

@@ -3,7 +3,7 @@
  * services use them, and so does the code of a story. So all of them live in simulated time, and a seed repeats a run.
  */
 
-import type { LabCluster } from "./lab-cluster.ts";
+import type { StoryWaits } from "./story-waits.ts";
 import type { SeededRandom } from "./world/random.ts";
 import type { SimTask } from "./world/time.ts";
 
@@ -55,14 +55,14 @@ class StoryTimer implements Disposable {
 }
 
 export class SimulatedGlobals {
-  readonly #cluster: LabCluster;
+  readonly #waits: StoryWaits;
   readonly #random: SeededRandom;
   /** Each function restores one replaced property. */
   readonly #undo: (() => void)[] = [];
   readonly #timers = new Set<StoryTimer>();
 
-  constructor(cluster: LabCluster, random: SeededRandom) {
-    this.#cluster = cluster;
+  constructor(waits: StoryWaits, random: SeededRandom) {
+    this.#waits = waits;
     this.#random = random;
   }
 
@@ -77,15 +77,15 @@ export class SimulatedGlobals {
 
   /** Call `restore` when the simulation is over, also if it has failed. */
   install(): void {
-    const now = (): number => epochMs + Math.floor(this.#cluster.time.nowMs);
+    const now = (): number => epochMs + Math.floor(this.#waits.time.nowMs);
     const clear = (timer: unknown): void => {
       if (timer instanceof StoryTimer) timer.cancel();
     };
     const set = (run: Run, ms = 0, ...given: unknown[]): StoryTimer =>
-      this.#timer(() => this.#cluster.after(delayOf(ms), () => run(...given)));
+      this.#timer(() => this.#waits.after(delayOf(ms), () => run(...given)));
     const repeat = (run: Run, ms = 0, ...given: unknown[]): StoryTimer => {
       const timer = this.#timer(() =>
-        this.#cluster.after(delayOf(ms), () => {
+        this.#waits.after(delayOf(ms), () => {
           timer.refresh();
           run(...given);
         }),
@@ -110,7 +110,7 @@ export class SimulatedGlobals {
     };
     replace(globalThis, { setTimeout: set, setInterval: repeat, Date: dateAt(now) });
     replace(globalThis, { clearTimeout: clear, clearInterval: clear });
-    replace(performance, { now: () => this.#cluster.time.nowMs });
+    replace(performance, { now: () => this.#waits.time.nowMs });
     replace(Math, { random: () => this.#random.float() });
     replace(AbortSignal, { timeout: signalAfter });
   }

@@ -1,21 +1,22 @@
 /** The cluster of a story, as `lab.ts` describes it. */
 
-import { connect, type Client, type Duration } from "../client/client.ts";
+import { connect, type Client, type Duration, type Fetch } from "../client/client.ts";
+import { copyOfArguments } from "../client/objects/argument-copy.ts";
+import type { Kind, Stub } from "../client/objects/kind.ts";
+import type { AnyKind } from "../client/objects/object-run.ts";
 import { pauseMsOf } from "../client/values/time.ts";
 import { must } from "../server/raft/assert.ts";
-import { copyOfArguments } from "../client/objects/argument-copy.ts";
-import type { AnyKind } from "../client/objects/object-run.ts";
-import type { Kind, Stub } from "../client/objects/kind.ts";
-import type { LabCluster } from "./lab-cluster.ts";
-import type { SimProcess } from "./process/process.ts";
-import { originOf, type SimulatedFetch } from "./simulated-fetch.ts";
+import { KeyspaceCluster } from "./keyspace-cluster.ts";
+import type { Lab, LabNode, LabShard } from "./lab.ts";
+import { originOf } from "./simulated-fetch.ts";
+import type { StoryCluster, StoryMachine } from "./story-cluster.ts";
+import { StoryShard } from "./story-shard.ts";
 import type { SeededRandom } from "./world/random.ts";
-import type { Lab, LabNode } from "./lab.ts";
 
 export interface StoryLabOptions {
   readonly seed: number;
-  readonly cluster: LabCluster;
-  readonly fetch: SimulatedFetch;
+  readonly cluster: StoryCluster;
+  readonly fetch: Fetch;
   readonly random: SeededRandom;
   readonly kinds: readonly AnyKind[];
 }
@@ -24,29 +25,34 @@ export class StoryLab implements Lab {
   readonly seed: number;
   readonly nodes: readonly StoryNode[];
   readonly kv: Client;
+  readonly shards: readonly LabShard[];
   readonly #options: StoryLabOptions;
   readonly #startMs: number;
   /** Calls of `sleep` that have not returned. */
   sleeping = 0;
 
   constructor(options: StoryLabOptions) {
-    const { seed, cluster, fetch } = options;
+    const { seed, cluster } = options;
     this.seed = seed;
     this.#options = options;
-    this.#startMs = cluster.time.nowMs;
-    this.nodes = cluster.processes.map((process) => new StoryNode(process, options));
+    this.#startMs = cluster.waits.time.nowMs;
+    this.nodes = cluster.nodes.map((machine) => new StoryNode(machine, options));
     this.kv = clientOf(
-      fetch,
+      options,
       this.nodes.map(({ id }) => id),
     );
+    this.shards =
+      cluster instanceof KeyspaceCluster
+        ? cluster.shards.map((shard) => new StoryShard(shard, cluster, this.nodes))
+        : [];
   }
 
   get now(): number {
-    return this.#options.cluster.time.nowMs - this.#startMs;
+    return this.#options.cluster.waits.time.nowMs - this.#startMs;
   }
 
   get leader(): StoryNode {
-    return this.#nodeOf(this.#options.cluster.leader);
+    return must(this.nodes[this.#options.cluster.leaderId - 1], "ids count from 1");
   }
 
   get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M> {
@@ -63,7 +69,7 @@ export class StoryLab implements Lab {
     // With no time at all, a loop that polls would never see the next event.
     const ms = Math.max(1, pauseMsOf(time, "time"));
     this.sleeping++;
-    await new Promise<void>((resolve) => void this.#options.cluster.after(ms, resolve));
+    await this.#options.cluster.waits.sleep(ms);
     this.sleeping--;
   }
 
@@ -88,44 +94,37 @@ export class StoryLab implements Lab {
     this.kv.close();
     for (const node of this.nodes) node.kv.close();
   }
-
-  #nodeOf({ id }: SimProcess): StoryNode {
-    return must(this.nodes[id - 1], "ids count from 1");
-  }
 }
 
 class StoryNode implements LabNode {
   readonly id: number;
   readonly kv: Client;
-  readonly #process: SimProcess;
+  readonly #machine: StoryMachine;
   readonly #options: StoryLabOptions;
 
-  constructor(process: SimProcess, options: StoryLabOptions) {
-    this.id = process.id;
-    this.#process = process;
+  constructor(machine: StoryMachine, options: StoryLabOptions) {
+    this.id = machine.id;
+    this.#machine = machine;
     this.#options = options;
-    this.kv = clientOf(options.fetch, [process.id]);
+    this.kv = clientOf(options, [machine.id]);
   }
 
   get isRunning(): boolean {
-    return this.#process.life !== null;
+    return this.#machine.isRunning();
   }
 
   get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M> {
-    const { fetch, kinds } = this.#options;
+    const { kinds } = this.#options;
     if (!kinds.includes(kind as unknown as AnyKind)) {
       throw new TypeError(`add ${kind.name} to \`objects\` in the options of \`simulate\``);
     }
-    const { life } = this.#process;
+    const server = this.#machine.server();
     const call = async (method: string, given: readonly unknown[]): Promise<unknown> => {
       // A paused or busy node runs the call later.
       const args = copyOfArguments(given);
-      if (!life) throw new Error(`node ${this.id} is down`);
-      const asked = { process: this.#process, life, signal: undefined };
-      return fetch.inLife(asked, async () => {
-        const stub = fetch
-          .objectsOf(this.#process, life)
-          .objects.stub(kind as unknown as AnyKind, id);
+      if (server === null) throw new Error(`node ${this.id} is down`);
+      return server.run(async () => {
+        const stub = server.registry.objects.stub(kind as unknown as AnyKind, id);
         return must(stub[method], "the kind has this method")(...args);
       });
     };
@@ -136,26 +135,27 @@ class StoryNode implements LabNode {
   }
 
   kill(): void {
-    if (this.isRunning) this.#process.kill(true);
+    if (this.isRunning) this.#machine.kill();
   }
 
   start(): void {
-    if (!this.isRunning) this.#process.start();
+    if (!this.isRunning) this.#machine.start();
   }
 
   pause(time: Duration): void {
-    this.#process.pause(pauseMsOf(time, "time"));
+    this.#machine.pause(pauseMsOf(time, "time"));
   }
 
   slowDisk(sync: Duration): void {
-    this.#options.cluster.slowDisk(this.#process, pauseMsOf(sync, "sync"));
+    this.#machine.slowDisk(pauseMsOf(sync, "sync"));
   }
 
   fullDisk(): void {
-    this.#options.cluster.fullDisk(this.#process);
+    this.#machine.fullDisk();
   }
 }
 
-function clientOf({ fetch }: SimulatedFetch, ids: readonly number[]): Client {
-  return connect(ids.map(originOf), { discover: false, fetch, warn: () => {} });
+function clientOf({ cluster, fetch }: StoryLabOptions, ids: readonly number[]): Client {
+  const keyspace = cluster instanceof KeyspaceCluster && { keyspace: cluster.name };
+  return connect(ids.map(originOf), { ...keyspace, discover: false, fetch, warn: () => {} });
 }

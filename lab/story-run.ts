@@ -1,12 +1,14 @@
 /** Runs a story once: one event of the simulation, then the story until it waits for another one, and so on. */
 
 import type { AnyKind } from "../client/objects/object-run.ts";
-import { LabCluster } from "./lab-cluster.ts";
-import type { Story } from "./lab.ts";
-import { StoryLab } from "./story-lab.ts";
-import type { Life } from "./process/process.ts";
-import { SimulatedFetch } from "./simulated-fetch.ts";
+import { KeyspaceCluster } from "./keyspace-cluster.ts";
+import { labOptions } from "./lab-cluster.ts";
+import type { LabKeyspace, Story } from "./lab.ts";
+import { PlainCluster } from "./plain-cluster.ts";
+import { simulatedFetch } from "./simulated-fetch.ts";
 import { SimulatedGlobals } from "./simulated-globals.ts";
+import type { StoryCluster } from "./story-cluster.ts";
+import { StoryLab } from "./story-lab.ts";
 import { catchStrayErrors } from "./stray-errors.ts";
 import { SeededRandom } from "./world/random.ts";
 
@@ -14,6 +16,8 @@ export interface StoryOptions {
   readonly seed: number;
   readonly nodeCount: number;
   readonly kinds: readonly AnyKind[];
+  /** Default: the story uses `default`, and the cluster has one Raft group. */
+  readonly keyspace?: LabKeyspace | undefined;
 }
 
 export interface StoryResult {
@@ -48,10 +52,16 @@ export async function runStory(options: StoryOptions, story: Story): Promise<Sto
   }
 }
 
+function clusterFor(options: StoryOptions, random: SeededRandom): StoryCluster {
+  const { seed, nodeCount, kinds, keyspace } = options;
+  if (keyspace === undefined) return new PlainCluster({ seed, count: nodeCount, kinds, random });
+  const world = { ...labOptions, syncMs: 0.5, latencyMs: 0.5, hasHistory: true };
+  return new KeyspaceCluster(new SeededRandom(seed), { ...world, nodeCount, kinds, keyspace });
+}
+
 class StoryRun {
   readonly #options: StoryOptions;
-  readonly #cluster: LabCluster;
-  readonly #fetch: SimulatedFetch;
+  readonly #cluster: StoryCluster;
   readonly #globals: SimulatedGlobals;
   readonly #random: SeededRandom;
   readonly #releaseErrors: () => void;
@@ -59,13 +69,10 @@ class StoryRun {
   #ended: StoryResult["failure"] | "running" = "running";
 
   constructor(options: StoryOptions) {
-    const { seed, nodeCount: count } = options;
     this.#options = options;
-    this.#random = new SeededRandom(seed ^ 0x2545f491);
-    const died = (life: Life): void => this.#fetch.died(life);
-    this.#cluster = new LabCluster({ seed, count, died });
-    this.#fetch = new SimulatedFetch(this.#cluster, this.#random, options.kinds);
-    this.#globals = new SimulatedGlobals(this.#cluster, this.#random);
+    this.#random = new SeededRandom(options.seed ^ 0x2545f491);
+    this.#cluster = clusterFor(options, this.#random);
+    this.#globals = new SimulatedGlobals(this.#cluster.waits, this.#random);
     this.#releaseErrors = catchStrayErrors((error) => {
       if (this.#ended === "running") this.#ended = { error };
     });
@@ -73,9 +80,13 @@ class StoryRun {
 
   async play(story: Story): Promise<StoryResult> {
     this.#globals.install();
-    const { time, trace } = this.#cluster;
+    const { trace, waits } = this.#cluster;
+    const { time } = waits;
     this.#cluster.start();
-    while (!this.#cluster.isReady) this.#step(electionMsMax, "no node was elected");
+    while (!this.#cluster.isReady) {
+      this.#step(electionMsMax, "no node was elected");
+      if (this.#nodesUsePromises) await this.#settled();
+    }
     const startMs = time.nowMs;
     try {
       await this.#tell(story);
@@ -89,15 +100,21 @@ class StoryRun {
 
   end(): void {
     this.#lab?.close();
-    this.#fetch.close();
+    this.#cluster.close();
     this.#globals.restore();
     this.#releaseErrors();
   }
 
   async #tell(story: Story): Promise<void> {
     const { seed, kinds } = this.#options;
-    const parts = { cluster: this.#cluster, fetch: this.#fetch, random: this.#random };
-    const lab = new StoryLab({ seed, kinds, ...parts });
+    const [cluster, random, { waits }] = [this.#cluster, this.#random, this.#cluster];
+    const lab = new StoryLab({
+      seed,
+      kinds,
+      cluster,
+      random,
+      fetch: simulatedFetch(cluster, random),
+    });
     this.#lab = lab;
     // A program without types may give a function that is not async.
     const told = (async () => story(lab))();
@@ -106,24 +123,29 @@ class StoryRun {
       (error: unknown) => (this.#ended = { error }),
     );
     await this.#settled();
-    const endMs = this.#cluster.time.nowMs + storyMsMax;
+    const endMs = waits.time.nowMs + storyMsMax;
     while (this.#ended === "running") {
       if (this.#isStuck) await this.#waitForRealThings();
-      const { storyEvents } = this.#cluster;
-      const mayContinue = this.#fetch.isBusy || this.#fetch.hasAbandoned;
+      const { events } = waits;
+      const mayContinue = waits.isBusy || waits.hasAbandoned || this.#nodesUsePromises;
       this.#step(endMs, "the story has not ended after a simulated day");
       // Waiting costs more than most events.
-      if (mayContinue || this.#cluster.storyEvents !== storyEvents) await this.#settled();
+      if (mayContinue || waits.events !== events) await this.#settled();
     }
   }
 
+  /** Nodes with replicas change the catalog by themselves, so any event may continue a promise. */
+  get #nodesUsePromises(): boolean {
+    return this.#options.keyspace !== undefined;
+  }
+
   #step(endMs: number, late: string): void {
-    if (!this.#cluster.time.step(endMs)) throw new Error(late);
+    if (!this.#cluster.step(endMs)) throw new Error(late);
   }
 
   /** Everything that follows from the last event has happened. */
   async #settled(): Promise<void> {
-    const { time } = this.#cluster;
+    const { time } = this.#cluster.waits;
     let before: number;
     do {
       before = time.scheduled;
@@ -133,7 +155,7 @@ class StoryRun {
 
   /** No event of the simulation can continue the story. */
   get #isStuck(): boolean {
-    const isWaiting = (this.#lab?.sleeping ?? 0) > 0 || this.#fetch.isBusy;
+    const isWaiting = (this.#lab?.sleeping ?? 0) > 0 || this.#cluster.waits.isBusy;
     return !isWaiting && !this.#globals.hasTimers;
   }
 

@@ -7,7 +7,7 @@ import { PeerEncoder, decodePeerMessage } from "../../server/replica/peers/peer-
 import type { PeerMessage } from "../../server/peer-message.ts";
 import type { ReplicaRoute } from "../../server/ports.ts";
 import { assert } from "../../server/raft/assert.ts";
-import type { NodeId } from "../../server/raft/entry.ts";
+import { nodeId, type NodeId } from "../../server/raft/entry.ts";
 import type { SeededRandom } from "./random.ts";
 import type { SimTime } from "./time.ts";
 
@@ -149,6 +149,15 @@ export class SimNetwork {
     for (const link of [this.link(a, b), this.link(b, a)]) {
       link.epoch++;
       link.downUntilMs = this.#options.time.nowMs + downMs;
+    }
+  }
+
+  /** Only nodes of one group reach each other. A node that no group names is alone. */
+  partition(groups: readonly (readonly number[])[]): void {
+    const ids = Array.from({ length: this.#options.nodeCount }, (_, at) => nodeId(at + 1));
+    for (const from of ids) {
+      const own = groups.find((group) => group.includes(from)) ?? [from];
+      for (const to of ids) this.link(from, to).isCut = !own.includes(to);
     }
   }
 

@@ -17,6 +17,7 @@
 import { realImmediate, useRuntime } from "./runtime.ts";
 import type { AnyKind } from "../../../client/objects/object-run.ts";
 import { SimulatedGlobals } from "../../../lab/simulated-globals.ts";
+import { StoryWaits } from "../../../lab/story-waits.ts";
 import { catchStrayErrors } from "../../../lab/stray-errors.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { SimTime } from "../../../lab/world/time.ts";
@@ -110,7 +111,7 @@ class ClientSimulation {
 
   async run(): Promise<Omit<ClientRun, "seed">> {
     const [time, connections, site] = [this.#time, this.#connections, this.#site];
-    const globals = new SimulatedGlobals(site.cluster, connections.random);
+    const globals = new SimulatedGlobals(new StoryWaits(time), connections.random);
     const release = catchStrayErrors(this.#fail);
     globals.install();
     useRuntime({

@@ -1,10 +1,10 @@
 /** The addresses of the nodes, and the cluster that has them at the moment. Each node runs the real HTTP server. */
 
 import type { AnyKind } from "../../../client/objects/object-run.ts";
-import { LabCluster } from "../../../lab/lab-cluster.ts";
+import type { LabCluster } from "../../../lab/lab-cluster.ts";
 import type { SimProcess } from "../../../lab/process/process.ts";
-import { watchingIn } from "../../../lab/process/watching.ts";
-import { SimulatedFetch } from "../../../lab/simulated-fetch.ts";
+import type { LabServer } from "../../../lab/lab-server.ts";
+import { PlainCluster } from "../../../lab/plain-cluster.ts";
 import type { CommittedChanges } from "../../../lab/state/changes.ts";
 import { listen } from "../../../server/api/http/server.ts";
 import { must } from "../../../server/raft/assert.ts";
@@ -13,7 +13,22 @@ import { sockets } from "../../../server/socket/runtime.ts";
 import type { SimConnections } from "./connections.ts";
 
 /** The address that `memberNamed` gives a node has this host. */
-const hostOf = (id: number): string => `http-${id}`;
+export const hostOf = (id: number): string => `http-${id}`;
+
+/** Opens the HTTP port of a simulated node. */
+export async function listenOn(connections: SimConnections, server: LabServer): Promise<void> {
+  const { routes, process } = server;
+  const app = createApp(routes);
+  sockets.listen = async ({ host, port }, accept) => {
+    connections.ports.set(host, { accept, enter: process.enter });
+    return { port, close() {} };
+  };
+  await listen({
+    ...{ hostname: hostOf(process.id), port: 1, clock: process.clock, bodyBytesMax },
+    direct: createDirect(routes),
+    fetch: (request, env) => app.fetch(request, env),
+  });
+}
 
 export interface SiteOptions {
   readonly connections: SimConnections;
@@ -27,7 +42,7 @@ export class Site {
   /** The committed changes of each cluster, oldest cluster first. */
   readonly histories: CommittedChanges[] = [];
   readonly #options: SiteOptions;
-  #current: { readonly cluster: LabCluster; readonly programs: SimulatedFetch };
+  #current: PlainCluster;
 
   constructor(options: SiteOptions) {
     this.#options = options;
@@ -66,37 +81,24 @@ export class Site {
   }
 
   close(): void {
-    this.#current.programs.close();
+    this.#current.close();
   }
 
-  #newCluster(): { readonly cluster: LabCluster; readonly programs: SimulatedFetch } {
-    const { connections, nodeCount: count, kinds } = this.#options;
+  #newCluster(): PlainCluster {
+    const { connections, nodeCount: count, kinds, onBug } = this.#options;
     const { time, random } = connections;
-    const cluster = new LabCluster({
-      ...{ seed: random.below(2 ** 32), count, time },
+    const made = new PlainCluster({
+      ...{ seed: random.below(2 ** 32), count, time, kinds, random, onBug },
       clusterId: String(this.histories.length + 1)
         .repeat(32)
         .slice(0, 32),
-      died: (life) => programs.died(life),
     });
-    const programs: SimulatedFetch = new SimulatedFetch(cluster, random, kinds);
-    this.histories.push(cluster.changes);
-    return { cluster, programs };
+    this.histories.push(made.cluster.changes);
+    return made;
   }
 
   #serve(process: SimProcess): void {
     const { connections, onBug } = this.#options;
-    const life = must(process.life ?? undefined, "the node runs");
-    const routes = { ...this.#current.programs.routesOf(process, life), onBug };
-    const app = createApp(routes);
-    sockets.listen = async ({ host, port }, accept) => {
-      connections.ports.set(host, { accept, enter: (run) => process.enter(life, run) });
-      return { port, close() {} };
-    };
-    listen({
-      ...{ hostname: hostOf(process.id), port: 1, clock: watchingIn(life).clock, bodyBytesMax },
-      direct: createDirect(routes),
-      fetch: (request, env) => app.fetch(request, env),
-    }).catch(onBug);
+    listenOn(connections, must(this.#current.serverOf(process), "the node runs")).catch(onBug);
   }
 }

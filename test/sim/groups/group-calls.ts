@@ -1,47 +1,74 @@
 /** The requests of the simulated clients, as the relay carries them: `GET` reads a counter, and `POST` increments it. */
 
+import { GroupCluster } from "../../../lab/groups/group-cluster.ts";
+import type { GroupProcess } from "../../../lab/groups/group-process.ts";
 import type { NodeStore } from "../../../server/app/node-store.ts";
+import { must } from "../../../server/raft/assert.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
-import type {
+import {
   Relay,
-  RelayedAnswer,
-  RelayedRequest,
-  RelayResult,
+  type RelayedAnswer,
+  type RelayedRequest,
+  type RelayResult,
 } from "../../../server/replica/relay/relay.ts";
-import type { ShardRouting } from "../../../server/replica/relay/routing.ts";
-import type { CatalogAccess } from "../../../server/replica/shards/catalog-access.ts";
+import { ShardRouting } from "../../../server/replica/relay/routing.ts";
 import { integerOfBytes } from "../../../server/state/commands/integer.ts";
 import type { Result } from "../../../server/store/failure.ts";
 
 type CallAnswer = Result<{ readonly value: number }>;
 
+interface CounterCall {
+  readonly group: number;
+  readonly key: string;
+  readonly isWrite: boolean;
+}
+
 /** The parts of a node that bring a request to a replica. */
 interface Router {
-  readonly id: NodeId;
-  readonly catalog: CatalogAccess;
+  readonly process: GroupProcess;
   readonly relay: Relay;
   readonly routing: ShardRouting;
-  execute(request: RelayedRequest): Promise<RelayedAnswer> | null;
+}
+
+/** A cluster whose nodes take these requests, without HTTP. */
+export class CountingCluster extends GroupCluster {
+  readonly #routers = new WeakMap<GroupProcess, Router>();
+
+  serve(process: GroupProcess): Relay {
+    const { id, clock, life, network, random, replicas } = process;
+    const relay = new Relay({
+      ...{ clock, random, network, onBug: life.fatal },
+      execute: (request) => executeIn(process, request),
+    });
+    const routing = new ShardRouting({
+      ...{ clock, limits: this.options.limits },
+      nodesFor: (shard) => replicas.nodesFor(shard),
+      isSilent: (node) => node !== id && relay.isSilent(node),
+    });
+    this.#routers.set(process, { process, relay, routing });
+    return relay;
+  }
+
+  call(process: GroupProcess, call: CounterCall): Promise<CallAnswer> {
+    return sendCall(must(this.#routers.get(process), "the process has started"), call);
+  }
 }
 
 const { signal: never } = new AbortController();
 
-export async function sendCall(
-  router: Router,
-  { group, key, isWrite }: { group: number; key: string; isWrite: boolean },
-): Promise<CallAnswer> {
+async function sendCall(router: Router, { group, key, isWrite }: CounterCall): Promise<CallAnswer> {
   const request: RelayedRequest = {
     ...{ group, method: isWrite ? "POST" : "GET", target: `/${key}`, headers: [] },
     ...{ body: new Uint8Array(), address: null, isTrusted: true },
   };
   const ask = async (to: NodeId): Promise<RelayResult> => {
-    if (to !== router.id) return router.relay.send(to, request, never);
-    const answer = await router.execute(request);
+    if (to !== router.process.id) return router.relay.send(to, request, never);
+    const answer = await executeIn(router.process, request);
     return answer === null ? { kind: "rejected" } : { kind: "answered", answer };
   };
   const routed = await router.routing.route<CallAnswer>({
     ...{ isWrite, signal: never },
-    shard: () => router.catalog.table.shard(group),
+    shard: () => router.process.catalog.table.shard(group),
     async attempt(to) {
       const result = await ask(to);
       if (result.kind !== "answered") return result;
@@ -55,10 +82,12 @@ export async function sendCall(
   return { ok: false, code: "no_leader", detail: routed.kind, outcome };
 }
 
-export async function executeCall(
-  store: NodeStore,
-  request: RelayedRequest,
-): Promise<RelayedAnswer> {
+function executeIn(process: GroupProcess, request: RelayedRequest): Promise<RelayedAnswer> | null {
+  const replica = process.replicas.serving(request.group);
+  return replica && executeCall(replica.store, request);
+}
+
+async function executeCall(store: NodeStore, request: RelayedRequest): Promise<RelayedAnswer> {
   const key = request.target.slice(1);
   const answer = await (request.method === "GET" ? read(store, key) : increment(store, key));
   return { status: 200, headers: {}, body: Buffer.from(JSON.stringify(answer)) };

@@ -1,27 +1,26 @@
 /** Clients that count in keyspaces through any node, and the history of their calls. */
 
+import type { GroupProcess } from "../../../lab/groups/group-process.ts";
 import { claim } from "../../../lab/world/trace.ts";
-import type { FoundKeyspace } from "../../../server/state/catalog/catalog-table.ts";
 import { must } from "../../../server/raft/assert.ts";
+import type { FoundKeyspace } from "../../../server/state/catalog/catalog-table.ts";
 import { checkHistory } from "../../linearizability/checker.ts";
 import { HistoryRecorder } from "../../linearizability/history.ts";
 import { counterModel, type CounterInput } from "../../linearizability/models.ts";
-import { sendCall } from "./group-calls.ts";
+import type { CountingCluster } from "./group-calls.ts";
 import { simKeyspaces } from "./group-operator.ts";
-import type { GroupProcess } from "./group-process.ts";
-import type { GroupWorld } from "./group-world.ts";
 
 const counters = ["a", "b", "c", "d"];
 
 export class GroupClients {
-  readonly #world: GroupWorld;
+  readonly #world: CountingCluster;
   readonly #anyProcess: () => GroupProcess | null;
   readonly #history = new HistoryRecorder<CounterInput, number>();
   /** For each name, the greatest id of a keyspace that has answered. */
   readonly #newestIds = new Map<string, number>();
   #lastReads = 0;
 
-  constructor(world: GroupWorld, anyProcess: () => GroupProcess | null) {
+  constructor(world: CountingCluster, anyProcess: () => GroupProcess | null) {
     this.#world = world;
     this.#anyProcess = anyProcess;
   }
@@ -70,7 +69,7 @@ export class GroupClients {
     const { group } = must(found.shards[0], "a keyspace has a shard");
     const newestId = this.#newestIds.get(name) ?? 0;
     const call = this.#history.begin(process.id, `${name} ${id} ${key}`, input, time.nowMs);
-    const answer = await sendCall(process, { group, key, isWrite: input.kind === "incr" });
+    const answer = await this.#world.call(process, { group, key, isWrite: input.kind === "incr" });
     if (answer.ok) {
       claim(id >= newestId, () => `keyspace ${id} answers after ${newestId} has got its name`);
       this.#newestIds.set(name, Math.max(id, this.#newestIds.get(name) ?? 0));

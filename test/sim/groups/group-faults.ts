@@ -1,19 +1,28 @@
 /** The faults of a simulation with keyspaces. */
 
+import type { GroupCluster } from "../../../lab/groups/group-cluster.ts";
+import type { GroupMachine } from "../../../lab/groups/group-machine.ts";
 import { voters } from "../../../server/raft/configuration.ts";
-import type { GroupMachine } from "./group-machine.ts";
-import type { GroupWorld } from "./group-world.ts";
 
 type Strike = (machine: GroupMachine) => void;
 
+/** Starts the node again after a while, as a supervisor does. */
+export function restartLater(world: GroupCluster, id: GroupMachine["id"]): void {
+  const { random, time } = world;
+  time.after(random.pick([20, 500, 3_000]) * (0.5 + random.float()), () =>
+    world.machine(id).start(),
+  );
+}
+
 export class GroupFaults {
-  readonly #world: GroupWorld;
+  readonly #world: GroupCluster;
   readonly #machines: readonly GroupMachine[];
   readonly #strikes: readonly (readonly [string, Strike])[];
   /** The last lost directory of each group. No other is lost until the group has replaced it. */
   readonly #lost = new Map<number, string>();
 
-  constructor(world: GroupWorld, machines: readonly GroupMachine[]) {
+  constructor(world: GroupCluster) {
+    const { machines } = world;
     this.#world = world;
     this.#machines = machines;
     const { network, random, time } = world;
@@ -91,8 +100,9 @@ export class GroupFaults {
   #loseDirectory(machine: GroupMachine): void {
     const { checks, coverage } = this.#world;
     const { process } = machine;
-    const group = process?.catalog.table.find("sturdy")?.shards[0]?.group;
-    if (process === null || group === undefined || !process.replicas.running.has(group)) return;
+    const groups = process?.catalog.table.find("sturdy")?.shards.map(({ group }) => group);
+    const group = groups?.find((each) => process?.replicas.running.has(each));
+    if (process === null || group === undefined) return;
     const [found, committed] = [process.directories.read(group), checks.configurationOf(group)];
     if (found.kind !== "found" || committed === null || voters(committed).length < 3) return;
     const before = this.#lost.get(group);

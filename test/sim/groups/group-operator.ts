@@ -1,5 +1,7 @@
 /** An operator who creates, moves, resizes and deletes keyspaces at any node, without waiting for an earlier change. */
 
+import type { GroupCluster } from "../../../lab/groups/group-cluster.ts";
+import type { GroupProcess } from "../../../lab/groups/group-process.ts";
 import { nodeId, type NodeId } from "../../../server/raft/entry.ts";
 import {
   mayStillCommit,
@@ -9,13 +11,11 @@ import {
   withoutKeyspace,
   type Catalog,
 } from "../../../server/state/catalog/catalog.ts";
-import type { GroupProcess } from "./group-process.ts";
-import type { GroupWorld } from "./group-world.ts";
 
 /** `sturdy` always has at least three replicas, so it survives the loss of one. `any` may have one. */
 export const simKeyspaces = ["sturdy", "any"] as const;
 
-export async function changeAKeyspace(process: GroupProcess, world: GroupWorld): Promise<void> {
+export async function changeAKeyspace(process: GroupProcess, world: GroupCluster): Promise<void> {
   const { random, coverage, time, trace, clusterId, options } = world;
   const name = random.pick(simKeyspaces);
   const counts = [1, 3, 3, 5].filter((n) => n <= options.nodeCount && (n > 1 || name === "any"));
@@ -49,7 +49,7 @@ export async function changeAKeyspace(process: GroupProcess, world: GroupWorld):
   trace.note(time.nowMs, `${name} is ${done}:`, process.id, wanted.join());
 }
 
-function drawNodes({ random, options }: GroupWorld, count: number): NodeId[] {
+function drawNodes({ random, options }: GroupCluster, count: number): NodeId[] {
   const left = Array.from({ length: options.nodeCount }, (_, at) => nodeId(at + 1));
   return Array.from({ length: count }).flatMap(() => left.splice(random.below(left.length), 1));
 }

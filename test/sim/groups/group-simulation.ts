@@ -3,16 +3,16 @@
  * the faults end, and the cluster must reach what the catalog wants. The history of each keyspace must be linearizable.
  */
 
+import type { GroupMachine } from "../../../lab/groups/group-machine.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { claim, type Coverage, type Trace } from "../../../lab/world/trace.ts";
 import { must } from "../../../server/raft/assert.ts";
 import { isSettled } from "../../../server/state/catalog/catalog.ts";
+import { CountingCluster } from "./group-calls.ts";
 import { GroupClients } from "./group-clients.ts";
-import { GroupCluster } from "./group-cluster.ts";
-import { GroupFaults } from "./group-faults.ts";
-import type { GroupMachine } from "./group-machine.ts";
+import { GroupFaults, restartLater } from "./group-faults.ts";
 import { changeAKeyspace } from "./group-operator.ts";
-import { drawGroupOptions } from "./group-world.ts";
+import { drawGroupOptions, type GroupRunOptions } from "./group-options.ts";
 
 export interface GroupRun {
   readonly seed: number;
@@ -39,12 +39,18 @@ export function describeGroupRun({ seed, failure, trace }: GroupRun, eventCount:
   return [head, ...trace.lastEvents.slice(-eventCount), replay].join("\n");
 }
 
-class GroupSimulation extends GroupCluster {
+class GroupSimulation extends CountingCluster {
+  declare readonly options: GroupRunOptions;
   #isCalm = false;
+
+  override died(id: GroupMachine["id"]): void {
+    super.died(id);
+    restartLater(this, id);
+  }
 
   async run(): Promise<null> {
     const { options, random, time } = this;
-    const faults = new GroupFaults(this, this.machines);
+    const faults = new GroupFaults(this);
     const clients = new GroupClients(this, () => random.pick(this.machines).process);
     for (const machine of this.machines) machine.start();
     await this.runUntil(1_000);
@@ -78,7 +84,10 @@ class GroupSimulation extends GroupCluster {
     const endMs = this.time.nowMs + settleMsMax;
     for (let calmSeconds = 0; calmSeconds < 4;) {
       this.network.heal();
-      for (const machine of this.machines) machine.heal();
+      for (const machine of this.machines) {
+        machine.heal();
+        machine.start();
+      }
       await this.runUntil(this.time.nowMs + 1_000);
       const open = this.machines.flatMap((machine) => whatIsOpen(machine, this.machines));
       claim(open.length === 0 || this.time.nowMs < endMs, () => `no end: ${open.join("\n")}`);

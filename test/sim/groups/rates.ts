@@ -9,9 +9,9 @@ import { claim } from "../../../lab/world/trace.ts";
 import { defaultLimits } from "../../../server/limits.ts";
 import { must } from "../../../server/raft/assert.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
-import { GroupCluster } from "./group-cluster.ts";
+import { CountingCluster } from "./group-calls.ts";
 import { withSimKeyspace } from "./group-operator.ts";
-import { drawGroupOptions } from "./group-world.ts";
+import { drawGroupOptions } from "./group-options.ts";
 
 const assumed = { syncMs: 1, latencyMs: 0.1, appendMs: 0.05, entryMs: 0.014, requestMs: 0.02 };
 const [clients, warmUpMs, measuredMs] = [192, 100, 500];
@@ -19,7 +19,7 @@ const value = new Uint8Array(100);
 
 async function putsPerSecond(keyspaces: number, blocksForSyncs: boolean): Promise<number> {
   const random = new SeededRandom(1);
-  const cluster = new GroupCluster(random, {
+  const cluster = new CountingCluster(random, {
     ...{ ...drawGroupOptions(random), ...assumed, nodeCount: 3, limits: defaultLimits },
     logSizes: { segmentBytes: 1 << 20, preallocateBytes: 1 << 16, cacheBytes: 1 << 20 },
     costs: { ...assumed, blocksForSyncs },

@@ -1,10 +1,12 @@
 /** One simulated machine: a disk, a clock, and a process that may crash, pause and start again. */
 
-import { incarnationOf } from "../../../lab/process/directories.ts";
-import { MachineFile } from "../../../lab/state/machine.ts";
-import { SimClock } from "../../../lab/world/clock.ts";
-import { SimDisk, SimulatedCrash } from "../../../lab/world/disk.ts";
-import type { NodeId } from "../../../server/raft/entry.ts";
+import type { NodeId } from "../../server/raft/entry.ts";
+import { DiskError } from "../../storage/disk/disk.ts";
+import { incarnationOf } from "../process/directories.ts";
+import { MachineFile } from "../state/machine.ts";
+import { SimClock } from "../world/clock.ts";
+import { SimDisk, SimulatedCrash } from "../world/disk.ts";
+import type { SimTask } from "../world/time.ts";
 import { GroupProcess } from "./group-process.ts";
 import type { GroupWorld } from "./group-world.ts";
 
@@ -18,12 +20,17 @@ export class GroupMachine {
   /** Until then, messages of group 0 do not reach this node, so its catalog ages. */
   deafUntilMs = 0;
   pendingSyncs = 0;
+  /** The time of each sync of a slow disk. Null if the disk is in good order. */
+  #slowSyncMs: number | null = null;
   readonly #world: GroupWorld;
   /** Counts the ends of processes. Timers of an earlier process do nothing. */
   #life = 0;
   #directories = 1;
   #pausedUntilMs = 0;
   #losesPower = false;
+  /** Events that wait until the process is free. The first one may be running. */
+  #backlog: (() => void)[] = [];
+  #wake: SimTask | null = null;
 
   constructor(id: NodeId, world: GroupWorld) {
     const { time, random } = world;
@@ -45,38 +52,49 @@ export class GroupMachine {
     const isAlive = (): boolean => this.#life === life;
     const enter = (run: () => void): void => {
       if (!isAlive()) return;
-      backlog.push(run);
-      if (backlog.length === 1) workOff();
-    };
-    const backlog: (() => void)[] = [];
-    const workOff = (): void => {
-      for (let run = backlog[0]; run !== undefined && isAlive(); run = backlog[0]) {
-        if (time.nowMs < this.#pausedUntilMs) return void time.at(this.#pausedUntilMs, workOff);
-        this.#guarded(run);
-        backlog.shift();
-      }
+      if (this.#backlog.push(run) === 1) this.#workOff();
     };
     this.disk.inBackground = (sync) => {
       this.pendingSyncs++;
-      time.after(options.costs ? options.syncMs : 2 * options.syncMs * random.float(), () =>
+      const usualMs = options.costs ? options.syncMs : 2 * options.syncMs * random.float();
+      time.after(this.#slowSyncMs ?? usualMs, () =>
         enter(() => {
           this.pendingSyncs--;
           sync();
         }),
       );
     };
-    if (options.costs?.blocksForSyncs === true) {
-      this.disk.interfere = (operation) => {
-        if (operation === "sync") this.spend(options.syncMs);
-        return { kind: "none" };
-      };
-    }
+    this.#delaySyncs();
     trace.note(time.nowMs, "starts", this.id);
     this.#guarded(() => {
       const fatal = (error: unknown): void => void (isAlive() && this.#ended(error));
       const process = new GroupProcess(this, this.#world, { enter, isAlive, fatal });
       if (isAlive()) this.process = process;
     });
+  }
+
+  #workOff(): void {
+    const { time } = this.#world;
+    const backlog = this.#backlog;
+    for (let run = backlog[0]; run !== undefined && backlog === this.#backlog; run = backlog[0]) {
+      if (time.nowMs < this.#pausedUntilMs) return this.#wakeAfterPause();
+      this.#guarded(run);
+      backlog.shift();
+    }
+  }
+
+  #wakeAfterPause(): void {
+    if (this.#wake !== null) this.#wake.run = null;
+    this.#wake = this.#world.time.at(this.#pausedUntilMs, () => this.#workOff());
+  }
+
+  #delaySyncs(): void {
+    const { costs, syncMs } = this.#world.options;
+    const usualMs = costs?.blocksForSyncs === true ? syncMs : 0;
+    this.disk.interfere = (operation) => {
+      if (operation === "sync") this.spend(this.#slowSyncMs ?? usualMs);
+      return { kind: "none" };
+    };
   }
 
   #guarded(run: () => void): void {
@@ -88,7 +106,7 @@ export class GroupMachine {
   }
 
   pause(ms: number): void {
-    this.#pausedUntilMs = this.#world.time.nowMs + ms;
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#world.time.nowMs + ms);
   }
 
   /** The thread is busy for this time. Returns when it is free again. */
@@ -112,19 +130,35 @@ export class GroupMachine {
     };
   }
 
+  slowDisk(syncMs: number): void {
+    this.#slowSyncMs = syncMs;
+  }
+
+  fullDisk(): void {
+    this.disk.capacityBytes = this.disk.usedBytes;
+    for (const file of this.files.values()) file.isFull = true;
+  }
+
+  /** Ends a pause, and all faults of the disk. A process that has ended stays down. */
   heal(): void {
-    this.disk.interfere = () => ({ kind: "none" });
+    this.#slowSyncMs = null;
+    this.#delaySyncs();
+    this.disk.capacityBytes = Infinity;
+    for (const file of this.files.values()) file.isFull = false;
     this.deafUntilMs = 0;
     this.#pausedUntilMs = 0;
-    this.start();
+    this.#wakeAfterPause();
   }
 
   #ended(error: unknown): void {
     const { coverage, random, time, trace } = this.#world;
-    if (!(error instanceof SimulatedCrash)) return this.#world.fail(error);
+    // A full disk may end a start, but not a running node.
+    const isFull = error instanceof DiskError && error.code === "ENOSPC" && this.process === null;
+    if (!(error instanceof SimulatedCrash) && !isFull) return this.#world.fail(error);
     trace.note(time.nowMs, this.#losesPower ? "loses power" : "ends", this.id, error.message);
     this.#life++;
     this.process = null;
+    this.#backlog = [];
     this.disk.kill();
     if (this.#losesPower) {
       if (this.pendingSyncs > 0) coverage.add("a power loss during a pending sync");

@@ -1,41 +1,42 @@
 /** One run of a node with group 0 and its replicas. All but the ports and the databases is the code of the product. */
 
-import { incarnationOf } from "../../../lab/process/directories.ts";
-import { formatGroup } from "../../../lab/process/formatting.ts";
-import { MachineFile, SimMachine } from "../../../lab/state/machine.ts";
-import type { SimDisk } from "../../../lab/world/disk.ts";
-import type { SimClock } from "../../../lab/world/clock.ts";
-import type { Delivery } from "../../../lab/world/network.ts";
-import { claim } from "../../../lab/world/trace.ts";
-import { NodeStore } from "../../../server/app/node-store.ts";
-import type { PeerMessage } from "../../../server/peer-message.ts";
-import type { Clock, Random, ReplicaRoute, SharedNetwork } from "../../../server/ports.ts";
-import { must } from "../../../server/raft/assert.ts";
-import { configuration, hasOtherVoter, type Member } from "../../../server/raft/configuration.ts";
-import type { NodeId } from "../../../server/raft/entry.ts";
-import { Node } from "../../../server/replica/loop/node.ts";
-import {
-  Relay,
-  type RelayedAnswer,
-  type RelayedRequest,
-} from "../../../server/replica/relay/relay.ts";
-import { ShardRouting } from "../../../server/replica/relay/routing.ts";
-import { watchesOf } from "../../../server/replica/requests/watching.ts";
-import { SharedResources } from "../../../server/replica/sharing/shared-resources.ts";
-import { CatalogAccess } from "../../../server/replica/shards/catalog-access.ts";
-import { Replicas, type ReplicaWiring } from "../../../server/replica/shards/replicas.ts";
-import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
-import { knownFeatures } from "../../../server/state/keys/known-features.ts";
-import { createGroup, openGroup } from "../../../storage/directory/group-files.ts";
-import { beginLogAfter, foundingEntry } from "../../../storage/directory/group-making.ts";
-import { groupDirectory, ReplicaFiles } from "../../../storage/directory/replica-directories.ts";
-import { ownerOf } from "../../../storage/disk/owner.ts";
-import { ReservedSpace } from "../../../storage/disk/reserved-space.ts";
-import { SnapshotFiles } from "../../../storage/snapshots/snapshot-files.ts";
-import { executeCall } from "./group-calls.ts";
+import type { ServedReplica } from "../../server/app/keyspaces/replica-api.ts";
+import { NodeStore } from "../../server/app/node-store.ts";
+import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
+import type { Limits } from "../../server/limits.ts";
+import { encodeJson } from "../../server/peer-json.ts";
+import type { PeerMessage } from "../../server/peer-message.ts";
+import type { Clock, Random, ReplicaRoute, SharedNetwork } from "../../server/ports.ts";
+import { must } from "../../server/raft/assert.ts";
+import { configuration, hasOtherVoter, type Member } from "../../server/raft/configuration.ts";
+import type { NodeId } from "../../server/raft/entry.ts";
+import { Node } from "../../server/replica/loop/node.ts";
+import { watchesOf } from "../../server/replica/requests/watching.ts";
+import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
+import { reportOfReplicas } from "../../server/replica/shards/replica-report.ts";
+import { Replicas, type ReplicaWiring } from "../../server/replica/shards/replicas.ts";
+import { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
+import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
+import { knownFeatures } from "../../server/state/keys/known-features.ts";
+import { createGroup, openGroup } from "../../storage/directory/group-files.ts";
+import { beginLogAfter, foundingEntry } from "../../storage/directory/group-making.ts";
+import { groupDirectory, ReplicaFiles } from "../../storage/directory/replica-directories.ts";
+import { DiskError } from "../../storage/disk/disk.ts";
+import { ownerOf } from "../../storage/disk/owner.ts";
+import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
+import { HistoryFiles } from "../../storage/history/history-files.ts";
+import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
+import { incarnationOf } from "../process/directories.ts";
+import { formatGroup } from "../process/formatting.ts";
+import { MachineFile, SimMachine } from "../state/machine.ts";
+import { unsimulated } from "../process/unsimulated.ts";
+import type { SimClock } from "../world/clock.ts";
+import type { SimDisk } from "../world/disk.ts";
+import type { Delivery } from "../world/network.ts";
+import { claim } from "../world/trace.ts";
 import type { GroupWorld } from "./group-world.ts";
 
-export const nodePath = "node";
+const nodePath = "node";
 
 /** What outlasts a process. */
 interface Hardware {
@@ -60,10 +61,8 @@ interface GroupPlace {
   readonly members: readonly Member[];
 }
 
-export interface SimReplica {
+export interface SimReplica extends ServedReplica {
   readonly node: Node;
-  readonly store: NodeStore;
-  abandon(): void;
 }
 
 export class GroupProcess {
@@ -72,13 +71,15 @@ export class GroupProcess {
   readonly clock: Clock;
   readonly catalog: CatalogAccess;
   readonly replicas: Replicas<SimReplica>;
-  readonly relay: Relay;
-  readonly routing: ShardRouting;
+  readonly keyspaces: ClusterKeyspaces;
+  readonly limits: Limits;
+  readonly network: SharedNetwork;
+  readonly random: Random;
   readonly directories: ReplicaFiles;
   readonly cluster: SimReplica;
   readonly #hardware: Hardware;
   readonly #world: GroupWorld;
-  readonly #random: Random;
+  readonly #relay: ReturnType<GroupWorld["serve"]>;
   readonly #shared: SharedResources;
 
   constructor(hardware: Hardware, world: GroupWorld, life: ProcessLife) {
@@ -89,7 +90,7 @@ export class GroupProcess {
     this.#hardware = hardware;
     this.#world = world;
     this.#shared = new SharedResources(world.options.limits);
-    this.#random = {
+    this.random = {
       fraction: () => random.float(),
       bytes: (count) => Uint8Array.from({ length: count }, () => random.below(256)),
     };
@@ -97,59 +98,53 @@ export class GroupProcess {
     const network = this.#network();
     const table = new CatalogTable(() => this.replicas.follow());
     this.clock = clock;
+    this.network = network;
+    this.limits = world.options.limits;
     this.catalog = new CatalogAccess({
       table,
       clock,
-      random: this.#random,
+      random: this.random,
       node: () => this.cluster.node,
     });
     this.directories = this.#directories();
+    const cluster = () => ({ node: this.cluster.node, clusterId });
+    const member = { self: id, zone: null, clock, network, catalog: this.catalog, cluster };
+    this.keyspaces = new ClusterKeyspaces({
+      ...member,
+      whenMember: async () => null,
+      ownReport: () => reportOfReplicas(this.replicas),
+    });
     this.replicas = new Replicas({
-      ...{ self: id, zone: null, clock, network, catalog: this.catalog, fatal: life.fatal },
+      ...{ ...member, fatal: life.fatal },
       directories: () => this.directories,
-      cluster: () => ({ node: this.cluster.node, clusterId }),
-      run: (wiring) => this.#run(wiring),
+      run: (wiring) => this.#runUnlessFull(wiring),
       warn: (text) => world.trace.note(world.time.nowMs, "warns", id, text),
-    });
-    this.relay = new Relay({
-      ...{ clock, random: this.#random, network, onBug: life.fatal },
-      execute: (request) => this.execute(request),
-    });
-    this.routing = new ShardRouting({
-      ...{ clock, limits: world.options.limits },
-      nodesFor: (shard) => this.replicas.nodesFor(shard),
-      isSilent: (node) => node !== id && this.relay.isSilent(node),
     });
     const place = { group: 0, incarnation: incarnationOf(id, 1), members: world.members.members };
     if (!disk.exists(groupDirectory(nodePath))) formatGroup(this.#groupOptions(place), false);
     this.cluster = this.#run({ ...place, network });
     this.directories.removeUnfinished();
     this.replicas.start();
+    this.#relay = world.serve(this);
   }
 
   receive({ from, message, incarnation, route }: Delivery): void {
     this.#spendOn(message);
     if (route !== undefined) this.replicas.receive(from, route, message);
-    else if (message.type === "relay") this.relay.receive(from, message);
+    else if (message.type === "relay") this.#relay.receive(from, message);
     else this.cluster.node.receive(from, message, incarnation);
-  }
-
-  execute(request: RelayedRequest): Promise<RelayedAnswer> | null {
-    const replica = this.replicas.serving(request.group);
-    return replica && executeCall(replica.store, request);
   }
 
   disconnected(peer: NodeId): void {
     this.cluster.node.unreachable(peer);
     this.replicas.unreachable(peer);
-    this.relay.disconnected(peer);
+    this.#relay.disconnected(peer);
   }
 
   /** Returns the time at which the work on the message is done. */
   #spendOn({ type }: PeerMessage): number {
-    const { options, time } = this.#world;
-    if (options.costs === undefined) return time.nowMs;
-    return this.#hardware.spend(type === "append" ? options.costs.appendMs : 0);
+    const { appendMs = 0 } = this.#world.options.costs ?? {};
+    return this.#hardware.spend(type === "append" ? appendMs : 0);
   }
 
   #network(): SharedNetwork {
@@ -221,7 +216,7 @@ export class GroupProcess {
       openMachine: (path) => {
         if (file.isDamaged) return { ok: false, damage: { path, detail: "a page is damaged" } };
         const store: SimMachine = new SimMachine(file, {
-          ...{ formed, changes: null, version: "newer" },
+          ...{ formed, changes: this.#world.changesOf(group), version: "newer" },
           onApplied: (point) => {
             const { checks, options } = this.#world;
             if (options.costs !== undefined) this.#hardware.spend(options.costs.entryMs);
@@ -242,6 +237,25 @@ export class GroupProcess {
     return opened.files;
   }
 
+  #runUnlessFull(wiring: ReplicaWiring): SimReplica | null {
+    try {
+      return this.#run(wiring);
+    } catch (error) {
+      if (!(error instanceof DiskError) || error.code !== "ENOSPC") throw error;
+      wiring.halted({ detail: error.message, mayPass: true });
+      return null;
+    }
+  }
+
+  #history(group: number, machine: SimMachine): HistoryFiles | undefined {
+    if (this.#world.options.hasHistory !== true) return undefined;
+    return new HistoryFiles({
+      ...{ disk: this.#hardware.disk, machine, limits: this.#shared.limits, warn: () => {} },
+      directory: `${groupDirectory(nodePath, group)}/history`,
+      wallMs: () => this.clock.wallMs(),
+    });
+  }
+
   #run(wiring: GroupPlace & Pick<ReplicaWiring, "network"> & Partial<ReplicaWiring>): SimReplica {
     const { group, incarnation, changed } = wiring;
     const { checks, clusterId, coverage, random, time, trace } = this.#world;
@@ -250,13 +264,16 @@ export class GroupProcess {
     const { limits } = shared;
     const sharer = { watcherCount: () => 0, historyBytes: () => 0, resize: () => {} };
     const { log, hardState, machine, note, members } = this.#open(wiring);
+    const history = this.#history(group, machine);
     const formed = configuration(wiring.members);
     const drawId = (): number => random.below(2 ** 48);
     const ofSnapshots = { ...this.#groupOptions(wiring), clusterId, drawId, machine, log, formed };
     const node = new Node({
       ...{ ...wiring, self, formed, limits, clock, log, hardState, machine, fatal: life.fatal },
-      random: this.#random,
+      random: this.random,
+      ...(history && { history }),
       repairs: note,
+      report: async () => encodeJson({ shards: reportOfReplicas(this.replicas) }),
       shared: group === 0 ? { writes: shared.writes } : shared,
       snapshots: new SnapshotFiles(ofSnapshots),
       space: new ReservedSpace(this.#hardware.disk, nodePath),
@@ -268,7 +285,7 @@ export class GroupProcess {
       },
       leadershipChanged: ({ role, term }) => {
         trace.note(time.nowMs, `group ${group}: ${role} in term`, self, term);
-        if (role === "leader") checks.leads(group, term, incarnation);
+        if (role === "leader") checks.leads(group, term, { node: self, incarnation });
         if (role === "leader" && group > 0) coverage.add("a shard has elected");
         changed?.();
       },
@@ -276,10 +293,16 @@ export class GroupProcess {
         claim(!text.startsWith("rejected a message"), () => `group ${group}: ${text}`),
     });
     const catalog = group === 0 ? this.catalog.table : undefined;
-    const watches = watchesOf(node, { clock, limits, catalog });
+    const watches = watchesOf(node, {
+      clock,
+      limits,
+      catalog,
+      ...(history && { stored: history }),
+    });
     const store = new NodeStore({
-      ...{ self, version: "", limits, clock, plan: [], random: this.#random, failed: life.fatal },
-      identityOf: () => null,
+      ...{ self, version: "", limits, clock, plan: [], random: this.random, failed: life.fatal },
+      identityOf: (peer) => wiring.network.identityOf(peer),
+      emptyRevision: () => wiring.emptyRevision?.() ?? 0,
     });
     shared.join(sharer);
     node.start();
@@ -287,8 +310,9 @@ export class GroupProcess {
     const abandon = (): void => {
       store.endWatches();
       node.stop();
+      history?.close();
       shared.leave(sharer);
     };
-    return { node, store, abandon };
+    return { node, store, abandon, backups: { make: unsimulated }, repairs: () => false };
   }
 }

@@ -1,15 +1,18 @@
 /** What must hold for every Raft group of a simulated cluster, and what the simulator knows of each. */
 
-import type { AppliedPoint } from "../../../lab/state/machine.ts";
-import { claim } from "../../../lab/world/trace.ts";
-import type { Configuration } from "../../../server/raft/configuration.ts";
-import type { Catalog } from "../../../server/state/catalog/catalog.ts";
+import type { Configuration } from "../../server/raft/configuration.ts";
+import type { NodeId } from "../../server/raft/entry.ts";
+import type { Catalog, ReplicaId } from "../../server/state/catalog/catalog.ts";
+import type { AppliedPoint } from "../state/machine.ts";
+import { claim } from "../world/trace.ts";
 
 export class GroupChecks {
   /** By group and index. */
   readonly #points = new Map<string, string>();
   /** By group and term. */
   readonly #leaders = new Map<string, string>();
+  /** The leader of the newest term, by group. */
+  readonly #newestLeaders = new Map<number, { readonly term: number; readonly node: NodeId }>();
   /** The newest configuration that a replica has applied. */
   readonly #committed = new Map<number, Configuration>();
   readonly #retired = new Set<string>();
@@ -29,10 +32,17 @@ export class GroupChecks {
     for (const incarnation of configuration.retired) this.#retired.add(`${group} ${incarnation}`);
   }
 
-  leads(group: number, term: number, replica: string): void {
+  leads(group: number, term: number, { node, incarnation: replica }: ReplicaId): void {
     const known = this.#leaders.get(`${group} ${term}`) ?? replica;
     claim(known === replica, () => `term ${term} of group ${group} has two leaders`);
     this.#leaders.set(`${group} ${term}`, replica);
+    if (term > (this.#newestLeaders.get(group)?.term ?? 0))
+      this.#newestLeaders.set(group, { term, node });
+  }
+
+  /** The node that leads the group, or that led it last. Null before the first election. */
+  leaderOf(group: number): NodeId | null {
+    return this.#newestLeaders.get(group)?.node ?? null;
   }
 
   /** `catalog` is that of the node, so all that it says is committed. */

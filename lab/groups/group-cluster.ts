@@ -1,19 +1,32 @@
-/** The machines of a simulated cluster with keyspaces, their network and their time. Nodes 1 to 3 vote in group 0. */
+/**
+ * # A simulated cluster with keyspaces
+ *
+ * Each node runs group 0 and its replicas of shards, with the code of the product. Nodes 1 to 3 vote in group 0.
+ *
+ *   this file          the machines, their network and their time
+ *   group-machine.ts   a disk, a clock, and a process that may crash, pause and start again
+ *   group-process.ts   the catalog and the replicas of one process
+ *   group-checks.ts    the rules that hold for every group
+ *
+ * A subclass decides how requests reach the replicas. `../keyspace-cluster.ts` uses the HTTP interface.
+ */
 
-import { incarnationOf, memberNamed } from "../../../lab/process/directories.ts";
-import { SimNetwork, type Delivery } from "../../../lab/world/network.ts";
-import type { SeededRandom } from "../../../lab/world/random.ts";
-import { SimTime } from "../../../lab/world/time.ts";
-import { Coverage, Trace } from "../../../lab/world/trace.ts";
-import { must } from "../../../server/raft/assert.ts";
-import { configuration } from "../../../server/raft/configuration.ts";
-import { nodeId, type NodeId } from "../../../server/raft/entry.ts";
-import { clusterIdOf } from "../../../server/replica/members/formation.ts";
+import { must } from "../../server/raft/assert.ts";
+import { configuration } from "../../server/raft/configuration.ts";
+import { nodeId, type NodeId } from "../../server/raft/entry.ts";
+import { clusterIdOf } from "../../server/replica/members/formation.ts";
+import { incarnationOf, memberNamed } from "../process/directories.ts";
+import type { CommittedChanges } from "../state/changes.ts";
+import { SimNetwork, type Delivery } from "../world/network.ts";
+import type { SeededRandom } from "../world/random.ts";
+import { SimTime } from "../world/time.ts";
+import { Coverage, Trace } from "../world/trace.ts";
 import { GroupChecks } from "./group-checks.ts";
 import { GroupMachine } from "./group-machine.ts";
+import type { GroupProcess } from "./group-process.ts";
 import type { GroupWorld } from "./group-world.ts";
 
-export class GroupCluster implements GroupWorld {
+export abstract class GroupCluster implements GroupWorld {
   readonly time = new SimTime();
   readonly trace = new Trace();
   readonly coverage = new Coverage();
@@ -47,44 +60,53 @@ export class GroupCluster implements GroupWorld {
   }
 
   isUp(id: NodeId): boolean {
-    return this.#machine(id).process !== null;
+    return this.machine(id).process !== null;
   }
 
+  abstract serve(process: GroupProcess): ReturnType<GroupWorld["serve"]>;
+
+  changesOf(_group: number): CommittedChanges | null {
+    return null;
+  }
+
+  /** For a while, messages of group 0 do not reach the node. */
   ageCatalog(id: NodeId): void {
-    this.#machine(id).deafUntilMs = this.time.nowMs + 6_000 * this.random.float();
+    this.machine(id).deafUntilMs = this.time.nowMs + 6_000 * this.random.float();
   }
 
   died(id: NodeId): void {
-    const { network, random, time } = this;
+    const { network, time } = this;
     for (const { id: other, process } of this.machines) {
       // Messages on the way to the ended process do not reach the next one.
       network.link(other, id).epoch++;
       if (network.link(id, other).isCut) continue;
       time.after(1, () => process?.life.enter(() => process.disconnected(id)));
     }
-    time.after(random.pick([20, 500, 3_000]) * (0.5 + random.float()), () =>
-      this.#machine(id).start(),
-    );
   }
 
   fail(error: unknown): void {
     this.#failure ??= { error };
   }
 
-  #machine(id: NodeId): GroupMachine {
+  machine(id: NodeId): GroupMachine {
     return must(this.machines[id - 1], "ids count from 1");
   }
 
   #deliver(delivery: Delivery): void {
-    const { process, deafUntilMs } = this.#machine(delivery.to);
+    const { process, deafUntilMs } = this.machine(delivery.to);
     const isOfCatalog = delivery.route === undefined && delivery.message.type !== "relay";
     if (isOfCatalog && this.time.nowMs < deafUntilMs) return;
     process?.life.enter(() => process.receive(delivery));
   }
 
+  /** Runs the next event. Returns false if none is due by `endMs`. Throws the first failure of the simulation. */
+  step(endMs: number): boolean {
+    if (this.#failure !== null) throw this.#failure.error;
+    return this.time.step(endMs);
+  }
+
   async runUntil(endMs: number): Promise<void> {
     // Each promise of a chain continues one event later, which is one of the orders that a real process has.
-    while (this.#failure === null && this.time.step(endMs)) await Promise.resolve();
-    if (this.#failure !== null) throw this.#failure.error;
+    while (this.step(endMs)) await Promise.resolve();
   }
 }

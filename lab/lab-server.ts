@@ -1,0 +1,179 @@
+/** The HTTP interface and the objects of one simulated process. They are those of the product, and end with the process. */
+
+import { connect, type Client, type Fetch } from "../client/client.ts";
+import type { AnyKind } from "../client/objects/object-run.ts";
+import { localFetch, localOrigin } from "../node/local-fetch.ts";
+import { keyspaceData, localData } from "../node/service/local-data.ts";
+import { objectPort } from "../node/service/object-port.ts";
+import { ObjectRegistry } from "../node/service/object-registry.ts";
+import type { ClientPort, OperationsPort } from "../server/api/access/client-port.ts";
+import { Gate } from "../server/api/access/gate.ts";
+import type { HttpOptions } from "../server/api/operations/http-options.ts";
+import { createApp } from "../server/app/app.ts";
+import { KeyspaceRequests } from "../server/app/keyspaces/keyspace-requests.ts";
+import type { NodeStore } from "../server/app/node-store.ts";
+import { DenoDatabases } from "../server/features/deno/databases.ts";
+import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
+import type { Clock } from "../server/ports.ts";
+import type { NodeId } from "../server/raft/entry.ts";
+import type { Node } from "../server/replica/loop/node.ts";
+import { limitedDeadlinesOf } from "../server/state/keys/limited-deadlines.ts";
+import { noKeyspaces } from "../server/store/keyspaces.ts";
+import { noObjects, type ObjectPort } from "../server/store/objects.ts";
+import type { GroupProcess } from "./groups/group-process.ts";
+import type { StoryWaits } from "./story-waits.ts";
+import { unsimulated } from "./process/unsimulated.ts";
+import type { SeededRandom } from "./world/random.ts";
+
+/** The parts that all servers of a cluster share. */
+export interface ServerSetting {
+  readonly kinds: readonly AnyKind[];
+  readonly random: SeededRandom;
+  readonly waits: StoryWaits;
+  /** Called with each error that a route throws. Default: the route only answers 500. */
+  readonly onBug?: (error: unknown) => void;
+}
+
+/** A running process. `node` and `store` are those of group 0. */
+export interface ServedProcess {
+  readonly id: NodeId;
+  readonly clusterId: string;
+  readonly clock: Clock;
+  readonly node: Node;
+  readonly store: NodeStore;
+  /** Runs an event when the process is free. */
+  readonly enter: (run: () => void) => void;
+  /** The replicas of the process, and the keyspace that has the objects. Null if the cluster has only `default`. */
+  readonly shards: { readonly process: GroupProcess; readonly keyspace: string } | null;
+}
+
+const operations: OperationsPort = {
+  ...{ metrics: unsimulated, backup: unsimulated, source: unsimulated, follow: unsimulated },
+  ...{ followers: unsimulated, standby: unsimulated, changeStandby: unsimulated },
+  ...{ promote: unsimulated, nodes: unsimulated, changeFollower: unsimulated },
+  ...{ uploadBackup: unsimulated, restoreKeyspace: unsimulated },
+};
+
+export const refusedBy = (id: number): TypeError =>
+  Object.assign(new TypeError(`node ${id} is down`), { code: "ECONNREFUSED" });
+
+export class LabServer {
+  readonly process: ServedProcess;
+  readonly registry: ObjectRegistry;
+  readonly routes: HttpOptions;
+  /** Null if the cluster has only `default`. */
+  readonly keyspaces: KeyspaceRequests | null;
+  readonly #setting: ServerSetting;
+  readonly #ask: Fetch;
+  /** The client of the program in the process. */
+  readonly #kv: Client;
+  /** Functions that reject the open requests. Null when the process has ended. */
+  #open: Set<(error: Error) => void> | null = new Set();
+
+  constructor(setting: ServerSetting, process: ServedProcess) {
+    const { clock, shards, store } = process;
+    this.#setting = setting;
+    this.process = process;
+    this.#kv = connect(localOrigin, { discover: false, fetch: this.fetch });
+    this.registry = new ObjectRegistry({ ...setting, host: this.#objectHost(), warn: () => {} });
+    const objects = objectPort(this.registry, (text) => console.warn(text));
+    const port: ClientPort = {
+      ...{ store, operations, objects: shards === null ? objects : noObjects },
+      keyspaces: shards?.process.keyspaces ?? noKeyspaces,
+      deno: new DenoDatabases(store, clock),
+      lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
+    };
+    const gate = new Gate({
+      ...{ clock, isOpen: true, open: port, table: store.tokenTable },
+      storeOf: () => store,
+      refresh: () => store.refresh(),
+    });
+    const node = this.#nodeOptions(port);
+    this.keyspaces = shards && keyspaceRequestsOf(shards, { gate, node, objects, port });
+    this.routes = { ...node, ...(this.keyspaces && { keyspaces: this.keyspaces.port(true) }) };
+    const app = createApp(this.routes);
+    this.#ask = localFetch(() => app);
+  }
+
+  /** Takes URLs that begin with `localOrigin`. */
+  readonly fetch: Fetch = async (url, init) => this.run(() => this.#ask(url, init), init.signal);
+
+  /** Runs in the process when it is free, as all its work does. Rejects if the process ends before. */
+  async run<T>(work: () => Promise<T>, signal?: AbortSignal | null): Promise<T> {
+    const [open, { waits }] = [this.#open, this.#setting];
+    if (open === null) throw refusedBy(this.process.id);
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    open.add(reject);
+    waits.requests++;
+    const abort = (): void => {
+      waits.hasAbandoned = true;
+      reject(signal?.reason);
+    };
+    signal?.addEventListener("abort", abort);
+    this.process.enter(() => void work().then(resolve, reject));
+    return promise.finally(() => {
+      open.delete(reject);
+      waits.requests--;
+      signal?.removeEventListener("abort", abort);
+    });
+  }
+
+  /** The process has ended, and its connections with it. */
+  died(): void {
+    const open = this.#open ?? [];
+    this.#open = null;
+    for (const reject of open) reject(new TypeError("the connection was closed"));
+  }
+
+  close(): void {
+    this.#kv.close();
+  }
+
+  #objectHost() {
+    const { clock, node, shards } = this.process;
+    const readerOf = ({ machine }: Node) => ({
+      lookup: (query: Parameters<typeof machine.lookup>[0]) => machine.lookup(query),
+      limitedDeadlines: () => limitedDeadlinesOf(machine),
+      appliedTimeMs: machine.applied.appliedTimeMs,
+      wallMs: clock.wallMs(),
+    });
+    if (shards === null)
+      return { kv: this.#kv, clock, data: localData(this.#kv, () => readerOf(node)) };
+    const { catalog, replicas } = shards.process;
+    const kv = this.#kv.keyspace(shards.keyspace);
+    const data = keyspaceData(kv, () => {
+      const shard = catalog.table.find(shards.keyspace)?.shards[0];
+      const replica = shard && replicas.preferred(shard);
+      return replica ? readerOf(replica.node) : null;
+    });
+    return { kv, clock, data };
+  }
+
+  #nodeOptions(port: ClientPort): HttpOptions {
+    const { id, clock, clusterId, store } = this.process;
+    const { onBug, random } = this.#setting;
+    const bytes = (length: number) => Uint8Array.from({ length }, () => random.below(256));
+    return {
+      gate: { admit: () => ({ ok: true, port, hasToken: true }), isOpen: true },
+      ...{ nodeId: id, version: "", hosts: new Set(["localhost"]), origins: new Set() },
+      ...(onBug && { onBug }),
+      wallMs: () => clock.wallMs(),
+      clusterId: () => clusterId,
+      live: () => true,
+      notReady: () => store.notReady,
+      jobs: { time: () => store.logTime, random: { bytes } },
+    };
+  }
+}
+
+function keyspaceRequestsOf(
+  { process, keyspace }: NonNullable<ServedProcess["shards"]>,
+  parts: { gate: Gate; node: HttpOptions; objects: ObjectPort; port: ClientPort },
+): KeyspaceRequests {
+  const { id: self, catalog, clock, limits, network, random, replicas } = process;
+  return new KeyspaceRequests({
+    ...{ ...parts, self, catalog, clock, limits, network, random, replicas },
+    isStandby: () => false,
+    objectsIn: (name) => (name === keyspace ? parts.objects : null),
+  });
+}
