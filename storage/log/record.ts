@@ -65,7 +65,8 @@ export function encodeRecord(
   assert(bodyBytes <= recordBodyBytesMax, "an entry fits into a record");
   const end = at + recordBytes(bodyBytes);
   target.set(entry.data, at + recordHeaderBytes);
-  target.fill(0xff, at + recordHeaderBytes + bodyBytes, end);
+  // A loop writes these few bytes faster than `fill`.
+  for (let i = at + recordHeaderBytes + bodyBytes; i < end; i++) target[i] = 0xff;
   const chain = chainOf(entry, place.chain);
   target.writeUInt32LE(bodyBytes, at);
   target.writeUInt32LE(chain, at + 8);
@@ -157,8 +158,10 @@ function chainOf(entry: LogEntry, previous: number): number {
 const headerScratch = Buffer.alloc(recordHeaderBytes - 4);
 
 function headerChecksum(source: Buffer, at: number, salt: number): number {
-  source.copy(headerScratch, 0, at, at + 4);
-  source.copy(headerScratch, 4, at + 8, at + recordHeaderBytes);
+  // The checksum covers the header without its own four bytes. A loop copies so few bytes faster than `copy`.
+  for (let i = 0; i < headerScratch.length; i++) {
+    headerScratch[i] = source[at + (i < 4 ? i : i + 4)] ?? 0;
+  }
   return crc32(headerScratch, salt);
 }
 

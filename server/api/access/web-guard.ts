@@ -39,9 +39,9 @@ function isHostOf(origin: string, host: string): boolean {
  * because browsers always name one.
  */
 function isAllowedHost(host: string, { hosts }: WebGuardOptions): boolean {
-  if (host === "" || hosts.has(host) || hosts.has(host.toLowerCase())) return true;
   const parsed = parseHost(host);
-  return parsed !== null && (parsed.isAddress || hosts.has(parsed.name));
+  if (parsed !== null && (parsed.isAddress || hosts.has(parsed.name))) return true;
+  return host === "" || hosts.has(host) || hosts.has(host.toLowerCase());
 }
 
 function wrongHost(host: string): Failure {

@@ -16,7 +16,16 @@ export interface AnswerForm {
 
 const hasNoBody = (status: number): boolean => status === 204 || status === 304;
 
-const statusLine = (status: number): string => `HTTP/1.1 ${status} ${reasonPhrase(status)}\r\n`;
+const statusLines = new Map<number, string>();
+
+function statusLine(status: number): string {
+  let line = statusLines.get(status);
+  if (line === undefined) {
+    line = `HTTP/1.1 ${status} ${reasonPhrase(status)}\r\n`;
+    statusLines.set(status, line);
+  }
+  return line;
+}
 
 const lineEnd = /[\r\n]/;
 
@@ -50,6 +59,8 @@ export function encodeAnswer({ status, headers, body }: HttpAnswer, form: Answer
     hasNoBody(status) || headers["Content-Length"] !== undefined || (form.isHead && body === null);
   head += needsNoLength ? "\r\n" : `Content-Length: ${length}\r\n\r\n`;
   if (body === null || form.isHead || length === 0) return Buffer.from(head, "latin1");
+  // A text with one byte for each character is ASCII.
+  if (isText && length === body.length) return Buffer.from(head + body, "latin1");
   const bytes = Buffer.allocUnsafe(head.length + length);
   bytes.write(head, 0, "latin1");
   if (isText) bytes.write(body, head.length, "utf8");

@@ -36,12 +36,15 @@ export type HeadStatus = 400 | 417 | 501;
 export class HeaderFields {
   readonly #names: string[] = [];
   readonly #values: string[] = [];
+  /** One bit for each length of a name, modulo 32. A put asks for 15 headers that it lacks, and this rules most of them out. */
+  #lengths = 0;
 
   get count(): number {
     return this.#names.length;
   }
 
   add(name: string, value: string): void {
+    this.#lengths |= 1 << name.length;
     this.#names.push(name);
     this.#values.push(value);
   }
@@ -54,14 +57,19 @@ export class HeaderFields {
   }
 
   has(name: string): boolean {
-    return this.#names.includes(name.toLowerCase());
+    return this.#indexOf(name) >= 0;
+  }
+
+  #indexOf(name: string): number {
+    const mayExist = (this.#lengths & (1 << name.length)) !== 0;
+    return mayExist ? this.#names.indexOf(name.toLowerCase()) : -1;
   }
 
   /** Several values are joined by commas. */
   get(name: string): string | null {
-    const wanted = name.toLowerCase();
-    const first = this.#names.indexOf(wanted);
+    const first = this.#indexOf(name);
     if (first < 0) return null;
+    const wanted = this.#names[first];
     let joined = this.#values[first] ?? "";
     for (let i = first + 1; i < this.#names.length; i++) {
       if (this.#names[i] === wanted) joined += `, ${this.#values[i]}`;

@@ -31,7 +31,7 @@ import {
 } from "./command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./row.ts";
 import { denoCode, encodeDenoWrite, readDenoWrite } from "./deno-codec.ts";
-import { fieldBytes, int64Bytes, isKey, Reader, Writer } from "./msgpack.ts";
+import { fieldBytes, int64Bytes, isKey, Reader, textFieldBytes, Writer } from "./msgpack.ts";
 import { isReadOperation, type TransactionOperation } from "./transaction.ts";
 import { encodeTransaction, readTransaction, transactionCode } from "./transaction-codec.ts";
 
@@ -53,22 +53,17 @@ export function encodeCommand(command: Command): Uint8Array {
   if (command.op === "transaction") return encodeTransaction(command);
   if (command.op === "batch") return encodeBatch(command);
   if (command.op === "deno") return encodeDenoWrite(command);
-  const key = encoder.encode(command.key);
+  const keyBytes = textFieldBytes(command.key);
   if (command.op === "delete") {
-    const writer = new Writer(2 + fieldBytes(key.byteLength));
-    writer.byte(0x92).byte(deleteCode).field(0xd9, key);
-    return writer.done();
+    return new Writer(2 + keyBytes).byte(0x92).byte(deleteCode).text(command.key).done();
   }
-  const type = command.contentType === null ? null : encoder.encode(command.contentType);
-  const { ttlMs } = command;
-  const typeBytes = type === null ? 1 : fieldBytes(type.byteLength);
-  const bytes = fieldBytes(key.byteLength) + fieldBytes(command.value.byteLength) + typeBytes;
+  const { contentType, ttlMs } = command;
+  const typeBytes = contentType === null ? 1 : textFieldBytes(contentType);
+  const bytes = keyBytes + fieldBytes(command.value.byteLength) + typeBytes;
   const writer = new Writer(2 + bytes + (ttlMs === undefined ? 0 : int64Bytes));
   if (ttlMs === undefined) writer.byte(0x94).byte(putCode);
   else writer.byte(0x95).byte(putWithTtlCode);
-  writer.field(0xd9, key).bytes(command.value);
-  if (type === null) writer.byte(0xc0);
-  else writer.field(0xd9, type);
+  writer.text(command.key).bytes(command.value).textOrNil(contentType);
   if (ttlMs !== undefined) writer.count(ttlMs);
   return writer.done();
 }

@@ -37,6 +37,16 @@ export function floatAt(data: Uint8Array, at: number): number {
 export const fieldBytes = (length: number): number =>
   length + (length < 0x100 ? 2 : length < 0x10000 ? 3 : 5);
 
+function isAscii(text: string): boolean {
+  let all = 0;
+  for (let at = 0; at < text.length; at++) all |= text.charCodeAt(at);
+  return all < 0x80;
+}
+
+/** Bytes that `Writer.text` needs. */
+export const textFieldBytes = (text: string): number =>
+  fieldBytes(isAscii(text) ? text.length : encoder.encode(text).byteLength);
+
 /** Bytes that `Writer.integer` needs. */
 export const int64Bytes = 9;
 
@@ -78,7 +88,7 @@ export class Writer {
   }
 
   text(value: string): this {
-    if (value.length >= 0x100 || Buffer.byteLength(value) !== value.length) {
+    if (value.length >= 0x100 || !isAscii(value)) {
       return this.field(0xd9, encoder.encode(value));
     }
     // A loop writes a short text of ASCII faster than the encoder.
