@@ -1,7 +1,8 @@
 /**
  * Collects calls that can share a request.
  *
- *   1. A call waits until the runtime has handled the events that came in with it.
+ *   1. A call waits until the runtime has handled the events that came in with it. If the last call was alone and has
+ *      ended, the call waits only for the running code, because a turn of the event loop would slow a lone call.
  *   2. All waiting calls go into one request. A call that is alone becomes a plain request. The request is sent in the
  *      asynchronous context of its first call.
  *   3. While four requests have no answer, further calls wait for the next answer. So requests grow with the load.
@@ -15,7 +16,7 @@
 import { LastAnswer, notSent } from "../requests/last-answer.ts";
 import { abortedBy } from "../requests/limit.ts";
 import { isPassing, KvError } from "../values/error.ts";
-import { soon, thisContext } from "../values/event-loop.ts";
+import { afterRunningCode, soon, thisContext } from "../values/event-loop.ts";
 
 /** The maximum number of requests without an answer. */
 const requestsMax = 4;
@@ -87,6 +88,8 @@ export class CallQueue<T, R> {
   readonly #lanes = new Map<string, Lane<T, R>>();
   #requests = 0;
   #isDue = false;
+  /** The last request had one call, and began while no other one was under way. */
+  #wasAlone = false;
   readonly #lastAnswer: LastAnswer;
 
   constructor(sender: Sender<T, R>) {
@@ -140,7 +143,8 @@ export class CallQueue<T, R> {
   #flushSoon(): void {
     if (this.#isDue || this.#requests >= requestsMax || this.#ready.length === 0) return;
     this.#isDue = true;
-    soon(() => {
+    const wait = this.#wasAlone && this.#requests === 0 ? afterRunningCode : soon;
+    wait(() => {
       const { restShareMax = 0 } = this.#sender;
       for (
         let sent = 0;
@@ -196,6 +200,7 @@ export class CallQueue<T, R> {
   #start(calls: readonly Waiting<T, R>[]): void {
     const [first] = calls;
     if (first === undefined) return;
+    this.#wasAlone = calls.length === 1 && this.#requests === 0;
     this.#requests++;
     first.inContext(() => {
       const sending = calls.length === 1 ? this.#sendAlone(first) : this.#send(calls);

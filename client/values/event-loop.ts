@@ -20,10 +20,14 @@ function ownImmediate(): Immediate | null {
   return isOfRuntime(setImmediate, "setImmediate") ? (setImmediate ?? null) : null;
 }
 
+export function afterRunningCode(run: () => void): void {
+  void Promise.resolve().then(run);
+}
+
 /** Calls `run` after the events that are there, or at least after the running code. Fake timers do not stop it. */
 export function soon(run: () => void): void {
   immediate ??= ownImmediate();
-  if (immediate === null) void Promise.resolve().then(run);
+  if (immediate === null) afterRunningCode(run);
   else immediate(run);
 }
 
