@@ -20,6 +20,18 @@ const runtimes = {
   deno: ["run", "-A"],
 } as const;
 
+/** Kills and restarts one node after the other, each after 20 more changes were seen. */
+async function killEachNode(cluster: Cluster, seenCount: () => number): Promise<void> {
+  for (const node of cluster.nodes) {
+    const goal = seenCount() + 20;
+    await until("more changes are seen", 3 * electionMs, () => seenCount() >= goal);
+    await node.kill();
+    await cluster.leader(2 * electionMs);
+    node.start();
+    await cluster.whole();
+  }
+}
+
 scenario("the same program runs on Node, Bun and Deno, and ends by itself", async (scope) => {
   const cluster = await Cluster.start(scope);
   const program = join(root, "test/e2e/client-program.ts");
@@ -66,14 +78,7 @@ scenario("a watch sees every change once and in order while nodes are killed", a
       await pauseFor(pauseMs);
     }
   })();
-  for (const node of cluster.nodes) {
-    const goal = seen.length + 20;
-    await until("more changes are seen", 3 * electionMs, () => seen.length >= goal);
-    await node.kill();
-    await cluster.leader(2 * electionMs);
-    node.start();
-    await cluster.whole();
-  }
+  await killEachNode(cluster, () => seen.length);
   over.abort();
   await writing;
   await kv.put("w/end", "");
@@ -118,14 +123,7 @@ scenario("a mirror equals the store at each revision while nodes are killed", as
       await pauseFor(pauseMs);
     }
   })();
-  for (const node of cluster.nodes) {
-    const goal = shown.size + 20;
-    await until("more changes are seen", 3 * electionMs, () => shown.size >= goal);
-    await node.kill();
-    await cluster.leader(2 * electionMs);
-    node.start();
-    await cluster.whole();
-  }
+  await killEachNode(cluster, () => shown.size);
   over.abort();
   await writing;
   const last = Math.max(...written.keys());
