@@ -23,6 +23,10 @@ const bench: Record<string, Program> = {
       "CPU time of a get and of a put beside another executable; fails from --percent N more",
     command: ["node", "test/bench/builds.ts"],
   },
+  lone: {
+    summary: "the time of a lone call beside another checkout; fails from --percent N more",
+    command: ["node", "test/bench/lone-calls.ts"],
+  },
   program: {
     summary: "one JavaScript program with 1, 64 and 512 calls under way, on each runtime",
     command: ["node", "test/bench/program/compare.ts"],

@@ -3,7 +3,8 @@
  *
  * Each round starts three nodes of each build, and loads both clusters at the same time with `kv bench`. So
  * both meet the same noise of the machine. New processes in each round average out how well the
- * compiler has optimized one of them. Prints the medians, and fails if this build needs over 3 % more, or `--percent N`.
+ * compiler has optimized one of them. A cluster first answers `--warm-up N` requests of each kind, because the compiler takes
+ * half of the processor time during the first 10,000. Prints the medians, and fails if this build needs over 3 % more, or `--percent N`.
  */
 
 import { execFile } from "node:child_process";
@@ -15,8 +16,9 @@ import { cpuUs } from "./processor-time.ts";
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    rounds: { type: "string", default: "7" },
-    seconds: { type: "string", default: "4" },
+    rounds: { type: "string", default: "5" },
+    seconds: { type: "string", default: "8" },
+    "warm-up": { type: "string", default: "30000" },
     keys: { type: "string", default: "1000" },
     percent: { type: "string", default: "3" },
     nodes: { type: "string", default: "3" },
@@ -27,12 +29,12 @@ if (other === undefined) throw new Error("name the executable of the other build
 const ratioMax = 1 + Number(flags.percent) / 100;
 const reads = { put: "0", get: "100" };
 
-/** The processor time of all nodes for one request. The same program makes the load for both builds. */
-async function costUs(
+/** Returns the number of requests, and the processor time of all nodes for one. The same program loads both builds. */
+async function loadOnce(
   cluster: BenchCluster,
   share: string,
   more: readonly string[],
-): Promise<number> {
+): Promise<{ count: number; costUs: number }> {
   const endpoint = `127.0.0.1:${(await cluster.leader()).httpPort}`;
   const ids = cluster.nodes.map(({ process }) => process.pid ?? 0);
   const load = ["--reads", share, "--keys", flags.keys, "--endpoints", endpoint, ...more];
@@ -40,7 +42,7 @@ async function costUs(
   const { stdout } = await promisify(execFile)(kvExecutable, ["bench", ...load, "-o", "json"]);
   const { count, errorCount } = JSON.parse(stdout) as BenchReport;
   if (errorCount > 0 || count === 0) throw new Error(`${errorCount} of ${count} requests failed`);
-  return (cpuUs(ids) - before) / count;
+  return { count, costUs: (cpuUs(ids) - before) / count };
 }
 
 const median = (numbers: readonly number[]): number =>
@@ -54,10 +56,13 @@ for (let round = 0; round < Number(flags.rounds); round++) {
   ];
   for (const kind of ["put", "get"] as const) {
     const both = (...more: string[]) =>
-      Promise.all(clusters.map((cluster) => costUs(cluster, reads[kind], more)));
-    // The first seconds are those of the compiler. Afterwards all keys exist.
-    await both("--duration", "3", ...(kind === "put" ? ["--fill"] : []));
-    costs[kind].push(await both("--duration", flags.seconds));
+      Promise.all(clusters.map((cluster) => loadOnce(cluster, reads[kind], more)));
+    let answered = 0;
+    do {
+      const loads = await both("--duration", "3", ...(kind === "put" ? ["--fill"] : []));
+      answered += Math.min(...loads.map(({ count }) => count));
+    } while (answered < Number(flags["warm-up"]));
+    costs[kind].push((await both("--duration", flags.seconds)).map(({ costUs }) => costUs));
   }
   for (const cluster of clusters) cluster.end();
 }

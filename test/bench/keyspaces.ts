@@ -1,9 +1,11 @@
 /**
- * `npm run bench -- keyspaces [--rounds N] [--seconds S] [--clients N]`: three nodes whose syncs take 1 ms.
+ * `npm run bench -- keyspaces [--rounds N] [--seconds S] [--clients N] [--percent N]`: three nodes whose syncs take 1 ms.
  *
  * 1. The time from the start of `kv keyspace create` to the first acknowledged put. It fails from 2 s.
- * 2. Three `kv bench` with `--clients` each put to the leader of one keyspace, and in turns to the leaders of three. It fails if
- *    the median of the ratios is below 1.
+ * 2. Three `kv bench` with `--clients` each put to the leader of one keyspace, and in turns to the leaders of three. First
+ *    all processes share the cores, so the ratio of the rates compares the work of all nodes together.
+ * 3. The load runs again while each node has at most `--percent` of a core (`core-shares.ts`), so the busiest node decides,
+ *    as on separate machines. It fails if the median of these ratios is below 1.
  */
 
 import * as assert from "uvu/assert";
@@ -13,11 +15,17 @@ import { Cluster } from "../e2e/cluster.ts";
 import { type LedKeyspace, leadersSpread } from "../e2e/keyspaces.ts";
 import { kvOutput } from "../e2e/members-scene.ts";
 import { numbers, run } from "../soak/run.ts";
+import { limitToCoreShare } from "./core-shares.ts";
 import { percentile } from "./disk-sync.ts";
 import { cpuUs } from "./processor-time.ts";
 import { slowSyncs } from "./slow-syncs.ts";
 
-const { rounds, seconds, clients } = numbers({ rounds: 5, seconds: 3, clients: 64 });
+const { rounds, seconds, clients, percent } = numbers({
+  rounds: 5,
+  seconds: 3,
+  clients: 64,
+  percent: 35,
+});
 const creationMsMax = 2_000;
 
 const median = (values: readonly number[]): number =>
@@ -76,18 +84,24 @@ await run(async (scope) => {
   }
 
   const three = await leadersSpread(cluster);
-  const ratios: number[] = [];
-  // Round 0 is for the compiler.
-  for (let round = 0; round <= rounds; round++) {
-    const one = three.map(() => must(three[round % three.length], "there are three"));
-    const ofOne = await measure(one);
-    const ofThree = await measure(three);
-    if (round > 0) ratios.push(ofThree / ofOne);
+  /** Prints and returns the median ratio. The rounds before the first are for the compiler. */
+  async function compare(title: string, warmUpRounds: number): Promise<number> {
+    const ratios: number[] = [];
+    for (let round = 0; round < warmUpRounds + rounds; round++) {
+      const one = three.map(() => must(three[round % three.length], "there are three"));
+      const ofOne = await measure(one);
+      const ofThree = await measure(three);
+      if (round >= warmUpRounds) ratios.push(ofThree / ofOne);
+    }
+    const spread = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
+    const ratio = median(ratios).toFixed(2);
+    console.log(`${title}: three keyspaces write ${ratio} times as fast as one (${spread})`);
+    return median(ratios);
   }
-  const spread = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
-  console.log(
-    `three keyspaces write ${median(ratios).toFixed(2)} times as fast as one (${spread})`,
-  );
+
+  await compare("shared cores", 2);
+  for (const { process } of cluster.nodes) limitToCoreShare(scope, process.pid, percent / 100);
+  const ratio = await compare(`${percent} % of a core for each node`, 0);
   assert.ok(Math.max(...creationsMs) < creationMsMax, "creation takes under 2 s");
-  assert.ok(median(ratios) >= 1, "three keyspaces write at least as fast as one");
+  assert.ok(ratio >= 1, "three keyspaces write at least as fast as one");
 });
