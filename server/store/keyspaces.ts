@@ -20,8 +20,8 @@ export interface KeyspacePort {
   show(name: string): Promise<Result<KeyspaceDetails>>;
   /** All that `show`, `moves` and `health` say, from one survey. Needs no leader of group 0. */
   overview(): Promise<Result<KeyspaceOverview>>;
-  /** Resolves when the keyspace has a leader, or after some seconds with the state `forming`. */
-  create(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>>;
+  /** Resolves when each shard has a leader, or after some seconds with the state `forming`. */
+  create(name: string, settings: KeyspaceSettings & ShardSettings): Promise<Result<KeyspaceInfo>>;
   /** Resolves before replicas have moved. */
   set(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>>;
   /** Resolves when the keyspace can take no more writes, or after some seconds with the state `deleting`. */
@@ -56,6 +56,12 @@ export interface KeyspaceSettings {
   readonly zones?: readonly string[] | null | undefined;
 }
 
+/** Only a new keyspace takes these. Default: one shard, and for several the depth 2. */
+export interface ShardSettings {
+  readonly shards?: number | undefined;
+  readonly shardDepth?: number | undefined;
+}
+
 const nodeList = frozenList(nodeIdField);
 const sentences = frozenList(v.string());
 
@@ -63,6 +69,8 @@ export const keyspaceJson = namedObject("Keyspace", {
   name: v.string(),
   id: documented(natural, "A keyspace that is created again has another id."),
   state: v.picklist(["forming", "ready", "moving", "missing", "deleting", "deleted"]),
+  shardCount: optionalField(natural, "The number of shards, if there are several."),
+  shardDepth: optionalField(natural, "With `shardCount`: the number of segments in a shard key."),
   replicas: natural,
   maxBytes: documented(v.nullable(natural), "The quota. Null if there is none."),
   zones: documented(v.nullable(sentences), "The zones that may have replicas. Null for all."),

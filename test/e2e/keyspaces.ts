@@ -3,7 +3,12 @@
 import { readdirSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { must } from "../../server/raft/assert.ts";
-import type { KeyspaceInfo } from "../../server/store/keyspaces.ts";
+import type {
+  KeyspaceDetails,
+  KeyspaceInfo,
+  KeyspaceSettings,
+  ShardSettings,
+} from "../../server/store/keyspaces.ts";
 import type { Cluster, ClusterNode } from "./cluster.ts";
 import { until } from "./wait.ts";
 
@@ -19,11 +24,34 @@ async function shown<Answer>(node: ClusterNode, path: string): Promise<Answer> {
 export const keyspacesAt = async (node: ClusterNode): Promise<KeyspaceInfo[]> =>
   (await shown<{ keyspaces: KeyspaceInfo[] }>(node, "/v1/keyspaces")).keyspaces;
 
+/** Creates a keyspace as an operator does, and waits until it is ready. */
+export async function createKeyspaceAt(
+  node: ClusterNode,
+  wanted: KeyspaceSettings & ShardSettings & { readonly name: string },
+): Promise<void> {
+  const question = {
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(wanted),
+  };
+  await until(`the keyspace ${wanted.name} is ready`, settledMs, async () => {
+    const found = (await keyspacesAt(node)).find(({ name }) => name === wanted.name);
+    if (found !== undefined) return found.state === "ready";
+    const answer = await node.ask("POST", "/v1/keyspaces", question);
+    if (answer.status > 202) throw new Error(answer.text);
+    return answer.status === 201;
+  });
+}
+
+export const shardsAt = async (node: ClusterNode, keyspace: string) =>
+  (await shown<KeyspaceDetails>(node, `/v1/keyspaces/${keyspace}`)).shards;
+
 /** A node with a replica in good order describes its own. */
 export const shardStatusAt = (
   node: ClusterNode,
   keyspace: string,
-): ReturnType<ClusterNode["status"]> => shown(node, `/keyspaces/${keyspace}/shards/0/v1/status`);
+  shard = 0,
+): ReturnType<ClusterNode["status"]> =>
+  shown(node, `/keyspaces/${keyspace}/shards/${shard}/v1/status`);
 
 /** The groups of the node's replicas, without group 0. */
 export const groupsOnDisk = ({ directory }: ClusterNode): number[] =>
@@ -32,10 +60,14 @@ export const groupsOnDisk = ({ directory }: ClusterNode): number[] =>
   );
 
 /** The nodes that have a directory of the keyspace although they should not, or the reverse. */
-export const nodesInMove = (cluster: Cluster, { id, nodes }: KeyspaceInfo): ClusterNode[] =>
-  cluster.nodes.filter(
-    (node) => groupsOnDisk(node).includes(id) !== nodes.some((each) => each === node.id),
-  );
+export const nodesInMove = (
+  cluster: Cluster,
+  { id, nodes, shardCount = 1 }: KeyspaceInfo,
+): ClusterNode[] =>
+  cluster.nodes.filter((node) => {
+    const hasOne = groupsOnDisk(node).some((group) => group >= id && group < id + shardCount);
+    return hasOne !== nodes.some((each) => each === node.id);
+  });
 
 /** Waits until exactly the wanted nodes vote and have directories. */
 export function movesEnded(cluster: Cluster): Promise<KeyspaceInfo[]> {
@@ -74,20 +106,24 @@ export async function leadersSpread(cluster: Cluster): Promise<LedKeyspace[]> {
   });
 }
 
-/** Without load: the replicas of each keyspace have equal states at the same index, and so have the nodes of group 0. */
+/** Without load: the replicas of each shard have equal states at the same index, and so have the nodes of group 0. */
 export async function assertReplicasAgree(cluster: Cluster): Promise<void> {
-  for (const { name, nodes } of await movesEnded(cluster)) {
-    const states = await until(
-      `the replicas of ${name} are at the same index`,
-      settledMs,
-      async () => {
-        const asked = await Promise.all(nodes.map((id) => shardStatusAt(cluster.node(id), name)));
-        const areOwn = asked.every(({ nodeId }, at) => nodeId === nodes[at]);
-        return areOwn && new Set(asked.map(({ appliedIndex }) => appliedIndex)).size === 1 && asked;
-      },
+  for (const { name } of await movesEnded(cluster)) {
+    const shards = await until(`the shards of ${name}`, settledMs, () =>
+      shardsAt(cluster.node(1), name),
     );
-    const hashes = new Set(states.map(({ stateHash }) => stateHash));
-    assert.is(hashes.size, 1, `the replicas of ${name} differ: ${[...hashes].join(", ")}`);
+    for (const { shard, replicas } of shards) {
+      const subject = `the replicas of ${name}, shard ${shard},`;
+      const states = await until(`${subject} are at the same index`, settledMs, async () => {
+        const asked = await Promise.all(
+          replicas.map(({ node }) => shardStatusAt(cluster.node(node), name, shard)),
+        );
+        const areOwn = asked.every(({ nodeId }, at) => nodeId === replicas[at]?.node);
+        return areOwn && new Set(asked.map(({ appliedIndex }) => appliedIndex)).size === 1 && asked;
+      });
+      const hashes = new Set(states.map(({ stateHash }) => stateHash));
+      assert.is(hashes.size, 1, `${subject} differ: ${[...hashes].join(", ")}`);
+    }
   }
   await cluster.assertSameState();
 }

@@ -123,6 +123,8 @@ interface SendingCommand<
   /** Fields that only the command has, or that it reads in another way. `idempotencyKey` becomes the header. */
   readonly fields?: More;
   reply(answer: v.InferOutput<Answer>, values: ValuesOf<Set & More>): ReplyForms;
+  /** A better sentence for a failure, such as one of an older node. Null keeps the node's own. */
+  explain?(failure: Failure): string | null;
 }
 
 /** No fields. */
@@ -156,7 +158,8 @@ function commandOf(
     async run(store, values, signal) {
       const idempotencyKey = values["idempotencyKey"] as string | undefined;
       const result = await sendOperation(store, sent, values, { signal, idempotencyKey });
-      return result.ok ? command.reply(result.answer, values) : result;
+      if (result.ok) return command.reply(result.answer, values);
+      return { ...result, detail: command.explain?.(result) ?? result.detail };
     },
   };
 }

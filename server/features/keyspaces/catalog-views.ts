@@ -40,18 +40,20 @@ export function keyspaceInfo(
   { clusterId }: OfCluster,
   keyspace: Keyspace,
 ): KeyspaceInfo {
-  const { name, id, replicas, maxBytes, zones, createdMs, isDeleted } = keyspace;
+  const { name, id, replicas, maxBytes, zones, shardDepth, createdMs, isDeleted } = keyspace;
+  const all = shardsOf(catalog, keyspace);
+  const shards = all.filter((shard) => !shard.isDeleted);
+  const layout = shardDepth !== undefined &&
+    !isDeleted && { shardCount: shards.length, shardDepth };
   const info = (state: KeyspaceInfo["state"], ids: readonly NodeId[]): KeyspaceInfo => {
     const nodes = [...new Set(ids)].sort((a, b) => a - b);
-    return { name, id, state, replicas, maxBytes, zones, nodes, createdMs };
+    return { name, id, state, ...layout, replicas, maxBytes, zones, nodes, createdMs };
   };
-  const all = shardsOf(catalog, keyspace);
   if (isDeleted) {
     const formed = all.filter((shard) => shard.clusterId === clusterId && shard.founders !== null);
     const left = formed.filter(mayStillCommit).flatMap(holdersOf);
     return info(left.length === 0 ? "deleted" : "deleting", left);
   }
-  const shards = all.filter((shard) => !shard.isDeleted);
   if (shards.some((shard) => shard.clusterId !== clusterId)) return info("missing", []);
   const wanted = shards.flatMap((shard) => shard.wanted);
   if (shards.some(({ revision }) => revision === 0)) return info("forming", wanted);

@@ -32,6 +32,7 @@ import type {
   KeyspacePort,
   KeyspaceSettings,
   MovePlan,
+  ShardSettings,
 } from "../../store/keyspaces.ts";
 import { keyspaceInfo, keyspaceNamed, movesBetween } from "./catalog-views.ts";
 import {
@@ -128,7 +129,10 @@ export class ClusterKeyspaces implements KeyspacePort {
     };
   }
 
-  async create(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>> {
+  async create(
+    name: string,
+    settings: KeyspaceSettings & ShardSettings,
+  ): Promise<Result<KeyspaceInfo>> {
     const planned = await this.#plan((newest, topology) => {
       const { features = [] } = this.#cluster.node.configurations.committed;
       const wallMs = this.#options.clock.wallMs();

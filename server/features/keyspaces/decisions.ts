@@ -7,6 +7,7 @@ import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import {
+  defaultShardDepth,
   newShard,
   recordOn,
   votesOn,
@@ -18,7 +19,7 @@ import {
 } from "../../state/catalog/catalog.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import { counted } from "../../store/format/counted.ts";
-import type { KeyspaceSettings } from "../../store/keyspaces.ts";
+import type { KeyspaceSettings, ShardSettings } from "../../store/keyspaces.ts";
 import { keyspaceInfo, keyspaceNamed, liveShards, nameOfShard } from "./catalog-views.ts";
 import { keyspacesPhrase, nodesAre, nodesPhrase } from "./phrases.ts";
 import {
@@ -32,10 +33,12 @@ import { nodeIn } from "./topology.ts";
 import { groupedBy } from "../../state/commands/grouped.ts";
 
 export const defaultReplicas = 3;
+/** An empty database has some pages, so a smaller quota would allow almost no data in a shard. */
+export const quotaBytesMin = 1e6;
 
 const conflict = (detail: string): Failure => ({ ok: false, code: "conflict", detail });
 
-export interface NewKeyspace extends KeyspaceSettings {
+export interface NewKeyspace extends KeyspaceSettings, ShardSettings {
   readonly name: string;
   readonly wallMs: number;
   /** The features in force in group 0. */
@@ -48,17 +51,24 @@ export function withNewKeyspace(
   asked: NewKeyspace,
 ): CatalogAnswer {
   const { name, replicas = defaultReplicas, maxBytes = null, zones = null } = asked;
-  const obstacle = nameObstacle(catalog, topology, name) ?? unknownZone(topology, zones);
+  const { shards: count = 1, shardDepth = defaultShardDepth } = asked;
+  const obstacle =
+    nameObstacle(catalog, topology, name) ??
+    unknownZone(topology, zones) ??
+    smallQuota(maxBytes, count);
   if (obstacle !== null) return obstacle;
   const { wallMs, features } = asked;
   const { head, keyspaces, shards } = catalog;
   const id = head.nextGroup;
   const keyspace = { id, name, replicas, maxBytes, zones, createdMs: wallMs, isDeleted: false };
-  const place = { group: id, keyspace: id, number: 0, clusterId: topology.clusterId, wanted: [] };
+  const common = { keyspace: id, clusterId: topology.clusterId, wanted: [], wallMs, features };
+  const added = Array.from({ length: count }, (_, number) =>
+    newShard({ ...common, group: id + number, number }),
+  );
   const next = {
-    ...{ ...catalog, head: { ...head, nextGroup: id + 1 } },
-    keyspaces: [...keyspaces, keyspace],
-    shards: [...shards, newShard({ ...place, wallMs, features })],
+    ...{ ...catalog, head: { ...head, nextGroup: id + count } },
+    keyspaces: [...keyspaces, count === 1 ? keyspace : { ...keyspace, shardDepth }],
+    shards: [...shards, ...added],
   };
   return placedInFull(next, topology, (shard) => shard.keyspace === id);
 }
@@ -83,6 +93,12 @@ function unknownZone({ nodes }: Topology, zones: KeyspaceSettings["zones"]): Fai
   return badRequest(`no node is in the zone ${unknown}; ${advice}`, "zones");
 }
 
+function smallQuota(maxBytes: KeyspaceSettings["maxBytes"], shards: number): Failure | null {
+  if (shards === 1 || (maxBytes ?? Infinity) >= shards * quotaBytesMin) return null;
+  const detail = `${shards} shards have equal shares of the quota, and each needs 1MB; use at least ${shards}MB`;
+  return badRequest(detail, "maxBytes");
+}
+
 export function withSettings(
   catalog: Catalog,
   topology: Topology,
@@ -90,7 +106,9 @@ export function withSettings(
 ): CatalogAnswer {
   const old = keyspaceNamed(catalog, topology, name);
   if (old === undefined || old.isDeleted) return unknownKeyspace(name);
-  const obstacle = unknownZone(topology, settings.zones);
+  const { shardCount = 1 } = keyspaceInfo(catalog, topology, old);
+  const obstacle =
+    unknownZone(topology, settings.zones) ?? smallQuota(settings.maxBytes, shardCount);
   if (obstacle !== null) return obstacle;
   const { replicas = old.replicas, maxBytes = old.maxBytes, zones = old.zones } = settings;
   const keyspaces = catalog.keyspaces.map((each) =>
@@ -196,6 +214,8 @@ function placedInFull(
   return short === undefined ? { ok: true, catalog } : conflict(lackText(catalog, topology, short));
 }
 
+const atLimit = `at the limit of ${replicasOnNodeMax} replicas`;
+
 /** Says why a placement has found too few nodes for the keyspace. */
 export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspace): string {
   const { name, replicas, zones } = keyspace;
@@ -207,7 +227,7 @@ export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspac
     if (own.every(({ wanted }) => wanted.includes(node.id))) return null;
     if (!node.isUp) return "down";
     const count = shards.filter(({ wanted }) => wanted.includes(node.id)).length;
-    return count >= replicasOnNodeMax ? `at the limit of ${replicasOnNodeMax} replicas` : null;
+    return count >= replicasOnNodeMax ? atLimit : null;
   };
   const byObstacle = groupedBy(topology.nodes, obstacleOf);
   const reasons = [...byObstacle].flatMap(([obstacle, nodes]) => {
@@ -219,5 +239,8 @@ export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspac
     reasons.length === 0 ? `the cluster has ${found}` : `finds ${found}: ${reasons.join(", ")}`;
   const fewer = found === 0 ? "" : `, or give it --replicas ${found >= 3 ? 3 : 1}`;
   const more = byObstacle.has("down") ? "start or add nodes" : "add nodes";
-  return `the keyspace ${name} needs ${counted(replicas, "node", "nodes")}, but ${has}; ${more}${fewer}`;
+  const needs = `the keyspace ${name} needs ${counted(replicas, "node", "nodes")}`;
+  if (own.length > 1 && byObstacle.has(atLimit))
+    return `${needs} for each of its ${own.length} shards, but ${reasons.join(", ")}; ${more}, or use fewer shards or replicas`;
+  return `${needs}, but ${has}; ${more}${fewer}`;
 }

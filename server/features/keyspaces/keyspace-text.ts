@@ -18,8 +18,11 @@ export function keyspaceLine(keyspace: KeyspaceInfo): string {
   if (state === "deleted") return renderLine(`${name}: deleted`);
   if (state === "deleting") return renderLine(`${name}: deleting, waits for ${nodesPhrase(nodes)}`);
   const place = nodes.length === 0 ? "" : ` on ${nodesPhrase(nodes)}`;
+  const { shardCount, shardDepth } = keyspace;
+  const each =
+    shardCount === undefined ? "" : `${shardCount} shards of depth ${shardDepth}, each with `;
   const parts = [
-    ...[state, counted(replicas, "replica", "replicas") + place],
+    ...[state, each + counted(replicas, "replica", "replicas") + place],
     ...(maxBytes === null ? [] : [`at most ${byteSizeText(maxBytes)}`]),
     ...(zones === null ? [] : [`zones ${zones.join(",")}`]),
   ];

@@ -7,8 +7,13 @@ import { operation, ownCommand, type Declaration } from "../../api/operations/co
 import { booleanField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { isZoneName } from "../../peer-identity.ts";
-import { defaultKeyspace, keyspaceNameForm } from "../../state/catalog/catalog.ts";
-import { badRequest, notImplemented } from "../../store/failure.ts";
+import {
+  defaultKeyspace,
+  keyspaceNameForm,
+  shardDepthMax,
+  shardsMax,
+} from "../../state/catalog/catalog.ts";
+import { badRequest } from "../../store/failure.ts";
 import { countField, needsWord, optionalField, parsedBy, withTraits } from "../../store/field.ts";
 import { parseBytes } from "../../store/format/byte-size.ts";
 import {
@@ -18,6 +23,7 @@ import {
   keyspaceListJson,
   type KeyspaceInfo,
 } from "../../store/keyspaces.ts";
+import { quotaBytesMin } from "./decisions.ts";
 import { detailsReply, keyspaceReply, keyspacesReply } from "./keyspace-text.ts";
 import { changingCatalog, moveDeclarations, readingCatalog } from "./move-operations.ts";
 import { movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
@@ -36,9 +42,6 @@ export const nameField = withTraits(
     jsonSchema: { type: "string", pattern: keyspaceNameForm.source },
   },
 );
-
-/** An empty database has some pages, so a smaller quota would allow almost no data. */
-const quotaBytesMin = 1e6;
 
 const quotaField = withTraits(
   parsedBy(
@@ -83,6 +86,21 @@ export const settingFields = {
   }),
 };
 
+export const shardFields = {
+  shards: withTraits(optionalField(countField(1, shardsMax), "The number of shards. Default: 1."), {
+    label: "N",
+  }),
+  shardDepth: withTraits(
+    optionalField(
+      countField(1, shardDepthMax),
+      "With several shards: the number of segments in a shard key. Default: 2.",
+    ),
+    { label: "N" },
+  ),
+};
+
+const depthWithoutShards = "a shard depth needs several shards";
+
 const settingFlags = {
   replicas: "The number of copies: 1, 3 (default) or 5",
   maxBytes: "Reject writes above this size, such as 10GB (default: none)",
@@ -108,28 +126,37 @@ const createKeyspace = operation({
   ...changingCatalog,
   ...outcomeOf("The keyspace serves.", 201, "forming"),
   id: "createKeyspace",
-  summary: "Creates a keyspace, and answers when it has a leader",
+  summary: "Creates a keyspace, and answers when each shard has a leader",
   route: "POST /v1/keyspaces",
   body: {
     component: "NewKeyspace",
-    fields: {
-      ...{ name: nameField, ...settingFields },
-      shards: withTraits(optionalField(countField(1, 64), "Only 1 is supported."), { label: "N" }),
-    },
+    fields: { name: nameField, ...settingFields, ...shardFields },
   },
   errors: {
     409: "The name is in use, too few nodes can have a replica, or a member runs an older version.",
-    501: "`shards` is above 1.",
   },
   run: async ({ keyspaces }, { name, shards = 1, ...settings }) =>
-    shards === 1
-      ? keyspaces.create(name, settings)
-      : notImplemented("a keyspace has one shard in this version; use several keyspaces", "shards"),
+    shards > 1 || settings.shardDepth === undefined
+      ? keyspaces.create(name, { ...settings, shards })
+      : badRequest(`${depthWithoutShards}; set \`shards\` to 2 or more`, "shardDepth"),
   command: {
     name: "keyspace create",
     help: "Create a keyspace",
     words: ["name"],
-    flags: { ...settingFlags, shards: "The number of shards; only 1 is supported" },
+    flags: {
+      ...settingFlags,
+      shards: "Spread the keys over N Raft groups, about one for each node (default: 1)",
+      shardDepth: "Keys whose first N segments are equal are on one shard (default: 2)",
+    },
+    check: ({ shards = 1, shardDepth }) =>
+      shards > 1 || shardDepth === undefined
+        ? null
+        : { at: "shardDepth", problem: [depthWithoutShards, "add --shards N, with N from 2"] },
+    // The command has checked both fields, so only an older node rejects them.
+    explain: ({ field }) =>
+      field === "shards" || field === "shardDepth"
+        ? "the asked node runs a version without shards; update all nodes first"
+        : null,
     reply: keyspaceReply,
   },
 });

@@ -59,6 +59,7 @@ export function withReplicasPlaced(
   const selected = draft.shards.filter(({ shard }) => selects(shard));
   draft.complete(selected);
   draft.chooseLeaders(selected);
+  draft.evenOutLeaders(selected.filter(({ shard }) => shard.wanted.length === 0));
   return draft.result(selected);
 }
 
@@ -72,7 +73,7 @@ export function withReplicasBalanced(catalog: Catalog, topology: Topology): Plac
   do draft.evenOutReplicas(movable, () => true);
   while (draft.spread(movable));
   draft.chooseLeaders(draft.shards);
-  draft.evenOutLeaders();
+  draft.evenOutLeaders(draft.shards);
   return draft.result(draft.shards);
 }
 
@@ -243,8 +244,8 @@ class Draft {
     }
   }
 
-  evenOutLeaders(): void {
-    this.#evenOut("leaders", this.shards, {
+  evenOutLeaders(shards: readonly DraftShard[]): void {
+    this.#evenOut("leaders", shards, {
       costOf: ({ nodes, shard }, from, to) =>
         nodes.includes(to) ? Number(shard.wanted[0] === from.id) : null,
       move: (each, _, to) => this.#setLeader(each, to),

@@ -6,7 +6,7 @@ import type { Clock, Random } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
 import { encodeCatalogCommand } from "../../state/catalog/catalog-command.ts";
 import type { CatalogTable } from "../../state/catalog/catalog-table.ts";
-import type { Catalog } from "../../state/catalog/catalog.ts";
+import { featuresOfCatalog, type Catalog } from "../../state/catalog/catalog.ts";
 import { machineNumbers } from "../../state/commands/command-header.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
@@ -58,7 +58,7 @@ export class CatalogAccess {
 
   /**
    * Makes the change of an operator. No other such change happens between the decision and its entry. The first one brings
-   * the feature `keyspaces` into force.
+   * the feature `keyspaces` into force, and the first keyspace with shards the feature `shards`.
    */
   plan(decide: CatalogDecision): Promise<CatalogAnswer> {
     return this.record((newest) => {
@@ -89,8 +89,10 @@ export class CatalogAccess {
     if (!decided.ok) return notApplied(decided);
     const writes = this.table.writesFor(decided.catalog);
     if (writes.length === 0) return decided;
-    if (!isActive(node.configurations.committed, "keyspaces")) {
-      const failure = await bringIntoForce(node, "keyspaces");
+    const { committed } = node.configurations;
+    const lacking = featuresOfCatalog(decided.catalog).find((name) => !isActive(committed, name));
+    if (lacking !== undefined) {
+      const failure = await bringIntoForce(node, lacking);
       return failure === null ? "again" : notApplied(failure);
     }
     const encode = (): Uint8Array => encodeCatalogCommand(writes);

@@ -349,8 +349,15 @@ export class Replicas<Running extends RunningReplica> {
     };
     return {
       ...{ group, incarnation, steer },
-      label: () => (keyspace() ? `keyspace ${keyspace()?.name}` : `group ${group}`),
-      quotaBytes: () => keyspace()?.maxBytes ?? null,
+      label: () => {
+        const { name, shardDepth } = keyspace() ?? {};
+        if (name === undefined) return `group ${group}`;
+        return `keyspace ${name}${shardDepth === undefined ? "" : `, shard ${table.shard(group)?.number}`}`;
+      },
+      quotaBytes: () => {
+        const { name = "", maxBytes = null } = keyspace() ?? {};
+        return maxBytes && Math.floor(maxBytes / (table.find(name)?.shards.length || 1));
+      },
       emptyRevision: () => {
         const start = table.shard(group)?.start;
         return start?.isEmpty === true ? start.index : 0;

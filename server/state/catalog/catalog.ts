@@ -26,6 +26,10 @@ export const defaultKeyspace = "default";
 
 export const keyspaceNameForm = /^[a-z0-9][a-z0-9_-]{0,62}$/;
 
+export const shardsMax = 64;
+export const defaultShardDepth = 2;
+export const shardDepthMax = 8;
+
 export interface CatalogHead {
   /** Numbers of groups are never used twice. */
   readonly nextGroup: number;
@@ -43,6 +47,8 @@ export interface Keyspace {
   readonly maxBytes: number | null;
   /** The zones that may have its replicas. Null: all. */
   readonly zones: readonly string[] | null;
+  /** The number of segments in a shard key. It is set if the keyspace has several shards. Neither number ever changes. */
+  readonly shardDepth?: number;
   readonly createdMs: number;
   /** The row stays until all replicas are deleted. */
   readonly isDeleted: boolean;
@@ -156,7 +162,10 @@ export const withCatalogNode = (catalog: Catalog, node: CatalogNode): Catalog =>
 });
 
 /** Each shard of a keyspace has its own range of indexes, so that a revision or a lease names its shard. */
-const indexesOfShard = 2 ** 47;
+export const indexesOfShard = 2 ** 47;
+
+/** The number of the shard that has given a revision or a lease. */
+export const shardOfIndex = (index: number): number => Math.floor(index / indexesOfShard);
 
 export interface NewShard extends Pick<
   Shard,
@@ -183,6 +192,12 @@ export const withFoundingReplicas = (shard: Shard, founders: readonly ReplicaId[
   voters: founders,
   replicas: founders.map((each) => ({ ...each, isRetired: false })).sort((a, b) => a.node - b.node),
 });
+
+/** The features that must be in force before a node writes this catalog. A version that knows the first knows all. */
+export const featuresOfCatalog = ({ keyspaces }: Catalog): ("shards" | "keyspaces")[] =>
+  keyspaces.some(({ shardDepth }) => shardDepth !== undefined)
+    ? ["shards", "keyspaces"]
+    : ["keyspaces"];
 
 /** The names of the keyspaces that are not deleted. */
 export const keyspaceNames = ({ keyspaces }: Catalog): string[] =>

@@ -30,12 +30,14 @@ export const knownFeatures = [
   "series-blocks",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   "keyspaces",
+  /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */
+  "shards",
 ] as const satisfies readonly string[];
 
 export type Feature = (typeof knownFeatures)[number];
 
 /** Whether the feature waits until a request needs it. Until then, the cluster can go back to an earlier version. */
-export const isOnRequest = (name: string): boolean => name === "keyspaces";
+export const isOnRequest = (name: string): boolean => name === "keyspaces" || name === "shards";
 
 /** The features that come into force by themselves. */
 export const automaticFeatures: readonly Feature[] = knownFeatures.filter(

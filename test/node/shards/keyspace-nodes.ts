@@ -29,7 +29,10 @@ export async function planAt({ shards }: NodeServer, change: (before: Catalog) =
 
 export interface WantedKeyspace {
   readonly name: string;
-  readonly on: readonly number[];
+  /** The nodes of the only shard, or those of each shard. The first node leads. */
+  readonly on: readonly number[] | readonly (readonly number[])[];
+  /** With several shards. Default: 2. */
+  readonly shardDepth?: number;
   readonly maxBytes?: number;
   /** Default: that of the node. */
   readonly clusterId?: string;
@@ -39,23 +42,32 @@ export interface WantedKeyspace {
 
 /** Writes a keyspace into the catalog, and returns its id. Its replicas follow later. */
 export async function recordKeyspace(server: NodeServer, wanted: WantedKeyspace): Promise<number> {
-  const { name, on, maxBytes = null } = wanted;
+  const { name, on, maxBytes = null, shardDepth = 2 } = wanted;
+  const places = Array.isArray(on[0]) ? on.map((each) => [each].flat()) : [on.flat()];
   const status = await until("the features are in force", settleMs, async () => {
     const answer = await server.store.status();
     return answer.ok && answer.status.features?.length ? answer.status : null;
   });
-  const { features = [] } = status;
+  const features = [
+    ...new Set([...(status.features ?? []), ...(places.length > 1 ? ["shards"] : [])]),
+  ].sort();
   const [clusterId, wallMs] = [wanted.clusterId ?? status.clusterId ?? "", Date.now()];
   await planAt(server, ({ head, keyspaces, shards, nodes }) => {
     const id = head.nextGroup;
-    const keyspace = { id, name, replicas: on.length, maxBytes, zones: null, createdMs: wallMs };
-    const place = { group: id, keyspace: id, number: 0, wanted: on.map(nodeId) };
-    const shard = newShard({ ...place, clusterId, wallMs, features });
-    const start = { ...shard.start, index: wanted.startIndex ?? shard.start.index };
+    const replicas = Math.min(...places.map((ids) => ids.length));
+    const keyspace = { id, name, replicas, maxBytes, zones: null, createdMs: wallMs };
+    const added = places.map((ids, number) => {
+      const place = { group: id + number, keyspace: id, number, wanted: ids.map(nodeId) };
+      const shard = newShard({ ...place, clusterId, wallMs, features });
+      return { ...shard, start: { ...shard.start, index: wanted.startIndex ?? shard.start.index } };
+    });
     return {
-      ...{ nodes, head: { ...head, nextGroup: id + 1 } },
-      keyspaces: [...keyspaces, { ...keyspace, isDeleted: false }],
-      shards: [...shards, { ...shard, start }],
+      ...{ nodes, head: { ...head, nextGroup: id + added.length } },
+      keyspaces: [
+        ...keyspaces,
+        { ...keyspace, ...(added.length > 1 && { shardDepth }), isDeleted: false },
+      ],
+      shards: [...shards, ...added],
     };
   });
   return must(server.shards.catalog.table.find(name), "the keyspace exists").keyspace.id;

@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeId } from "../../../server/raft/entry.ts";
+import { shardOfIndex } from "../../../server/state/catalog/catalog.ts";
 import type { KeyspaceDetails, KeyspaceOverview } from "../../../server/store/keyspaces.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
@@ -20,7 +21,12 @@ scenario("bad input gets one line, and changes nothing, not even the features", 
     ["keyspace create mail --max-bytes much", /such as 500MB/],
     ["keyspace create mail --zones a", /no node is in the zone a; start the nodes with --zone/],
     ["keyspace create mail --zones a,,b", /such as a,b/],
-    ["keyspace create mail --shards 2", /one shard in this version/],
+    ["keyspace create mail --shards 0", /1 to 64/],
+    ["keyspace create mail --shards 65", /1 to 64/],
+    ["keyspace create mail --shard-depth 1", /needs several shards.*add --shards/],
+    ["keyspace create mail --shards 2 --shard-depth 9", /1 to 8/],
+    ["keyspace create mail --shards 6 --max-bytes 5MB", /equal shares.*at least 6MB/],
+    ["keyspace set mail --shards 2", /--shards/],
     ["keyspace show mail", /there is no keyspace mail/],
     ["keyspace set mail", /needs a setting/],
     ["keyspace set mail --replicas 1", /there is no keyspace mail/],
@@ -42,7 +48,8 @@ scenario("bad input gets one line, and changes nothing, not even the features", 
     ["POST /v1/keyspaces", { name: "mail", maxBytes: 1e6 + 0.5 }, 400],
     ["POST /v1/keyspaces", { name: "mail", quota: 1 }, 400],
     ["POST /v1/keyspaces", { name: "mail", replicas: 5 }, 409],
-    ["POST /v1/keyspaces", { name: "mail", shards: 6 }, 501],
+    ["POST /v1/keyspaces", { name: "mail", shardDepth: 1 }, 400],
+    ["PATCH /v1/keyspaces/mail", { shards: 2 }, 400],
     ["PATCH /v1/keyspaces/mail", {}, 400],
     ["DELETE /v1/keyspaces/mail", undefined, 400],
     ["DELETE /v1/keyspaces/mail?confirm=mail", undefined, 404],
@@ -57,8 +64,34 @@ scenario("bad input gets one line, and changes nothing, not even the features", 
   assert.match(await type("member remove 4"), /\(3 members/);
   assert.is(await type("keyspace list"), "no keyspaces besides default");
   assert.is(serverOf(1).shards.catalog.table.current.head.plans, 0);
-  assert.not.ok((await features()).includes("keyspaces"));
+  assert.not.ok((await features()).some((name) => name === "keyspaces" || name === "shards"));
 });
+
+scenario(
+  "each shard has its own leader, range of revisions and share of the quota",
+  async (scope) => {
+    const { ask, features, serverOf, type } = await managedNodes(scope);
+    await type("keyspace create mail --replicas 1");
+    assert.not.ok((await features()).includes("shards"));
+    assert.is(
+      await type("keyspace create shop --shards 3 --shard-depth 1 --max-bytes 6MB", 2),
+      "shop: ready, 3 shards of depth 1, each with 3 replicas on nodes 1, 2, 3, at most 6 MB",
+    );
+    assert.ok((await features()).includes("shards"));
+    const { shardCount, shardDepth } = (await ask(1, "GET /v1/keyspaces/shop")).json();
+    assert.equal([shardCount, shardDepth], [3, 1]);
+    const { catalog, replicas } = serverOf(1).shards;
+    const { shards = [] } = catalog.table.find("shop") ?? {};
+    assert.is(new Set(shards.map(({ wanted }) => wanted[0])).size, 3);
+    for (const { group, number, start } of shards) {
+      const node = await until("it runs", settleMs, () => replicas.running.get(group)?.node);
+      assert.equal([shardOfIndex(node.appliedIndex), node.info.quotaBytes], [number, 2e6]);
+      assert.ok(start.features.includes("shards"), "earlier versions reject its backup");
+    }
+    assert.match(await type("keyspace set shop --max-bytes 2MB"), /at least 3MB/);
+    assert.is(await type("keyspace delete shop --confirm shop"), "shop: deleted");
+  },
+);
 
 scenario("a keyspace is created, changed, moved and deleted, and keeps its data", async (scope) => {
   const { ask, send, type } = await managedNodes(scope);

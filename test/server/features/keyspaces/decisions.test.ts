@@ -15,7 +15,7 @@ import {
 import { nodeId } from "../../../../server/raft/entry.ts";
 import type { CatalogAnswer } from "../../../../server/replica/shards/catalog-access.ts";
 import { emptyCatalog, type Catalog } from "../../../../server/state/catalog/catalog.ts";
-import type { KeyspaceSettings } from "../../../../server/store/keyspaces.ts";
+import type { KeyspaceSettings, ShardSettings } from "../../../../server/store/keyspaces.ts";
 
 /** One letter for the zone of each node. A capital letter: the node is down. */
 const clusterOf = (zones: string): Topology => ({
@@ -26,7 +26,7 @@ const clusterOf = (zones: string): Topology => ({
   }),
 });
 
-const create = (catalog: Catalog, zones: string, settings: KeyspaceSettings = {}) =>
+const create = (catalog: Catalog, zones: string, settings: KeyspaceSettings & ShardSettings = {}) =>
   withNewKeyspace(catalog, clusterOf(zones), {
     ...{ name: `k${catalog.head.nextGroup}`, wallMs: 0, features: [], ...settings },
   });
@@ -49,6 +49,37 @@ test("a refusal says why each node cannot have a replica", () => {
   let full = emptyCatalog;
   for (let count = 0; count < replicasOnNodeMax; count++) full = done(create(full, "abc"));
   assert.match(refusal(create(full, "abc")), "nodes 1, 2, 3 are at the limit of 64 replicas");
+});
+
+test("the shards of a new keyspace are even in replicas and in leaders", () => {
+  const spread = (ids: readonly number[], zones: string): number => {
+    const counts = zones.split("").map((_, at) => ids.filter((id) => id === at + 1).length);
+    return Math.max(...counts) - Math.min(...counts);
+  };
+  for (const zones of [
+    "aaa",
+    "aaaa",
+    "aaaaa",
+    "abcabc",
+    "aaaaaaa",
+    "abcabcabc",
+    "abc".repeat(16),
+  ]) {
+    for (const count of [2, 5, 6, 9, 12, 48, 63]) {
+      const { shards } = done(create(done(create(emptyCatalog, zones)), zones, { shards: count }));
+      const own = shards.slice(1).map(({ wanted }) => wanted);
+      const leaders = own.flatMap((wanted) => wanted.slice(0, 1));
+      assert.ok(spread(own.flat(), zones) <= 1, `${zones}, ${count}: ${own.join(" ")}`);
+      assert.ok(spread(leaders, zones) <= 1, `${zones}, ${count}: ${own.join(" ")}`);
+    }
+  }
+});
+
+test("a keyspace with more shards than the nodes can hold is rejected as a whole", () => {
+  assert.is(
+    refusal(create(done(create(emptyCatalog, "abc")), "abc", { shards: 64 })),
+    "the keyspace k2 needs 3 nodes for each of its 64 shards, but nodes 1, 2, 3 are at the limit of 64 replicas; add nodes, or use fewer shards or replicas",
+  );
 });
 
 test("new zones move only the replicas outside of them", () => {
