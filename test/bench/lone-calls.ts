@@ -42,7 +42,15 @@ async function startSide(checkout: string) {
   return { cluster, kv, timesUs };
 }
 
-/** The median microseconds of each case: in this checkout, and in the other one. */
+/** The side that goes second is faster or slower than the first, so the median of all its times would lie in a gap. */
+function typicalUs(timesUs: readonly number[]): number {
+  const [even = 0, odd = 0] = [0, 1].map(
+    (rest) => summarize(timesUs.filter((_, at) => at % 2 === rest)).median,
+  );
+  return (even + odd) / 2;
+}
+
+/** The typical microseconds of each case: in this checkout, and in the other one. */
 async function measure(round: number): Promise<Map<string, number[]>> {
   const sides = await Promise.all(checkouts.map(startSide));
   const calls = Number(flags.calls);
@@ -60,9 +68,9 @@ async function measure(round: number): Promise<Map<string, number[]>> {
     kv.close();
     cluster.end();
   }
-  const mediansOf = (name: string) =>
-    sides.map(({ timesUs }) => summarize(timesUs.get(name) ?? []).median);
-  return new Map(Object.keys(cases).map((name) => [name, mediansOf(name)]));
+  const timesOf = (name: string) =>
+    sides.map(({ timesUs }) => typicalUs(timesUs.get(name) ?? []));
+  return new Map(Object.keys(cases).map((name) => [name, timesOf(name)]));
 }
 
 const rounds: Map<string, number[]>[] = [];
