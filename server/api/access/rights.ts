@@ -13,7 +13,11 @@
  */
 
 import { Buffer } from "node:buffer";
-import { defaultKeyspace, keyspaceNameForm } from "../../state/catalog/catalog.ts";
+import {
+  defaultKeyspace,
+  keyspaceNameForm,
+  keyspaceNameRule,
+} from "../../state/catalog/catalog.ts";
 import { afterPrefix, compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import type { Fields } from "../../store/format/json-fields.ts";
@@ -87,9 +91,6 @@ export const isWatchOnly = ({ keyspaces = {}, ...ofDefault }: Rights): boolean =
   [ofDefault, ...Object.values(keyspaces)].every((each) =>
     Object.keys(each).every((right) => right === "watch"),
   );
-
-export const keyspaceNameRule =
-  "1 to 63 of a-z, 0-9, `-` and `_`, beginning with a letter or digit";
 
 const noRight = 'is empty; give a right, such as {"read": ["app/"]}';
 

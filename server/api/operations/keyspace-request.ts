@@ -4,12 +4,15 @@
  */
 
 import type { NodeId } from "../../raft/entry.ts";
-import { defaultKeyspace, keyspaceNameForm } from "../../state/catalog/catalog.ts";
+import {
+  defaultKeyspace,
+  keyspaceNameForm,
+  keyspaceNameRule,
+} from "../../state/catalog/catalog.ts";
 import { badRequest, invalidValue, shownValue, type Failure } from "../../store/failure.ts";
 import type { KeyspacePath } from "../../store/format/keyspace-path.ts";
 import type { ObjectPort } from "../../store/objects.ts";
 import type { KnownToken } from "../access/token-table.ts";
-import { keyspaceNameRule } from "../access/rights.ts";
 import type { RequestHead } from "../http/answer.ts";
 import type { HttpOptions } from "./http-options.ts";
 import type { Answering, Arrived, OperationAnswer } from "./operation.ts";

@@ -1,7 +1,6 @@
 /** `/v1/keyspaces` and `keyspace`. The data of a keyspace is below `/keyspaces/NAME`, with the operations of other features. */
 
 import * as v from "valibot";
-import { keyspaceNameRule } from "../../api/access/rights.ts";
 import { plainKind, type AnswerKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { booleanField } from "../../api/operations/common-fields.ts";
@@ -10,6 +9,7 @@ import { isZoneName } from "../../peer-identity.ts";
 import {
   defaultKeyspace,
   keyspaceNameForm,
+  keyspaceNameRule,
   shardDepthMax,
   shardsMax,
 } from "../../state/catalog/catalog.ts";

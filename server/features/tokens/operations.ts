@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import { keyspaceNameRule, rightsIn } from "../../api/access/rights.ts";
+import { rightsIn } from "../../api/access/rights.ts";
 import { hashOf, idIn, isTokenId, newTokenText } from "../../api/access/token-text.ts";
 import { jsonKind } from "../../api/operations/answer-kinds.ts";
 import {
@@ -15,7 +15,11 @@ import {
 } from "../../api/operations/command.ts";
 import { booleanField, durationField, stringField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
-import { defaultKeyspace, keyspaceNameForm } from "../../state/catalog/catalog.ts";
+import {
+  defaultKeyspace,
+  keyspaceNameForm,
+  keyspaceNameRule,
+} from "../../state/catalog/catalog.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import {

@@ -25,6 +25,8 @@ import type { NodeId } from "../../raft/entry.ts";
 export const defaultKeyspace = "default";
 
 export const keyspaceNameForm = /^[a-z0-9][a-z0-9_-]{0,62}$/;
+export const keyspaceNameRule =
+  "1 to 63 of a-z, 0-9, `-` and `_`, beginning with a letter or digit";
 
 export const shardsMax = 64;
 export const defaultShardDepth = 2;
