@@ -19,6 +19,7 @@ import * as record from "./record.ts";
 import { checkCatalogCommand } from "./catalog.ts";
 import { checkSeriesLines } from "./series.ts";
 import { checkSeriesPage, checkSeriesRows } from "./series-rows.ts";
+import { checkShardKey } from "./shard-key.ts";
 import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
 import { checkState } from "./snapshot-state.ts";
@@ -67,6 +68,7 @@ export const targets: readonly Target[] = [
   onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),
   onTape("standby-overlap", { tapeBytesMax: 16, testRuns: 2_000 }, checkOverlap),
   onTape("catalog-command", { tapeBytesMax: 128, testRuns: 1_000 }, checkCatalogCommand),
+  onTape("shard-key", { tapeBytesMax: 64, testRuns: 20_000 }, checkShardKey),
   onTape("node-report", { tapeBytesMax: 128, testRuns: 2_000 }, checkReport),
   onTape("snapshot-transfer", { tapeBytesMax: 64, testRuns: 300 }, snapshot.checkTransfer),
   onTape("snapshot-forged", { tapeBytesMax: 128, testRuns: 400 }, snapshot.checkForged),

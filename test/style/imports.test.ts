@@ -58,6 +58,8 @@ const table: readonly Rule[] = [
     may: [
       ...["server/", "hono", "@msgpack/msgpack", "@bufbuild/protobuf", "node:"],
       ...["valibot", "@valibot/to-json-schema", "string-width"],
+      // Nodes and clients must agree on the shard of each key.
+      "client/values/shard-key.ts",
     ],
   },
   {
