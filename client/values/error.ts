@@ -3,6 +3,7 @@
 /** The codes in the `application/problem+json` of the nodes. */
 export const serverCodes = [
   "bad_request",
+  "cross_shard",
   "unauthorized",
   "forbidden",
   "not_found",

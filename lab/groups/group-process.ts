@@ -1,7 +1,8 @@
 /** One run of a node with group 0 and its replicas. All but the ports and the databases is the code of the product. */
 
 import type { ServedReplica } from "../../server/app/keyspaces/replica-api.ts";
-import { NodeStore } from "../../server/app/node-store.ts";
+import { ShardStore } from "../../server/app/keyspaces/shard-store.ts";
+import type { NodeStoreOptions } from "../../server/app/node-store.ts";
 import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
 import type { Limits } from "../../server/limits.ts";
 import { encodeJson } from "../../server/peer-json.ts";
@@ -299,11 +300,12 @@ export class GroupProcess {
       catalog,
       ...(history && { stored: history }),
     });
-    const store = new NodeStore({
+    const ofStore: NodeStoreOptions = {
       ...{ self, version: "", limits, clock, plan: [], random: this.random, failed: life.fatal },
       identityOf: (peer) => wiring.network.identityOf(peer),
       emptyRevision: () => wiring.emptyRevision?.() ?? 0,
-    });
+    };
+    const store = new ShardStore(ofStore, () => wiring.place?.() ?? null);
     shared.join(sharer);
     node.start();
     store.formed(node, clusterId, watches);

@@ -34,6 +34,7 @@ export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 export function exitCodeOf(failure: Pick<Failure, "code">): ExitCode {
   switch (failure.code) {
     case "bad_request":
+    case "cross_shard":
     case "key_too_long":
     case "too_large":
     // A script must not take a wrong keyspace for a missing key.

@@ -1,6 +1,7 @@
 /** One replica of a shard in this process: its files, its Raft node, and the store that requests use. */
 
-import { NodeStore, type NodeStoreOptions } from "../../server/app/node-store.ts";
+import { ShardStore } from "../../server/app/keyspaces/shard-store.ts";
+import type { NodeStoreOptions } from "../../server/app/node-store.ts";
 import type { DiskSpace } from "../../server/ports.ts";
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { Backups } from "../../server/replica/requests/backups.ts";
@@ -26,7 +27,7 @@ export interface ReplicaKeeperOptions extends Pick<
 }
 
 export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
-  readonly store: NodeStore;
+  readonly store: ShardStore;
   readonly backups: Backups;
   readonly log: Log;
   readonly #options: ReplicaKeeperOptions;
@@ -40,13 +41,14 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
     this.#options = options;
     this.#directory = new GroupDirectory(place, { group, space, identity: () => identity });
     this.log = options.log;
-    this.store = new NodeStore({
+    const ofStore: NodeStoreOptions = {
       ...ofStores,
       plan: [],
       emptyRevision: wiring.emptyRevision,
       identityOf: (peer) => network.identityOf(peer),
       failed: (error) => this.failed(error),
-    });
+    };
+    this.store = new ShardStore(ofStore, wiring.place);
     this.backups = new Backups({
       clock,
       source: () => this.running && { node: this.running.node, store: this.running.group.backups },

@@ -12,7 +12,7 @@ const bytesOf = (body: HttpAnswer["body"] | undefined): Uint8Array =>
   body instanceof Uint8Array ? body : Buffer.from(body ?? "");
 
 const failureField =
-  /^(?:ok|code|detail|outcome|field|retryAfterSeconds|revision|oldestRevision|leader)$/;
+  /^(?:ok|code|detail|outcome|field|retryAfterSeconds|revision|oldestRevision|leader|keys|shard)$/;
 
 /** An operation may add the fields of its answer to a result without checking that it is no failure. */
 const onlyFailure = (failure: Failure) =>

@@ -66,6 +66,7 @@ const checkReady = operation({
   summary: "Whether the node has caught up with a leader; 503 if not",
   route: "GET /readyz",
   scope: "keyspace",
+  shardBy: () => "any",
   access: "public",
   query: {
     findings: optionalField(v.literal("count"), "Also count the findings of `GET /v1/health`."),

@@ -60,6 +60,7 @@ import {
   type RowSelection,
   type WriteOptions,
 } from "../store/options.ts";
+import type { SeriesPort } from "../store/series.ts";
 import type { SessionPort } from "../store/sessions.ts";
 import type {
   AtomicAnswer,
@@ -149,7 +150,7 @@ export class NodeStore implements Store, DenoBase {
   readonly sessions: SessionPort;
   readonly waits: QueueWaits;
   readonly tokens: StoreTokens;
-  readonly series: NodeSeries;
+  readonly series: SeriesPort;
   /** The tokens in the state of this node. Pass it to `watchesOf`, which keeps it up to date. */
   readonly tokenTable = new TokenTable();
   readonly #options: NodeStoreOptions;

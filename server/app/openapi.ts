@@ -22,10 +22,12 @@ const description =
   "leader. A revision is the number of the log entry that made a change. `X-KV-Cluster` names the cluster " +
   "that a request is meant for, by the `clusterId` of the status. Nodes of other clusters reject the request. " +
   "Lists, watches, reads that wait, leases, locks and elections name their cluster in this header of the answer.\n\n" +
-  "An operation with `x-kv-scope: keyspace` also exists below `/keyspaces/NAME` and `/keyspaces/NAME/shards/0`, and one " +
+  "An operation with `x-kv-scope: keyspace` also exists below `/keyspaces/NAME` and `/keyspaces/NAME/shards/N`, and one " +
   "with `x-kv-scope: shard` only below the latter. Answers there have the id of the keyspace in `X-KV-Keyspace`, and " +
   "`X-KV-Shard: NUMBER; leader=NODE`. If the keyspace does not exist, or if a request has another id in " +
-  "`X-KV-Keyspace`, the answer is 404 `no_keyspace`.";
+  "`X-KV-Keyspace`, the answer is 404 `no_keyspace`.\n\n" +
+  "Answers of a keyspace with several shards have `X-KV-Shards: COUNT; depth=SEGMENTS`. The node finds the shard of a request " +
+  "by its key, name or lease. A transaction needs one shard key, and a batch one shard; otherwise the answer is 400 `cross_shard`.";
 
 const servers = [
   { url: "/" },

@@ -12,6 +12,7 @@ import { tokenDeclarations } from "../features/tokens/operations.ts";
 import { standbyDeclarations } from "../features/standby/operations.ts";
 import { objectDeclarations } from "../features/objects/operations.ts";
 import { restoreDeclarations } from "../features/keyspaces/restore-operations.ts";
+import { showShardMap } from "../features/keyspaces/shard-map.ts";
 import { nodeDeclarations } from "./node-operations.ts";
 
 /** Every keyspace has these paths. */
@@ -28,6 +29,7 @@ export const declared = sortedDeclarations([
   ...ofKeyspaces(objectDeclarations),
   ...clusterDeclarations,
   ...keyspaceDeclarations,
+  showShardMap,
   ...restoreDeclarations,
   ...tokenDeclarations,
   ...standbyDeclarations,

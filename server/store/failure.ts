@@ -8,6 +8,7 @@ import type { NodeId } from "../raft/entry.ts";
 /** Each code has one HTTP status. Clients rely on both, so no code is ever removed. */
 const statuses = {
   bad_request: 400,
+  cross_shard: 400,
   unauthorized: 401,
   forbidden: 403,
   not_found: 404,
@@ -65,6 +66,10 @@ export interface Failure {
   readonly oldestRevision?: number;
   /** The leader, if this node knows it and the client should ask it. */
   readonly leader?: NodeId;
+  /** With `cross_shard`: two keys or names that the request may not have together. */
+  readonly keys?: readonly [string, string];
+  /** In a keyspace with several shards: the one that cannot serve. */
+  readonly shard?: number;
 }
 
 export type Result<T> = ({ readonly ok: true } & T) | Failure;

@@ -119,6 +119,8 @@ export interface WriteOptions extends Abortable {
   readonly ifMatch?: RowMatch;
   /** Writes only if the row does not match, or does not exist. */
   readonly ifNoneMatch?: RowMatch;
+  /** For a transaction of plain writes that are independent of each other. They may have different shard keys. */
+  readonly isBatch?: boolean;
 }
 
 /** The options of a write to a lease, a queue or a series. */

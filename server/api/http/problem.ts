@@ -55,6 +55,8 @@ export function problemAnswer(failure: Failure, options: ProblemOptions = {}): H
     succeeded: failure.succeeded,
     oldestRevision: failure.oldestRevision,
     leader: failure.leader,
+    keys: failure.keys?.map(withoutTokens),
+    shard: failure.shard,
     ...options.fields,
   });
   return { status, headers, body, failure: outcome ? { ...failure, outcome } : failure };

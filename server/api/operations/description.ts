@@ -46,6 +46,11 @@ const problem = component(
     ),
     oldestRevision: v.optional(natural),
     leader: v.optional(countField(1)),
+    keys: optionalField(
+      v.array(v.string()),
+      "With `cross_shard`: two keys that do not belong together.",
+    ),
+    shard: optionalField(natural, "In a keyspace with several shards: the one that cannot serve."),
   }),
 );
 

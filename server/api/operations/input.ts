@@ -50,30 +50,52 @@ function inputOf(
 ): Result<{ readonly values: Values; readonly call: CheckedCall }> {
   const path = pathValues(operation, admitted.target);
   if (!path.ok) return path;
-  const { query = {}, body, isLenient = false } = operation;
-  const text = isLenient && operation.query === undefined ? "" : queryOf(admitted.target);
-  const listName = Object.entries(query).find(([, field]) => traitsOf(field).isRepeated)?.[0];
-  const names = Object.keys(query).filter((name) => name !== listName);
-  const known = operation.ignoresOtherParameters === true ? onlyParameters(text, names) : text;
-  const given = parseQuery(isLenient ? withoutRepeats(known) : known, names, listName);
+  const { body } = operation;
+  const given = givenQuery(operation, admitted.target);
   if (!given.ok) return given;
   const checked = methodOf(operation) === "GET" ? asRead(admitted) : asWrite(operation, admitted);
   if (!checked.ok) return checked;
   const { call } = checked;
   const json = jsonOf(body, call);
   if (!json.ok) return json;
-  const values = path.values;
-  for (const [name, field] of Object.entries(query)) {
-    const read =
-      name === listName
-        ? valueOfField(field, name, given.list)
-        : valueOfText(field, name, given.parameters.get(name));
-    if (!read.ok) return read;
-    values[name] = read.value;
-  }
+  const { values } = path;
+  const wrong = addQueryValues(values, operation, given);
+  if (wrong !== null) return wrong;
   if (body === undefined) return { ok: true, values, call };
   const read = objectValues(body.fields, json.value);
   return read.ok ? { ok: true, values: { ...values, ...read.values }, call } : read;
+}
+
+/** The values of the path and, if the operation has `run`, those of the query. Other operations read their query themselves. */
+export function targetValues(operation: HttpOperation, target: string): Read {
+  const path = pathValues(operation, target);
+  if (!path.ok || operation.run === undefined) return path;
+  const given = givenQuery(operation, target);
+  return given.ok ? (addQueryValues(path.values, operation, given) ?? path) : given;
+}
+
+function givenQuery(operation: HttpOperation, target: string) {
+  const { query = {}, isLenient = false } = operation;
+  const text = isLenient && operation.query === undefined ? "" : queryOf(target);
+  const listName = Object.entries(query).find(([, field]) => traitsOf(field).isRepeated)?.[0];
+  const names = Object.keys(query).filter((name) => name !== listName);
+  const known = operation.ignoresOtherParameters === true ? onlyParameters(text, names) : text;
+  return parseQuery(isLenient ? withoutRepeats(known) : known, names, listName);
+}
+
+function addQueryValues(
+  values: Values,
+  { query = {} }: HttpOperation,
+  given: Exclude<ReturnType<typeof parseQuery>, Failure>,
+): Failure | null {
+  for (const [name, field] of Object.entries(query)) {
+    const read = traitsOf(field).isRepeated
+      ? valueOfField(field, name, given.list)
+      : valueOfText(field, name, given.parameters.get(name));
+    if (!read.ok) return read;
+    values[name] = read.value;
+  }
+  return null;
 }
 
 const onlyParameters = (query: string, names: readonly string[]): string =>

@@ -42,6 +42,8 @@ export interface KeyspaceRouter {
 /** Has the id of the keyspace, in every answer. A request may have it too. */
 export const keyspaceIdHeader = "X-KV-Keyspace";
 export const shardHeader = "X-KV-Shard";
+/** Has the number of shards and the depth of their keys, in every answer of a keyspace with several shards. */
+export const layoutHeader = "X-KV-Shards";
 
 const defaultId = 0;
 

@@ -6,6 +6,7 @@
  *        ├── routes.ts        finds the operation of a request; also `Allow`, the metric label, the body limit, the lane
  *        ├── dispatcher.ts    checks the token and the origin, and calls the operation
  *        ├── input.ts         checks the path, the query and the body by their fields (`store/field.ts`)
+ *        ├── shard-concern.ts says which shard a request concerns
  *        ├── answer-kinds.ts  makes the answer of what `run` returns
  *        ├── description.ts   describes it in `/openapi.json`
  *        └── command.ts       the command at the prompt and in a shell, which sends a request (`sending.ts`)
@@ -24,6 +25,7 @@ import type { Idempotency } from "../headers.ts";
 import type { HttpAnswer, Requester, RequestHead } from "../http/answer.ts";
 import type { AnswerKind } from "./answer-kinds.ts";
 import type { HttpOptions, NodeFacts } from "./http-options.ts";
+import type { ShardDeclaration } from "./shard-concern.ts";
 
 // This trait is declared here, because `server/store` cannot import its folder `format`.
 declare module "../../store/field.ts" {
@@ -97,7 +99,7 @@ export interface HttpOperation<
   Query extends FieldSet = FieldSet,
   Body extends FieldSet = FieldSet,
   Answer extends Field = Field,
-> {
+> extends ShardDeclaration<ValuesOf<Path & Query>> {
   /** The name in the OpenAPI document, and so in generated clients. */
   readonly id: string;
   readonly summary: string;

@@ -1,5 +1,7 @@
 /** Why a request has not reached a replica of its keyspace, as clients see it. */
 
+import type { ShardLayout } from "../../../client/values/shard-key.ts";
+import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";
 
 export const notOnStandby: Failure = {
@@ -14,23 +16,47 @@ export const uncertainName = (name: string, why: Failure): Failure => ({
   detail: `this node cannot look up the keyspace ${name}: ${why.detail}`,
 });
 
-export const missingKeyspace = (name: string): Failure => ({
-  ...staleFailure(
-    `the keyspace ${name} is missing, because this cluster was made from the data of another one; fill it with kv keyspace restore ${name}`,
-  ),
-  retryAfterSeconds: 5,
+/** A keyspace with one shard is named as a whole. */
+export const subjectOf = ({ keyspace, shard, shards }: ShardPlace): string =>
+  shards > 1 ? `shard ${shard} of the keyspace ${keyspace}` : `the keyspace ${keyspace}`;
+
+/** Adds the number of the shard, if there are several. */
+export const ofShard = ({ shard, shards }: ShardPlace, failure: Failure): Failure =>
+  shards > 1 ? { ...failure, shard } : failure;
+
+export const missingShard = (place: ShardPlace): Failure =>
+  ofShard(place, {
+    ...staleFailure(
+      `${subjectOf(place)} is missing, because this cluster was made from the data of another one; fill it with kv keyspace restore ${place.keyspace}`,
+    ),
+    retryAfterSeconds: 5,
+  });
+
+export const unservedShard = (place: ShardPlace): Failure =>
+  ofShard(place, {
+    ok: false,
+    code: "no_leader",
+    detail: `this node reaches no replica of ${subjectOf(place)} that can serve: most of its nodes must be up; see kv keyspace show ${place.keyspace}`,
+    retryAfterSeconds: 1,
+  });
+
+export const brokenRelay = (place: ShardPlace): Failure =>
+  ofShard(place, {
+    ok: false,
+    code: "timeout",
+    detail: `the node with ${subjectOf(place)} did not answer, but the write may still happen: read the key to see`,
+    outcome: "unknown",
+  });
+
+export const crossShard = (detail: string, field?: string): Failure => ({
+  ok: false,
+  code: "cross_shard",
+  detail,
+  ...(field !== undefined && { field }),
 });
 
-export const unservedKeyspace = (name: string): Failure => ({
-  ok: false,
-  code: "no_leader",
-  detail: `this node reaches no replica of the keyspace ${name} that can serve: most of its nodes must be up; see kv keyspace show ${name}`,
-  retryAfterSeconds: 1,
-});
-
-export const brokenRelay = (name: string): Failure => ({
-  ok: false,
-  code: "timeout",
-  detail: `the node with the keyspace ${name} did not answer, but the write may still happen: read the key to see`,
-  outcome: "unknown",
-});
+export const forEachShard = (name: string, { shards }: ShardLayout): Failure =>
+  crossShard(
+    `this request concerns all ${shards} shards of the keyspace ${name}, which cannot execute it together; send it to each ` +
+      `of /keyspaces/${name}/shards/0 to ${shards - 1}, or give it a prefix with a whole shard key if it takes one`,
+  );

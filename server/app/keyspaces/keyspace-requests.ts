@@ -6,10 +6,13 @@
  *     first node                                                         a node with a replica
  *       1. token, origin and cluster    `dispatcher.ts`
  *       2. the name, in the catalog     this file
- *       3. which node executes it       `routing.ts`    ── relay ──▶     4. the token again, and its rights
- *                                                                        5. the operation    `replica-api.ts`
+ *       3. which shard it concerns      `shard-choice.ts`
+ *       4. which node executes it       `routing.ts`    ── relay ──▶     5. the token again, and its rights
+ *                                                                        6. the operation    `replica-api.ts`
+ *                                                                        7. its keys         `shard-store.ts`
  *
- * A node whose own replica is in good order does all five steps. No node relays a request that it has got by the relay.
+ * A node whose own replica is in good order does all steps. No node relays a request that it has got by the relay.
+ * A request for all shards takes steps 4 to 7 for each, and the first node merges the answers.
  * A node that has the methods of the keyspace's objects runs their calls itself, with or without a replica.
  *
  * The catalog of a node may be old. So the node reads the newest one before it says that a keyspace does not exist. An old
@@ -23,15 +26,19 @@ import { laneOf } from "../../api/http/admission.ts";
 import { isWrite } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import type { HttpOptions } from "../../api/operations/http-options.ts";
+import { runOperation } from "../../api/operations/input.ts";
 import {
   keyspaceIdHeader,
+  layoutHeader,
   otherKeyspace,
   unknownKeyspace,
   type KeyspaceRouter,
   type KeyspaceRequest,
 } from "../../api/operations/keyspace-request.ts";
 import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
+import type { AllShards } from "../../api/operations/shard-concern.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
+import { showingMap, showShardMap } from "../../features/keyspaces/shard-map.ts";
 import { callObject } from "../../features/objects/operations.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock, Network, Random } from "../../ports.ts";
@@ -41,20 +48,27 @@ import { ShardRouting } from "../../replica/relay/routing.ts";
 import { stoppingFailure } from "../../replica/requests/failures.ts";
 import type { CatalogAccess } from "../../replica/shards/catalog-access.ts";
 import type { Replicas } from "../../replica/shards/replicas.ts";
-import type { FoundKeyspace } from "../../state/catalog/catalog-table.ts";
+import {
+  layoutOf,
+  placeIn,
+  type FoundKeyspace,
+  type ShardPlace,
+} from "../../state/catalog/catalog-table.ts";
 import type { Shard } from "../../state/catalog/catalog.ts";
+import type { Failure } from "../../store/failure.ts";
 import { noObjects, type ObjectPort } from "../../store/objects.ts";
 import { keyspacePathOf } from "../../store/format/keyspace-path.ts";
 import { routes } from "../app.ts";
 import {
   brokenRelay,
-  missingKeyspace,
+  missingShard,
   notOnStandby,
   uncertainName,
-  unservedKeyspace,
+  unservedShard,
 } from "./keyspace-failures.ts";
 import { arrivedOf, attemptOf, relayedAnswerOf, relayedContentOf } from "./relayed-forms.ts";
 import { ReplicaApi, type ServedReplica } from "./replica-api.ts";
+import { chooseShard, type ShardChoice } from "./shard-choice.ts";
 
 export interface KeyspaceRequestsOptions {
   readonly self: NodeId;
@@ -80,6 +94,9 @@ interface ShardRequest extends Pick<KeyspaceRequest, "call" | "path" | "refuse">
   /** It comes from the prompt, or from the program around the node. */
   readonly isTrusted: boolean;
 }
+
+/** `map`: the node answers from its catalog. */
+type Choice = Exclude<ShardChoice, "any"> | "map";
 
 const { signal: never } = new AbortController();
 
@@ -128,30 +145,96 @@ export class KeyspaceRequests {
 
   async #answer(request: KeyspaceRequest, isTrusted: boolean): Promise<OperationAnswer> {
     const { catalog, gate, isStandby } = this.#options;
-    const { call, path, refuse, token } = request;
+    const { path, refuse, token } = request;
     if (isStandby()) return refuse(notOnStandby);
     const entering = isTrusted ? null : gate.enter(path.name, token);
     const failure = entering instanceof Promise ? await entering : entering;
     if (failure !== null) return refuse(failure);
-    const otherThan = ({ keyspace: { id }, shards }: FoundKeyspace) =>
-      otherKeyspace(request, { id, shards: Math.max(1, shards.length) });
     let found = catalog.table.find(path.name);
-    if (found === null || otherThan(found) !== null || this.#shardIn(found) === null) {
+    let choice = found && this.#choiceFor(request, found);
+    if (found === null || choice === null || this.#mayBeOld(found, choice)) {
       const newest = await catalog.newest();
       if (!newest.ok) return refuse(uncertainName(path.name, newest));
       found = catalog.table.find(path.name);
+      choice = found && this.#choiceFor(request, found);
     }
-    if (found === null) return refuse(unknownKeyspace(path.name));
-    const [other, shard] = [otherThan(found), this.#shardIn(found)];
-    const answer = (): Answering => {
-      if (other !== null) return refuse(other);
-      if (!request.needsReplica) return request.answerHere();
-      if (shard === null) return refuse(missingKeyspace(path.name));
-      const objects = this.#objectsFor(request, isTrusted);
-      if (objects !== null) return request.answerHere(objects);
-      return this.#answerOn(shard, { call, path, refuse, isTrusted });
+    if (found === null || choice === null) return refuse(unknownKeyspace(path.name));
+    const { shards, depth } = layoutOf(found);
+    return withHeaders(this.#answerIn(found, choice, { ...request, isTrusted }), {
+      [keyspaceIdHeader]: String(found.keyspace.id),
+      ...(shards > 1 && { [layoutHeader]: `${shards}; depth=${depth}` }),
+    });
+  }
+
+  #choiceFor(request: KeyspaceRequest, found: FoundKeyspace): Choice {
+    const layout = layoutOf(found);
+    const other = otherKeyspace(request, { id: found.keyspace.id, shards: layout.shards });
+    if (other !== null) return other;
+    const { call, path } = request;
+    const operation = routes.resourceOf(path.prefix + path.target).operations.get(call.head.method);
+    if (operation?.id === showShardMap.id) return "map";
+    if (layout.shards === 1) return 0;
+    const choice = operation === undefined ? "any" : chooseShard(operation, request, layout);
+    return choice === "any" ? this.#nearestShard(found) : choice;
+  }
+
+  /** Whether a newer catalog may have the keyspace or the shard that this one lacks. */
+  #mayBeOld(found: FoundKeyspace, choice: Choice): boolean {
+    if (typeof choice === "number") return this.#shardIn(found, choice) === null;
+    return typeof choice === "object" && choice.code === "no_keyspace";
+  }
+
+  #answerIn(
+    found: FoundKeyspace,
+    choice: Choice,
+    request: KeyspaceRequest & ShardRequest,
+  ): Answering {
+    const { port, node } = this.#options;
+    const { call, refuse, isTrusted } = request;
+    if (typeof choice === "object") return refuse(choice);
+    if (choice === "map")
+      return runOperation(showingMap(this.#mapOf(found)), { ...call, port, node });
+    if (typeof choice === "function") {
+      const merged = choice(this.#allShards(found, isTrusted));
+      return merged.then((answer) => ("code" in answer ? refuse(answer) : answer));
+    }
+    if (!request.needsReplica) return request.answerHere();
+    const objects = this.#shardIn(found, choice) && this.#objectsFor(request, isTrusted);
+    if (objects !== null) return request.answerHere(objects);
+    return this.#answerOn(found, choice, request);
+  }
+
+  /** For a request that every shard answers alike. A shard without a majority is the last choice. */
+  #nearestShard({ shards }: FoundKeyspace): number {
+    const { replicas } = this.#options;
+    const shard =
+      shards.find((each) => replicas.preferred(each) !== null) ??
+      shards.find((each) => 2 * replicas.nodesFor(each).length > each.voters.length);
+    return shard?.number ?? 0;
+  }
+
+  #mapOf(found: FoundKeyspace) {
+    const { replicas } = this.#options;
+    const shards = found.shards.map((shard) => ({
+      shard: shard.number,
+      nodes: [...new Set([...shard.wanted, ...shard.voters.map(({ node }) => node)])],
+      leader:
+        replicas.serving(shard.group)?.node?.leadership.leaderId ?? this.#routing.bestNode(shard),
+    }));
+    return { depth: layoutOf(found).depth, shards };
+  }
+
+  #allShards(found: FoundKeyspace, isTrusted: boolean): AllShards {
+    const { name } = found.keyspace;
+    const ask = async (shard: number, call: Arrived): Promise<OperationAnswer> => {
+      const { head, target } = call;
+      const prefix = `/keyspaces/${name}/shards/${shard}`;
+      const path = { name, shard: String(shard), prefix, target };
+      const refuse = (failure: Failure) =>
+        problemAnswer(failure, { write: isWrite(head.method, target) });
+      return this.#answerOn(found, shard, { call, path, refuse, isTrusted });
     };
-    return withHeaders(answer(), { [keyspaceIdHeader]: String(found.keyspace.id) });
+    return { keyspace: name, layout: layoutOf(found), clock: this.#options.clock, ask };
   }
 
   /** The objects as the client may use them. Null unless the request is a call that this node can run. */
@@ -170,7 +253,8 @@ export class KeyspaceRequests {
   }
 
   /** Null if the replicas belong to the cluster from which this one was recovered. */
-  #shardIn({ shards: [shard] }: FoundKeyspace): Shard | null {
+  #shardIn({ shards }: FoundKeyspace, number: number): Shard | null {
+    const shard = shards[number];
     return shard !== undefined && shard.clusterId === this.#options.node.clusterId?.()
       ? shard
       : null;
@@ -181,23 +265,30 @@ export class KeyspaceRequests {
     const { table } = this.#options.catalog;
     const { name } = table.current.keyspaces.find((each) => String(each.id) === id) ?? {};
     const found = name === undefined ? null : table.find(name);
-    const shard = found && String(found.keyspace.id) === id ? this.#shardIn(found) : null;
     const path = keyspacePathOf(`/keyspaces/${name}/readyz`);
-    if (shard === null || path === null) return null;
+    if (found === null || String(found.keyspace.id) !== id || path === null) return null;
+    const shard = Number(call.keyspace?.shard ?? this.#nearestShard(found));
+    if (this.#shardIn(found, shard) === null) return null;
     const asked = { call, path, refuse: problemAnswer, isTrusted: true };
-    return Promise.resolve(this.#answerOn(shard, asked)).then(withoutDetail);
+    return Promise.resolve(this.#answerOn(found, shard, asked)).then(withoutDetail);
   }
 
-  #answerOn(shard: Shard, request: ShardRequest): Answering {
+  #answerOn(found: FoundKeyspace, number: number, request: ShardRequest): Answering {
     const { call, path, refuse, isTrusted } = request;
+    const [shard, place] = [this.#shardIn(found, number), placeIn(found, number)];
+    if (shard === null) return refuse(missingShard(place));
     const replica = this.#options.replicas.preferred(shard);
     if (replica === null && this.#isStopping && !isTrusted) return refuse(stoppingFailure);
-    if (replica === null) return this.#route(shard, request);
+    if (replica === null) return this.#route(shard, place, request);
     const resource = routes.resourceOf(path.prefix + path.target);
-    return this.#apiOf(replica, path.name, shard).answer(resource, call, isTrusted);
+    return this.#apiOf(replica, place).answer(resource, call, isTrusted);
   }
 
-  async #route({ group }: Shard, request: ShardRequest): Promise<OperationAnswer> {
+  async #route(
+    { group }: Shard,
+    place: ShardPlace,
+    request: ShardRequest,
+  ): Promise<OperationAnswer> {
     const { self, catalog } = this.#options;
     const { call, path, refuse, isTrusted } = request;
     const { head, requester } = call;
@@ -226,9 +317,9 @@ export class KeyspaceRequests {
     });
     const result = await routed.finally(() => void (isShort && this.#shortCount--));
     if (result.kind === "answered") return result.answer;
-    if (result.kind === "unknown") return refuse(brokenRelay(path.name));
+    if (result.kind === "unknown") return refuse(brokenRelay(place));
     const isDeleted = catalog.table.find(path.name) === null;
-    return refuse(isDeleted ? unknownKeyspace(path.name) : unservedKeyspace(path.name));
+    return refuse(isDeleted ? unknownKeyspace(path.name) : unservedShard(place));
   }
 
   /** Returns null if another node has to execute the request. */
@@ -236,24 +327,23 @@ export class KeyspaceRequests {
     const { catalog, clock, gate, replicas } = this.#options;
     const { group, target, isTrusted } = request;
     if (group === 0) return this.#options.executeForNode?.(request) ?? null;
-    const name = keyspacePathOf(target)?.name ?? "";
-    const shard = catalog.table.find(name)?.shards.find((each) => each.group === group);
+    const found = catalog.table.find(keyspacePathOf(target)?.name ?? "");
+    const shard = found?.shards.find((each) => each.group === group);
     const replica = replicas.serving(group);
-    if (shard === undefined || replica === null) return null;
+    if (found === null || shard === undefined || replica === null) return null;
     if (!isTrusted && !gate.knowsTokens) return null;
     const call = arrivedOf(request, signal, clock.monotonicMs());
-    const api = this.#apiOf(replica, name, shard);
+    const api = this.#apiOf(replica, placeIn(found, shard.number));
     return api.answer(routes.resourceOf(target), call, isTrusted).then(relayedAnswerOf);
   }
 
-  #apiOf(replica: ServedReplica, keyspace: string, { number: shard }: Shard): ReplicaApi {
+  #apiOf(replica: ServedReplica, place: ShardPlace): ReplicaApi {
     let api = this.#apis.get(replica);
     if (api === undefined) {
       api = new ReplicaApi(replica, {
         ...this.#options,
-        keyspace,
-        shard,
-        objects: this.#options.objectsIn(keyspace) ?? noObjects,
+        place,
+        objects: this.#options.objectsIn(place.keyspace) ?? noObjects,
       });
       this.#apis.set(replica, api);
     }

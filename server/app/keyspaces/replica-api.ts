@@ -16,20 +16,20 @@ import { StoreSessionLists } from "../../features/leases/session-lists.ts";
 import type { Clock } from "../../ports.ts";
 import type { Backups } from "../../replica/requests/backups.ts";
 import type { RunningReplica } from "../../replica/shards/replicas.ts";
+import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import type { Failure } from "../../store/failure.ts";
-import type { NodeStore } from "../node-store.ts";
+import { ofShard, subjectOf } from "./keyspace-failures.ts";
+import type { ShardStore } from "./shard-store.ts";
 
 export interface ServedReplica extends RunningReplica {
-  readonly store: NodeStore;
+  readonly store: ShardStore;
   readonly backups: Pick<Backups, "make">;
   /** Returns true, and repairs the replica, if the error says that its files are damaged. */
   repairs(error: unknown): boolean;
 }
 
 export interface ReplicaApiOptions {
-  readonly keyspace: string;
-  /** The number of the shard in its keyspace. */
-  readonly shard: number;
+  readonly place: ShardPlace;
   readonly clock: Clock;
   readonly gate: Gate;
   readonly objects: ClientPort["objects"];
@@ -46,7 +46,8 @@ export class ReplicaApi {
 
   constructor(replica: ServedReplica, options: ReplicaApiOptions) {
     const { store, backups } = replica;
-    const { keyspace, clock, gate, objects, port, node } = options;
+    const { clock, gate, objects, port, node } = options;
+    const { keyspace } = options.place;
     this.#replica = replica;
     this.#options = options;
     const open: ClientPort = {
@@ -73,23 +74,26 @@ export class ReplicaApi {
 
   /** `call` has a target without the prefix. Never rejects. */
   async answer(resource: Resource, call: Arrived, isTrusted: boolean): Promise<OperationAnswer> {
-    const { keyspace, shard, gate } = this.#options;
+    const { place, gate } = this.#options;
     const given = await (isTrusted ? this.#trusting : this.#guarded).execute(resource, call);
     const answer = isTrusted ? given : streamUntil(given, gate.doubted);
     const leader = this.#replica.node?.leadership.leaderId ?? null;
     const failure = answer instanceof Response ? undefined : answer.failure;
     const isOfState = failure !== undefined && answer.status >= 503;
-    return withHeaders(isOfState ? problemAnswer(namingKeyspace(keyspace, failure)) : answer, {
-      [shardHeader]: shardHeaderValue(shard, leader),
+    return withHeaders(isOfState ? problemAnswer(namingShard(place, failure)) : answer, {
+      [shardHeader]: shardHeaderValue(place.shard, leader),
     });
   }
 }
 
 /** The sentences of a store speak of "the nodes" and "the leader", which are those of the shard here. */
-function namingKeyspace(name: string, failure: Failure): Failure {
+function namingShard(place: ShardPlace, failure: Failure): Failure {
+  const name = place.shards > 1 ? subjectOf(place) : `keyspace ${place.keyspace}`;
   const { detail } = failure;
-  if (detail.includes(`keyspace ${name}`)) return failure;
-  return { ...failure, detail: `keyspace ${name}: ${detail}` };
+  return ofShard(
+    place,
+    detail.includes(name) ? failure : { ...failure, detail: `${name}: ${detail}` },
+  );
 }
 
 /** An answer without an end, such as a watch, breaks off when `ended` aborts. */

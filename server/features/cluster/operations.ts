@@ -57,6 +57,7 @@ const compact = operation({
   summary: "Deletes the log and the change history of this node, as far as they are not needed",
   route: "POST /v1/compact",
   scope: "keyspace",
+  shardBy: () => "all",
   body: { ...shortBody("Compact", { revision: v.optional(lastRevision) }), isOptional: true },
   answer: plainKind("The revisions and entries that the node has kept.", compactedJson),
   run: ({ store }, { revision }) => store.compact(revision),

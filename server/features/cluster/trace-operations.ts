@@ -28,6 +28,7 @@ const showTrace = operation({
   summary: "The way of a write through the cluster: which node did what, and when",
   route: "GET /v1/trace/{revision}",
   scope: "keyspace",
+  shardBy: ({ revision }) => ({ revision }),
   path: { revision: tracedRevision },
   isLenient: true,
   answer: plainKind("The steps of all nodes on one time line.", traceJson),

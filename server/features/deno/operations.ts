@@ -14,7 +14,7 @@ import type { HttpOptions } from "../../api/operations/http-options.ts";
 import { answerInKeyspace } from "../../api/operations/keyspace-request.ts";
 import type { Arrived, HttpOperation, OperationAnswer } from "../../api/operations/operation.ts";
 import type { DenoPort } from "../../store/deno.ts";
-import { bugFailure, httpStatusOf, type Failure } from "../../store/failure.ts";
+import { badRequest, bugFailure, httpStatusOf, type Failure } from "../../store/failure.ts";
 import { documented, type Field } from "../../store/field.ts";
 import {
   answerData,
@@ -25,6 +25,11 @@ import {
   type DenoAction,
   type DenoCall,
 } from "./routes.ts";
+
+/** It is no 501, because the clients would try again for ever. */
+export const noDenoOnShards = badRequest(
+  "this keyspace has shards, but a write of Deno KV may span any keys; use a keyspace without shards",
+);
 
 async function answerDeno(
   arrived: Arrived,
@@ -95,6 +100,7 @@ const served = (action: DenoAction, description: string, types: Record<string, F
   ({
     access: "own",
     isLenient: true,
+    unfitForShards: () => noDenoOnShards,
     serve: (call: Arrived, options: HttpOptions) => answerDeno(call, action, options),
     ownAnswers: {
       200: { description, types },

@@ -2,9 +2,10 @@
 
 import * as v from "valibot";
 import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
-import { operation, type Declaration } from "../../api/operations/command.ts";
+import { operation } from "../../api/operations/command.ts";
 import { listField } from "../../api/operations/common-fields.ts";
 import { objectValues } from "../../api/operations/input.ts";
+import type { HttpOperation } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
 import { badRequest } from "../../store/failure.ts";
@@ -136,4 +137,4 @@ const giveJobsBack = operation({
   run: (_, { queue, tokens: held }, call) => jobsOf(call).giveAllBack(queue, held, call.once),
 });
 
-export const jobBatchOperations: readonly Declaration[] = [addJobs, exchangeJobs, giveJobsBack];
+export const jobBatchOperations: readonly HttpOperation[] = [addJobs, exchangeJobs, giveJobsBack];

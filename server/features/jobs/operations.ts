@@ -1,6 +1,7 @@
 /** `/v1/jobs` and `job`: jobs that one program adds and another one does (`job-queues.ts`). */
 
 import * as v from "valibot";
+import { shardKeyOfPrefix } from "../../../client/values/shard-key.ts";
 import { jsonKind, readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import {
@@ -10,10 +11,10 @@ import {
   pauseField,
   timeParameter,
 } from "../../api/operations/common-fields.ts";
-import type { PathPrefix } from "../../api/operations/operation.ts";
+import type { HttpOperation, PathPrefix } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
-import { badRequest } from "../../store/failure.ts";
+import { badRequest, shownValue } from "../../store/failure.ts";
 import {
   documented,
   namedObject,
@@ -22,6 +23,7 @@ import {
   refusedIf,
   withTraits,
 } from "../../store/field.ts";
+import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
 import { jobCounts } from "../../store/jobs.ts";
@@ -246,6 +248,18 @@ const otherPaths = (action: string): PathPrefix => ({
   },
 });
 
+/** All rows of a queue are below its name, and its transactions need one shard key. */
+const onShardOfQueue = (declared: HttpOperation): HttpOperation => ({
+  ...declared,
+  shardBy: ({ queue }) => ({ key: `${String(queue)}/` }),
+  unfitForShards({ queue }, { depth }) {
+    if (shardKeyOfPrefix(`${String(queue)}/`, depth) !== null) return null;
+    const segments = counted(depth, "segment", "segments");
+    const detail = `this keyspace has shards, so the name of a queue needs a whole shard key, and ${shownValue(queue)} has none; use ${segments}, or a name in braces such as {mail}`;
+    return badRequest(detail, "queue");
+  },
+});
+
 export const jobDeclarations: readonly Declaration[] = [
   {
     family: "job",
@@ -261,8 +275,9 @@ export const jobDeclarations: readonly Declaration[] = [
     subject: "session",
     checkWith: "job show",
   },
-  ...[addJob, awaitJob, takeJob, jobTakeCommand, finishJob, renewJob, giveJobBack, countJobs],
-  ...jobBatchOperations,
+  ...[addJob, awaitJob, takeJob].map(onShardOfQueue),
+  jobTakeCommand,
+  ...[finishJob, renewJob, giveJobBack, countJobs, ...jobBatchOperations].map(onShardOfQueue),
   { ...otherPaths("due"), pattern: "/v1/jobs/:queue{[^/]*}/due/*" },
   { ...otherPaths("take"), pattern: "/v1/jobs/:queue{[^/]*}/take/*" },
   otherPaths("{token}"),

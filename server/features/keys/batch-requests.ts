@@ -13,18 +13,18 @@
  */
 
 import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
-import { jsonOfBody, runOperation } from "../../api/operations/input.ts";
-import type { Admitted, HttpOperation } from "../../api/operations/operation.ts";
+import { runOperation, targetValues } from "../../api/operations/input.ts";
+import type { Admitted, Arrived, HttpOperation } from "../../api/operations/operation.ts";
+import type { ShardConcern } from "../../api/operations/shard-concern.ts";
 import { assert } from "../../raft/assert.ts";
 import { batchPartsMax, fitsInBatch } from "../../state/commands/batch.ts";
 import type { TransactionOperation } from "../../state/commands/transaction.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
 import { keyPathPrefix, queryOf } from "../../store/format/key-path.ts";
-import { transactionOfJson } from "../../store/format/transaction-json.ts";
 import { changeOperation } from "./atomic.ts";
 import { batchItemsIn, isByteCount } from "./batch-body.ts";
 import { deleteOperation, putOperation } from "./key.ts";
-import { transactOperation } from "./transaction.ts";
+import { transactionIn, transactOperation } from "./transaction.ts";
 
 export interface BatchedRequest {
   readonly operation: HttpOperation;
@@ -105,13 +105,23 @@ function operationOf(method: string, target: string): HttpOperation | null {
 
 /** True for an invalid transaction too, which fails by itself. */
 function isSmallTransaction({ head, body }: BatchedRequest): boolean {
-  const json = jsonOfBody(head, body);
-  const read = json.ok ? transactionOfJson(json.value) : json;
+  const read = transactionIn(head, body);
   if (!read.ok) return true;
   const { then, otherwise } = read.value;
   return (
     fitsInBatch(read.value) && [...then, ...otherwise].every(({ op }) => withoutValues.has(op))
   );
+}
+
+/** The first item that names a key decides. Items of other shards fail by themselves. */
+export function concernOfRequests({ body, requester }: Arrived): ShardConcern {
+  const batch = body instanceof Uint8Array ? requestsInBatch(body) : body;
+  for (const { operation, ...item } of batch.ok ? batch.requests : []) {
+    const input = targetValues(operation, item.target);
+    const concern = input.ok && operation.shardBy?.(input.values, { ...item, requester });
+    if (typeof concern === "object" && "key" in concern) return concern;
+  }
+  return "any";
 }
 
 /** Answers an item with the rights of its batch. */

@@ -7,16 +7,25 @@ import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types
 import { operation } from "../../api/operations/command.ts";
 import { queryReader, writeIn } from "../../api/operations/input.ts";
 import type { Admitted } from "../../api/operations/operation.ts";
+import { byKeyInBody } from "../../api/operations/shard-concern.ts";
 import { parseQuery } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import type { Row } from "../../state/commands/row.ts";
+import type { TransactionOperation } from "../../state/commands/transaction.ts";
 import { badRequest } from "../../store/failure.ts";
 import { optionalField } from "../../store/field.ts";
 import { queryOf } from "../../store/format/key-path.ts";
 import type { GetManyAnswer, Store } from "../../store/store.ts";
+import { firstKeyOf } from "../../store/transaction-keys.ts";
 import { keysIn, operationsIn, rowsBody, writtenBody } from "./batch-body.ts";
 import { callForms, callsBody, callsIn, queriesIn } from "./batch-calls.ts";
-import { answerOfItem, failureOfAll, requestForm, requestsInBatch } from "./batch-requests.ts";
+import {
+  answerOfItem,
+  concernOfRequests,
+  failureOfAll,
+  requestForm,
+  requestsInBatch,
+} from "./batch-requests.ts";
 
 const { batchOperationsMax, batchBytesMax, batchReadBytesMax } = defaultLimits;
 
@@ -26,6 +35,16 @@ const tooLarge = {
 };
 const lineAndValues =
   "A line of JSON, and then the bytes of all values, one after the other. Items of the line: ";
+
+const allOf = (then: readonly TransactionOperation[]) =>
+  ({ op: "transaction", conditions: [], then, otherwise: [] }) as const;
+
+const byFirstCall = (read: typeof callsIn) =>
+  byKeyInBody((body) => {
+    const batch = read(body);
+    const keys = batch.ok ? batch.calls.map(({ transaction }) => firstKeyOf(transaction)) : [];
+    return keys.find((key) => key !== undefined);
+  });
 
 export const writeBatch = operation({
   id: "writeBatch",
@@ -49,6 +68,10 @@ export const writeBatch = operation({
   errors: { ...tooLarge, 507: "A disk is full, and the batch has a put." },
   isData: true,
   bodyBytesMax: batchBytesMax,
+  shardBy: byKeyInBody((body) => {
+    const batch = operationsIn(body);
+    return batch.ok ? firstKeyOf(allOf(batch.operations.slice(0, 1))) : undefined;
+  }),
   handle: answerWrites,
 });
 
@@ -75,6 +98,7 @@ export const callBatch = operation({
   },
   isData: true,
   bodyBytesMax: batchBytesMax,
+  shardBy: byFirstCall(callsIn),
   handle: answerCalls,
 });
 
@@ -99,6 +123,7 @@ export const requestBatch = operation({
   isData: true,
   bodyBytesMax: batchBytesMax,
   refusesKey: keyOfItems,
+  shardBy: (_, call) => concernOfRequests(call),
   handle: answerRequests,
 });
 
@@ -123,6 +148,7 @@ export const queryBatch = operation({
   errors: tooLarge,
   isData: true,
   bodyBytesMax: batchBytesMax,
+  shardBy: byFirstCall(queriesIn),
   handle: answerQueries,
 });
 
@@ -158,6 +184,10 @@ export const readBatch = operation({
   errors: tooLarge,
   isData: true,
   bodyBytesMax: batchBytesMax,
+  shardBy: byKeyInBody((body) => {
+    const batch = keysIn(body);
+    return batch.ok ? batch.keys[0] : undefined;
+  }),
   handle: answerReads,
 });
 
@@ -178,9 +208,8 @@ async function answerWrites(call: Admitted): Promise<HttpAnswer> {
   if (!read.ok) return problemAnswer(read, { write: true });
   const batch = operationsIn(read.body);
   if (!batch.ok) return problemAnswer(batch, { write: true });
-  const { operations: then } = batch;
-  const transaction = { op: "transaction", conditions: [], then, otherwise: [] } as const;
-  const answer = await call.port.store.transact(transaction, read.once);
+  const options = { ...read.once, isBatch: true };
+  const answer = await call.port.store.transact(allOf(batch.operations), options);
   if (!answer.ok) return problemAnswer(answer, { write: true });
   return batchAnswer(writtenBody(answer.results, answer.revision));
 }

@@ -11,6 +11,7 @@ import {
 } from "../../api/operations/answer-kinds.ts";
 import { durationField, isKeyText, valueProperties } from "../../api/operations/common-fields.ts";
 import { recencyFields, revisionField } from "../../api/operations/read-fields.ts";
+import type { ShardConcern } from "../../api/operations/shard-concern.ts";
 import { parseInteger } from "../../state/commands/integer.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
@@ -93,6 +94,12 @@ export function selectionIn(values: SelectionValues): Result<{ readonly selectio
   if (isBackwards(values)) return badRequest("`end` is before `start`; exchange them", "end");
   const { prefix, start, end } = values;
   return { ok: true, selection: definedIn({ prefix, start, end }) };
+}
+
+/** The `shardBy` of an operation with `selectionFields`. */
+export function bySelection(values: SelectionValues): ShardConcern {
+  const selected = selectionIn(values);
+  return selected.ok ? { selection: selected.selection } : selected;
 }
 
 /** Leaves out the properties without a value. */

@@ -48,6 +48,7 @@ const ofFolder = {
   path: { folder: folderSegment },
   patterns: [`/v1/kv/${folderPattern}`],
   isData: true,
+  shardBy: ({ folder }: { readonly folder: string }) => ({ selection: { prefix: folder } }),
 };
 
 export const keysBelow = operation({

@@ -13,6 +13,7 @@ import {
   revisionField,
 } from "../../api/operations/read-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
+import { byKey } from "../../api/operations/shard-concern.ts";
 import { defaultLimits } from "../../limits.ts";
 import type { KeyVersion } from "../../state/keys/changes.ts";
 import {
@@ -64,6 +65,7 @@ export const keyHistory = operation({
   answer: recentKind("The versions. There are none if the history has no such key.", historySchema),
   errors: beyondHistory,
   isData: true,
+  shardBy: byKey,
   async run({ store }, { key, limit, ...values }) {
     const options = { ...readOptionsIn(values), ...definedIn({ limit }) };
     const answer = await store.history(key, options);

@@ -25,6 +25,7 @@ import { problemTypes } from "../../api/operations/description.ts";
 import { queryReader } from "../../api/operations/input.ts";
 import type { Admitted, Answering } from "../../api/operations/operation.ts";
 import { readOptionsIn, recencyHeaders, revisionField } from "../../api/operations/read-fields.ts";
+import { byKey } from "../../api/operations/shard-concern.ts";
 import { defaultLimits } from "../../limits.ts";
 import { contentTypeBytesMax, valueBytesMax, type Row } from "../../state/commands/row.ts";
 import { type Failure, badRequest, invalidValue } from "../../store/failure.ts";
@@ -51,7 +52,7 @@ import {
 } from "./fields.ts";
 
 /** The properties that all operations on one key have in common. */
-export const ofOneKey = { path: { key: keySegment }, isData: true };
+export const ofOneKey = { path: { key: keySegment }, isData: true, shardBy: byKey };
 
 /** Reads the key of the path for `answer`. */
 const withKey =

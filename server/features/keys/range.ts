@@ -26,6 +26,7 @@ import type { ListRowsOptions, ReadMeta, ReadOptions } from "../../store/options
 import type { Store, ListAnswer } from "../../store/store.ts";
 import {
   beyondHistory,
+  bySelection,
   definedIn,
   deletedKind,
   keyReadFields,
@@ -95,6 +96,7 @@ export const listRange = operation({
   errors: beyondHistory,
   isData: true,
   mayStream: true,
+  shardBy: bySelection,
   async run({ store }, values, { head, requester }) {
     const { limit, keys = false, reverse = false, delimiter } = values;
     const selected = selectionIn(values);
@@ -244,6 +246,8 @@ export const deleteRange = operation({
   answer: deletedKind,
   isData: true,
   ignoresBody: true,
+  shardBy: (values) =>
+    (values.prefix ?? values.start ?? values.end) === undefined ? unselected : bySelection(values),
   async run({ store }, { limit, ...bounds }, { head, once }) {
     const selected = selectionIn(bounds);
     if (!selected.ok) return selected;

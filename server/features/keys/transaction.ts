@@ -1,6 +1,7 @@
 /** `POST /v1/txn`: conditions and operations on any keys. All are executed together, in one log entry. */
 
 import * as v from "valibot";
+import type { RequestHead } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
@@ -11,6 +12,7 @@ import {
 } from "../../api/operations/common-fields.ts";
 import { jsonOfBody } from "../../api/operations/input.ts";
 import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
+import { byKeyInBody } from "../../api/operations/shard-concern.ts";
 import { defaultLimits } from "../../limits.ts";
 import {
   conditionsMax,
@@ -22,6 +24,7 @@ import type { CommandStore, SendOptions, SentRequest } from "../../store/command
 import type { Failure } from "../../store/failure.ts";
 import { component, countField, documented, namedObject, natural } from "../../store/field.ts";
 import { resultJson, transactionOfJson } from "../../store/format/transaction-json.ts";
+import { firstKeyOf } from "../../store/transaction-keys.ts";
 import { integerField as integer, keyLeaseField } from "./fields.ts";
 
 // These schemas only describe the JSON. `transactionOfJson` reads it, and its errors name the place in the JSON.
@@ -99,6 +102,11 @@ const result = namedObject("TransactionResult", {
   revision: natural,
 });
 
+export function transactionIn(head: RequestHead, body: Uint8Array) {
+  const json = jsonOfBody(head, body);
+  return json.ok ? transactionOfJson(json.value) : json;
+}
+
 export const transactOperation = operation({
   id: "transact",
   summary: "Executes a transaction: checks all conditions, and executes one side as a whole",
@@ -114,9 +122,12 @@ export const transactOperation = operation({
   },
   isData: true,
   bodyBytesMax: defaultLimits.transactionBytesMax,
+  shardBy: byKeyInBody((body, { head }) => {
+    const read = transactionIn(head, body);
+    return read.ok ? firstKeyOf(read.value) : undefined;
+  }),
   async run({ store }, _, { head, body, once }) {
-    const json = jsonOfBody(head, body);
-    const read = json.ok ? transactionOfJson(json.value) : json;
+    const read = transactionIn(head, body);
     if (!read.ok) return read;
     const done = await store.transact(read.value, once);
     if (!done.ok) return problemAnswer(done, { write: true, fields: pathIn(done, read.value) });

@@ -18,7 +18,13 @@ import {
 } from "../../api/operations/operation.ts";
 import { type Result, badRequest } from "../../store/failure.ts";
 import { documented, withTraits } from "../../store/field.ts";
-import { basePathPrefix, decodedPath, keyPathPrefix, pathOf } from "../../store/format/key-path.ts";
+import {
+  basePathPrefix,
+  decodedPath,
+  keyOfPath,
+  keyPathPrefix,
+  pathOf,
+} from "../../store/format/key-path.ts";
 import { keySegment } from "./fields.ts";
 import { deleteBelow, folderPattern, keysBelow, namesBelow } from "./folder.ts";
 import { deleteOperation, getOperation, putOperation } from "./key.ts";
@@ -53,9 +59,17 @@ function baseOfFolder(path: string): ReturnType<typeof baseOf> {
   return base.ok && !folder.ok ? folder : base;
 }
 
+function keyWithBase(path: string): ReturnType<typeof baseOf> {
+  const read = keyOfPath(keyTargetOf(path));
+  return read.ok ? { ok: true, value: read.key } : read;
+}
+
 const item = {
   template: "/v1/unstorage/{base}/{key}",
-  path: { base: baseSegment, key: withTraits(keySegment, { isCheckedFirst: false }) },
+  path: {
+    base: baseSegment,
+    key: withTraits(keySegment, { isCheckedFirst: false, fromPath: keyWithBase }),
+  },
   patterns: [`${basePathPrefix}*`],
 } as const;
 
@@ -77,6 +91,10 @@ const inBase = (
   id: `${operation.id}InBase`,
   summary: `${operation.summary}, for unstorage`,
   route: `${methodOf(operation)} ${template}`,
+  shardBy(_, call) {
+    const path = pathValues(operation, keyTargetOf(call.target));
+    return path.ok ? (operation.shardBy?.(path.values, call) ?? "all") : path;
+  },
   handle(call) {
     const { head, target } = call;
     const base = baseOf(pathOf(target));

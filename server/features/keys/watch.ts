@@ -17,7 +17,14 @@ import {
 } from "../../store/field.ts";
 import { eventLines, serverSentEvents } from "../../store/format/event-json.ts";
 import type { WatchBatches, WatchEvent, WatchOver } from "../../store/watching.ts";
-import { definedIn, keyParameter, rowSchema, selectionFields, selectionIn } from "./fields.ts";
+import {
+  bySelection,
+  definedIn,
+  keyParameter,
+  rowSchema,
+  selectionFields,
+  selectionIn,
+} from "./fields.ts";
 
 const change = namedObject("Change", {
   type: v.picklist(["put", "delete", "expire", "progress"]),
@@ -70,6 +77,7 @@ export const watchKeys = operation({
   },
   mayStream: true,
   lacksHead: true,
+  shardBy: ({ key, ...values }) => (key === undefined ? bySelection(values) : { key }),
   async run({ store }, { key, prev: before = false, ...values }, { head }) {
     const selected = selectionIn(values);
     if (!selected.ok) return selected;

@@ -15,6 +15,7 @@ import {
   valueField,
 } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
+import { byName } from "../../api/operations/shard-concern.ts";
 import { waitMsMax } from "../../state/commands/command.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import type { Failure } from "../../store/failure.ts";
@@ -106,6 +107,7 @@ const enterQueue = (
       "keeps it alive while the request waits. If the client disconnects while it waits, it loses its place.",
     route: `POST /v1/${kind}s/{name}`,
     path: queuePath(kind),
+    shardBy: byName,
     answer: heldKind,
     ownAnswers: { 202: stillWaiting },
     errors: { ...noSuchLease, 409: "After the time in `wait`, other clients are still in front." },

@@ -16,6 +16,7 @@ import {
   frozenList,
   namedObject,
   natural,
+  optionalField,
   refusedIf,
   withTraits,
 } from "../../store/field.ts";
@@ -31,6 +32,14 @@ const noSuchPath: Failure = {
   ok: false,
   code: "not_found",
   detail: "no such path; use /v1/leases/ID or /v1/leases/ID/keepalive, where ID is a number",
+};
+
+const leaseNeedsShard: Failure = {
+  ok: false,
+  code: "cross_shard",
+  detail:
+    "this keyspace has shards, and a lease belongs to one of them; name a key that it is for, with ?key=KEY or --key KEY",
+  field: "key",
 };
 
 const leaseId = withTraits(
@@ -56,7 +65,12 @@ const ttl = withTraits(durationField, {
   wrongWord: isNot("a time"),
 });
 
-const ofLease = { path: { id: leaseId }, errors: noSuchLease, metricLabel: "/v1/leases/{id}" };
+const ofLease = {
+  path: { id: leaseId },
+  errors: noSuchLease,
+  metricLabel: "/v1/leases/{id}",
+  shardBy: ({ id }: { readonly id: number }) => ({ revision: id }),
+};
 const lease = namedObject("Lease", { id: natural, ttlMs: natural });
 
 const listLeases = operation({
@@ -64,6 +78,7 @@ const listLeases = operation({
   summary: "Lists the leases",
   route: "GET /v1/leases",
   query: pageFields,
+  shardBy: () => "all",
   answer: readKind(
     "In the order of their ids as text.",
     namedObject("Leases", {
@@ -84,6 +99,13 @@ export const grantLease = operation({
   id: "grantLease",
   summary: "Grants a lease, a TTL that many keys share; put keys with `?lease=`",
   route: "POST /v1/leases",
+  query: {
+    key: optionalField(
+      v.string(),
+      "In a keyspace with shards: grants the lease on the shard of this key.",
+    ),
+  },
+  shardBy: ({ key }) => (key === undefined ? leaseNeedsShard : { key }),
   body: { component: "NewLease", fields: { ttl } },
   answer: writtenKind("Granted.", lease, 201),
   async run({ store }, { ttl: ttlMs }, { once }) {
@@ -95,7 +117,7 @@ export const grantLease = operation({
     help: "Create a lease; put KEY VALUE --lease ID attaches a key",
     words: ["ttl"],
     fields: onceField,
-    flags: onceFlag,
+    flags: { key: "with shards: the lease is for keys on the shard of this key", ...onceFlag },
     reply: (answer) => reply(`lease ${answer.id}, for ${renderTime(answer.ttlMs)}`, answer),
   },
 });

@@ -13,6 +13,7 @@ import { operation, ownCommand, type Declaration } from "../../api/operations/co
 import { booleanField, valueProperties } from "../../api/operations/common-fields.ts";
 import { listedPartOf, namePageFields } from "../../api/operations/listing-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
+import { byName } from "../../api/operations/shard-concern.ts";
 import { cursorIf } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
@@ -73,6 +74,7 @@ function listQueues(kind: QueueKind, summary: string) {
     summary,
     route: `GET /v1/${id}`,
     query: namePageFields,
+    shardBy: ({ prefix = "" }) => ({ selection: { prefix } }),
     answer: readKind("In the order of their names.", namedObject(name, page)),
     async run({ lists }, values) {
       const part = listedPartOf(values);
@@ -97,6 +99,7 @@ const leaveQueue = (
     summary,
     route: `DELETE /v1/${kind}s/{name}`,
     path: queuePath(kind),
+    shardBy: byName,
     ...ofHolder,
     answer: writtenKind("Released. The next client in the queue is the holder.", released),
     run: async ({ store }, { name, token }, { once }) => ({
@@ -117,6 +120,7 @@ export const showLock = operation({
   summary: "Shows the holder of a lock, and how many clients wait",
   route: "GET /v1/locks/{name}",
   path: queuePath("lock"),
+  shardBy: byName,
   answer: readKind(
     "The state of the lock.",
     namedObject("Lock", { name: v.string(), holder: v.nullable(v.object(place)), waiting }),
@@ -165,6 +169,7 @@ export const showLeader = operation({
     "`Accept: application/x-ndjson`, as JSON, one in a line.",
   route: "GET /v1/elections/{name}",
   path: ofElection,
+  shardBy: byName,
   query: { watch: optionalField(booleanField, "Streams each new leader.") },
   answer: leaderKind,
   ownAnswers: {
@@ -213,6 +218,7 @@ export const proclaimValue = operation({
   summary: "Changes the value that the leader has proclaimed",
   route: "PUT /v1/elections/{name}",
   path: ofElection,
+  shardBy: byName,
   ...ofHolder,
   body: { component: "NewValue", fields: { value: leaderValue } },
   answer: writtenKind(

@@ -46,6 +46,10 @@ export const callObject = operation({
     413: "The object would be too large.",
     415: "The body is not `application/json`.",
   },
+  shardBy({ kind, id }) {
+    const decoded = decodedPath(id);
+    return decoded.ok ? { key: `${kind}/${decoded.text}` } : decoded;
+  },
   async run({ objects }, { kind, id, method }, { head, target, body, once }) {
     if (!completePath.test(pathOf(target))) return incompletePath;
     const decoded = decodedPath(id);

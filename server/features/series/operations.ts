@@ -13,6 +13,7 @@ import {
   recentAnswer,
   recentKind,
 } from "../../api/operations/read-fields.ts";
+import { byKeyInBody, type ShardConcern } from "../../api/operations/shard-concern.ts";
 import { cursorIf } from "../../api/query.ts";
 import { defaultLimits } from "../../limits.ts";
 import { seriesValuesMax, type SeriesLevel } from "../../state/commands/series.ts";
@@ -58,6 +59,12 @@ export const timePointField = withTraits(parsedBy(v.string(), parseTimePoint, ti
   jsonSchema: { type: "string", examples: ["-1h", "now", "2026-01-31T12:00Z", "1735689600000"] },
 });
 
+/** A request with both, or with neither, is invalid. */
+function bySeries(name: string | undefined, prefix: string | undefined): ShardConcern {
+  if (name !== undefined) return { key: name };
+  return prefix === undefined ? "any" : { selection: { prefix } };
+}
+
 // ------------------------------------------------------------------ values
 
 export const addToSeries = operation({
@@ -66,6 +73,10 @@ export const addToSeries = operation({
   description: "Adds all values or, if one of them is invalid, none.",
   route: "POST /v1/series",
   ownBody: seriesValuesBody,
+  shardBy: byKeyInBody((body, { head }) => {
+    const values = valuesIn(head, body);
+    return values.ok ? values.value[0]?.name : undefined;
+  }),
   answer: writtenKind(
     "The values were added.",
     v.object({ added: natural, revision: natural, warning: v.optional(v.string()) }),
@@ -134,6 +145,8 @@ export const readSeries = operation({
     "there are at most `points`.",
   route: "GET /v1/series",
   query: readingFields,
+  shardBy: ({ name: [name], prefix, names }) =>
+    names === undefined ? bySeries(name, prefix) : { selection: { prefix: prefix ?? "" } },
   answer: recentKind(
     "The series, or their names.",
     v.union([foundSeriesSchema, seriesNamesSchema]),
@@ -179,6 +192,7 @@ export const deleteSeries = operation({
   summary: "Deletes a series, or all series whose names begin with a prefix",
   route: "DELETE /v1/series",
   query: { name: optionalField(seriesNameField, "The series."), prefix: prefixField },
+  shardBy: ({ name, prefix }) => bySeries(name, prefix),
   ignoresKey: true,
   answer: writtenKind(
     "The series were deleted.",
@@ -199,6 +213,7 @@ export const showSeriesLevels = operation({
   summary: "Shows how long the buckets of series are kept",
   route: "GET /v1/series/levels",
   query: recencyFields,
+  shardBy: () => "all",
   answer: recentKind("The levels.", seriesLevelsSchema),
   async run({ store }, asked) {
     const options = readOptionsIn(asked);
@@ -217,6 +232,7 @@ export const lengthenSeries = operation({
   description: "The other levels do not change. A level cannot be shortened.",
   route: "POST /v1/series/levels",
   body: { component: "SeriesLevels", fields: { levels: levelsField } },
+  shardBy: () => "all",
   ignoresKey: true,
   answer: writtenKind("The levels are lengthened.", v.object({ revision: natural })),
   errors: notYet,

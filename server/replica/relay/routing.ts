@@ -88,6 +88,11 @@ export class ShardRouting {
     return { kind: "unserved" };
   }
 
+  /** The node that the next request would go to, which is the leader if this node knows it. Null if it reaches none. */
+  bestNode(shard: Shard): NodeId | null {
+    return this.#inOrder(shard, this.#experienceOf(shard))[0] ?? null;
+  }
+
   /** Asks each node at most once. Returns null if no replica has answered. */
   async #round<Answer>(
     shard: Shard,

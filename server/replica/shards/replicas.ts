@@ -33,6 +33,7 @@ import { isActive } from "../../state/keys/known-features.ts";
 import type { NodeOptions } from "../loop/node-options.ts";
 import type { Node } from "../loop/node.ts";
 import type { FormedNode } from "../requests/status.ts";
+import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import type { CatalogAccess } from "./catalog-access.ts";
 import { withFindings, type OwnReplica } from "./records.ts";
 import { ReplicaNetwork } from "./replica-network.ts";
@@ -55,6 +56,8 @@ export interface ReplicaWiring extends Required<Pick<NodeOptions, "network" | "s
   readonly members: readonly Member[];
   /** The name of the shard for the log. */
   readonly label: () => string;
+  /** Null while the catalog of this node lacks the shard. */
+  readonly place: () => ShardPlace | null;
   /** The part of the keyspace's quota for this shard. Null: no quota. */
   readonly quotaBytes: () => number | null;
   /** The last revision before the first write to the shard. 0 if the shard began with rows. */
@@ -358,6 +361,7 @@ export class Replicas<Running extends RunningReplica> {
         const { name = "", maxBytes = null } = keyspace() ?? {};
         return maxBytes && Math.floor(maxBytes / (table.find(name)?.shards.length || 1));
       },
+      place: () => table.placeOf(group),
       emptyRevision: () => {
         const start = table.shard(group)?.start;
         return start?.isEmpty === true ? start.index : 0;

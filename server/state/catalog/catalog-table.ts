@@ -3,6 +3,7 @@
  * keyspace without a read.
  */
 
+import { shardDepthDefault, type ShardLayout } from "../../../client/values/shard-key.ts";
 import { prefixRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
 import type { RowChanged } from "../keys/changes.ts";
@@ -15,6 +16,22 @@ import { groupedBy } from "../commands/grouped.ts";
 export interface FoundKeyspace {
   readonly keyspace: Keyspace;
   readonly shards: readonly Shard[];
+}
+
+export const layoutOf = ({ keyspace, shards }: FoundKeyspace): ShardLayout => ({
+  shards: Math.max(1, shards.length),
+  depth: keyspace.shardDepth ?? shardDepthDefault,
+});
+
+/** A shard in its keyspace. */
+export interface ShardPlace extends ShardLayout {
+  readonly keyspace: string;
+  readonly shard: number;
+}
+
+export function placeIn(found: FoundKeyspace, shard: number): ShardPlace {
+  const { shards, depth } = layoutOf(found);
+  return { shards, depth, keyspace: found.keyspace.name, shard };
 }
 
 interface ParsedRow {
@@ -52,6 +69,15 @@ export class CatalogTable {
 
   shard(group: number): Shard | null {
     return this.#currentViews.byGroup.get(group) ?? null;
+  }
+
+  /** Null if the group is no shard of a keyspace that exists. */
+  placeOf(group: number): ShardPlace | null {
+    for (const found of this.#currentViews.byName.values()) {
+      const shard = found.shards.find((each) => each.group === group);
+      if (shard !== undefined) return placeIn(found, shard.number);
+    }
+    return null;
   }
 
   /** The writes that turn `current` into `next`. */

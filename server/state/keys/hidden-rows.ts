@@ -37,6 +37,12 @@ export const queuePrefix = (queue: Queue): string => `\0queue/${queue}\0`;
 export const queueNameOf = (prefix: string): string =>
   prefix.slice(prefix.indexOf("/", prefix.indexOf("/") + 1) + 1, -1);
 
+/** The queue of a `placeKey` or a `queuePrefix`. Null for all other keys. */
+export function queueOfPlace(key: string): Queue | null {
+  const [, name = "", token] = key.split("\0");
+  return token !== undefined && name.startsWith("queue/") ? name.slice("queue/".length) : null;
+}
+
 export const placeKey = (queue: Queue, token: number): string =>
   queuePrefix(queue) + token.toString(16).padStart(tokenDigits, "0");
 

@@ -28,6 +28,7 @@ import { areEqualBytes } from "../commands/row.ts";
 import { isReadOperation, type TransactionCommandResult } from "../commands/transaction.ts";
 import {
   dayLife,
+  numberAtIndex,
   requestBytes,
   requestCount,
   requestKeptMs,
@@ -149,7 +150,7 @@ function remember(requests: RequestStore, request: NewRecord, executed: Executed
   const { keys, results } = isShortLived ? shortLife : dayLife;
   const append = (queue: RequestQueue, record: NewRecord): number =>
     // An entry adds at most one record to a queue. So this number is above all that an empty queue has had.
-    addAfter(requests, requests.newest(queue) ?? emptyAt(queue.base + index), record);
+    addAfter(requests, requests.newest(queue) ?? emptyAt(numberAtIndex(queue, index)), record);
   dropOutdated(requests, keys, { timeMs: request.timeMs, countMax: outdatedPerRequest });
   if (
     request.answer.byteLength <= requests.limits.smallResultBytesMax ||

@@ -51,6 +51,10 @@ export const requestQueues: readonly RequestQueue[] = [dayLife, shortLife].flatM
   ({ keys, results }) => [keys, results],
 );
 
+/** A number of the queue that grows with the index. The indexes of shards exceed `queueNumbers`, but no log passes a multiple of it. */
+export const numberAtIndex = ({ base }: RequestQueue, index: number): number =>
+  base + (index % queueNumbers);
+
 /** The id of the queue that has the record with this number. */
 export const queueIdOf = (number: number): number => Math.floor(number / queueNumbers);
 

@@ -139,7 +139,7 @@ scenario(
   async (scope) => {
     const { ask, create, nodeOf, serverOf } = await keyspaceNodes(scope);
     await create(
-      { name: "mail", on: [3] },
+      { name: "mail", on: [3], startIndex: 63 * 2 ** 47 },
       { name: "pair", on: [2, 3] },
       { name: "solo", on: [3] },
     );
