@@ -32,6 +32,7 @@
  *   series/series.ts           values over time
  *   objects/object-calls.ts    methods of replicated objects, which run in this process
  *   keyspaces/connections.ts   what the clients of several keyspaces share
+ *   keyspaces/shard-map.ts     which node gets the requests of each shard
  *   cluster.ts                 status, members and backups, for operators
  *   typed-store.ts             the keys under one prefix, with values of one type
  *   adapters/                  kv as the storage of other libraries
@@ -44,8 +45,10 @@ import type { Codec } from "./values/codec.ts";
 import type { DirectPort } from "./requests/direct.ts";
 import { Connections } from "./keyspaces/connections.ts";
 import { nameOfDefault } from "./keyspaces/keyspace-name.ts";
+import type { ShardMap } from "./keyspaces/shard-map.ts";
+import type { ShardLayout } from "./values/shard-key.ts";
 import { type Entry, entryOfJson } from "./values/entry.ts";
-import { KvError } from "./values/error.ts";
+import { errorWith, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { JobBatches, type JobBatchPort } from "./jobs/job-batches.ts";
 import { Jobs } from "./jobs/jobs.ts";
@@ -55,8 +58,8 @@ import type { Leader, LockOptions, LockPort } from "./locks/lock.ts";
 import { newLease } from "./locks/new-lease.ts";
 import { Mirror, type MirrorOptions, type MirrorPort } from "./watch/mirror.ts";
 import type { MirrorView } from "./watch/mirror-copy.ts";
-import { newIdempotencyKey } from "./requests/idempotency-key.ts";
-import { optionsAtCall, withoutIdempotencyKey } from "./requests/options.ts";
+import { RequestSender } from "./requests/sender.ts";
+import { optionsAtCall } from "./requests/options.ts";
 import { checkOptions } from "./requests/option-names.ts";
 import type {
   CallOptions,
@@ -68,7 +71,6 @@ import type {
   IncrementOptions,
   ListOptions,
   PutOptions,
-  RecencyOptions,
   RequestOptions,
   WaitOptions,
   WriteCallOptions,
@@ -77,13 +79,12 @@ import { checkChange, checkCodec, checkKeys, checkSelection } from "./known-opti
 import { follow, type LineReader } from "./watch/line-stream.ts";
 import { listingOf, type Listing } from "./keys/listing.ts";
 import { jsonOf } from "./requests/reply.ts";
-import type { RequestLoop } from "./requests/request-loop.ts";
-import { Turns } from "./requests/turns.ts";
-import { checkRequest, headerText, requestAtCall, timingOf } from "./requests/request-parts.ts";
+import { requestAtCall, wellFormed } from "./requests/request-parts.ts";
 import type { Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
 import { valueAtCall, valueCopyOf } from "./values/value-bytes.ts";
-import { KeyCalls } from "./keys/key-calls.ts";
+import { textOfKey } from "./keys/call-order.ts";
+import { KeyCalls, type KeyCallsPort } from "./keys/key-calls.ts";
 import { plainView, type Transaction } from "./keys/transaction.ts";
 import type { TransactionView } from "./keys/transaction.ts";
 import { acquire } from "./locks/turn.ts";
@@ -96,7 +97,7 @@ import { TypedStore } from "./typed-store.ts";
 import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import type { EntryVersions } from "./keys/versions.ts";
 import { type Change, watch, type WatchSelection } from "./watch/watch.ts";
-import type { ReadRequest, RequestPort } from "./requests/port.ts";
+import type { RequestChannel, RequestPort, Requests } from "./requests/port.ts";
 
 export type { RawRequest, Reply } from "./requests/call.ts";
 export type {
@@ -112,7 +113,7 @@ export { bytes, json, text } from "./values/codec.ts";
 export type { Codec, StandardSchema } from "./values/codec.ts";
 export { Entry } from "./values/entry.ts";
 export { KvError } from "./values/error.ts";
-export type { KvErrorCode, Outcome } from "./values/error.ts";
+export type { KvErrorCode, Outcome, ShardPart } from "./values/error.ts";
 export type { Integer } from "./values/integer.ts";
 export type { Job } from "./jobs/job.ts";
 export type { AddOptions, Jobs, TakeOptions, WorkOptions } from "./jobs/jobs.ts";
@@ -149,6 +150,7 @@ export type {
 } from "./series/series.ts";
 export type { Token } from "./requests/token.ts";
 export type { Selection } from "./values/selection.ts";
+export type { ShardLayout } from "./values/shard-key.ts";
 export type { Duration } from "./values/time.ts";
 export type { Condition, Operation, OperationResult, Transaction } from "./keys/transaction.ts";
 export type { TransactionResult } from "./keys/transaction.ts";
@@ -169,6 +171,12 @@ export function connect(
   return new Client(endpoints, options);
 }
 
+/** The client of a keyspace, and the way to one of its shards. */
+interface OneShard {
+  readonly whole: Client;
+  readonly channel: RequestChannel;
+}
+
 /**
  * All promises reject only with a `KvError`, or with an error of a function that the caller gave. The methods
  * throw nothing else.
@@ -180,11 +188,16 @@ export class Client {
   readonly series: Series;
   readonly #connections: Connections<Client>;
   readonly #keyspace: string;
-  readonly #requests: RequestLoop;
-  readonly #turns: Turns;
+  /** The client of the whole keyspace: this one, unless it is that of a shard. */
+  readonly #whole: Client;
+  /** Null for the keyspace `default`. */
+  readonly #map: ShardMap | null;
+  readonly #requests: Requests;
+  readonly #channel: RequestChannel;
+  readonly #sender: RequestSender;
+  readonly #port: RequestPort;
   readonly #closing = new AbortController();
   readonly #signal: AbortSignal;
-  readonly #idempotencyKeys: boolean;
   readonly #eachNodeOnce: boolean;
   readonly #timeoutMs: number;
   readonly #warn: (message: string) => void;
@@ -193,43 +206,53 @@ export class Client {
   readonly #jobPort: JobBatchPort;
   readonly #jobBatches: JobBatches;
 
-  /** Takes what `connect` takes. `local` is the way to a node in the same process, or the connections of another client. */
+  /** Takes what `connect` takes. `local` is the way to a node in the same process, or comes from another client. */
   constructor(
     endpoints: string | readonly string[],
     options: ConnectOptions,
-    local: DirectPort | Connections<Client> | null = null,
+    local: DirectPort | Connections<Client> | OneShard | null = null,
   ) {
     const closing = this.#closing.signal;
-    const isShared = local instanceof Connections;
+    const part = local !== null && "whole" in local ? local : null;
+    const from = local !== null && "whole" in local ? local.whole.#connections : local;
+    const isShared = from instanceof Connections;
     const connections = isShared
-      ? local
-      : new Connections<Client>(endpoints, options, { local, closing });
+      ? from
+      : new Connections<Client>(endpoints, options, { local: from, closing });
     const { warn, timeoutMs, sharesRequests } = connections;
     this.#connections = connections;
     this.#keyspace = options.keyspace ?? nameOfDefault;
-    this.#signal = isShared ? AbortSignal.any([closing, connections.signal]) : connections.signal;
+    this.#whole = part?.whole ?? this;
+    if (part !== null) this.#signal = part.whole.#signal;
+    else this.#signal = isShared ? AbortSignal.any([closing, from.signal]) : connections.signal;
     this.#warn = warn;
     this.#timeoutMs = timeoutMs;
     this.#eachNodeOnce = connections.eachNodeOnce;
-    this.#idempotencyKeys = connections.idempotencyKeys;
-    this.#requests = connections.requestsOf(this.#keyspace, this.#signal);
-    this.#turns = new Turns(this.#requests, timeoutMs, this.#signal);
+    const { channel, map } =
+      part === null
+        ? connections.requestsOf(this.#keyspace, this.#signal)
+        : { channel: part.channel, map: part.whole.#map };
+    this.#map = map;
+    this.#requests = channel.requests;
+    this.#channel = channel;
+    this.#sender = new RequestSender(channel, connections);
     const port: RequestPort = {
-      request: (request, asked) => this.#request(request, asked),
-      read: (request, asked) => this.#read(request, asked),
+      request: (request, asked) => this.#sender.request(request, asked),
+      read: (request, asked) => this.#sender.read(request, asked),
+      layout: part === null && map !== null ? () => map.layout : () => null,
+      shards: () => this.#shards().map((shard) => shard.#port),
       warn,
       closing: this.#signal,
     };
+    this.#port = port;
     this.#jobPort = this.#newJobPort(sharesRequests);
     this.#jobBatches = new JobBatches(this.#jobPort);
-    this.#keys = new KeyCalls({
-      ...port,
-      hasIdempotencyKeys: this.#idempotencyKeys,
-      timeoutMs,
-      sharesRequests,
+    const keysPort: KeyCallsPort = {
+      ...{ ...port, hasIdempotencyKeys: connections.idempotencyKeys, timeoutMs, sharesRequests },
       ask: (call) => this.#requests.ask(call),
-    });
-    this.series = new Series(port);
+    };
+    this.#keys = new KeyCalls(keysPort, part === null ? undefined : part.whole.#keys);
+    this.series = part?.whole.series ?? new Series(port);
     this.#objects = fetchedObjects(this, warn);
     const isDefault = this.#keyspace === nameOfDefault;
     this.cluster = new ClusterAdmin(() => (isDefault ? this : this.keyspace(nameOfDefault)), warn);
@@ -242,6 +265,37 @@ export class Client {
   keyspace(name: string): Client {
     const connections = this.#connections;
     return connections.clientOf(name, () => new Client([], { keyspace: name }, connections));
+  }
+
+  /** The number of shards and the depth of their keys, as the last answer has told them. Null before that, and without shards. */
+  get layout(): ShardLayout | null {
+    return this.#map?.layout ?? null;
+  }
+
+  /**
+   * Returns a client of the shard that has this key, for leases, mirrors and reads at a revision. It sends nothing. Without
+   * shards, it covers the whole keyspace. It ends with the client of the keyspace, and its own `close` does nothing.
+   */
+  shardOf(key: string): Client {
+    const text = textOfKey(wellFormed(key, "key"));
+    return this.#shardWith(this.#map?.channelOfKey(text));
+  }
+
+  /** Asks how many shards the keyspace has, and resolves to a client of each. These clients fail after it was deleted. */
+  async shards(options: CallOptions = {}): Promise<Client[]> {
+    checkOptions("shards", options, this.#warn);
+    await this.#map?.load({ signal: options.signal, write: false });
+    return this.#shards();
+  }
+
+  #shards(): Client[] {
+    return (
+      this.#map?.channelsOfShards().map((each) => this.#shardWith(each)) ?? [this.#shardWith()]
+    );
+  }
+
+  #shardWith(channel = this.#channel): Client {
+    return new Client([], { keyspace: this.#keyspace }, { whole: this.#whole, channel });
   }
 
   /** Returns the status of one node, with its view of the cluster. */
@@ -343,7 +397,7 @@ export class Client {
 
   /**
    * Deletes all keys of a range. If there are more than 10,000, the call rejects and deletes nothing, unless
-   * it has a `limit`.
+   * it has a `limit`. Over several shards, this holds for each one, and an error has `parts`.
    */
   async deleteRange(
     selection: Selection,
@@ -419,6 +473,7 @@ export class Client {
     const port: MirrorPort = {
       pages: (asked) => this.#keys.list(asked),
       requests: this.#requests,
+      hasShards: () => this.layout !== null,
       closing: this.#signal,
     };
     const plain: MirrorView<unknown> = { keyOf: (key) => key, itemOf: (entry) => entry };
@@ -428,7 +483,11 @@ export class Client {
   /** Creates a lease, which the client keeps alive until `end`. The keys that are put with it end with it. */
   async lease(ttl: Duration, options: CallOptions = {}): Promise<Lease> {
     checkOptions("lease", options, this.#warn);
-    return newLease(this.#locks, ttl, options);
+    return newLease(this.#locks, ttl, options).catch((error: unknown) => {
+      if (!KvError.is(error, "cross_shard")) throw error;
+      const message = `a lease belongs to one shard of the keyspace ${this.#keyspace}; use \`shardOf(key).lease(ttl)\``;
+      throw errorWith(error, { message });
+    });
   }
 
   /**
@@ -453,18 +512,18 @@ export class Client {
   async leader(name: string, options: CallOptions = {}): Promise<Leader | undefined> {
     checkOptions("leader", options, this.#warn);
     const path = lockPath("election", name);
-    return leaderIn(jsonOf(await this.#read({ path }, options)));
+    return leaderIn(jsonOf(await this.#sender.read({ path }, options)));
   }
 
   get #locks(): LockPort {
     const always = { write: true, repeatable: true } as const;
     return {
       enter: (call) => {
-        const headers = { ...call.headers, "Idempotency-Key": this.#newKey(call) };
+        const headers = { ...call.headers, "Idempotency-Key": this.#sender.newKey(call) };
         return this.#requests.ask({ ...call, ...always, headers });
       },
       repeat: (call) => this.#requests.ask({ ...call, ...always }),
-      newKey: (call) => this.#newKey(call),
+      newKey: (call) => this.#sender.newKey(call),
       closing: this.#signal,
     };
   }
@@ -481,16 +540,16 @@ export class Client {
       batch: (call) => this.#locks.enter({ ...call, isBatch: true }),
       addBatch: (call) => {
         const batch = { ...call, isBatch: true };
-        return this.#request(batch, { idempotencyKey: this.#newKey({}) });
+        return this.#sender.request(batch, { idempotencyKey: this.#sender.newKey({}) });
       },
-      add: (call) => this.request(call, { idempotencyKey: this.#newKey({}) }),
+      add: (call) => this.request(call, { idempotencyKey: this.#sender.newKey({}) }),
       write: (call) => this.#locks.enter(call),
       writeUncut: (call) => this.#locks.enter({ ...call, isUncut: true }),
       // With `eachNodeOnce` there is no second round, so the claim goes to a node that has just answered.
       claim: (call, signal) =>
         this.#locks.repeat({ ...call, signal, isUncut: true, isExclusive: this.#eachNodeOnce }),
       read: (path) => this.request({ method: "GET", path }),
-      wait: (call, signal) => this.#read({ ...call, isWaiting: true }, { signal }),
+      wait: (call, signal) => this.#sender.read({ ...call, isWaiting: true }, { signal }),
       warn: this.#warn,
       closing: this.#signal,
     };
@@ -517,35 +576,7 @@ export class Client {
    */
   async request(request: RawRequest, options: RequestOptions = {}): Promise<Reply> {
     checkOptions("request", options, this.#warn);
-    return this.#request(requestAtCall(request), options);
-  }
-
-  #newKey({ waitMs = 0 }: Pick<RawRequest, "waitMs">): string {
-    return newIdempotencyKey(this.#timeoutMs + waitMs);
-  }
-
-  async #request(request: RawRequest, options: RequestOptions): Promise<Reply> {
-    const { signal, idempotencyKey: given } = options;
-    const isRead = request.method === "GET";
-    checkRequest(request, isRead ? undefined : "not_applied");
-    if (isRead) {
-      return this.#turns.ask({ ...request, write: false, repeatable: true, signal });
-    }
-    const needsKey = given === undefined && request.readsOnly !== true;
-    const own = needsKey && this.#idempotencyKeys ? this.#newKey(request) : undefined;
-    const key = typeof given === "string" ? headerText(given, "idempotencyKey") : own;
-    const once = key === undefined ? {} : { "Idempotency-Key": key };
-    const headers = { ...request.headers, ...once };
-    const repeatable = key !== undefined || request.readsOnly === true;
-    const call = { ...request, headers, write: true, repeatable, signal };
-    try {
-      return await this.#turns.ask(call);
-    } catch (error) {
-      // Without a key, a node gives larger results than it can remember under one.
-      const isTooLarge = own !== undefined && request.path === "/v1/txn";
-      if (!isTooLarge || !KvError.is(error, "too_large")) throw error;
-      return this.#request(request, withoutIdempotencyKey(signal));
-    }
+    return this.#sender.request(requestAtCall(request), options);
   }
 
   /**
@@ -566,14 +597,5 @@ export class Client {
     checkOptions("follow", options, this.#warn);
     const { signal } = options;
     return follow(this.#requests, reader, signal ? [this.#signal, signal] : [this.#signal]);
-  }
-
-  #read(
-    { isWaiting, ...call }: ReadRequest,
-    { signal, ...recency }: RecencyOptions,
-  ): Promise<Reply> {
-    const timing = timingOf(call.path, recency, isWaiting);
-    const options = signal === undefined ? {} : { signal };
-    return this.#request({ ...call, method: "GET", timing }, options);
   }
 }

@@ -52,6 +52,8 @@ export interface TypedChange<T> {
   readonly revision: number;
   /** Whether the watch has no more changes of this revision. Only then can a watch begin after it without a gap. */
   readonly last: boolean;
+  /** The `since` with which another watch continues after this change. It is not enumerable. */
+  readonly revisions: readonly number[];
   /** The previous entry, if the watch was started with `prev` and there was one. */
   readonly prev?: TypedEntry<T>;
   /** The error, if `value` cannot be decoded. */
@@ -197,7 +199,8 @@ export class TypedStore<T> {
     selection: WatchSelection = {},
     options: CallOptions = {},
   ): AsyncGenerator<TypedChange<T> & ValueOfType<T>, void> {
-    const [where, how] = [optionsAtCall(selection), optionsAtCall(options)];
+    const [given, how] = [optionsAtCall(selection), optionsAtCall(options)];
+    const where = Array.isArray(given?.since) ? { ...given, since: [...given.since] } : given;
     return stoppable((stop) => this.#changes(where, how, stop));
   }
 
@@ -215,12 +218,15 @@ export class TypedStore<T> {
     const asked = { ...where, since, signal, prev: prev === true } as WatchSelection;
     const changes = this.#client.watch(asked, options);
     stop.addEventListener("abort", () => void changes.return());
-    for await (const { type, key, value, revision, last, prev: before } of changes) {
+    for await (const change of changes) {
+      const { type, key, value, revision, last, prev: before } = change;
       const fields = { type, key: key.slice(this.#prefix.length), revision, last };
       const old = before === undefined ? {} : { prev: this.#typed(before) };
       const read = (): T | undefined =>
         value === undefined ? undefined : this.#codec.decode(value);
-      yield withValue({ ...fields, ...old }, key, read) as TypedChange<T> & ValueOfType<T>;
+      const typed = withValue({ ...fields, ...old }, key, read);
+      Object.defineProperty(typed, "revisions", { value: change.revisions });
+      yield typed as unknown as TypedChange<T> & ValueOfType<T>;
     }
   }
 

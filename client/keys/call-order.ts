@@ -16,17 +16,19 @@
 
 import type { Call } from "../requests/call.ts";
 import type { IncrementOptions } from "../requests/options.ts";
-import { WaitingCalls } from "../requests/waiting-calls.ts";
+import type { RequestPort } from "../requests/port.ts";
+import { WaitingCalls, type WaitingCall } from "../requests/waiting-calls.ts";
 import { isPassing, KvError } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
 import { compareAsNodes } from "../values/key-order.ts";
 import { isSelected, type Selection } from "../values/selection.ts";
+import { shardOfKey } from "../values/shard-key.ts";
 
 /**
  * How a call uses a key. Calls with equal uses form a group, except for `write`. `look` is a read that may take long: it
  * waits for earlier writes, and no later call waits for it. `queue` is a write whose `send` puts it into a queue at once.
  */
-export type Use = "read" | "look" | "write" | "queue" | `add${string}`;
+export type Use = "read" | "look" | "write" | `queue${string}` | `add${string}`;
 
 /** A range has only the uses `look` and `write`. */
 export interface Claim {
@@ -88,11 +90,18 @@ export class CallOrder {
   readonly #last = new Map<string, Group>();
   /** The newest deletion of each range that has calls. It ends after the earlier ones of its range. */
   readonly #ranges = new Map<string, Group>();
-  readonly #waiting: WaitingCalls<null>;
+  /** The waiting calls of the shard that a claim concerns. Answers of other shards must not keep them from being overdue. */
+  readonly #waitingOf: (claim: Claim | undefined) => WaitingCalls<null>;
 
   /** `timeoutMs` is the time limit of a call. All waiting calls are rejected when `closing` aborts. */
-  constructor(timeoutMs: number, closing: AbortSignal) {
-    this.#waiting = new WaitingCalls(timeoutMs, closing);
+  constructor(timeoutMs: number, closing: AbortSignal, layoutOf?: RequestPort["layout"]) {
+    const others = new WaitingCalls<null>(timeoutMs, closing);
+    const byShard: WaitingCalls<null>[] = [];
+    this.#waitingOf = (claim) => {
+      const layout = layoutOf?.() ?? null;
+      if (layout === null || typeof claim?.keys !== "string") return others;
+      return (byShard[shardOfKey(claim.keys, layout)] ??= new WaitingCalls(timeoutMs, closing));
+    };
   }
 
   /**
@@ -104,6 +113,7 @@ export class CallOrder {
     call: Pick<Call, "signal" | "write">,
     send: (leave: () => void) => Promise<T>,
   ): Promise<T> {
+    const waiting = this.#waitingOf(claims[0]);
     const earlier: Promise<void>[] = [];
     // All waits come before the first join, so that a call does not wait for itself.
     for (const claim of claims) this.#collectEarlier(claim, earlier);
@@ -113,8 +123,8 @@ export class CallOrder {
       for (const group of groups.splice(0)) this.#leave(group);
     };
     if (earlier.length > 0) {
-      const release = groups[0]?.use === "queue" ? groups[0].hold() : null;
-      await this.#turn(Promise.all(earlier), call, () => {
+      const release = groups[0]?.use.startsWith("queue") === true ? groups[0].hold() : null;
+      await this.#turn(Promise.all(earlier), waiting.add(call, null), () => {
         release?.();
         leave();
       });
@@ -122,10 +132,10 @@ export class CallOrder {
     }
     try {
       const result = await send(leave);
-      this.#answered();
+      this.#answered(waiting);
       return result;
     } catch (error) {
-      this.#failed(error);
+      this.#failed(waiting, error);
       throw error;
     } finally {
       leave();
@@ -140,36 +150,36 @@ export class CallOrder {
   ): Promise<T> {
     const isFree = this.#ranges.size === 0 && !this.#last.has(claim.keys);
     if (!isFree || claim.use === "look") return this.run([claim], call, send);
+    const waiting = this.#waitingOf(claim);
     const group = this.#join(claim);
     const sending = send();
     // These run before the reactions of the caller.
     sending.then(
       () => {
-        this.#answered();
+        this.#answered(waiting);
         return this.#leave(group);
       },
       (error: unknown) => {
-        this.#failed(error);
+        this.#failed(waiting, error);
         this.#leave(group);
       },
     );
     return sending;
   }
 
-  #answered(): void {
-    if (this.#waiting.calls.size > 0) this.#waiting.answered();
+  #answered(waiting: WaitingCalls<null>): void {
+    if (waiting.calls.size > 0) waiting.answered();
   }
 
-  #failed(error: unknown): void {
-    if (KvError.is(error) && isPassing(error)) this.#waiting.rejectOverdue(error);
+  #failed(waiting: WaitingCalls<null>, error: unknown): void {
+    if (KvError.is(error) && isPassing(error)) waiting.rejectOverdue(error);
   }
 
   async #turn(
     earlier: Promise<unknown>,
-    call: Pick<Call, "signal" | "write">,
+    { turn, begin }: WaitingCall<null>,
     leave: () => void,
   ): Promise<void> {
-    const { turn, begin } = this.#waiting.add(call, null);
     void earlier.then(begin);
     try {
       await turn;

@@ -49,7 +49,7 @@ export interface Sender<T, R> {
   /** Resolves to the results in the order of the calls, or to null if each call needs a request of its own. */
   readonly together: (items: readonly T[]) => Promise<readonly SharedResult<R>[] | null>;
   /** Sends a call with a request of its own, which ends with the signal of the call. */
-  readonly alone: (item: T) => Promise<R>;
+  readonly alone: (item: T, signal: AbortSignal | undefined, lane: string | null) => Promise<R>;
 }
 
 /** A call without a result. */
@@ -286,7 +286,7 @@ export class CallQueue<T, R> {
     try {
       if (call.state === "over") return;
       call.state = "sent";
-      call.resolve(await this.#sender.alone(call.item));
+      call.resolve(await this.#sender.alone(call.item, call.signal, call.lane));
       this.#lastAnswer.came();
     } catch (error) {
       call.reject(error);

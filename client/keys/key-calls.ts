@@ -6,6 +6,7 @@
 
 import { additionUse, CallOrder, textOfKey, type Use } from "./call-order.ts";
 import type { Written } from "./batch.ts";
+import { deleteSelected } from "./delete-range.ts";
 import { isDotKey } from "./dot-keys.ts";
 import { KeyedWrites } from "./keyed-writes.ts";
 import { pagesOf, type Page, type PageOptions } from "./listing.ts";
@@ -17,6 +18,7 @@ import {
   sharedGetAndDelete,
   sharedIncrement,
   sharedPut,
+  sharedTransaction,
   type SharedWrite,
 } from "./shared-write.ts";
 import { Together, type TogetherPort } from "./together.ts";
@@ -37,7 +39,7 @@ import {
   type WriteCallOptions,
 } from "../requests/options.ts";
 import { checkOptions } from "../requests/option-names.ts";
-import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
+import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
 import { bytesOf, type Value } from "../values/bytes.ts";
 import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/entry.ts";
@@ -63,10 +65,12 @@ export class KeyCalls {
   /** Sends the requests of a call whose turn has come. */
   readonly #writes: WritePort;
 
-  constructor(port: KeyCallsPort) {
+  /** The client of a shard has the order of calls of `whole`, which are those of its keyspace. */
+  constructor(port: KeyCallsPort, whole?: KeyCalls) {
     const { request, read, timeoutMs, closing } = port;
     this.#port = port;
-    this.#order = new CallOrder(timeoutMs, closing);
+    this.#order =
+      whole === undefined ? new CallOrder(timeoutMs, closing, port.layout) : whole.#order;
     this.#together = new Together({
       ...port,
       read: async (key, options) => (await readKey(read, key, options)) ?? undefined,
@@ -104,7 +108,10 @@ export class KeyCalls {
     alone: () => Promise<Written>,
   ): Promise<Written> {
     if (!this.#together.takes(write)) return this.#inOrder(key, "write", options, alone);
-    return this.#inOrder(key, "queue", options, () => this.#together.queue(write, options, alone));
+    const queues = this.#together.writeQueues;
+    return this.#inOrder(key, queues.use, options, () =>
+      this.#together.queue({ write, alone }, options, queues),
+    );
   }
 
   get(key: string, options: ReadOptions): Promise<Entry | undefined | null> {
@@ -154,9 +161,9 @@ export class KeyCalls {
   /** Reads a key with its lifetime, in one request with other reads if it can. A batch of gets does not tell the lease. */
   async #sharedRow(key: string, options: CallOptions): Promise<JsonEntry | undefined> {
     if (!isPlainKey(key)) return this.#row(key, options);
-    const json = JSON.stringify({ then: [{ op: "get", key }] });
+    const query = sharedTransaction(JSON.stringify({ then: [{ op: "get", key }] }), key);
     const alone = async () => ({ results: [(await this.#row(key, options)) ?? null] });
-    const [row] = (await this.#together.query(json, options, alone)).results;
+    const [row] = (await this.#together.query(query, options, alone)).results;
     if (row !== null && !isJsonRow(row)) throw notOfNode();
     return row ?? undefined;
   }
@@ -246,12 +253,8 @@ export class KeyCalls {
     selection: Selection,
     options: DeleteRangeOptions,
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
-    const limit = options.limit?.toString();
-    const path = `/v1/kv${queryText({ ...selectionParameters(selection), limit }, "not_applied")}`;
-    return this.#onRange(selection, "write", options, async () => {
-      const reply = await this.#port.request({ method: "DELETE", path }, options);
-      return { deleted: Number(jsonOf(reply)["deleted"]), revision: revisionOf(reply, "unknown") };
-    });
+    const send = () => deleteSelected(this.#port, selection, options);
+    return this.#onRange(selection, "write", options, send);
   }
 
   #inOrder<T>(key: string, use: Use, { signal }: CallOptions, send: () => Promise<T>): Promise<T> {

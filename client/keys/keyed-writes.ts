@@ -7,12 +7,14 @@
  */
 
 import { errorOfItem, itemsOfAnswer, roomForItems } from "./batch.ts";
-import { CallQueue, type SharedResult } from "./call-queue.ts";
+import { apart, type SharedResult } from "./call-queue.ts";
+import { ShardQueues } from "./shard-queues.ts";
 import { plainHeaderForm, sharedBytesMax } from "./shared-write.ts";
 import type { TogetherPort } from "./together.ts";
 import { BatchSupport } from "../requests/batch-support.ts";
 import type { RawRequest, Reply } from "../requests/call.ts";
 import { sendingMsOf } from "../requests/idempotency-key.ts";
+import { likelyShardOf } from "../requests/likely-shard.ts";
 import { afterDoubt } from "../requests/misses.ts";
 import type { RequestOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
@@ -22,10 +24,11 @@ import { KvError } from "../values/error.ts";
 /** A longer path goes alone, and gets the error that it always gets. */
 const pathLengthMax = 2_048;
 
-export type KeyedWritesPort = Pick<RequestPort, "request"> &
+export type KeyedWritesPort = Pick<RequestPort, "request" | "layout"> &
   Pick<TogetherPort, "ask" | "sharesRequests" | "timeoutMs">;
 
 interface KeyedWrite {
+  readonly request: RawRequest;
   readonly idempotencyKey: string;
   /** The item of the batch, as JSON. It is ASCII. */
   readonly item: string;
@@ -37,12 +40,13 @@ interface KeyedWrite {
 
 export class KeyedWrites {
   readonly #port: KeyedWritesPort;
-  readonly #queue: CallQueue<KeyedWrite, Reply>;
+  readonly #queues: ShardQueues<KeyedWrite, Reply>;
   readonly #support = new BatchSupport();
 
   constructor(port: KeyedWritesPort) {
     this.#port = port;
-    this.#queue = new CallQueue({
+    this.#queues = new ShardQueues(port.layout, {
+      shardOf: ({ request }, layout) => likelyShardOf(request, layout) ?? 0,
       isWrite: true,
       timeoutMs: port.timeoutMs,
       newRequest() {
@@ -50,7 +54,7 @@ export class KeyedWrites {
         // An item is followed by a comma, or has the brackets and the end of the line.
         return ({ item, body }) => fits(item.length + 3 + body.length);
       },
-      together: (writes) => this.#send(writes),
+      together: (writes, shard) => this.#send(writes, shard),
       alone: (write) =>
         write.alone().catch((error: unknown) => {
           throw errorFor(write, error);
@@ -77,10 +81,14 @@ export class KeyedWrites {
     if (!isShared) return alone();
     const body = bytesOf(request.body ?? "");
     const item = JSON.stringify([method, path, body.length, headers]);
-    return this.#queue.call({ idempotencyKey, item, body, alone, isDoubted: false }, signal);
+    const write = { request, idempotencyKey, item, body, alone, isDoubted: false };
+    return this.#queues.current.call(write, signal);
   }
 
-  async #send(writes: readonly KeyedWrite[]): Promise<SharedResult<Reply>[] | null> {
+  async #send(
+    writes: readonly KeyedWrite[],
+    shardHint: number | undefined,
+  ): Promise<SharedResult<Reply>[] | null> {
     if (this.#support.isRefused) return null;
     const line = bytesOf(`[${writes.map(({ item }) => item).join(",")}]\n`);
     let reply: Reply;
@@ -91,6 +99,7 @@ export class KeyedWrites {
         body: joined([line, ...writes.map(({ body }) => body)]),
         write: true,
         repeatable: true,
+        shardHint,
         sendingMs: Math.min(...writes.map(({ idempotencyKey }) => sendingMsOf(idempotencyKey))),
         onDoubt() {
           for (const write of writes) write.isDoubted = true;
@@ -105,7 +114,9 @@ export class KeyedWrites {
     return itemsOfAnswer(reply, writes.length).map((item, at) => {
       const { status, revision } = (item ?? {}) as Readonly<Record<string, unknown>>;
       if (status !== undefined || typeof revision !== "number") {
-        return errorFor(writes[at], errorOfItem(item, reply));
+        const error = errorOfItem(item, reply);
+        // The write may belong to another shard than the batch.
+        return error.code === "cross_shard" ? apart : errorFor(writes[at], error);
       }
       const headers = new Headers({ "X-KV-Revision": String(revision) });
       return { status: 200, headers, bytes: bytesOf(JSON.stringify(item)) };

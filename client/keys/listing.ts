@@ -1,7 +1,7 @@
 /** Listings. The client fetches them in pages, and remembers from which revision to watch. */
 
 import { isJsonRow, type JsonEntry } from "../values/entry.ts";
-import { badArgument } from "../values/error.ts";
+import { badArgument, KvError } from "../values/error.ts";
 import type { ListOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
@@ -15,8 +15,11 @@ export interface Listing<T> extends AsyncGenerator<T, void> {
   /**
    * A watch with this `since` misses no change after the listing. It may repeat changes that the listing
    * includes already, unless that is of one instant. Known as soon as the loop has begun, and throws `bad_request` before that.
+   * Throws `cross_shard` if the listing spans shards.
    */
   readonly revision: number;
+  /** Does what `revision` does, for every listing. It has one revision for each shard that was read. */
+  readonly revisions: readonly number[];
   /** With a `delimiter`: the groups that were found so far. */
   readonly prefixes: readonly string[];
 }
@@ -24,8 +27,17 @@ export interface Listing<T> extends AsyncGenerator<T, void> {
 export interface Page {
   readonly rows: readonly JsonEntry[];
   readonly prefixes: readonly string[];
-  /** The revision of the state that was read. */
-  readonly revision: number;
+  /** The revision of the state that was read, for each shard. */
+  readonly revisions: readonly number[];
+}
+
+/** The revision of a page that has to be of one shard. `subject` is the feature that needs this. */
+export function onlyRevision(revisions: readonly number[], subject: string, more = ""): number {
+  const [revision] = revisions;
+  if (revision !== undefined && revisions.length === 1) return revision;
+  const advice = `use ${more}a prefix with a whole shard key, or \`shardOf(key)\``;
+  const detail = `${subject} needs one shard, but the range spans ${revisions.length}; ${advice}`;
+  throw new KvError("cross_shard", detail);
 }
 
 export interface PageOptions extends ListOptions {
@@ -64,33 +76,36 @@ export async function* pagesOf(
       cursor,
     });
     const json = jsonOf(await read({ path: `/v1/kv${query}`, pin }, options));
-    const { rows, prefixes = [], revision } = json;
+    const { rows, prefixes = [], revisions = [json["revision"]] } = json;
     if (!Array.isArray(rows) || !rows.every(isJsonRow)) throw notOfNode();
-    if (!Array.isArray(prefixes) || typeof revision !== "number") throw notOfNode();
-    if (isOfInstant) instant ??= revision;
-    yield { rows, prefixes: prefixes as readonly string[], revision };
+    if (!Array.isArray(prefixes) || !areRevisions(revisions)) throw notOfNode();
+    if (isOfInstant) instant ??= onlyRevision(revisions, "`oneInstant`");
+    yield { rows, prefixes: prefixes as readonly string[], revisions };
     left -= rows.length + prefixes.length;
     cursor = typeof json["cursor"] === "string" ? json["cursor"] : undefined;
     if (cursor === undefined) return;
   }
 }
 
+export const areRevisions = (json: unknown): json is readonly number[] =>
+  Array.isArray(json) && json.length > 0 && json.every((each) => typeof each === "number");
+
 export function listingOf<T>(
   pages: AsyncGenerator<Page, void>,
   itemOf: (row: JsonEntry) => T,
 ): Listing<T> {
-  let oldest = Infinity;
+  let oldest: readonly number[] = [];
   const prefixes: string[] = [];
   async function* items(): AsyncGenerator<T, void> {
     for await (const page of pages) {
-      oldest = Math.min(oldest, page.revision);
+      oldest = page.revisions.map((revision, at) => Math.min(revision, oldest[at] ?? revision));
       for (const prefix of page.prefixes) prefixes.push(prefix);
       for (const row of page.rows) yield itemOf(row);
     }
   }
   return listing(items(), {
-    revision: () => {
-      if (oldest !== Infinity) return oldest;
+    revisions: () => {
+      if (oldest.length > 0) return oldest;
       throw badArgument("`revision` is known after the first entry was read", "revision");
     },
     prefixes: () => prefixes,
@@ -107,17 +122,21 @@ export function listingWith<T, U>(
     for await (const item of source) yield itemOf(item);
   }
   return listing(items(), {
-    revision: () => source.revision,
+    revisions: () => source.revisions,
     prefixes: () => source.prefixes.map((prefix) => prefix.slice(cut)),
   });
 }
 
 function listing<T>(
   items: AsyncGenerator<T, void>,
-  place: { readonly revision: () => number; readonly prefixes: () => readonly string[] },
+  place: {
+    readonly revisions: () => readonly number[];
+    readonly prefixes: () => readonly string[];
+  },
 ): Listing<T> {
   return Object.defineProperties(items, {
-    revision: { get: place.revision },
+    revision: { get: () => onlyRevision(place.revisions(), "`revision`", "`revisions`, ") },
+    revisions: { get: place.revisions },
     prefixes: { get: place.prefixes },
   }) as Listing<T>;
 }

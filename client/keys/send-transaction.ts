@@ -8,7 +8,7 @@ import type { KeyedWrites } from "./keyed-writes.ts";
 import { isSmallTransaction, sharedTransaction } from "./shared-write.ts";
 import type { Together } from "./together.ts";
 import type { Operation, TransactionJson } from "./transaction.ts";
-import { additionUse, type Claim, type Use } from "./call-order.ts";
+import { additionUse, textOfKey, type Claim, type Use } from "./call-order.ts";
 import { KvError } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
 import type { Selection } from "../values/selection.ts";
@@ -38,9 +38,10 @@ function send(
   options: RequestOptions,
 ): Promise<unknown> {
   const [body, readsOnly] = [JSON.stringify(json), hasOnlyReads(json)];
+  const shardHint = firstNameIn(json);
   const through = async (sender: Pick<RequestPort, "request">): Promise<unknown> => {
     const request = { method: "POST", path: "/v1/txn", headers: jsonHeaders, body } as const;
-    const answer = jsonOf(await sender.request({ ...request, readsOnly }, options));
+    const answer = jsonOf(await sender.request({ ...request, readsOnly, shardHint }, options));
     if (!Array.isArray(answer["results"])) throw notOfNode("unknown");
     return answer;
   };
@@ -49,8 +50,16 @@ function send(
   if (isEmpty || !isSmallTransaction(json, body)) return alone();
   if (options.idempotencyKey !== undefined)
     return returnsValues(json) ? alone() : through(port.keyed);
-  if (readsOnly) return port.together.query(body, options, alone);
-  return port.together.write(sharedTransaction(body), options, alone);
+  const shared = sharedTransaction(body, shardHint);
+  if (readsOnly) return port.together.query(shared, options, alone);
+  return port.together.write(shared, options, alone);
+}
+
+/** All keys, locks and ranges of a transaction have one shard key, so the first name tells the shard. */
+function firstNameIn(json: TransactionJson): string {
+  const part = (json.if[0] ?? json.then[0] ?? json.else[0] ?? {}) as Record<string, unknown>;
+  const { key, lock, election, prefix, start } = part;
+  return textOfKey(key ?? lock ?? election ?? start ?? prefix);
 }
 
 const withValues: ReadonlySet<unknown> = new Set<Operation["op"]>(["get", "touch", "append"]);

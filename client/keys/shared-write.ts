@@ -20,7 +20,7 @@ const partsMax = 16;
 
 export interface SharedWrite {
   readonly op: "put" | "delete" | "incr" | "txn" | "getdel";
-  /** Empty for a transaction. */
+  /** Of a transaction: the name that decides its shard. */
   readonly key: string;
   /** The value of a put, otherwise empty. */
   readonly value: Value;
@@ -113,9 +113,9 @@ export function isSmallTransaction(json: TransactionJson, text: string): boolean
   return text.length <= sharedBytesMax && parts <= partsMax && !hasRange;
 }
 
-export const sharedTransaction = (json: string): SharedWrite => ({
+export const sharedTransaction = (json: string, key: string): SharedWrite => ({
   op: "txn",
-  key: "",
+  key,
   value: "",
   json,
 });

@@ -4,6 +4,7 @@
  *
  *   shared-write.ts   which writes can share a request
  *   call-queue.ts     when a request is sent
+ *   shard-queues.ts   each shard has its own queues
  *   batch.ts          the form of requests and answers
  *   keyed-writes.ts   a third request, for writes with an idempotency key of the caller
  *
@@ -22,13 +23,16 @@ import {
   writesBody,
   writtenIn,
 } from "./batch.ts";
-import { type again, CallQueue, type SharedResult } from "./call-queue.ts";
+import type { again, SharedResult } from "./call-queue.ts";
+import { ShardQueues, type LayoutQueues } from "./shard-queues.ts";
 import { callsPath, CallsSupport } from "./calls-support.ts";
-import { isPlainKey, isPlainWrite, sharedTransaction, type SharedWrite } from "./shared-write.ts";
+import { isPlainKey, isPlainWrite, type SharedWrite } from "./shared-write.ts";
 import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { CallOptions, GetOptions, WaitOptions } from "../requests/options.ts";
 import { newIdempotencyKey } from "../requests/idempotency-key.ts";
+import type { RequestPort } from "../requests/port.ts";
+import { shardOfKey, type ShardLayout } from "../values/shard-key.ts";
 import type { Value } from "../values/bytes.ts";
 import { Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
@@ -37,7 +41,9 @@ import { KvError } from "../values/error.ts";
 const operationBytes = 32;
 const unitBytes = 6;
 
-export interface TogetherPort {
+const readingPost = { method: "POST", write: false, repeatable: true } as const;
+
+export interface TogetherPort extends Pick<RequestPort, "layout"> {
   /** Whether writes get an idempotency key. */
   readonly hasIdempotencyKeys: boolean;
   /** The maximum time of a call. */
@@ -60,14 +66,18 @@ interface QueuedRead {
   readonly options: GetOptions;
 }
 
-type ReadQueue = CallQueue<QueuedRead, Entry | undefined>;
+type ReadQueue = ShardQueues<QueuedRead, Entry | undefined>;
+export type WriteQueues = LayoutQueues<QueuedWrite, unknown>;
+
+const shardOfWrite = ({ write }: QueuedWrite, layout: ShardLayout): number =>
+  shardOfKey(write.key, layout);
 
 export class Together {
   readonly #port: TogetherPort;
-  readonly #writes: CallQueue<QueuedWrite, unknown>;
+  readonly #writes: ShardQueues<QueuedWrite, unknown>;
   readonly #reads: ReadQueue;
   readonly #localReads: ReadQueue;
-  readonly #queries: CallQueue<QueuedWrite, unknown>;
+  readonly #queries: ShardQueues<QueuedWrite, unknown>;
   /** Whether the nodes take `/v1/batch` and `/v1/batch/read`. */
   readonly #plainSupport = new BatchSupport();
   readonly #callsSupport = new CallsSupport();
@@ -76,21 +86,31 @@ export class Together {
 
   constructor(port: TogetherPort) {
     this.#port = port;
-    this.#writes = new CallQueue({
+    this.#writes = new ShardQueues(port.layout, {
+      shardOf: shardOfWrite,
       isWrite: true,
       timeoutMs: port.timeoutMs,
       newRequest: () => roomForWrites(this.#sharesCalls()),
       prepare: (queued) => this.#prepare(queued),
-      together: (queued) => this.#write(queued.map(({ write }) => write)),
+      together: (queued, shard) =>
+        this.#write(
+          queued.map(({ write }) => write),
+          shard,
+        ),
       alone: ({ alone }) => alone(),
     });
     this.#reads = this.#readQueue("", this.#plainSupport);
     this.#localReads = this.#readQueue("?level=local", this.#localSupport);
-    this.#queries = new CallQueue({
+    this.#queries = new ShardQueues(port.layout, {
+      shardOf: shardOfWrite,
       isWrite: false,
       timeoutMs: port.timeoutMs,
       newRequest: () => roomForWrites(false),
-      together: (queued) => this.#query(queued.map(({ write }) => write)),
+      together: (queued, shard) =>
+        this.#query(
+          queued.map(({ write }) => write),
+          shard,
+        ),
       alone: ({ alone }) => alone(),
     });
   }
@@ -103,13 +123,19 @@ export class Together {
 
   /** Sends a write with others if it can. `alone` sends it with a request of its own, and ends with the signal. */
   write<R>(write: SharedWrite | null, options: CallOptions, alone: () => Promise<R>): Promise<R> {
-    return this.takes(write) ? this.queue(write, options, alone) : alone();
+    return this.takes(write) ? this.queue({ write, alone }, options) : alone();
   }
 
-  /** Puts a write into the queue. Puts and deletes of one key take effect in the order of these calls. */
-  queue<R>(write: SharedWrite, { signal }: CallOptions, alone: () => Promise<R>): Promise<R> {
-    const lane = write.op === "put" || write.op === "delete" ? write.key : null;
-    return this.#writes.call({ write, alone }, signal, lane) as Promise<R>;
+  /** The queues for the writes that the program makes now. */
+  get writeQueues(): WriteQueues {
+    return this.#writes.current;
+  }
+
+  /** Puts a write into its queue. Puts and deletes of one key in the same `queues` take effect in the order of these calls. */
+  queue<R>(queued: QueuedWrite, { signal }: CallOptions, queues = this.writeQueues): Promise<R> {
+    const { op, key } = queued.write;
+    const lane = op === "put" || op === "delete" ? key : null;
+    return queues.call(queued, signal, lane) as Promise<R>;
   }
 
   /** Returns null if the call has to be sent alone. */
@@ -119,15 +145,15 @@ export class Together {
     if (isBounded || !isPlainKey(key) || !this.#shares(this.#plainSupport)) return null;
     // A linearizable answer is right for the level `lease` too.
     if (level === "linearizable" || level === "lease")
-      return this.#reads.call({ key, options }, signal);
+      return this.#reads.current.call({ key, options }, signal);
     const isLocal = level === "local" && !this.#localSupport.isRefused;
-    return isLocal ? this.#localReads.call({ key, options }, signal) : null;
+    return isLocal ? this.#localReads.current.call({ key, options }, signal) : null;
   }
 
-  /** Sends a small transaction that only reads, with others if it can. `json` is its text. `alone` ends with the signal. */
-  query<R>(json: string, { signal }: CallOptions, alone: () => Promise<R>): Promise<R> {
+  /** Sends a small transaction that only reads, with others if it can. `alone` ends with the signal. */
+  query<R>(write: SharedWrite, { signal }: CallOptions, alone: () => Promise<R>): Promise<R> {
     if (!this.#shares(this.#queriesSupport)) return alone();
-    return this.#queries.call({ write: sharedTransaction(json), alone }, signal) as Promise<R>;
+    return this.#queries.current.call({ write, alone }, signal) as Promise<R>;
   }
 
   #shares(support: BatchSupport): boolean {
@@ -145,7 +171,10 @@ export class Together {
     return this.#callsSupport.confirm(this.#port.ask);
   }
 
-  async #write(writes: readonly SharedWrite[]): Promise<SharedResult<unknown>[] | null> {
+  async #write(
+    writes: readonly SharedWrite[],
+    shardHint: number | undefined,
+  ): Promise<SharedResult<unknown>[] | null> {
     const { hasIdempotencyKeys: repeatable, timeoutMs, ask } = this.#port;
     const isPlain = arePlain(writes);
     const support = isPlain ? this.#plainSupport : this.#callsSupport;
@@ -163,6 +192,7 @@ export class Together {
         write: true,
         repeatable,
         isBatch: true,
+        shardHint,
       });
     } catch (error) {
       if (!support.isForSome(error)) throw error;
@@ -171,12 +201,15 @@ export class Together {
     return isPlain ? writtenIn(reply, writes.length) : calledIn(reply, writes);
   }
 
-  async #query(queries: readonly SharedWrite[]): Promise<SharedResult<unknown>[] | null> {
+  async #query(
+    queries: readonly SharedWrite[],
+    shardHint: number | undefined,
+  ): Promise<SharedResult<unknown>[] | null> {
     if (this.#queriesSupport.isRefused) return null;
     const [path, body] = ["/v1/batch/queries", writesBody(queries)];
     let reply: Reply;
     try {
-      reply = await this.#port.ask({ method: "POST", path, body, write: false, repeatable: true });
+      reply = await this.#port.ask({ ...readingPost, path, body, shardHint });
     } catch (error) {
       if (this.#queriesSupport.isForSome(error)) return null;
       throw error;
@@ -187,17 +220,18 @@ export class Together {
   #readQueue(query: string, support: BatchSupport): ReadQueue {
     const { timeoutMs, ask, read } = this.#port;
     const path = `/v1/batch/read${query}`;
-    return new CallQueue({
+    return new ShardQueues(this.#port.layout, {
+      shardOf: ({ key }, layout) => shardOfKey(key, layout),
       isWrite: false,
       timeoutMs,
       newRequest: roomForReads,
-      together: async (queued) => {
+      together: async (queued, shardHint) => {
         const keys = queued.map(({ key }) => key);
         const different = [...new Set(keys)];
         const body = readsBody(different);
         let reply: Reply;
         try {
-          reply = await ask({ method: "POST", path, body, write: false, repeatable: true });
+          reply = await ask({ ...readingPost, path, body, shardHint });
         } catch (error) {
           // An older node knows no parameter here.
           if (KvError.is(error, "bad_request") && error.field === "level") support.refused();

@@ -10,6 +10,7 @@
  *   keyspace-name.ts         which names are valid
  *   keyspace-route.ts        the path of a request, and the id that tells a keyspace from a later one of its name
  *   keyspace-endpoints.ts    the order in which the nodes get the requests of a keyspace
+ *   shard-map.ts             the shards of a keyspace, each with its own order of nodes and its own turns
  *
  * Requests for the keyspace `default` have no prefix, so nodes of all versions understand them.
  */
@@ -21,14 +22,16 @@ import type { Exchange } from "../requests/exchange.ts";
 import { observed } from "../requests/observer.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import type { ConnectOptions } from "../requests/options.ts";
+import type { RequestChannel } from "../requests/port.ts";
 import { RequestLoop, type RequestLoopOptions } from "../requests/request-loop.ts";
 import type { Fetch, FetchInit } from "../requests/request-parts.ts";
 import { TokenSource } from "../requests/token.ts";
+import { Turns } from "../requests/turns.ts";
 import { fetchOfRuntime, isFetchReplaced } from "../sockets/runtime.ts";
 import { millisecondsOf } from "../values/time.ts";
 import { KeyspaceEndpoints } from "./keyspace-endpoints.ts";
 import { checkKeyspaceName, nameOfDefault } from "./keyspace-name.ts";
-import { KeyspaceRoute } from "./keyspace-route.ts";
+import { ShardMap } from "./shard-map.ts";
 
 /** Default timeout. A node holds a request for a shorter time, and its answer says more than a timeout. */
 const timeoutMsDefault = 10_000;
@@ -91,16 +94,27 @@ export class Connections<C> {
     };
   }
 
-  /** Sends the requests of one client, until `signal` aborts. */
-  requestsOf(name: string, signal: AbortSignal): RequestLoop {
-    const { direct } = this.#ways;
+  /** Sends the requests of one client, until `signal` aborts. The keyspace `default` has no map. */
+  requestsOf(name: string, signal: AbortSignal): { channel: RequestChannel; map: ShardMap | null } {
+    const { direct, discovery, timeoutMs } = this.#ways;
     const isShared = direct === null || signal === this.signal;
     const ways = { ...this.#ways, signal, direct: isShared ? direct : endedBy(signal, direct) };
+    const channelOf = (own: Pick<RequestLoopOptions, "endpoints" | "keyspace" | "shard">) => {
+      const requests = new RequestLoop({ ...ways, ...own });
+      return { requests, turns: new Turns(requests, timeoutMs, signal) };
+    };
     if (name === nameOfDefault) {
-      return new RequestLoop({ ...ways, endpoints: this.#endpoints, keyspace: null });
+      return { channel: channelOf({ endpoints: this.#endpoints, keyspace: null }), map: null };
     }
-    const endpoints = new KeyspaceEndpoints(this.#endpoints, () => performance.now());
-    return new RequestLoop({ ...ways, endpoints, keyspace: new KeyspaceRoute(name, endpoints) });
+    const map = new ShardMap(name, {
+      ...{ timeoutMs, closing: signal },
+      findNodes: discovery === null ? null : () => discovery.finish(),
+      newChannel: (keyspace, shard) => {
+        const endpoints = new KeyspaceEndpoints(this.#endpoints, () => performance.now());
+        return { ...channelOf({ endpoints, keyspace, shard: shard ?? undefined }), endpoints };
+      },
+    });
+    return { channel: map.whole, map };
   }
 
   /** Calls `make` unless the keyspace has an open client. Throws `bad_request` if the name is invalid. */

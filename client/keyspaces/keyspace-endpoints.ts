@@ -1,5 +1,5 @@
 /**
- * The order in which the nodes get the requests of one keyspace. Every node answers them, but a node without a replica has to
+ * The order in which the nodes get the requests of one keyspace, or of one of its shards. Every node answers them, but a node without a replica has to
  * relay them. So the leader of the keyspace comes first, and then the nodes that have led it, which have a replica.
  *
  * A node that rejects a request rests for this keyspace alone. A node that does not answer rests for all keyspaces.
@@ -17,7 +17,7 @@ interface Order {
 export class KeyspaceEndpoints implements NodeChoice {
   readonly #cluster: Endpoints;
   readonly #rests: Rests;
-  /** The ids of the nodes that answers have named as the leader. */
+  /** The ids of the nodes that the map has named, or that answers have named as the leader. */
   readonly #holders = new Set<number>();
   #leaderId: number | null = null;
   #answeredLast: string | null = null;
@@ -66,6 +66,13 @@ export class KeyspaceEndpoints implements NodeChoice {
     this.#kept = null;
     this.#leaderId = leaderId;
     this.#holders.add(leaderId);
+  }
+
+  /** Called with the nodes and the leader in the map. A leader that an answer has named is more certain. */
+  place(nodeIds: readonly number[], leaderId: number | null): void {
+    this.#kept = null;
+    this.#leaderId ??= leaderId;
+    for (const id of nodeIds) this.#holders.add(id);
   }
 
   get count(): number {

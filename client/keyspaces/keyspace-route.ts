@@ -13,23 +13,43 @@ import type { Reply } from "../requests/call.ts";
 import { headerOf, jsonOf } from "../requests/reply.ts";
 import type { EarlierTries, RequestRoute } from "../requests/route.ts";
 import { KvError, keyspaceHeader } from "../values/error.ts";
-import type { KeyspaceEndpoints } from "./keyspace-endpoints.ts";
+import type { ShardLayout } from "../values/shard-key.ts";
+
+/** The limit of the nodes. */
+const shardsMax = 64;
+
+interface Leaders {
+  hint(leaderId: number, shard: number): void;
+}
 
 export class KeyspaceRoute implements RequestRoute {
   readonly #name: string;
   readonly #prefix: string;
-  readonly #endpoints: KeyspaceEndpoints;
+  readonly #leaders: Leaders;
   /** The id in the last answer. Null until an answer has one. */
   #id: string | null = null;
+  /** The header that has told the layout of the keyspace with this id. */
+  #layoutText: string | null = null;
+  #layout: ShardLayout | null = null;
 
-  constructor(name: string, endpoints: KeyspaceEndpoints) {
+  constructor(name: string, leaders: Leaders) {
     this.#name = name;
     this.#prefix = `/keyspaces/${name}`;
-    this.#endpoints = endpoints;
+    this.#leaders = leaders;
+  }
+
+  get id(): string | null {
+    return this.#id;
+  }
+
+  /** Null if no answer has told one. It is the same object until it changes. */
+  get layout(): ShardLayout | null {
+    return this.#layout;
   }
 
   /** A path that a node has named, as it does for the clients of Deno KV, has the prefix already. */
-  pathOf(path: string): string {
+  pathOf(path: string, shard?: number): string {
+    if (shard !== undefined) return `${this.#prefix}/shards/${shard}${path}`;
     return path.startsWith(`${this.#prefix}/`) ? path : this.#prefix + path;
   }
 
@@ -38,10 +58,15 @@ export class KeyspaceRoute implements RequestRoute {
   }
 
   learn(answer: Pick<Reply, "headers">): string | null {
-    const leader = /\bleader=(\d+)/.exec(headerOf(answer, "x-kv-shard") ?? "");
-    if (leader !== null) this.#endpoints.hint(Number(leader[1]));
     const id = headerOf(answer, keyspaceHeader);
-    this.#id = id ?? this.#id;
+    if (id !== null) {
+      const text = headerOf(answer, "x-kv-shards") ?? (id === this.#id ? this.#layoutText : null);
+      if (text !== this.#layoutText) this.#layout = layoutIn(text);
+      this.#layoutText = text;
+      this.#id = id;
+    }
+    const leader = /^(\d+).*\bleader=(\d+)/.exec(headerOf(answer, "x-kv-shard") ?? "");
+    if (leader !== null) this.#leaders.hint(Number(leader[2]), Number(leader[1]));
     return id;
   }
 
@@ -66,4 +91,10 @@ export class KeyspaceRoute implements RequestRoute {
     const detail = `there is no keyspace ${this.#name}: ${why}; upgrade all nodes`;
     return new KvError("no_keyspace", detail, { status: error.status, outcome: error.outcome });
   }
+}
+
+function layoutIn(header: string | null): ShardLayout | null {
+  const found = /^(\d+).*\bdepth=(\d+)/.exec(header ?? "");
+  const [shards, depth] = [Number(found?.[1]), Number(found?.[2])];
+  return shards > 1 && shards <= shardsMax ? Object.freeze({ shards, depth }) : null;
 }

@@ -14,6 +14,7 @@ const unknownCodes: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
 /** Errors that depend on the key, or on whether the call deletes or writes. */
 const codesOfSome: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
   ...(["bad_request", "key_too_long", "too_large", "forbidden", "no_space"] as const),
+  "cross_shard",
 ]);
 
 export class BatchSupport {

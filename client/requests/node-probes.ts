@@ -34,10 +34,12 @@ interface Probed {
 export class NodeProbes {
   readonly #ways: Ways;
   readonly #keyspace: RequestRoute | null;
+  readonly #shard: number | undefined;
   readonly #nodes = new Map<string, Probed>();
 
-  /** A keyspace may be ready although `default` is not. */
-  constructor(ways: Ways, keyspace: RequestRoute | null) {
+  /** A keyspace may be ready although `default` is not, and one shard although another is not. */
+  constructor(ways: Ways, keyspace: RequestRoute | null, shard?: number) {
+    this.#shard = shard;
     this.#keyspace = keyspace;
     this.#ways = ways;
   }
@@ -69,7 +71,7 @@ export class NodeProbes {
   }
 
   async #probe(url: string, node: Probed): Promise<void> {
-    const path = this.#keyspace?.pathOf("/readyz") ?? "/readyz";
+    const path = this.#keyspace?.pathOf("/readyz", this.#shard) ?? "/readyz";
     const request = { method: "GET", path, headers: this.#keyspace?.probeHeaders() ?? {} };
     node.probe = beginExchange(this.#ways, url, request, { repeatable: true, timeoutMs: Infinity });
     const ended = await node.probe.ended;

@@ -64,7 +64,10 @@ const names: readonly RegExp[] = [
 
 function routeOf(url: string): string {
   const { pathname } = new URL(url);
-  const below = pathname.replace(/^\/keyspaces\/[^/]+/, "");
-  const route = names.reduce((path, name) => path.replace(name, "*"), below);
-  return below === pathname ? route : `/keyspaces/*${route}`;
+  const [prefix = "", shard] = /^\/keyspaces\/[^/]+(\/shards\/\d+)?/.exec(pathname) ?? [];
+  const route = names.reduce(
+    (path, name) => path.replace(name, "*"),
+    pathname.slice(prefix.length),
+  );
+  return prefix === "" ? route : `/keyspaces/*${shard === undefined ? "" : "/shards/*"}${route}`;
 }

@@ -65,6 +65,7 @@ export const optionNames = {
   ],
   "the selection of watch": [...range, ...call, "key", "since", "prev"],
   leader: call,
+  shards: call,
   request: write,
   open: call,
   follow: call,

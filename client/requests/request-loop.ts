@@ -20,9 +20,12 @@
  *
  *   endpoints.ts       which addresses can be asked, and in which order
  *   discovery.ts       learns the members and the leader from the nodes, beside the calls
+ *   sender.ts          gives a request its idempotency key, and lets it wait for its turn
  *   request-parts.ts   paths, queries and headers
  *   idempotency-key.ts makes keys, and says for how long they may be sent
  *   route.ts           what differs for the requests of a keyspace
+ *   likely-shard.ts    which shard a request concerns
+ *   split-write.ts     writes that need a request for each shard
  *   direct.ts          which requests go over sockets
  *   exchange.ts        one request to one node
  *   verdicts.ts        what the end of that request means
@@ -53,6 +56,8 @@ export interface RequestLoopOptions extends Ways, VerdictsOptions {
   readonly timeoutMs: number;
   readonly eachNodeOnce: boolean;
   readonly token: TokenSource;
+  /** The shard whose nodes `endpoints` prefers. */
+  readonly shard?: number | undefined;
 }
 
 /** Pauses between rounds grow from the first to the maximum. Each is drawn between half of it and all of it. */
@@ -103,7 +108,8 @@ export class RequestLoop {
 
   constructor(options: RequestLoopOptions) {
     this.#options = options;
-    this.#probes = options.isInProcess ? null : new NodeProbes(options, options.keyspace ?? null);
+    const { isInProcess, keyspace, shard } = options;
+    this.#probes = isInProcess ? null : new NodeProbes(options, keyspace ?? null, shard);
     this.#verdicts = new Verdicts(options, this.#probes);
   }
 
@@ -418,9 +424,9 @@ export class RequestLoop {
     signal.addEventListener("abort", stop, { once: true });
   }
 
-  #pathOf({ path, isOfNode }: Call): string {
+  #pathOf({ path, isOfNode, shard }: Call): string {
     const { keyspace } = this.#options;
-    return keyspace === null || isOfNode === true ? path : keyspace.pathOf(path);
+    return keyspace === null || isOfNode === true ? path : keyspace.pathOf(path, shard);
   }
 
   /** Throws if the call is for another cluster than the one that the address has proved. */

@@ -12,8 +12,8 @@ export interface EarlierTries {
 }
 
 export interface RequestRoute {
-  /** Returns the path in the keyspace. */
-  pathOf(path: string): string;
+  /** Returns the path in the keyspace, or in one of its shards. */
+  pathOf(path: string, shard?: number): string;
   /** The headers of a request without a token for `/readyz`. A node answers it only by the id of the keyspace. */
   probeHeaders(): Record<string, string>;
   /** Called with each answer. Returns the id of the keyspace that it names. */

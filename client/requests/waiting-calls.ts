@@ -18,18 +18,23 @@ export class WaitingCalls<T> {
   /** In the order of arrival. */
   readonly calls = new Set<WaitingCall<T>>();
   readonly #lastAnswer: LastAnswer;
+  readonly #closing: AbortSignal;
 
   /** `timeoutMs` is the time limit of a call. All waiting calls are rejected when `closing` aborts. */
   constructor(timeoutMs: number, closing: AbortSignal) {
     this.#lastAnswer = new LastAnswer(timeoutMs);
-    closing.addEventListener("abort", () => {
-      for (const { reject } of this.calls) reject(abortedBy(closing));
-    });
+    this.#closing = closing;
   }
+
+  /** Listens only while calls wait, because all shards of a keyspace have the same signal. */
+  readonly #close = (): void => {
+    for (const { reject } of this.calls) reject(abortedBy(this.#closing));
+  };
 
   add({ signal, write }: Pick<Call, "signal" | "write">, about: T): WaitingCall<T> {
     const leave = (): void => {
       this.calls.delete(call);
+      if (this.calls.size === 0) this.#closing.removeEventListener("abort", this.#close);
       signal?.removeEventListener("abort", abort);
     };
     let settle: (error: KvError | null) => void = () => {};
@@ -50,6 +55,7 @@ export class WaitingCalls<T> {
     const abort = (): void => {
       if (signal !== undefined) settle(abortedBy(signal));
     };
+    if (this.calls.size === 0) this.#closing.addEventListener("abort", this.#close);
     this.calls.add(call);
     if (signal?.aborted === true) abort();
     else signal?.addEventListener("abort", abort);

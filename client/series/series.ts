@@ -5,9 +5,12 @@
 
 import { checkOptions } from "../requests/option-names.ts";
 import { optionsAtCall, type RecencyOptions, type RequestOptions } from "../requests/options.ts";
-import { jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
+import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText, recencyParameters, jsonPost } from "../requests/request-parts.ts";
-import { badArgument } from "../values/error.ts";
+import { shardsAfter, writeOnShards } from "../requests/split-write.ts";
+import { badArgument, KvError } from "../values/error.ts";
+import { shardOfKey, shardOfRevision } from "../values/shard-key.ts";
+import { compareAsNodes } from "../values/key-order.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { Summing } from "./summing.ts";
 import type { RequestPort } from "../requests/port.ts";
@@ -89,19 +92,19 @@ export class Series {
 
   async get(choice: SeriesChoice, options: SeriesOptions = {}): Promise<SeriesData> {
     checkOptions("series.get", options, this.#port.warn);
-    const { from, to, points } = options;
-    const names = typeof choice === "string" ? [choice] : choice;
-    const query = queryText({
-      ...("prefix" in names ? { prefix: names.prefix } : { name: names }),
-      from: timeText(from, "from"),
-      to: timeText(to, "to"),
-      points: points?.toString(),
-      ...recencyParameters(options),
+    const given = typeof choice === "string" ? [choice] : choice;
+    const [names, asked] = ["prefix" in given ? { ...given } : [...given], optionsAtCall(options)];
+    return readSeries(this.#port, names, asked).catch(async (error: unknown) => {
+      const [shards, layout] = [shardsAfter(error, this.#port), this.#port.layout()];
+      const parts = shards.flatMap((port, shard) => {
+        const isOwn = (name: string) => layout !== null && shardOfKey(name, layout) === shard;
+        const own = "prefix" in names ? names : names.filter(isOwn);
+        const { minRevision = 0, ...unbound } = asked;
+        const recency = shardOfRevision(minRevision) === shard ? asked : unbound;
+        return "prefix" in own || own.length > 0 ? [readSeries(port, own, recency)] : [];
+      });
+      return joinedSeries(await Promise.all(parts));
     });
-    const reply = await this.#port.read({ path: path + query }, options);
-    const json = jsonOf(reply) as unknown as Partial<SeriesData>;
-    if (typeof json.series !== "object" || typeof json.step !== "string") throw notOfNode();
-    return json as SeriesData;
   }
 
   /** The names of all series that begin with `prefix`, in order. */
@@ -130,15 +133,20 @@ export class Series {
     checkOptions("series.delete", options, this.#port.warn);
     const parameters = typeof choice === "string" ? { name: choice } : { prefix: choice.prefix };
     const call = { method: "DELETE", path: path + queryText(parameters, "not_applied") } as const;
-    const reply = await this.#port.request(call, options);
-    return { deleted: Number(jsonOf(reply)["deleted"]), revision: revisionOf(reply, "unknown") };
+    return writeOnShards(this.#port, call, optionsAtCall(options));
   }
 
   /** How long all series keep the buckets of each level. */
   async levels(options: RecencyOptions = {}): Promise<SeriesLevels> {
     checkOptions("series.levels", options, this.#port.warn);
     const query = queryText(recencyParameters(options));
-    const { levels } = jsonOf(await this.#port.read({ path: levelsPath + query }, options));
+    const read = (port: RequestPort) => port.read({ path: levelsPath + query }, options);
+    // `lengthen` gives all shards the same levels.
+    const reply = await read(this.#port).catch((error: unknown) => {
+      const shard = shardOfRevision(options.minRevision ?? 0);
+      return read(shardsAfter(error, this.#port)[shard] ?? this.#port);
+    });
+    const { levels } = jsonOf(reply);
     if (typeof levels !== "object" || levels === null) throw notOfNode();
     return levels as SeriesLevels;
   }
@@ -157,8 +165,43 @@ export class Series {
       return [step, `${millisecondsOf(time, `levels.${step}`, "not_applied")}ms`];
     });
     const call = jsonPost(levelsPath, { levels: Object.fromEntries(asked) });
-    return { revision: revisionOf(await this.#port.request(call, options), "unknown") };
+    return { revision: (await writeOnShards(this.#port, call, optionsAtCall(options))).revision };
   }
+}
+
+async function readSeries(
+  port: RequestPort,
+  names: Exclude<SeriesChoice, string>,
+  options: SeriesOptions,
+): Promise<SeriesData> {
+  const { from, to, points } = options;
+  const query = queryText({
+    ...("prefix" in names ? { prefix: names.prefix } : { name: names }),
+    from: timeText(from, "from"),
+    to: timeText(to, "to"),
+    points: points?.toString(),
+    ...recencyParameters(options),
+  });
+  const json = jsonOf(await port.read({ path: path + query }, options)) as Partial<SeriesData>;
+  if (typeof json.series !== "object" || typeof json.step !== "string") throw notOfNode();
+  return json as SeriesData;
+}
+
+/** Joins the answers of several shards. Their times differ a little if they are relative to now. */
+function joinedSeries(parts: readonly SeriesData[]): SeriesData {
+  const [step = "", other] = new Set(parts.map((part) => part.step));
+  if (other !== undefined) {
+    const advice = "use a later `from`, or repeat a `lengthen` that has failed";
+    throw new KvError("conflict", `the shards have buckets of ${step} and of ${other}; ${advice}`);
+  }
+  const series = parts.flatMap((part) => Object.entries(part.series));
+  return {
+    from: Math.min(...parts.map(({ from }) => from)),
+    to: Math.max(...parts.map(({ to }) => to)),
+    step,
+    series: Object.fromEntries(series.sort(([a], [b]) => compareAsNodes(a, b))),
+    events: parts.flatMap(({ events }) => events).sort(compareAsNodes),
+  };
 }
 
 function timeText(time: SeriesTime | undefined, field: string): string | undefined {

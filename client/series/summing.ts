@@ -6,12 +6,15 @@
  * A batch has an idempotency key. So it can be sent again after a lost answer, and its values count once. While no
  * node answers, batches wait. If there are too many, the oldest is dropped, with a warning.
  *
+ * Each shard has its own batches, and gets them beside the others.
+ *
  * When the client is closed or the program has nothing left to do, the rest is sent. No value is lost without a
  * warning, and the next `flush` rejects.
  */
 
 import { bytesOf } from "../values/bytes.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
+import { shardOfKey } from "../values/shard-key.ts";
 import { afterQuietly, elapsedMs, thisMoment, type Moment } from "../values/time.ts";
 import { daySendingMsMax, newIdempotencyKey } from "../requests/idempotency-key.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
@@ -21,7 +24,7 @@ import type { RequestPort } from "../requests/port.ts";
 const sendEveryMs = 1_000;
 /** Maximum number of series in a request. */
 const seriesMax = 1_000;
-/** Maximum number of batches that wait: ten minutes with up to 1,000 series. */
+/** Maximum number of batches that wait for one shard: ten minutes with up to 1,000 series. */
 const batchesMax = 660;
 /** The time of the finest buckets. A sum has the values of one bucket, even if the event loop is blocked for longer. */
 const bucketMs = 10_000;
@@ -40,6 +43,8 @@ interface Sum {
 }
 
 interface Batch {
+  /** 0 if the keyspace has no shards, or the client does not know them yet. */
+  readonly shard: number;
   readonly body: string;
   readonly idempotencyKey: string;
   readonly made: Moment;
@@ -49,7 +54,10 @@ export class Summing {
   readonly #port: RequestPort;
   #sums = new Map<string, Sum>();
   #batches: Batch[] = [];
-  #sending: Promise<void> | null = null;
+  /** By shard. */
+  readonly #sending = new Map<number, Promise<void>>();
+  /** The number of batches that were made before the client knew the shards, and have been split. */
+  #splits = 0;
   #hasTimer = false;
   /** The last warning. */
   #warned = "";
@@ -131,7 +139,7 @@ export class Summing {
     if (this.#batches.length === 0) return;
     const cancel = afterQuietly(partingMs, () => this.#tries.abort());
     try {
-      if (this.#sending !== null) await this.#sending.catch(() => {});
+      if (this.#sending.size > 0) await Promise.allSettled(this.#sending.values());
       await this.#send();
     } catch (cause) {
       this.#batches = [];
@@ -171,18 +179,34 @@ export class Summing {
       ...(isCount ? { count: true } : {}),
     }));
     this.#sums = new Map();
-    this.#batches.push({
-      body: JSON.stringify({ values }),
-      idempotencyKey: newIdempotencyKey(daySendingMsMax),
-      made: thisMoment(),
-    });
-    if (this.#batches.length <= batchesMax) return;
-    this.#dropOldest("no node takes them, and the client keeps only the newest");
+    for (const batch of this.#batchesOf(values, thisMoment())) {
+      this.#batches.push(batch);
+      const waiting = this.#batches.filter(({ shard }) => shard === batch.shard);
+      if (waiting.length <= batchesMax) continue;
+      this.#drop(waiting[0] as Batch, "no node takes them, and the client keeps only the newest");
+    }
   }
 
-  #dropOldest(detail: string): void {
-    this.#batches.shift();
+  #batchesOf(values: readonly { readonly name: string }[], made: Moment): Batch[] {
+    const layout = this.#port.layout();
+    const byShard: object[][] = [];
+    for (const value of values) {
+      (byShard[layout === null ? 0 : shardOfKey(value.name, layout)] ??= []).push(value);
+    }
+    return byShard.flatMap((own, shard) => {
+      const body = JSON.stringify({ values: own });
+      return { shard, body, idempotencyKey: newIdempotencyKey(daySendingMsMax), made };
+    });
+  }
+
+  #drop(batch: Batch, detail: string): void {
+    this.#replace(batch);
     this.#lose("were dropped", new KvError("overloaded", detail, { outcome: "unknown" }));
+  }
+
+  #replace(batch: Batch, parts: readonly Batch[] = []): void {
+    const at = this.#batches.indexOf(batch);
+    if (at >= 0) this.#batches.splice(at, 1, ...parts);
   }
 
   /** A problem usually comes back every second, and is reported once. */
@@ -191,41 +215,52 @@ export class Summing {
     this.#warned = message;
   }
 
-  /** Sends all batches. Rejects at the first one that may be sent again. */
+  /** Sends all batches. For each shard, this ends at the first one that may be sent again, and then rejects. */
   async #send(): Promise<void> {
-    while (this.#sending !== null) await this.#sending;
-    this.#sending = this.#sendAll();
-    try {
-      await this.#sending;
-    } finally {
-      this.#sending = null;
-    }
+    const splits = this.#splits;
+    const shards = new Set(this.#batches.map(({ shard }) => shard));
+    const ends = await Promise.allSettled(Array.from(shards, (shard) => this.#sendInTurn(shard)));
+    if (this.#splits !== splits) return this.#send();
+    for (const end of ends) if (end.status === "rejected") throw end.reason;
+    if (this.#sums.size + this.#batches.length === 0) forgetAtProgramEnd(this.#atEnd);
   }
 
-  async #sendAll(): Promise<void> {
-    for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
+  async #sendInTurn(shard: number): Promise<void> {
+    while (this.#sending.has(shard)) await this.#sending.get(shard);
+    const sending = this.#sendAll(shard).finally(() => this.#sending.delete(shard));
+    this.#sending.set(shard, sending);
+    await sending;
+  }
+
+  async #sendAll(shard: number): Promise<void> {
+    const next = (): Batch | undefined => this.#batches.find((each) => each.shard === shard);
+    for (let batch = next(); batch !== undefined; batch = next()) {
       const { body, idempotencyKey, made } = batch;
       if (elapsedMs(made) > daySendingMsMax) {
-        this.#dropOldest("no node has taken them for a day, and they might count twice now");
+        this.#drop(batch, "no node has taken them for a day, and they might count twice now");
         continue;
       }
       const call = { method: "POST", path: "/v1/series", headers: jsonHeaders, body } as const;
       try {
-        const { signal } = this.#tries;
-        await this.#port.request({ ...call, isUncut: true }, { idempotencyKey, signal });
+        const how = { idempotencyKey, signal: this.#tries.signal };
+        await this.#port.request({ ...call, isUncut: true, shardHint: shard }, how);
+        this.#replace(batch);
       } catch (error) {
         if (!isFinal(error)) throw error;
-        this.#lose("were refused", error);
+        const { values } = JSON.parse(body) as { values: Sum[] };
+        const parts = error.code === "cross_shard" ? this.#batchesOf(values, made) : [];
+        const isSplit = parts.some((part) => part.shard !== shard);
+        if (isSplit) this.#splits++;
+        else this.#lose("were refused", error);
+        this.#replace(batch, isSplit ? parts : []);
       }
-      if (this.#batches[0] === batch) this.#batches.shift();
     }
-    if (this.#sums.size === 0) forgetAtProgramEnd(this.#atEnd);
   }
 }
 
 /** Whether the nodes would refuse these values again. */
 const isFinal = (error: unknown): error is KvError =>
-  KvError.is(error, "bad_request", "too_large", "forbidden", "idempotency_mismatch");
+  KvError.is(error, "bad_request", "too_large", "forbidden", "idempotency_mismatch", "cross_shard");
 
 const valueMax = 1e100;
 const nameBytesMax = 200;

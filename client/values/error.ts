@@ -8,6 +8,7 @@ export const serverCodes = [
   "forbidden",
   "not_found",
   "no_keyspace",
+  "cross_shard",
   "method_not_allowed",
   "conflict",
   "refused",
@@ -51,6 +52,16 @@ export const isPassing = (error: unknown): boolean =>
 /** Whether a failed write has changed something: certainly not, or it is not known. */
 export type Outcome = "not_applied" | "unknown";
 
+/** The result of one shard in a write that the client has split. */
+export interface ShardPart {
+  readonly shard: number;
+  /** If the shard has got several requests, this concerns the last one. */
+  readonly outcome: "applied" | Outcome;
+  /** The number of keys or series that the shard has certainly deleted. */
+  readonly deleted: number;
+  readonly error?: KvError;
+}
+
 export interface KvErrorFields {
   /** The HTTP status. Null if no node answered. */
   readonly status?: number | null;
@@ -70,6 +81,8 @@ export interface KvErrorFields {
   readonly leader?: number | undefined;
   /** The node asks the client to wait this long before it sends the request again. */
   readonly retryAfterSeconds?: number | undefined;
+  /** For a write that the client has split: the result of each shard. */
+  readonly parts?: readonly ShardPart[] | undefined;
   readonly cause?: unknown;
 }
 
@@ -92,6 +105,7 @@ export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   declare readonly oldestRevision: number | undefined;
   declare readonly leader: number | undefined;
   declare readonly retryAfterSeconds: number | undefined;
+  declare readonly parts: readonly ShardPart[] | undefined;
 
   constructor(code: Code, message: string, { status = null, ...fields }: KvErrorFields = {}) {
     const { cause, ...own } = fields;
@@ -140,6 +154,7 @@ export function errorWith<Code extends KvErrorCode>(
     oldestRevision: error.oldestRevision,
     leader: error.leader,
     retryAfterSeconds: error.retryAfterSeconds,
+    parts: error.parts,
     ...(error.cause === undefined ? {} : { cause: error.cause }),
     ...changes,
   });

@@ -2,7 +2,7 @@
 
 import type { ClusterPin } from "../requests/cluster-pin.ts";
 import { isOfOtherCluster, isPassing, KvError, objectIn } from "../values/error.ts";
-import type { RequestLoop } from "../requests/request-loop.ts";
+import type { Requests } from "../requests/port.ts";
 import { pause, untilSilent } from "../values/time.ts";
 import { stoppable } from "./stoppable.ts";
 
@@ -11,6 +11,8 @@ export interface LineReader<T> {
   readonly path: () => string;
   /** Set it if the path names a revision. The stream then ends with `compacted` if another cluster answers. */
   readonly pin?: ClusterPin;
+  /** Set it if `read` keeps a position for each shard. Without it, a node rejects a watch over several shards. */
+  readonly readsShards?: boolean;
   /** Called before each connection. */
   readonly begin?: () => void;
   /** Returns what a line says. Null if the caller does not need it. */
@@ -29,14 +31,14 @@ const lineCharactersMax = 32 << 20;
  * connections are tried until one succeeds. When one of `signals` aborts, it throws `aborted`.
  */
 export const follow = <T>(
-  requests: RequestLoop,
+  requests: Requests,
   reader: LineReader<T>,
   signals: readonly AbortSignal[],
 ): AsyncGenerator<readonly T[], never> =>
   stoppable((stop) => batchesOf(requests, reader, [...signals, stop]));
 
 async function* batchesOf<T>(
-  requests: RequestLoop,
+  requests: Requests,
   reader: LineReader<T>,
   signals: readonly AbortSignal[],
 ): AsyncGenerator<readonly T[], never> {
@@ -47,7 +49,7 @@ async function* batchesOf<T>(
     const signal = AbortSignal.any([wholeSignal, given.signal]);
     reader.begin?.();
     try {
-      const headers = { Accept: "application/x-ndjson" };
+      const headers = { Accept: `application/x-ndjson${reader.readsShards ? "; shards=all" : ""}` };
       const read = { method: "GET", write: false, repeatable: true, isResumable: true } as const;
       const call = { ...read, path: reader.path(), headers, signal, pin: reader.pin };
       const { url, response } = await requests.open(call, { lostAt });

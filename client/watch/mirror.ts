@@ -17,11 +17,12 @@ import { isPassing, KvError } from "../values/error.ts";
 import { inspectMethod, printed } from "../values/print.ts";
 import { follow } from "./line-stream.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
-import type { Page, PageOptions } from "../keys/listing.ts";
+import { onlyRevision, type Page, type PageOptions } from "../keys/listing.ts";
 import { MirrorCopy, type MirrorChange, type MirrorView, type Step } from "./mirror-copy.ts";
 import type { CallOptions } from "../requests/options.ts";
-import type { RequestLoop } from "../requests/request-loop.ts";
+import type { Requests } from "../requests/port.ts";
 import type { Selection } from "../values/selection.ts";
+import { shardOfRevision } from "../values/shard-key.ts";
 import { afterQuietly, pause } from "../values/time.ts";
 import { watchPath } from "./watch.ts";
 import { WatchPlace, type ChangeJson } from "./watch-place.ts";
@@ -39,7 +40,8 @@ export interface MirrorOptions extends Selection, CallOptions {
 /** The part of the client that a mirror uses. */
 export interface MirrorPort {
   readonly pages: (options: PageOptions) => AsyncGenerator<Page, void>;
-  readonly requests: RequestLoop;
+  readonly requests: Requests;
+  readonly hasShards: () => boolean;
   readonly closing: AbortSignal;
 }
 
@@ -150,7 +152,7 @@ export class Mirror<E = Entry> {
     return () => void this.#listeners.delete(own);
   };
 
-  /** Resolves when the mirror has this revision, such as that of a write. */
+  /** Resolves when the mirror has this revision, such as that of a write. Rejects with `cross_shard` if it is one of another shard. */
   reached(revision: number, { signal }: CallOptions = {}): Promise<void> {
     return new Promise((resolve, reject) => {
       const waiting: Waiting = {
@@ -163,6 +165,11 @@ export class Mirror<E = Entry> {
         },
       };
       const abort = (): void => waiting.done(endedBy(signal));
+      const [shard, own] = [shardOfRevision(revision), shardOfRevision(this.revision)];
+      if (revision > 0 && shard !== own && this.#port.hasShards()) {
+        const detail = `revision ${revision} is one of shard ${shard}, but the mirror follows shard ${own}; use a revision of one of its keys`;
+        return reject(new KvError("cross_shard", detail, { field: "revision" }));
+      }
       if (this.#isComplete && this.#hasReached(revision)) return resolve();
       if (this.#ended.aborted) return waiting.done(endedBy(this.#ended));
       if (signal?.aborted === true) return abort();
@@ -253,9 +260,10 @@ export class Mirror<E = Entry> {
     const began = performance.now();
     const pin = ClusterPin.ofRevision();
     for await (const page of this.#port.pages({ prefix, start, end, pin, signal: this.#ended })) {
-      copy ??= this.#newCopy(page.revision, pin);
+      const revision = onlyRevision(page.revisions, "a mirror");
+      copy ??= this.#newCopy(revision, pin);
       copy.apply(page.rows.map((row) => ({ key: row.key, entry: entryOf(row) })));
-      until = Math.max(until, page.revision);
+      until = Math.max(until, revision);
     }
     if (copy === null) throw new KvError("protocol", "the listing has no page");
     if (copy.revision === until) this.#heardMs = began;

@@ -1,13 +1,17 @@
 /** The position of a watch. With it, the next connection neither skips nor repeats a change. */
 
 import { ClusterPin } from "../requests/cluster-pin.ts";
+import { areRevisions } from "../keys/listing.ts";
 import type { JsonEntry } from "../values/entry.ts";
+import { shardOfRevision } from "../values/shard-key.ts";
 
 export interface ChangeJson extends JsonEntry {
   readonly type: "put" | "delete" | "expire";
   readonly prev?: unknown;
   /** True for the last change of a revision. */
   readonly last?: boolean;
+  /** The client adds it in a watch over several shards: the position after this change. */
+  readonly revisions?: readonly number[];
 }
 
 export class WatchPlace {
@@ -56,5 +60,50 @@ export class WatchPlace {
 
   #reach(revision: number): void {
     if (this.revision === undefined || revision > this.revision) this.revision = revision;
+  }
+}
+
+/** The position of a watch that may span shards. Revisions order the changes of one shard only, so each has its own place. */
+export class WatchPlaces {
+  readonly pin: ClusterPin;
+  /** By shard. A single place takes all changes. */
+  #places: readonly WatchPlace[];
+
+  constructor(since: number | readonly number[] | undefined) {
+    const revisions = Array.isArray(since) ? (since as number[]) : [since as number | undefined];
+    this.pin = ClusterPin.ofRevision(revisions.at(-1));
+    this.#places = revisions.map((revision) => new WatchPlace(revision, this.pin));
+  }
+
+  /** The `since` of the next connection. */
+  get revision(): number | readonly number[] | undefined {
+    return this.#places.length === 1 ? this.#places[0]?.revision : this.#revisions;
+  }
+
+  get #revisions(): readonly number[] {
+    return this.#places.map(({ revision = 0 }) => revision);
+  }
+
+  /** Returns the change in `json`. Null if it is not a change, or if it was returned before. */
+  next(json: Readonly<Record<string, unknown>>): ChangeJson | null {
+    const { type, revision, revisions } = json;
+    const places = this.#places;
+    if (type === "progress" && areRevisions(revisions)) {
+      // The first line of a watch without `since` tells the number of shards.
+      this.#places = revisions.map((reached, shard) => {
+        const place = places[shard] ?? new WatchPlace(undefined, this.pin);
+        place.next({ type, revision: reached });
+        return place;
+      });
+      return null;
+    }
+    if (places.length === 1) return places[0]?.next(json) ?? null;
+    const change = places[shardOfRevision(Number(revision))]?.next(json) ?? null;
+    return change === null ? null : { ...change, revisions: this.#revisions };
+  }
+
+  /** Called before each connection. */
+  begin(): void {
+    for (const place of this.#places) place.begin();
   }
 }

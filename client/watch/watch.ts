@@ -12,25 +12,28 @@
  *      whole revision, so `watch-place.ts` counts its changes and skips those that were returned before.
  *   4. If no node remembers the changes after that revision, or if another cluster answers, the watch ends with
  *      `compacted`. A mirror then lists all keys again.
+ *
+ * A node merges the changes of several shards into one stream. Steps 2 and 3 then hold for each shard.
  */
 
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
-import { decoded } from "../values/error.ts";
+import { badArgument, decoded } from "../values/error.ts";
+import { areRevisions } from "../keys/listing.ts";
 import { follow } from "./line-stream.ts";
 import { inspectMethod, printed, valueFields } from "../values/print.ts";
-import type { RequestLoop } from "../requests/request-loop.ts";
+import type { Requests } from "../requests/port.ts";
 import { wellFormed } from "../requests/request-parts.ts";
 import { stoppable } from "./stoppable.ts";
-import { WatchPlace, type ChangeJson } from "./watch-place.ts";
+import { WatchPlaces, type ChangeJson } from "./watch-place.ts";
 import type { Selection } from "../values/selection.ts";
 
 export type WatchSelection = (
   | { readonly key: string }
   | { readonly prefix?: string; readonly start?: string; readonly end?: string }
 ) & {
-  /** Begin after this revision. Default: with the changes from now on. */
-  readonly since?: number;
+  /** Begin after this revision, or after the `revisions` of a listing or a change. Default: with the changes from now on. */
+  readonly since?: number | readonly number[];
   /** Whether each change has the previous entry of the key. */
   readonly prev?: boolean;
   /** Ends the watch, as the signal in the options does. */
@@ -51,6 +54,7 @@ export class Change {
   readonly contentType: string | undefined;
   /** The previous entry, if the watch was started with `prev` and there was one. */
   readonly prev: Entry | undefined;
+  readonly #revisions: readonly number[] | undefined;
 
   constructor(json: ChangeJson) {
     const { type, key, revision, last, contentType, prev } = json;
@@ -61,6 +65,15 @@ export class Change {
     this.last = last === true;
     this.contentType = contentType;
     this.prev = isJsonRow(prev) ? entryOfJson(prev) : undefined;
+    this.#revisions = json.revisions;
+  }
+
+  /**
+   * A watch of the same keys with this `since` misses no later change. It repeats only the changes of a revision whose `last`
+   * change has not come. There is one revision for each shard that is watched.
+   */
+  get revisions(): readonly number[] {
+    return this.#revisions ?? [this.last ? this.revision : this.revision - 1];
   }
 
   /** The value as text. Empty if there is no value. */
@@ -93,24 +106,34 @@ export class Change {
  * Ends only with an error: `compacted` if the nodes have forgotten the changes after `since`, `aborted` if one
  * of the signals aborts. Leaving the loop over it closes the connection.
  */
-export const watch = (
-  requests: RequestLoop,
+export function watch(
+  requests: Requests,
   selection: WatchSelection,
   outer: readonly AbortSignal[],
-): AsyncGenerator<Change, void> =>
-  stoppable((stop) => changesOf(requests, selection, [...outer, stop]));
+): AsyncGenerator<Change, void> {
+  const since: unknown = selection.since;
+  if (Array.isArray(since) && !areRevisions(since)) {
+    throw badArgument(
+      "`since` is a revision, or the `revisions` of a listing or a change",
+      "since",
+    );
+  }
+  // The program may change its list of revisions before the watch begins.
+  const place = new WatchPlaces(selection.since);
+  return stoppable((stop) => changesOf(requests, { selection, place }, [...outer, stop]));
+}
 
 async function* changesOf(
-  requests: RequestLoop,
-  selection: WatchSelection,
+  requests: Requests,
+  { selection, place }: { readonly selection: WatchSelection; readonly place: WatchPlaces },
   outer: readonly AbortSignal[],
 ): AsyncGenerator<Change, void> {
   const { signal } = selection;
   const signals = signal === undefined ? outer : [...outer, signal];
-  const place = new WatchPlace(selection.since);
   const reader = {
     path: () => watchPath(selection, place),
     pin: place.pin,
+    readsShards: true,
     begin: () => place.begin(),
     read: (json: Readonly<Record<string, unknown>>) => place.next(json),
   };
@@ -125,7 +148,7 @@ async function* changesOf(
 
 export function watchPath(
   selection: Selection & Omit<WatchSelection, keyof Selection>,
-  place: WatchPlace,
+  place: Pick<WatchPlaces, "revision">,
 ): string {
   const { since: _since, signal: _signal, prev, ...range } = selection;
   const parameters = new URLSearchParams();
