@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import type { RequestHead } from "./http/answer.ts";
 import { parseEntityTags, type TagComparison } from "./http/entity-tags.ts";
 import { type Failure, type Result, badRequest, notImplemented } from "../store/failure.ts";
-import type { RowMatch, WriteOptions, ReadMeta, ReadOptions } from "../store/options.ts";
+import type { RowMatch, WriteOptions, ReadMeta, ReadOptions, Revised } from "../store/options.ts";
 import { conditionsMax } from "../state/commands/transaction.ts";
 import { requestKeyBytesMax } from "../state/commands/command.ts";
 
@@ -151,6 +151,11 @@ export function unsupportedHeader({ headers }: RequestHead): Failure | null {
 /** Whether `Accept` names `mediaType`, which is in lower case. */
 export const accepts = ({ headers }: RequestHead, mediaType: string): boolean =>
   headers.get("accept")?.toLowerCase().includes(mediaType) === true;
+
+export const revisionHeaderOf = ({ revision, revisions }: Revised): Record<string, string> =>
+  revisions === undefined
+    ? { "X-KV-Revision": String(revision) }
+    : { "X-KV-Revisions": revisions.join(",") };
 
 /** The headers that say how a read was answered, with the bound that the client asked for. */
 export function readHeaders(answer: ReadMeta, asked: ReadOptions): Record<string, string> {

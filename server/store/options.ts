@@ -74,6 +74,12 @@ export interface ReadMeta {
   readonly ageMs?: number | null;
 }
 
+/** An answer has the revision of its data or, if it is merged from all shards of a keyspace, that of each shard. */
+export interface Revised {
+  readonly revision?: number;
+  readonly revisions?: readonly number[];
+}
+
 export interface ListRowsOptions extends ReadOptions, RowSelection {
   /** `last` of the page before: the listing continues after it. */
   readonly after?: string | null;
@@ -81,6 +87,8 @@ export interface ListRowsOptions extends ReadOptions, RowSelection {
   readonly reverse?: boolean;
   /** Maximum number of rows. Default 1,000, at most 10,000. */
   readonly limit?: number;
+  /** Lowers `listBytesMax` for this page. */
+  readonly bytesMax?: number;
   readonly keysOnly?: boolean;
   /** Keys that contain this text after `prefix` are grouped. Each group is one of `prefixes`. */
   readonly delimiter?: string;

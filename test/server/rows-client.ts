@@ -246,7 +246,7 @@ export class RowsClient implements DenoBase {
         reverse,
         keysOnly,
         limit: Math.min(options.limit ?? 1_000, this.pageRowsMax),
-        bytesMax: 4 << 20,
+        bytesMax: options.bytesMax ?? 4 << 20,
         groups: delimiter === undefined ? null : { prefix, delimiter },
       },
       options,

@@ -4,7 +4,14 @@ import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import { defaultLimits } from "../../limits.ts";
 import { badRequest, type Result } from "../../store/failure.ts";
-import { documented, optionalField, refusedIf, withTraits } from "../../store/field.ts";
+import {
+  documented,
+  frozenList,
+  natural,
+  optionalField,
+  refusedIf,
+  withTraits,
+} from "../../store/field.ts";
 import { textIfUtf8 } from "../../store/format/json-row.ts";
 import type { ListedPart } from "../../store/options.ts";
 import { cursorAfter } from "../query.ts";
@@ -15,7 +22,7 @@ const { listRowsMax, listRowsDefault } = defaultLimits;
 export const limitField = withTraits(lengthField(listRowsMax), { label: "COUNT" });
 
 /** The last key, prefix or name of the page before. Empty if the cursor is invalid. */
-function lastOf(cursor: string): string {
+export function lastOfCursor(cursor: string): string {
   const last = textIfUtf8(Buffer.from(cursor, "base64url")) ?? "";
   return cursorAfter(last) === cursor ? last : "";
 }
@@ -24,7 +31,7 @@ function lastOf(cursor: string): string {
 const cursorField = withTraits(
   v.pipe(
     v.string(),
-    v.transform(lastOf),
+    v.transform(lastOfCursor),
     refusedIf(
       (last) => last === "",
       (field) => badRequest("the `cursor` is invalid; use the `cursor` of the page before", field),
@@ -36,6 +43,15 @@ const cursorField = withTraits(
 export const pageFields = {
   limit: documented(v.optional(limitField, listRowsDefault), "Maximum length of the list."),
   cursor: optionalField(cursorField, "The `cursor` of the page before: continues after it."),
+};
+
+/** An answer has one of these fields. */
+export const revisedFields = {
+  revision: v.optional(natural),
+  revisions: optionalField(
+    frozenList(natural),
+    "In place of `revision`, if the answer is merged from all shards: the revision of each.",
+  ),
 };
 
 /** A page of the names with a prefix. */

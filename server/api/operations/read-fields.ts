@@ -11,8 +11,8 @@ import {
   type Field,
   type ValuesOf,
 } from "../../store/field.ts";
-import type { ReadLevel, ReadMeta, ReadOptions } from "../../store/options.ts";
-import { readHeaders } from "../headers.ts";
+import type { ReadLevel, ReadMeta, ReadOptions, Revised } from "../../store/options.ts";
+import { readHeaders, revisionHeaderOf } from "../headers.ts";
 import type { HttpAnswer } from "../http/answer.ts";
 import { jsonAnswer, jsonKind, revisionHeaders } from "./answer-kinds.ts";
 import { heldAtMost, timeParameter } from "./common-fields.ts";
@@ -88,10 +88,9 @@ export const recencyHeaders = {
 /** A JSON answer with `recencyHeaders`. */
 export const recentAnswer = (
   body: object,
-  read: ReadMeta & { readonly revision: number },
+  read: ReadMeta & Revised,
   asked: ReadOptions,
-): HttpAnswer =>
-  jsonAnswer(200, body, { "X-KV-Revision": String(read.revision), ...readHeaders(read, asked) });
+): HttpAnswer => jsonAnswer(200, body, { ...revisionHeaderOf(read), ...readHeaders(read, asked) });
 
 /** Describes the answer of an operation that returns a `recentAnswer`. */
 export const recentKind = <Schema extends Field>(description: string, schema: Schema) => ({

@@ -4,6 +4,7 @@
  */
 
 import type { ShardLayout } from "../../../client/values/shard-key.ts";
+import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import type { Failure } from "../../store/failure.ts";
 import type { RowSelection } from "../../store/options.ts";
@@ -26,6 +27,9 @@ export interface AllShards {
   readonly keyspace: string;
   readonly layout: ShardLayout;
   readonly clock: Clock;
+  readonly limits: Limits;
+  /** The bytes of all pages that the node is merging. */
+  readonly merging: { bytes: number };
   /** Answers `call` as below `/keyspaces/NAME/shards/N`, with the rights of its token. Never rejects. */
   ask(shard: number, call: Arrived): Promise<OperationAnswer>;
 }

@@ -66,7 +66,13 @@ import {
   uncertainName,
   unservedShard,
 } from "./keyspace-failures.ts";
-import { arrivedOf, attemptOf, relayedAnswerOf, relayedContentOf } from "./relayed-forms.ts";
+import {
+  arrivedOf,
+  attemptOf,
+  historyAttemptOf,
+  relayedAnswerOf,
+  relayedContentOf,
+} from "./relayed-forms.ts";
 import { ReplicaApi, type ServedReplica } from "./replica-api.ts";
 import { chooseShard, type ShardChoice } from "./shard-choice.ts";
 
@@ -93,6 +99,8 @@ export interface KeyspaceRequestsOptions {
 interface ShardRequest extends Pick<KeyspaceRequest, "call" | "path" | "refuse"> {
   /** It comes from the prompt, or from the program around the node. */
   readonly isTrusted: boolean;
+  /** Decides after which answers another replica is asked. */
+  readonly attemptOf?: typeof attemptOf;
 }
 
 /** `map`: the node answers from its catalog. */
@@ -107,6 +115,7 @@ export class KeyspaceRequests {
   readonly #apis = new WeakMap<ServedReplica, ReplicaApi>();
   /** By keyspace. Only the objects of their ports are used. */
   readonly #objectGates = new Map<string, KeyspaceGate>();
+  readonly #merging = { bytes: 0 };
   #shortCount = 0;
   #isStopping = false;
 
@@ -232,9 +241,16 @@ export class KeyspaceRequests {
       const path = { name, shard: String(shard), prefix, target };
       const refuse = (failure: Failure) =>
         problemAnswer(failure, { write: isWrite(head.method, target) });
-      return this.#answerOn(found, shard, { call, path, refuse, isTrusted });
+      const request = { call, path, refuse, isTrusted };
+      const answer = await this.#answerOn(found, shard, request);
+      const known = answer.status === 410 ? this.#shardIn(found, shard) : null;
+      // A client could not find a node at which the replicas of all shards have enough history.
+      return known === null
+        ? answer
+        : this.#route(known, placeIn(found, shard), { ...request, attemptOf: historyAttemptOf });
     };
-    return { keyspace: name, layout: layoutOf(found), clock: this.#options.clock, ask };
+    const { clock, limits } = this.#options;
+    return { keyspace: name, layout: layoutOf(found), clock, limits, merging: this.#merging, ask };
   }
 
   /** The objects as the client may use them. Null unless the request is a call that this node can run. */
@@ -313,7 +329,9 @@ export class KeyspaceRequests {
     const routed = this.#routing.route({
       ...{ shard, signal, isWrite: isWrite(method, target) },
       attempt: (to) =>
-        (to === self ? here() : this.relay.send(to, relayed, signal)).then(attemptOf),
+        (to === self ? here() : this.relay.send(to, relayed, signal)).then(
+          request.attemptOf ?? attemptOf,
+        ),
     });
     const result = await routed.finally(() => void (isShort && this.#shortCount--));
     if (result.kind === "answered") return result.answer;

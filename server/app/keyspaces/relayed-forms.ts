@@ -74,3 +74,10 @@ export function attemptOf(result: RelayResult): RelayAttempt<OperationAnswer> {
       : { status, headers, body };
   return { kind: "answered", answer, leader: leader === undefined ? null : nodeId(Number(leader)) };
 }
+
+/** Like `attemptOf`, but a replica whose history is too short counts as unavailable. */
+export function historyAttemptOf(result: RelayResult): RelayAttempt<OperationAnswer> {
+  const attempt = attemptOf(result);
+  const isCompacted = attempt.kind === "answered" && attempt.answer.status === 410;
+  return isCompacted ? { kind: "unavailable", answer: attempt.answer } : attempt;
+}

@@ -11,16 +11,18 @@ import {
   recencyHeaders,
   type RecencyValues,
 } from "../../api/operations/read-fields.ts";
+import { mergedDeletion } from "../../api/shards/each-shard.ts";
 import { defaultLimits } from "../../limits.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
 import type { Failure } from "../../store/failure.ts";
 import { documented, withTraits } from "../../store/field.ts";
 import { folderOfPath } from "../../store/format/key-path.ts";
-import type { Store, DeleteRangeAnswer, ListAnswer } from "../../store/store.ts";
+import type { Store, DeleteRangeAnswer } from "../../store/store.ts";
 import { beyondHistory, deletedKind, keyReadFields } from "./fields.ts";
 import { deletedAnswer } from "./key.ts";
-import { listingHeaders, pagedBody, type RowPage } from "./range.ts";
+import { mergedRows, type SourcePage, type RowSource } from "./merged-rows.ts";
+import { listingHeaders, pagedBody } from "./range.ts";
 
 /** Maximum keys in one page. */
 const pageKeysMax = defaultLimits.rangeRowsMax;
@@ -67,23 +69,26 @@ export const keysBelow = operation({
   errors: beyondHistory,
   mayStream: true,
   run: ({ store }, values) => namesBelow(store, values, ""),
+  overShards: (shards, values, call) => namesBelow(mergedRows(shards, call), values, ""),
 });
 
 /** Streams the keys without `base`, with which they all begin. If a later page fails, the answer ends without its `]`. */
 export async function namesBelow(
-  store: Store,
+  store: RowSource,
   values: RecencyValues & { readonly folder: string },
   base: string,
 ): Promise<Response | Failure> {
   const options = readOptionsIn(values);
-  const pageAfter = (after: string | null): Promise<ListAnswer> =>
+  const pageAfter = (after: string | null) =>
     store.list({ ...options, prefix: values.folder, after, limit: pageKeysMax, keysOnly: true });
   const first = await pageAfter(null);
   if (!first.ok) return first;
   let opening = "[";
-  const textOf = ({ rows, more }: RowPage): string => {
+  const textOf = ({ rows, more }: SourcePage): string => {
     const names = rows.map(({ key }) => JSON.stringify(key.slice(base.length))).join(",");
-    const text = `${opening}${names}${more ? "" : "]"}`;
+    // The keys of a later page may have been deleted meanwhile.
+    const before = rows.length === 0 && opening === "," ? "" : opening;
+    const text = `${before}${names}${more ? "" : "]"}`;
     if (rows.length > 0) opening = ",";
     return text;
   };
@@ -100,6 +105,7 @@ export const deleteBelow = operation({
   ...ofFolder,
   answer: deletedKind,
   ignoresBody: true,
+  overShards: (shards, _, call) => mergedDeletion(shards, call),
   async run({ store }, { folder: prefix }, { head, once }) {
     const conditional = refusedConditions(head, "it is for a single key");
     if (conditional !== null) return conditional;

@@ -9,21 +9,35 @@
  */
 
 import * as v from "valibot";
-import { accepts, readHeaders, refusedConditions } from "../../api/headers.ts";
+import { accepts, readHeaders, refusedConditions, revisionHeaderOf } from "../../api/headers.ts";
 import { guardedHeaders, type HttpAnswer } from "../../api/http/answer.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, lengthField } from "../../api/operations/common-fields.ts";
-import { limitField, listedPartOf, pageFields } from "../../api/operations/listing-fields.ts";
+import {
+  limitField,
+  listedPartOf,
+  pageFields,
+  revisedFields,
+} from "../../api/operations/listing-fields.ts";
+import type { Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import { readOptionsIn, recencyHeaders } from "../../api/operations/read-fields.ts";
 import { cursorAfter } from "../../api/query.ts";
+import { pageBytesIn } from "../../api/shards/merged-page.ts";
 import { defaultLimits } from "../../limits.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
-import { CutOff, type Failure, badRequest } from "../../store/failure.ts";
-import { documented, namedObject, natural, optionalField, refusedIf } from "../../store/field.ts";
+import { CutOff, type Failure, type Result, badRequest } from "../../store/failure.ts";
+import {
+  documented,
+  namedObject,
+  natural,
+  optionalField,
+  refusedIf,
+  type ValuesOf,
+} from "../../store/field.ts";
 import { keyJson, rowJson } from "../../store/format/json-row.ts";
-import type { ListRowsOptions, ReadMeta, ReadOptions } from "../../store/options.ts";
-import type { Store, ListAnswer } from "../../store/store.ts";
+import type { ListRowsOptions, ReadMeta, ReadOptions, Revised } from "../../store/options.ts";
+import type { ListAnswer } from "../../store/store.ts";
 import {
   beyondHistory,
   bySelection,
@@ -35,6 +49,7 @@ import {
   selectionIn,
 } from "./fields.ts";
 import { deletedAnswer } from "./key.ts";
+import { mergedRows, type SourcePage, type RowSource } from "./merged-rows.ts";
 
 const { listRowsDefault, rangeRowsMax } = defaultLimits;
 
@@ -65,10 +80,17 @@ const listing = namedObject("Listing", {
   rows: v.array(rowSchema),
   prefixes: v.optional(v.array(v.string())),
   cursor: v.optional(v.string()),
-  revision: natural,
+  ...revisedFields,
 });
 
-const countSchema = namedObject("Count", { count: natural, revision: natural });
+const countSchema = namedObject("Count", { count: natural, ...revisedFields });
+
+const listQuery = {
+  ...selectionFields,
+  ...keyReadFields,
+  ...listingFields,
+  count: optionalField(booleanField, "Returns only the number of rows."),
+};
 
 export const listRange = operation({
   id: "list",
@@ -77,12 +99,7 @@ export const listRange = operation({
     "With `Accept: application/x-ndjson`, streams all rows, one in a line. For pages of one instant, give the " +
     "`revision` of the first page with each `cursor`.",
   route: "GET /v1/kv",
-  query: {
-    ...selectionFields,
-    ...keyReadFields,
-    ...listingFields,
-    count: optionalField(booleanField, "Returns only the number of rows."),
-  },
+  query: listQuery,
   ownAnswers: {
     200: {
       description: "The rows, or their number.",
@@ -97,48 +114,56 @@ export const listRange = operation({
   isData: true,
   mayStream: true,
   shardBy: bySelection,
-  async run({ store }, values, { head, requester }) {
-    const { limit, keys = false, reverse = false, delimiter } = values;
-    const selected = selectionIn(values);
-    if (!selected.ok) return selected;
-    const part = listedPartOf({ ...values, limit: limit ?? listRowsDefault });
-    if (!part.ok) return part;
-    const options: ListRowsOptions = {
-      ...selected.selection,
-      ...readOptionsIn(values),
-      after: part.after,
-      limit: part.limit,
-      keysOnly: keys,
-      reverse,
-      ...definedIn({ delimiter }),
-      // A read at a revision may take long, so it ends with its client.
-      ...(values.revision !== undefined && { signal: requester.disconnectSignal() }),
-    };
-    if (values.count === true) return count(store, options, definedIn(values));
-    // A stream has no default limit: the client reads as many rows as it wants.
-    if (accepts(head, "application/x-ndjson")) return rowLines(store, options, limit ?? Infinity);
-    return list(store, options);
-  },
+  run: ({ store }, values, call) => rowsAnswer(store, values, call),
+  overShards: (shards, values, call) => rowsAnswer(mergedRows(shards, call), values, call),
 });
+
+async function rowsAnswer(
+  store: RowSource,
+  values: ValuesOf<typeof listQuery>,
+  { head, requester }: Arrived,
+): Promise<OperationAnswer | Failure> {
+  const { limit, keys = false, reverse = false, delimiter } = values;
+  const selected = selectionIn(values);
+  if (!selected.ok) return selected;
+  const part = listedPartOf({ ...values, limit: limit ?? listRowsDefault });
+  if (!part.ok) return part;
+  const options: ListRowsOptions = {
+    ...selected.selection,
+    ...readOptionsIn(values),
+    after: part.after,
+    limit: part.limit,
+    keysOnly: keys,
+    reverse,
+    ...definedIn({ delimiter, bytesMax: pageBytesIn(head) }),
+    // A read at a revision may take long, so it ends with its client.
+    ...(values.revision !== undefined && { signal: requester.disconnectSignal() }),
+  };
+  if (values.count === true) return count(store, options, definedIn(values));
+  // A stream has no default limit: the client reads as many rows as it wants.
+  if (accepts(head, "application/x-ndjson")) return rowLines(store, options, limit ?? Infinity);
+  return list(store, options);
+}
 
 /** The operation as a command sends it, with `count`. */
 export const countRange = answeredWith(listRange, countSchema);
 
-async function list(store: Store, options: ListRowsOptions): Promise<HttpAnswer | Failure> {
+async function list(store: RowSource, options: ListRowsOptions): Promise<HttpAnswer | Failure> {
   const answer = await store.list(options);
   if (!answer.ok) return answer;
-  const { rows, prefixes, more, last, revision } = answer;
+  const { rows, prefixes, more, last, revision, revisions } = answer;
   const body = JSON.stringify({
     rows: rows.map(options.keysOnly === true ? keyJson : rowJson),
     prefixes: options.delimiter === undefined ? undefined : prefixes,
     cursor: more && last !== null ? cursorAfter(last) : undefined,
     revision,
+    revisions,
   });
   return { status: 200, headers: listingHeaders(answer, options), body };
 }
 
 async function count(
-  store: Store,
+  store: RowSource,
   options: ListRowsOptions,
   given: object,
 ): Promise<HttpAnswer | Failure> {
@@ -147,17 +172,18 @@ async function count(
     return badRequest(`\`${odd}\` has no effect with \`count\`; remove it`, odd);
   const answer = await store.count(options);
   if (!answer.ok) return answer;
-  const body = JSON.stringify({ count: answer.count, revision: answer.revision });
+  const { revision, revisions } = answer;
+  const body = JSON.stringify({ count: answer.count, revision, revisions });
   return { status: 200, headers: listingHeaders(answer, options), body };
 }
 
 export function listingHeaders(
-  answer: ReadMeta & { readonly revision: number },
+  answer: ReadMeta & Revised,
   asked: ReadOptions,
 ): Record<string, string> {
   return {
     ...guardedHeaders("application/json", "no-cache"),
-    "X-KV-Revision": String(answer.revision),
+    ...revisionHeaderOf(answer),
     ...readHeaders(answer, asked),
   };
 }
@@ -170,12 +196,12 @@ export type RowPage = Extract<ListAnswer, { readonly ok: true }>;
  * `pageAfter` returns null if the listing ends with a page.
  */
 export function pagedBody(
-  first: RowPage,
-  textOf: (page: RowPage) => string,
-  pageAfter: (page: RowPage) => Promise<ListAnswer> | null,
+  first: SourcePage,
+  textOf: (page: SourcePage) => string,
+  pageAfter: (page: SourcePage) => Promise<Result<SourcePage>> | null,
 ): ReadableStream {
   const encoder = new TextEncoder();
-  let page: RowPage | null = first;
+  let page: SourcePage | null = first;
   return new ReadableStream({
     async pull(controller) {
       if (page === null) {
@@ -192,16 +218,16 @@ export function pagedBody(
 
 /** At most `limit` rows as JSON, one in a line. The store limits the bytes of a page too. */
 async function rowLines(
-  store: Store,
+  store: RowSource,
   options: ListRowsOptions,
   limit: number,
 ): Promise<Response | Failure> {
   let left = limit;
-  const pageAfter = (after: string | null): Promise<ListAnswer> =>
+  const pageAfter = (after: string | null): Promise<Result<SourcePage>> =>
     store.list({ ...options, after, limit: Math.min(listRowsDefault, left) });
   const first = await pageAfter(options.after ?? null);
   if (!first.ok) return first;
-  const next = ({ rows, prefixes, more, last }: RowPage) => {
+  const next = ({ rows, prefixes, more, last }: SourcePage) => {
     left -= rows.length + prefixes.length;
     return more && left > 0 ? pageAfter(last) : null;
   };
@@ -213,7 +239,7 @@ async function rowLines(
 }
 
 /** Merges rows and prefixes, which are sorted, in the order of the listing. */
-function linesOf({ rows, prefixes }: RowPage, { keysOnly, reverse }: ListRowsOptions): string {
+function linesOf({ rows, prefixes }: SourcePage, { keysOnly, reverse }: ListRowsOptions): string {
   const shown = keysOnly === true ? keyJson : rowJson;
   const lines: object[] = [];
   let at = 0;

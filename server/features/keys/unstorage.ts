@@ -9,7 +9,7 @@
 import * as v from "valibot";
 import { isWrite } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import { pathValues, runOperation } from "../../api/operations/input.ts";
+import { pathValues, runOperation, targetValues } from "../../api/operations/input.ts";
 import {
   methodOf,
   type Admitted,
@@ -28,6 +28,7 @@ import {
 import { keySegment } from "./fields.ts";
 import { deleteBelow, folderPattern, keysBelow, namesBelow } from "./folder.ts";
 import { deleteOperation, getOperation, putOperation } from "./key.ts";
+import { mergedRows } from "./merged-rows.ts";
 
 const noBase = badRequest(
   "the path has no base; use /v1/unstorage/BASE/KEY, with a base of its own for each application",
@@ -108,10 +109,20 @@ const namesIn = (base: string): typeof keysBelow => ({
   run: ({ store }, values) => namesBelow(store, values, base),
 });
 
+const keysInBase: HttpOperation = {
+  ...inBase(folder, keysBelow, (call, base) => runOperation(namesIn(base), call)),
+  async overShards(shards, { base }, call) {
+    const input = targetValues(keysBelow, keyTargetOf(call.target));
+    if (!input.ok) return input;
+    const values = input.values as Parameters<typeof namesBelow>[1];
+    return namesBelow(mergedRows(shards, call), values, base as string);
+  },
+};
+
 export const unstorageOperations = [
   inBase(item, getOperation),
   inBase(item, putOperation),
   inBase(item, deleteOperation),
-  inBase(folder, keysBelow, (call, base) => runOperation(namesIn(base), call)),
+  keysInBase,
   inBase(folder, deleteBelow),
 ];

@@ -4,13 +4,13 @@ import * as v from "valibot";
 import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, valueProperties } from "../../api/operations/common-fields.ts";
+import { revisedFields } from "../../api/operations/listing-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import { type Result, badRequest, invalidValue } from "../../store/failure.ts";
 import {
   documented,
   namedObject,
-  natural,
   optionalField,
   valueOfText,
   withTraits,
@@ -25,16 +25,24 @@ import {
   selectionFields,
   selectionIn,
 } from "./fields.ts";
+import { mergedWatch } from "./merged-watch.ts";
 
 const change = namedObject("Change", {
   type: v.picklist(["put", "delete", "expire", "progress"]),
   key: v.optional(v.string()),
   ...valueProperties,
-  revision: natural,
+  ...revisedFields,
   contentType: v.optional(v.string()),
   prev: v.optional(rowSchema),
   last: optionalField(v.boolean(), "This is the last change of its revision."),
 });
+
+const sinceSchema = {
+  oneOf: [
+    { type: "integer", minimum: 0 },
+    { type: "string", pattern: "^[0-9]+(,[0-9]+)+$" },
+  ],
+};
 
 const lastEventId = "last-event-id";
 
@@ -52,8 +60,8 @@ export const watchKeys = operation({
     ...selectionFields,
     // It is checked only if there is no `Last-Event-ID`.
     since: optionalField(
-      withTraits(v.string(), { jsonSchema: { type: "integer", minimum: 0 } }),
-      "Only changes after this revision. Without it, changes from now on.",
+      withTraits(v.string(), { jsonSchema: sinceSchema }),
+      "Only changes after this revision. Without it, changes from now on. A watch over all shards takes one revision of each, with commas.",
     ),
     prev: optionalField(booleanField, "Adds the row before each change."),
     // The gate has read it (`server/api/access/gate.ts`).
@@ -78,6 +86,11 @@ export const watchKeys = operation({
   mayStream: true,
   lacksHead: true,
   shardBy: ({ key, ...values }) => (key === undefined ? bySelection(values) : { key }),
+  overShards(shards, { since }, call) {
+    const id = call.head.headers.get(lastEventId) ?? "";
+    const from = id === "" ? { since, field: "since" } : { since: id, field: lastEventId };
+    return mergedWatch(shards, from, call);
+  },
   async run({ store }, { key, prev: before = false, ...values }, { head }) {
     const selected = selectionIn(values);
     if (!selected.ok) return selected;

@@ -7,8 +7,9 @@ import * as v from "valibot";
 import { deletedSchema, readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
 import { durationField, isNot, onceField, onceFlag } from "../../api/operations/common-fields.ts";
-import { pageFields } from "../../api/operations/listing-fields.ts";
+import { pageFields, revisedFields } from "../../api/operations/listing-fields.ts";
 import { cursorIf } from "../../api/query.ts";
+import { mergedItems } from "../../api/shards/merged-page.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import type { Failure } from "../../store/failure.ts";
 import {
@@ -84,9 +85,10 @@ const listLeases = operation({
     namedObject("Leases", {
       leases: frozenList(leaseStateJson),
       cursor: v.optional(v.string()),
-      revision: natural,
+      ...revisedFields,
     }),
   ),
+  overShards: mergedItems("leases", ({ id }: { id: number }) => String(id)),
   async run({ lists }, { cursor: after = null, limit }) {
     // The audit log prints this argument, and released versions print all four fields.
     const part = { ok: true, prefix: "", after, limit };

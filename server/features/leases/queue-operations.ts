@@ -11,10 +11,15 @@ import * as v from "valibot";
 import { readKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { booleanField, valueProperties } from "../../api/operations/common-fields.ts";
-import { listedPartOf, namePageFields } from "../../api/operations/listing-fields.ts";
+import {
+  listedPartOf,
+  namePageFields,
+  revisedFields,
+} from "../../api/operations/listing-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
 import { byName } from "../../api/operations/shard-concern.ts";
 import { cursorIf } from "../../api/query.ts";
+import { mergedItems } from "../../api/shards/merged-page.ts";
 import { defaultLimits } from "../../limits.ts";
 import { revisionOfText } from "../../state/commands/integer.ts";
 import { badRequest } from "../../store/failure.ts";
@@ -68,7 +73,7 @@ function listQueues(kind: QueueKind, summary: string) {
   const name = kind === "lock" ? "Locks" : "Elections";
   const valueOf: FieldSet = kind === "lock" ? {} : valueProperties;
   const queues = v.array(v.object({ name: v.string(), ...valueOf, ...place, waiting }));
-  const page: FieldSet = { [id]: queues, cursor: v.optional(v.string()), revision: natural };
+  const page: FieldSet = { [id]: queues, cursor: v.optional(v.string()), ...revisedFields };
   return operation({
     id,
     summary,
@@ -76,6 +81,7 @@ function listQueues(kind: QueueKind, summary: string) {
     query: namePageFields,
     shardBy: ({ prefix = "" }) => ({ selection: { prefix } }),
     answer: readKind("In the order of their names.", namedObject(name, page)),
+    overShards: mergedItems(id, (queue: { name: string }) => queue.name),
     async run({ lists }, values) {
       const part = listedPartOf(values);
       const listed = part.ok ? await lists.queues(kind, part) : part;

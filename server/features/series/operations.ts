@@ -13,8 +13,13 @@ import {
   recentAnswer,
   recentKind,
 } from "../../api/operations/read-fields.ts";
-import { byKeyInBody, type ShardConcern } from "../../api/operations/shard-concern.ts";
+import {
+  byKeyInBody,
+  type AllShards,
+  type ShardConcern,
+} from "../../api/operations/shard-concern.ts";
 import { cursorIf } from "../../api/query.ts";
+import { mergedItems } from "../../api/shards/merged-page.ts";
 import { defaultLimits } from "../../limits.ts";
 import { seriesValuesMax, type SeriesLevel } from "../../state/commands/series.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
@@ -137,6 +142,14 @@ const readingFields = {
 
 type Reading = ValuesOf<typeof readingFields>;
 
+/** Each shard has its own levels, so their buckets may differ. */
+const bucketsOfShards = ({ keyspace, layout }: AllShards): Failure => ({
+  ok: false,
+  code: "cross_shard",
+  detail: `series with this prefix can be on all shards; list them with \`names\` and read each by its name, or ask each of /keyspaces/${keyspace}/shards/0 to ${layout.shards - 1}`,
+  field: "prefix",
+});
+
 export const readSeries = operation({
   id: "series",
   summary: "Reads series",
@@ -147,6 +160,11 @@ export const readSeries = operation({
   query: readingFields,
   shardBy: ({ name: [name], prefix, names }) =>
     names === undefined ? bySeries(name, prefix) : { selection: { prefix: prefix ?? "" } },
+  async overShards(shards, asked, call) {
+    if (asked.names !== true) return bucketsOfShards(shards);
+    const limit = asked.limit ?? defaultLimits.listRowsDefault;
+    return mergedItems("names", (name: string) => name)(shards, { ...asked, limit }, call);
+  },
   answer: recentKind(
     "The series, or their names.",
     v.union([foundSeriesSchema, seriesNamesSchema]),

@@ -1,6 +1,7 @@
 /** The JSON of series. `series-body.ts` reads the values of a request, because its errors name the wrong element. */
 
 import * as v from "valibot";
+import { revisedFields } from "../../api/operations/listing-fields.ts";
 import {
   seriesNameBytesMax,
   seriesNumberMax,
@@ -78,6 +79,7 @@ export const foundSeriesSchema = v.object({
 export const seriesNamesSchema = v.object({
   names: v.array(seriesNameField),
   cursor: v.optional(v.string()),
+  revisions: revisedFields.revisions,
 });
 
 export const seriesLevelsSchema = namedObject("SeriesLevels", {

@@ -65,7 +65,7 @@ export class RangeReads {
     const { keysOnly = false, reverse = false, signal } = options;
     const invalid = this.#invalidLimit(limit);
     if (invalid !== null) return invalid;
-    const bytesMax = limits.listBytesMax;
+    const bytesMax = Math.min(limits.listBytesMax, options.bytesMax ?? Infinity);
     const groups = delimiter === undefined ? null : { prefix, delimiter };
     const shape = { after, reverse, limit, keysOnly, bytesMax, groups };
     const query = { type: "list", range: rangeOf(options), ...shape } as const;

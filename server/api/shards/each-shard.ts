@@ -1,0 +1,180 @@
+/**
+ * # Requests for all shards of a keyspace
+ *
+ * The node that the client has asked sends a request to each shard, as if the client had used `/shards/N`, and merges the
+ * answers. So each shard checks the token and the input, and the relay finds a replica.
+ *
+ *     each-shard.ts     sends the requests, and reads their answers
+ *     merged-page.ts    makes one page of a listing
+ *     merged-watch.ts   makes one stream of changes (`server/features/keys/`)
+ *
+ * An operation takes part by its `overShards`. If one shard fails, the request fails and names this shard. A merged answer
+ * is not of one instant, so it has the revision of each shard.
+ */
+
+import { shardOfRevision } from "../../../client/values/shard-key.ts";
+import { isFailureCode, type Failure, type Result } from "../../store/failure.ts";
+import { pathOf, queryOf } from "../../store/format/key-path.ts";
+import type { ReadLevel, ReadMeta } from "../../store/options.ts";
+import { revisionHeaderOf } from "../headers.ts";
+import type { HttpAnswer } from "../http/answer.ts";
+import { HeaderFields } from "../http/head.ts";
+import { jsonAnswer } from "../operations/answer-kinds.ts";
+import type { Arrived, OperationAnswer } from "../operations/operation.ts";
+import type { AllShards } from "../operations/shard-concern.ts";
+
+/** Maximum shards that one request waits for at a time. Each answer may have some megabytes. */
+export const shardsAskedMax = 8;
+
+export const shardNumbers = ({ layout }: AllShards): number[] =>
+  Array.from({ length: layout.shards }, (_, shard) => shard);
+
+/** Returns the first failure, when all started calls have ended. After a failure, no further call starts. */
+export async function onEachShard(
+  numbers: readonly number[],
+  run: (shard: number) => Promise<Failure | null>,
+): Promise<Failure | null> {
+  const [left, failures] = [[...numbers], [] as Failure[]];
+  const lane = async (): Promise<void> => {
+    while (left.length > 0 && failures.length === 0) {
+      const failure = await run(left.shift() as number);
+      if (failure !== null) failures.push(failure);
+    }
+  };
+  await Promise.all(Array.from({ length: shardsAskedMax }, lane));
+  return failures[0] ?? null;
+}
+
+/** The differences between the request of the client and a read of one shard. */
+export interface ShardRead {
+  readonly path?: string;
+  /** Replaces parameters of the client. Undefined values change nothing. */
+  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
+  /** Replaces headers of the client. Names are in lower case. */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export function readOfShard(shard: number, call: Arrived, read: ShardRead): Arrived {
+  const { path = pathOf(call.target), query = {} } = read;
+  const parameters = new URLSearchParams(queryOf(call.target));
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined) parameters.set(name, String(value));
+  }
+  if (shardOfRevision(Number(parameters.get("min_revision"))) !== shard) {
+    parameters.delete("min_revision");
+  }
+  const headers = new HeaderFields();
+  for (const [name, value] of call.head.headers as Iterable<[string, string]>) {
+    if (name !== "last-event-id") headers.add(name, value);
+  }
+  const own = { accept: "application/json", ...read.headers };
+  for (const [name, value] of Object.entries(own)) headers.set(name, value);
+  return { ...call, head: { method: "GET", headers }, target: `${path}?${parameters.toString()}` };
+}
+
+/** Returns the failure if a parameter of the read cannot concern all shards. */
+export function unfitRead({ keyspace, layout }: AllShards, { target }: Arrived): Failure | null {
+  const parameters = new URLSearchParams(queryOf(target));
+  const field = parameters.has("revision") ? "revision" : "min_revision";
+  const shard = shardOfRevision(Number(parameters.get(field)));
+  if (field === "min_revision" && shard < layout.shards) return null;
+  const detail =
+    shard < layout.shards
+      ? `a revision concerns one shard, and this read concerns all; use a prefix with a whole shard key, or /keyspaces/${keyspace}/shards/${shard}`
+      : `\`${field}\` is no revision of the keyspace ${keyspace}; use one of \`revisions\` of an answer`;
+  return { ok: false, code: "cross_shard", detail, field };
+}
+
+async function jsonOf(answer: OperationAnswer): Promise<unknown> {
+  if (answer instanceof Response) return answer.json();
+  const { body } = answer;
+  return JSON.parse(body instanceof Uint8Array ? new TextDecoder().decode(body) : (body ?? ""));
+}
+
+/** Converts the problem document of a shard. The result names the shard, unless each shard would reject the request. */
+export async function failureOfShard(
+  { keyspace }: AllShards,
+  shard: number,
+  answer: OperationAnswer,
+): Promise<Failure> {
+  const { code, detail, field, outcome, oldestRevision } = (await jsonOf(answer)) as Failure;
+  const failure = {
+    ...({ ok: false, code: isFailureCode(code) ? code : "internal", detail } as const),
+    ...(field !== undefined && { field }),
+    ...(outcome !== undefined && { outcome }),
+    ...(oldestRevision !== undefined && { oldestRevision }),
+  };
+  if (answer.status < 404 && field !== "since") return failure;
+  const name = `shard ${shard} of the keyspace ${keyspace}`;
+  return { ...failure, shard, detail: detail.includes(name) ? detail : `${name}: ${detail}` };
+}
+
+export type ShardMeta = ReadMeta & { readonly revision: number };
+
+export async function jsonOfShard(
+  shards: AllShards,
+  shard: number,
+  call: Arrived,
+): Promise<Result<{ readonly json: unknown; readonly meta: ShardMeta }>> {
+  const answer = await shards.ask(shard, call);
+  if (answer.status !== 200) return failureOfShard(shards, shard, answer);
+  const headers = new Headers(answer.headers);
+  const age = headers.get("x-kv-age");
+  const meta = {
+    revision: Number(headers.get("x-kv-revision")),
+    level: headers.get("x-kv-level") as ReadLevel,
+    ageMs: age === null ? null : Number(age),
+  };
+  return { ok: true, json: await jsonOf(answer), meta };
+}
+
+export type MergedMeta = ReadMeta & { readonly revisions: readonly number[] };
+
+/** A merged read is as old as its oldest part. */
+export function mergedMeta(parts: readonly ShardMeta[]): MergedMeta {
+  const ages = parts.map(({ ageMs }) => ageMs ?? Infinity);
+  return {
+    level: parts.find(({ level }) => level !== "linearizable")?.level ?? "linearizable",
+    ageMs: ages.includes(Infinity) ? null : Math.max(...ages),
+    revisions: parts.map(({ revision }) => revision),
+  };
+}
+
+/** Adds up the `count` of all shards. */
+export async function mergedCount(
+  shards: AllShards,
+  call: Arrived,
+): Promise<Result<MergedMeta & { readonly count: number }>> {
+  const parts: ShardMeta[] = [];
+  let count = 0;
+  const read = async (shard: number): Promise<Failure | null> => {
+    const part = await jsonOfShard(shards, shard, readOfShard(shard, call, {}));
+    if (!part.ok) return part;
+    parts[shard] = part.meta;
+    count += (part.json as { readonly count: number }).count;
+    return null;
+  };
+  const failure = unfitRead(shards, call) ?? (await onEachShard(shardNumbers(shards), read));
+  return failure ?? { ok: true, ...mergedMeta(parts), count };
+}
+
+/** Sends a deletion to all shards. If one fails, others may have executed it. */
+export async function mergedDeletion(
+  shards: AllShards,
+  call: Arrived,
+): Promise<HttpAnswer | Failure> {
+  const total = { deleted: 0, revisions: [] as number[] };
+  let isUnknown = false;
+  const failure = await onEachShard(shardNumbers(shards), async (shard) => {
+    const part = await jsonOfShard(shards, shard, call);
+    if (!part.ok) {
+      isUnknown ||= part.outcome === "unknown";
+      return part;
+    }
+    total.deleted += (part.json as { readonly deleted: number }).deleted;
+    total.revisions[shard] = part.meta.revision;
+    return null;
+  });
+  if (failure === null) return jsonAnswer(200, total, revisionHeaderOf(total));
+  return isUnknown || total.deleted > 0 ? { ...failure, outcome: "unknown" } : failure;
+}

@@ -1,0 +1,182 @@
+/**
+ * A watch over all shards of a keyspace. It has one watch of each shard, and passes their changes on as they arrive:
+ *
+ *   - Its position is a list with one revision for each shard. Only `progress` has it, and it comes when every shard has
+ *     reported since the last one. So a silent shard stops the progress, as a node without a leader does.
+ *   - The changes of one revision stay together.
+ *   - A shard is read only when its last changes were sent. So a slow client holds back the shards, and they disconnect it
+ *     when it falls behind their history.
+ *   - If the watch of one shard ends or stays silent, the whole watch ends after a last `progress`. The client connects
+ *     again, which finds the replicas of that time, or names the shard that fails.
+ */
+
+import { shardOfRevision } from "../../../client/values/shard-key.ts";
+import { isByLine, streamed } from "../../api/event-stream.ts";
+import { accepts } from "../../api/headers.ts";
+import type { Arrived } from "../../api/operations/operation.ts";
+import type { AllShards } from "../../api/operations/shard-concern.ts";
+import {
+  failureOfShard,
+  onEachShard,
+  readOfShard,
+  shardNumbers,
+} from "../../api/shards/each-shard.ts";
+import { revisionOfText } from "../../state/commands/integer.ts";
+import { badRequest, invalidValue, type Failure } from "../../store/failure.ts";
+import type { WatchOver } from "../../store/watching.ts";
+import { ShardChanges, type ShardEvent } from "./shard-changes.ts";
+
+/** A shard counts as silent after this many missing `progress` events. */
+const missedProgressMax = 3;
+
+/** A reader of lines that knows no shards would take the changes of a lower shard for repeats, and drop them. */
+const unawareReader = badRequest(
+  "this watch concerns several shards, and revisions order the changes of one shard only; if the program expects that, send `Accept: application/x-ndjson; shards=all`, or update the client library",
+  "accept",
+);
+
+/** Returns null unless `text` has one revision of each shard, or is 0. */
+function revisionsIn(text: string, count: number): number[] | null {
+  if (text === "0") return Array.from({ length: count }, () => 0);
+  const revisions = text.split(",").map((each) => revisionOfText(each) ?? -1);
+  const fit = revisions.every((each, shard) => each === 0 || shardOfRevision(each) === shard);
+  return fit && revisions.length === count ? revisions : null;
+}
+
+/** `since` is the text of the parameter or header `field`. */
+export async function mergedWatch(
+  shards: AllShards,
+  { since, field }: { readonly since: string | undefined; readonly field: string },
+  call: Arrived,
+): Promise<Response | Failure> {
+  const count = shards.layout.shards;
+  const revisions = since === undefined ? [] : revisionsIn(since, count);
+  if (revisions === null) {
+    const right = `one revision of each of the ${count} shards, in their order and with commas, as in \`revisions\` of a list or a progress event`;
+    return invalidValue(field, since, right);
+  }
+  const isAware = since?.includes(",") === true || accepts(call.head, "shards=all");
+  if (isByLine(call.head) && !isAware) return unawareReader;
+  const watch = new MergedWatch(shards, call, revisions);
+  const failure = await watch.open();
+  if (failure === null) return streamed(call.head, watch.texts(), watch.given);
+  return failure.field === "since" ? { ...failure, field } : failure;
+}
+
+class MergedWatch {
+  /** Ends the watches of all shards. */
+  readonly given = new AbortController();
+  readonly #shards: AllShards;
+  readonly #call: Arrived;
+  /** By shard: all changes up to this revision were sent. */
+  readonly #revisions: number[];
+  readonly #changes: ShardChanges[] = [];
+  /** The shards that have events or have ended, in the order of their arrival. */
+  readonly #arrived: { readonly shard: number; readonly end: Promise<Failure | null> }[] = [];
+  #wake = (): void => {};
+
+  constructor(shards: AllShards, call: Arrived, revisions: number[]) {
+    this.#shards = shards;
+    this.#call = call;
+    this.#revisions = revisions;
+    this.given.signal.addEventListener("abort", () => {
+      for (const changes of this.#changes) changes?.close();
+    });
+  }
+
+  async open(): Promise<Failure | null> {
+    const failure = await onEachShard(shardNumbers(this.#shards), (shard) => this.#open(shard));
+    if (failure !== null) this.given.abort();
+    return failure;
+  }
+
+  async #open(shard: number): Promise<Failure | null> {
+    const { keyspace, clock, limits } = this.#shards;
+    const since = this.#revisions[shard];
+    const read = { query: { since }, headers: { accept: "application/x-ndjson" } };
+    // Node.js warns of many listeners on one signal. `close` ends the request, because it cancels the body.
+    const { signal } = new AbortController();
+    const { address } = this.#call.requester;
+    const requester = { ...(address !== undefined && { address }), disconnectSignal: () => signal };
+    const asked = { ...readOfShard(shard, this.#call, read), requester };
+    const answer = await this.#shards.ask(shard, asked);
+    if (answer.status !== 200) return failureOfShard(this.#shards, shard, answer);
+    const changes = new ShardChanges(answer.body as ReadableStream<Uint8Array>, {
+      ...{ name: `shard ${shard} of the keyspace ${keyspace}`, clock },
+      silenceMs: missedProgressMax * limits.watchProgressMs,
+    });
+    this.#changes[shard] = changes;
+    if (since !== undefined) return null;
+    const end = await changes.ready();
+    if (end !== null) return { ...end, shard };
+    const { type, revision } = changes.first as ShardEvent;
+    this.#revisions[shard] = type === "progress" ? revision : revision - 1;
+    return null;
+  }
+
+  async *texts(): AsyncGenerator<string | WatchOver> {
+    let failure: Failure;
+    try {
+      failure = yield* this.#untilOneEnds();
+    } finally {
+      this.given.abort();
+    }
+    yield { type: "over", failure };
+  }
+
+  async *#untilOneEnds(): AsyncGenerator<string, Failure> {
+    const all = shardNumbers(this.#shards);
+    const reported = new Set<number>();
+    yield this.#progressText();
+    for (const shard of all) this.#expect(shard);
+    for (;;) {
+      if (this.#arrived.length === 0) await new Promise<void>((wake) => (this.#wake = wake));
+      const { shard, end } = this.#arrived.shift() as {
+        shard: number;
+        end: Promise<Failure | null>;
+      };
+      const failure = await end;
+      if (failure !== null) yield this.#progressText();
+      const cut = failure ?? (yield* this.#wholeRevisions(shard));
+      if (cut !== null) return cut;
+      this.#expect(shard);
+      if (reported.add(shard).size < all.length) continue;
+      reported.clear();
+      yield this.#progressText();
+    }
+  }
+
+  #expect(shard: number): void {
+    const end = (this.#changes[shard] as ShardChanges).ready();
+    const arrive = (): void => {
+      this.#arrived.push({ shard, end });
+      this.#wake();
+    };
+    end.then(arrive, arrive);
+  }
+
+  /** Sends the events that have arrived. Returns the failure if the watch of the shard ends within a revision. */
+  async *#wholeRevisions(shard: number): AsyncGenerator<string, Failure | null> {
+    const changes = this.#changes[shard] as ShardChanges;
+    for (;;) {
+      const events = changes.take();
+      const text = this.#changesText(events.filter(({ type }) => type !== "progress"));
+      if (text !== "") yield text;
+      const { isWhole, revision } = events.at(-1) as ShardEvent;
+      if (isWhole) this.#revisions[shard] = revision;
+      const end = isWhole ? null : await changes.ready();
+      if (isWhole || end !== null) return end;
+    }
+  }
+
+  #changesText(events: readonly ShardEvent[]): string {
+    if (isByLine(this.#call.head)) return events.map(({ line }) => `${line}\n`).join("");
+    return events.map(({ type, line }) => `event: ${type}\ndata: ${line}\n\n`).join("");
+  }
+
+  #progressText(): string {
+    const list = this.#revisions.join(",");
+    if (isByLine(this.#call.head)) return `{"type":"progress","revisions":[${list}]}\n`;
+    return `id: ${list}\nevent: progress\ndata: {"revisions":[${list}]}\n\n`;
+  }
+}

@@ -1,0 +1,76 @@
+/** The shards of a keyspace as stores in memory, and requests that concern all of them. */
+
+import { shardOfKey, shardOfSelection } from "../../../../client/values/shard-key.ts";
+import { responseOf } from "../../../../server/api/http/answer.ts";
+import { problemAnswer } from "../../../../server/api/http/problem.ts";
+import { HttpDispatcher } from "../../../../server/api/operations/dispatcher.ts";
+import { runOperation } from "../../../../server/api/operations/input.ts";
+import type {
+  Arrived,
+  HttpOperation,
+  OperationAnswer,
+  Reach,
+} from "../../../../server/api/operations/operation.ts";
+import type { AllShards } from "../../../../server/api/operations/shard-concern.ts";
+import { routes } from "../../../../server/app/app.ts";
+import { defaultLimits, type Limits } from "../../../../server/limits.ts";
+import { must } from "../../../../server/raft/assert.ts";
+import { badRequest } from "../../../../server/store/failure.ts";
+import { queryOf } from "../../../../server/store/format/key-path.ts";
+import { MapStore } from "../../map-store.ts";
+import { optionsOf } from "../../raw-http.ts";
+import { VirtualTime } from "../../simulated-nodes.ts";
+
+export class MapShards implements AllShards {
+  readonly keyspace = "shop";
+  readonly layout: AllShards["layout"];
+  readonly time = new VirtualTime();
+  readonly clock = this.time.clock();
+  readonly limits: Limits;
+  readonly merging = { bytes: 0 };
+  readonly stores: MapStore[];
+  readonly #dispatchers: HttpDispatcher[];
+  /** Stands between the merge and the shards. */
+  intercept = (_shard: number, _call: Arrived, answer: () => Promise<OperationAnswer>) => answer();
+
+  constructor(shards: number, limits: Partial<Limits> = {}) {
+    this.layout = { shards, depth: 2 };
+    this.limits = { ...defaultLimits, ...limits };
+    this.stores = Array.from({ length: shards }, () => new MapStore());
+    this.#dispatchers = this.stores.map((store) => new HttpDispatcher(optionsOf(store)));
+  }
+
+  store(shard: number): MapStore {
+    return must(this.stores[shard], "the shard exists");
+  }
+
+  storeOf(key: string): MapStore {
+    return this.store(shardOfKey(key, this.layout));
+  }
+
+  async ask(shard: number, call: Arrived): Promise<OperationAnswer> {
+    const selection = Object.fromEntries(new URLSearchParams(queryOf(call.target)));
+    const owner = shardOfSelection(selection, this.layout) ?? shard;
+    if (owner !== shard) return problemAnswer(badRequest(`the range is on shard ${owner}`));
+    const dispatcher = must(this.#dispatchers[shard], "the shard exists");
+    const answer = () => dispatcher.execute(routes.resourceOf(call.target), call);
+    return this.intercept(shard, call, answer);
+  }
+
+  /** `request` is a method and a target. */
+  async merged(request: string, headers: Record<string, string> = {}): Promise<Response> {
+    const [method = "", target = ""] = request.split(" ");
+    const declared = must(routes.resourceOf(target).operations.get(method), "it is declared");
+    const operation: HttpOperation = {
+      ...declared,
+      run: (_, input, call) => must(declared.overShards?.(this, input, call), "it merges"),
+    };
+    const { signal } = new AbortController();
+    const answer = await runOperation(operation, {
+      ...({} as Reach),
+      ...{ head: { method, headers: new Headers(headers) }, target, body: new Uint8Array() },
+      requester: { disconnectSignal: () => signal },
+    });
+    return answer instanceof Response ? answer : responseOf(answer);
+  }
+}
