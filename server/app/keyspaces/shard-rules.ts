@@ -11,6 +11,7 @@ import {
   shardOfShardKey,
 } from "../../../client/values/shard-key.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
+import { firstKey } from "../../state/commands/key-range.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { isHidden, leaseOfKey, queueOfPlace, tokenOfPlace } from "../../state/keys/hidden-rows.ts";
 import { shownValue, type Failure } from "../../store/failure.ts";
@@ -136,14 +137,17 @@ export class ShardRules {
 
   #wideRange(start: string): Failure {
     return crossShard(
-      `the range from ${shownValue(start)} can have several shard keys, but a transaction in the keyspace ` +
+      `the range from ${shownValue(start === firstKey ? "" : start)} can have several shard keys, but a transaction in the keyspace ` +
         `${this.#place.keyspace} needs one; use a prefix that ends in a slash after the ${this.#segments}, or that has the shard key in braces`,
     );
   }
 
   #together(first: string): string {
-    const inBraces = shownValue(`{${shardKeyOf(first, this.#place.depth)}}`);
-    return `keep them together: give both the same ${this.#segments}, or begin the second with ${inBraces}`;
+    const shardKey = shardKeyOf(first, this.#place.depth);
+    const inBraces = /^[^}]+$/.test(shardKey)
+      ? `the second with ${shownValue(`{${shardKey}}`)}`
+      : "both with one text in braces";
+    return `keep them together: give both the same ${this.#segments}, or begin ${inBraces}`;
   }
 
   get #segments(): string {

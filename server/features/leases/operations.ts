@@ -103,7 +103,7 @@ export const grantLease = operation({
   route: "POST /v1/leases",
   query: {
     key: optionalField(
-      v.string(),
+      withTraits(v.string(), { label: "KEY" }),
       "In a keyspace with shards: grants the lease on the shard of this key.",
     ),
   },

@@ -78,7 +78,7 @@ const ofShardOne: Record<string, readonly [request: string, body?: Body]> = {
   keysBelowInBase: ["GET /v1/unstorage/cart/ada/:"],
   deleteBelowInBase: ["DELETE /v1/unstorage/cart%2Fada/:"],
   list: ["GET /v1/kv?start=cart/ada/1&end=cart/ada/5"],
-  deleteRange: ["DELETE /v1/kv?prefix=x/%7Bcart/ada%7D"],
+  deleteRange: ["DELETE /v1/kv?prefix=cart//ada/"],
   transact: ["POST /v1/txn", { else: [{ op: "range", prefix: "cart/ada/" }] }],
   writeBatch: ["POST /v1/batch", batch([["delete", "cart/ada"]])],
   callBatch: [
@@ -178,6 +178,11 @@ test("a transaction needs one shard key, even if one shard has both keys", async
     await crosses(ask("POST /v1/txn", wide), /ends in a slash after the first 2 segments/);
   }
   await crosses(shop("POST /v1/batch/calls", batch([["txn", { then: [ada, bob] }]])));
+  await crosses(
+    shop("POST /v1/txn", { then: [put("a}"), ada] }),
+    /begin both with one text in braces/,
+  );
+  await crosses(shop("POST /v1/txn", { then: [{ op: "range", prefix: "" }] }), /the range from ""/);
   for (const key of pair) assert.is((await shop(`GET /v1/kv/${key}`)).status, 404);
   const { token } = await done(shop("POST /v1/locks/cart/ada", { ttl: "10s" }));
   const together = [ada, put("cart//ada/r"), put("{cart/ada}cart/bob/t")];
@@ -334,12 +339,15 @@ test("bad input gets the answer of a keyspace without shards", async () => {
   await refused(shard(3)("GET /v1/kv/a"), "404 no_keyspace", /its last shard is 2/);
 });
 
+const lastKey = must(
+  Array.from({ length: 999 }, (_, at) => `k${at}`).find(
+    (key) => shardOfKey(key, { shards: 64, depth: 1 }) === 63,
+  ),
+  "a key is on the last shard",
+);
+
 test("the revisions of the last of 64 shards pass every parameter and header", async () => {
-  const names = Array.from({ length: 999 }, (_, at) => `k${at}`);
-  const key = must(
-    names.find((each) => shardOfKey(each, { shards: 64, depth: 1 }) === 63),
-    "a key fits",
-  );
+  const key = lastKey;
   const wide = below("wide", { node: 2 });
   const path = `/v1/kv/${key}/a`;
   const lease = Number((await done(wide(`POST /v1/leases?key=${key}`, { ttl: "30s" })))["id"]);
@@ -403,6 +411,22 @@ test("the revisions of the last of 64 shards pass every parameter and header", a
     (await refused(wide(`GET ${path}?revision=${revision}`), "410 compacted"))["oldestRevision"],
     revision + 2,
   );
+});
+
+test("each operation works on the last of 64 shards, with an idempotency key", async () => {
+  const moved = (text: string): string =>
+    text
+      .replaceAll("cart", lastKey)
+      .replace(/\d{15}/, (revision) => String(Number(revision) + 62 * 2 ** 47));
+  for (const [id, [request, body]] of Object.entries({ ...ofShardOne, ...fitEveryShard })) {
+    const headers = ["takeJob", "requestBatch"].includes(id)
+      ? {}
+      : { "Idempotency-Key": `kv-10m-${id}` };
+    const given = body && (JSON.parse(moved(JSON.stringify(body))) as Body);
+    const answer = await below("wide")(moved(request), given, headers);
+    assert.is(shardIn(answer), 63, `${id}: ${answer.text}`);
+    assert.ok(answer.status < 300 || [404, 409, 410].includes(answer.status), answer.text);
+  }
 });
 
 async function bearerOf(name: string, rights: Rights) {

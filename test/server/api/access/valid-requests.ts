@@ -88,6 +88,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   denoWrite: { right: { write: ["deno/"] } },
   denoWatch: { right: { watch: ["deno/"] } },
   status: { right: null },
+  shardMap: { right: null },
   members: { right: monitor },
   nodes: { right: monitor },
   addMember: { right: admin, headers: based, body: { id: 4, ...member } },
