@@ -100,7 +100,8 @@ export const deleteBelow = operation({
   id: "deleteBelow",
   summary: "Deletes all keys below a path, in several log entries",
   description:
-    "With an idempotency key, in one log entry: deletes all keys or, if there are too many, none.",
+    "With an idempotency key, in one log entry: deletes all keys or, if there are too many, none. " +
+    "If the keys can be on several shards, each deletes its part, and the answer has `revisions` in place of `revision`.",
   route: "DELETE /v1/kv/{folder}/:",
   ...ofFolder,
   answer: deletedKind,
