@@ -100,7 +100,9 @@ export class CallOrder {
     this.#waitingOf = (claim) => {
       const layout = layoutOf?.() ?? null;
       if (layout === null || typeof claim?.keys !== "string") return others;
-      return (byShard[shardOfKey(claim.keys, layout)] ??= new WaitingCalls(timeoutMs, closing));
+      const shard = shardOfKey(claim.keys, layout);
+      // Node.js 20 warns of more than ten listeners of one signal.
+      return (byShard[shard] ??= new WaitingCalls(timeoutMs, AbortSignal.any([closing])));
     };
   }
 

@@ -50,7 +50,7 @@ import type { Duration } from "../values/time.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
 import type { RequestPort } from "../requests/port.ts";
 
-/** The maximum number of keys that `getMany` reads at the same time. They fit into one request. */
+/** The maximum number of keys that `getMany` reads at the same time, for each shard. They fit into one request. */
 const keysAtOnceMax = 128;
 
 export type KeyCallsPort = RequestPort & Omit<TogetherPort, "read">;
@@ -123,8 +123,9 @@ export class KeyCalls {
     const claims = Array.from(new Set(keys), (key) => ({ keys: textOfKey(key), use }));
     return this.#order.run(claims, { signal: options.signal, write: false }, async () => {
       const entries: (Entry | undefined)[] = [];
-      for (let at = 0; at < keys.length; at += keysAtOnceMax) {
-        const some = keys.slice(at, at + keysAtOnceMax).map((key) => this.#get(key, options));
+      while (entries.length < keys.length) {
+        const end = entries.length + keysAtOnceMax * (this.#port.layout()?.shards ?? 1);
+        const some = keys.slice(entries.length, end).map((key) => this.#get(key, options));
         entries.push(...((await Promise.all(some)) as (Entry | undefined)[]));
       }
       return entries;

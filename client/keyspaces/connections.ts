@@ -101,7 +101,9 @@ export class Connections<C> {
     const ways = { ...this.#ways, signal, direct: isShared ? direct : endedBy(signal, direct) };
     const channelOf = (own: Pick<RequestLoopOptions, "endpoints" | "keyspace" | "shard">) => {
       const requests = new RequestLoop({ ...ways, ...own });
-      return { requests, turns: new Turns(requests, timeoutMs, signal) };
+      // Node.js 20 warns of more than ten listeners of one signal.
+      const closing = own.shard === undefined ? signal : AbortSignal.any([signal]);
+      return { requests, turns: new Turns(requests, timeoutMs, closing) };
     };
     if (name === nameOfDefault) {
       return { channel: channelOf({ endpoints: this.#endpoints, keyspace: null }), map: null };

@@ -26,7 +26,7 @@ export class WaitingCalls<T> {
     this.#closing = closing;
   }
 
-  /** Listens only while calls wait, because all shards of a keyspace have the same signal. */
+  /** Listens only while calls wait, so that the signal does not keep an unused object in memory. */
   readonly #close = (): void => {
     for (const { reject } of this.calls) reject(abortedBy(this.#closing));
   };
