@@ -1,4 +1,4 @@
-/** The client on a keyspace with shards, at moments that a test chooses. `test/node/shards/sharded-client.test.ts` has real nodes. */
+/** The client on a keyspace with shards, at moments that a test chooses. `test/node/shards/sharded-client.long.test.ts` has real nodes. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
