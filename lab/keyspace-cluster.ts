@@ -1,11 +1,14 @@
 /** The cluster of a story with a keyspace. Requests take the way that they take in a real node: routing, relay and merges. */
 
+import { shardDepthDefault, type ShardLayout } from "../client/values/shard-key.ts";
 import { localOrigin } from "../node/local-fetch.ts";
 import { must } from "../server/raft/assert.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import type { Relay } from "../server/replica/relay/relay.ts";
 import {
   isSettled,
+  shardsOf,
+  type Keyspace,
   withEachShard,
   type Catalog,
   type Shard,
@@ -121,11 +124,18 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
     return must(this.#newest, "a node has run").catalog;
   }
 
+  get #keyspace(): Keyspace {
+    const found = this.catalog.keyspaces.findLast(({ name }) => name === this.name);
+    return must(found, "the keyspace was created");
+  }
+
   /** The shards of the keyspace, in order. */
   get shards(): readonly Shard[] {
-    const { keyspaces, shards } = this.catalog;
-    const { id } = keyspaces.findLast(({ name }) => name === this.name) ?? {};
-    return shards.filter(({ keyspace }) => keyspace === id);
+    return shardsOf(this.catalog, this.#keyspace);
+  }
+
+  get layout(): ShardLayout {
+    return { shards: this.shards.length, depth: this.#keyspace.shardDepth ?? shardDepthDefault };
   }
 
   get leaderId(): number {

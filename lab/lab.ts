@@ -65,6 +65,8 @@ export interface Lab {
   readonly kv: Client;
   /** The shards of the keyspace. Empty without the option `keyspace`. */
   readonly shards: readonly LabShard[];
+  /** The shard that has this key. The key of an object is `KIND/ID`. Throws without the option `keyspace`. */
+  shardOf(key: string): LabShard;
   /** An object, called on a node that runs. The call is rejected if that node dies. */
   get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
   /** A number from 0 to less than 1, which the seed determines. */

@@ -4,6 +4,7 @@ import { connect, type Client, type Duration, type Fetch } from "../client/clien
 import { copyOfArguments } from "../client/objects/argument-copy.ts";
 import type { Kind, Stub } from "../client/objects/kind.ts";
 import type { AnyKind } from "../client/objects/object-run.ts";
+import { shardOfKey } from "../client/values/shard-key.ts";
 import { pauseMsOf } from "../client/values/time.ts";
 import { must } from "../server/raft/assert.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
@@ -59,6 +60,14 @@ export class StoryLab implements Lab {
     const running = this.nodes.filter(({ isRunning }) => isRunning);
     const node = running.length === 0 ? this.leader : this.#options.random.pick(running);
     return node.get(kind, id);
+  }
+
+  shardOf(key: string): LabShard {
+    const { cluster } = this.#options;
+    if (!(cluster instanceof KeyspaceCluster)) {
+      throw new TypeError("add `keyspace: { shards: 4 }` to the options of `simulate`");
+    }
+    return must(this.shards[shardOfKey(key, cluster.layout)], "a key has a shard");
   }
 
   random(): number {

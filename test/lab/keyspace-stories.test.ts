@@ -20,7 +20,7 @@ const counter = object(
   { add: (self) => ++self.state.value, get: (self) => self.state.value },
 );
 
-const keyspace = { shards: 1 };
+const keyspace = { shards: 3 };
 const firstShard = ({ shards }: Lab): LabShard => must(shards[0], "the story has a keyspace");
 const idsOf = ({ nodes }: LabShard): number[] => nodes.map(({ id }) => id);
 const othersThan = (shard: LabShard, { nodes }: Lab): number[] =>
@@ -39,7 +39,7 @@ const counting: Story = async (lab) => {
       await lab.sleep(200 * lab.random());
     }
   });
-  const shard = firstShard(lab);
+  const shard = lab.shardOf("counter/a");
   const moved = shard.move([...othersThan(shard, lab), ...idsOf(shard)].slice(0, 3));
   await lab.sleep(300 * lab.random());
   const { leader } = shard;
@@ -57,11 +57,11 @@ const counting: Story = async (lab) => {
 };
 
 test("no answered call of an object is lost while its shard moves and loses its leader", () =>
-  simulate({ objects: [counter], keyspace, nodes: 5, seeds: 2 }, counting));
+  simulate({ objects: [counter], keyspace: {}, nodes: 5, seeds: 2 }, counting));
 
 test("a seed gives the same run again, and another seed gives another run", async () => {
   const play = (seed: number) =>
-    runStory({ seed, nodeCount: 4, kinds: [counter] as never, keyspace }, counting);
+    runStory({ seed, nodeCount: 4, kinds: [counter] as never, keyspace: {} }, counting);
   const [first, again, other] = [await play(7), await play(7), await play(8)];
   assert.is(first.failure, null);
   assert.equal(again, first);
@@ -74,6 +74,44 @@ test("the data of a story is in its keyspace, and every node answers for it", ()
     assert.is(await lab.kv.keyspace("default").get("cart/ada"), undefined);
     for (const { kv } of lab.nodes) assert.is((await kv.get("cart/ada"))?.text(), "3");
     assert.is((await lab.kv.keyspace("shop").get("cart/ada"))?.text(), "3");
+  }));
+
+test("a story knows the shard of a key, and only that shard fails with its node", () =>
+  simulate(
+    { keyspace: { shards: 2, replicas: 1, shardDepth: 1 }, nodes: 5, seeds: 1 },
+    async (lab) => {
+      const keys = ["a/1", "a/2", "b/1", "c/1", "d/1", "e/1"];
+      for (const key of keys) await lab.kv.put(key, "v");
+      assert.equal(await Array.fromAsync(lab.kv.keys()), keys);
+      const puts = ["a/1", "b/1"].map((key) => ({ op: "put" as const, key, value: "w" }));
+      assert.is(
+        (
+          await rejection(
+            lab.kv
+              .txn()
+              .do(...puts)
+              .commit(),
+          )
+        ).code,
+        "cross_shard",
+      );
+      const lost = lab.shardOf("a/3");
+      lost.leader.kill();
+      const read = await Promise.allSettled(keys.map((key) => lab.kv.get(key)));
+      const due = keys.map((key) => (lab.shardOf(key) === lost ? "rejected" : "fulfilled"));
+      assert.equal(
+        read.map(({ status }) => status),
+        due,
+      );
+      assert.ok(due.includes("fulfilled"));
+      await rejection(lab.kv.count());
+    },
+  ));
+
+test("a story without a keyspace has no shards", () =>
+  simulate({ seeds: 1 }, async (lab) => {
+    assert.equal(lab.shards, []);
+    assert.throws(() => lab.shardOf("a"), /add `keyspace: { shards: 4 }` to the options/);
   }));
 
 test("a moved shard needs none of its former nodes, and a watch follows it", () =>
