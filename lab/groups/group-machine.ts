@@ -20,6 +20,8 @@ export class GroupMachine {
   /** Until then, messages of group 0 do not reach this node, so its catalog ages. */
   deafUntilMs = 0;
   pendingSyncs = 0;
+  /** Entries that its processes have applied, their syncs, and the messages that they have sent and received. */
+  readonly work = { entries: 0, syncs: 0, messages: 0 };
   /** The time of each sync of a slow disk. Null if the disk is in good order. */
   #slowSyncMs: number | null = null;
   readonly #world: GroupWorld;
@@ -92,6 +94,7 @@ export class GroupMachine {
     const { costs, syncMs } = this.#world.options;
     const usualMs = costs?.blocksForSyncs === true ? syncMs : 0;
     this.disk.interfere = (operation) => {
+      if (operation === "sync" || operation === "backgroundSync") this.work.syncs++;
       if (operation === "sync") this.spend(this.#slowSyncMs ?? usualMs);
       return { kind: "none" };
     };

@@ -45,6 +45,7 @@ interface Hardware {
   readonly disk: SimDisk;
   readonly clock: SimClock;
   readonly files: Map<number, MachineFile>;
+  readonly work: { entries: number; messages: number };
   drawIncarnation(): string;
   spend(ms: number): number;
 }
@@ -145,6 +146,7 @@ export class GroupProcess {
   /** Returns the time at which the work on the message is done. */
   #spendOn({ type }: PeerMessage): number {
     const { appendMs = 0 } = this.#world.options.costs ?? {};
+    this.#hardware.work.messages++;
     return this.#hardware.spend(type === "append" ? appendMs : 0);
   }
 
@@ -221,6 +223,7 @@ export class GroupProcess {
           onApplied: (point) => {
             const { checks, options } = this.#world;
             if (options.costs !== undefined) this.#hardware.spend(options.costs.entryMs);
+            this.#hardware.work.entries++;
             checks.applied(group, point, store.applied.configuration);
           },
         });

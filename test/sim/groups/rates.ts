@@ -6,24 +6,18 @@
 
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { claim } from "../../../lab/world/trace.ts";
-import { defaultLimits } from "../../../server/limits.ts";
 import { must } from "../../../server/raft/assert.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
+import { assumed, costedOptions } from "./assumed-costs.ts";
 import { CountingCluster } from "./group-calls.ts";
 import { withSimKeyspace } from "./group-operator.ts";
-import { drawGroupOptions } from "./group-options.ts";
 
-const assumed = { syncMs: 1, latencyMs: 0.1, appendMs: 0.05, entryMs: 0.014, requestMs: 0.02 };
 const [clients, warmUpMs, measuredMs] = [192, 100, 500];
 const value = new Uint8Array(100);
 
 async function putsPerSecond(keyspaces: number, blocksForSyncs: boolean): Promise<number> {
-  const random = new SeededRandom(1);
-  const cluster = new CountingCluster(random, {
-    ...{ ...drawGroupOptions(random), ...assumed, nodeCount: 3, limits: defaultLimits },
-    logSizes: { segmentBytes: 1 << 20, preallocateBytes: 1 << 16, cacheBytes: 1 << 20 },
-    costs: { ...assumed, blocksForSyncs },
-  });
+  const options = { ...costedOptions(blocksForSyncs), nodeCount: 3 };
+  const cluster = new CountingCluster(new SeededRandom(1), options);
   const { clusterId, machines, time } = cluster;
   for (const machine of machines) machine.start();
   await cluster.runUntil(2_000);
