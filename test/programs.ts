@@ -196,6 +196,15 @@ const sim: Record<string, Program> = {
     summary: "keyspaces whose replicas move under faults: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/sim/groups/run.ts"],
   },
+  shards: {
+    summary:
+      "the client library on shards that move under faults: --minutes M, --seeds A-B, or --seed N",
+    command: ["bun", "test/lab/shards/run.ts"],
+  },
+  work: {
+    summary: "entries, syncs and messages of the busiest node for a put, with 3 nodes and with 48",
+    command: ["bun", "test/sim/groups/work.ts"],
+  },
   rates: {
     summary: "puts in a simulated second to one keyspace and to three, with assumed costs",
     command: ["bun", "test/sim/groups/rates.ts"],

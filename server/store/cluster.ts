@@ -10,7 +10,6 @@ import {
   namedObject,
   natural,
   nodeIdField,
-  optionalField,
   type ValueOf,
 } from "./field.ts";
 
@@ -71,10 +70,6 @@ export type ShownRole = MemberInfo["role"];
 export const membersJson = namedObject("Members", {
   members: frozenList(memberJson),
   revision: documented(natural, "The revision of this list. A change can name it."),
-  drained: optionalField(
-    frozenList(nodeIdField),
-    "With `drained`: the nodes that get no replicas.",
-  ),
 });
 export type MemberList = ValueOf<typeof membersJson>;
 export type MembersAnswer = Result<MemberList>;

@@ -29,6 +29,7 @@ const simulators = {
   leases: [process.execPath, "test/sim/run.ts"],
   client: [join(root, installedBun), "test/lab/client/run.ts"],
   keyspaces: [join(root, installedBun), "test/sim/groups/run.ts"],
+  shards: [join(root, installedBun), "test/lab/shards/run.ts"],
 } as const;
 
 interface Found {
@@ -134,7 +135,7 @@ if (write) {
     "",
     `Each is put into a copy of the source; the simulator looks for it from seed 1 on, for ${seedsMax} seeds`,
     `or ${cpuSecondsMax} seconds of processor time at the most. \`npm run sim -- bugs --write\` makes this table.`,
-    "Bugs whose names begin with `client:` are found by `npm run sim -- client`, those with `keyspaces:` by `npm run sim -- keyspaces`, bugs of the read lease by `npm run sim -- leases`, all others by `npm run sim -- nodes`.",
+    "Bugs whose names begin with `client:` are found by `npm run sim -- client`, those with `keyspaces:` by `npm run sim -- keyspaces`, those with `shards:` by `npm run sim -- shards`, bugs of the read lease by `npm run sim -- leases`, all others by `npm run sim -- nodes`.",
     "",
     "| bug | file | found by seed | seconds | what the simulator says |",
     "| --- | --- | --: | --: | --- |",

@@ -11,6 +11,7 @@ import { plantedLeaseBugs } from "./planted-lease-bugs.ts";
 import { plantedMemberBugs } from "./planted-member-bugs.ts";
 import { plantedReadBugs } from "./planted-read-bugs.ts";
 import { plantedSessionBugs } from "./planted-session-bugs.ts";
+import { plantedShardBugs } from "./planted-shard-bugs.ts";
 import { plantedWatchBugs } from "./planted-watch-bugs.ts";
 
 interface SourceChange {
@@ -25,7 +26,7 @@ export interface PlantedBug extends SourceChange {
   /** Where a second line of defence would hide it. */
   readonly also?: SourceChange;
   /** The simulator that has to find it. Default: that of the nodes. */
-  readonly simulator?: "client" | "keyspaces" | "leases";
+  readonly simulator?: "client" | "keyspaces" | "leases" | "shards";
 }
 
 export const plantedBugs: readonly PlantedBug[] = [
@@ -380,4 +381,5 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedHistoryBugs,
   ...plantedClientBugs,
   ...plantedKeyspaceBugs,
+  ...plantedShardBugs,
 ];

@@ -95,8 +95,7 @@ const rebalanceCommand = ownCommand({
     const summary = (verb: string) => (plan.moves[0] ? `${verb} ${moved}` : "nothing to move");
     if (dryRun)
       return planReply([...plan.moves.map(moveLine), summary("would move")].join("\n"), plan);
-    const watch = { selects: () => true, awaitsLeaders: leaders > 0, signal, tell };
-    return followed(store, plan, { ...watch, done: summary("moved") });
+    return followed(store, plan, { selects: () => true, signal, tell, done: summary("moved") });
   },
 });
 

@@ -17,7 +17,6 @@ import {
   votesOn,
   withEachShard,
   withFoundingReplicas,
-  withoutShards,
   type Catalog,
   type Keyspace,
   type ReplicaId,
@@ -130,7 +129,9 @@ export function withRestoredShard(catalog: Catalog, placing: SeedPlacing): Catal
     wallMs: start.timeMs,
     features: [],
   });
-  const others = withoutShards(catalog, (shard) => shard.group === old?.shard.group);
+  const others = withEachShard(catalog, (shard) =>
+    shard.group === old?.shard.group ? { ...shard, wanted: [], isDeleted: true } : shard,
+  );
   const added = {
     ...others,
     keyspaces: old === null ? [...catalog.keyspaces, keyspace] : catalog.keyspaces,

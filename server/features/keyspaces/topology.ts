@@ -29,8 +29,7 @@ export function topologyOf(sources: TopologySources): Topology {
     const isUp = peer?.incarnation === incarnation;
     const zone = (isUp ? peer.zone : row?.zone) ?? null;
     const host = parseAddress(raft)?.host.toLowerCase() ?? raft;
-    const isDrained = row !== undefined && (row.isDrained || row.replaced === incarnation);
-    return { id, zone, host, isUp, isDrained };
+    return { id, zone, host, isUp, isDrained: row?.isDrained ?? false };
   });
   return { clusterId, nodes: nodes.sort((a, b) => a.id - b.id) };
 }

@@ -98,6 +98,12 @@ export class SimConnection {
     });
   }
 
+  /** The connection breaks, and answers on their way are lost. */
+  reset(): void {
+    this.#onTheWay.client.length = 0;
+    this.fail("ECONNRESET");
+  }
+
   #nodeSocket(): RuntimeSocket {
     const end = (): void =>
       this.#toClient(() => {

@@ -14,11 +14,8 @@
  */
 
 // Has to be the first import.
-import { realImmediate, useRuntime } from "./runtime.ts";
+import { afterPromises, simulateRuntime } from "./surroundings.ts";
 import type { AnyKind } from "../../../client/objects/object-run.ts";
-import { SimulatedGlobals } from "../../../lab/simulated-globals.ts";
-import { StoryWaits } from "../../../lab/story-waits.ts";
-import { catchStrayErrors } from "../../../lab/stray-errors.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { SimTime } from "../../../lab/world/time.ts";
 import { claim, Coverage, Trace } from "../../../lab/world/trace.ts";
@@ -34,7 +31,6 @@ import { watchFollower } from "./programs/watches.ts";
 import { jobWorkers } from "./programs/workers.ts";
 import { ClientScene, type Program } from "./scene.ts";
 import { Site } from "./site.ts";
-import { fetchOver, netOver } from "./transports.ts";
 
 const programs: Readonly<Record<string, Program>> = {
   ...{ keys: keyCalls, waits: waitingGets, locks: lockHolders, mirrors: mirrorReader },
@@ -111,21 +107,10 @@ class ClientSimulation {
 
   async run(): Promise<Omit<ClientRun, "seed">> {
     const [time, connections, site] = [this.#time, this.#connections, this.#site];
-    const globals = new SimulatedGlobals(new StoryWaits(time), connections.random);
-    const release = catchStrayErrors(this.#fail);
-    globals.install();
-    useRuntime({
-      fetch: fetchOver(connections),
-      net: netOver(connections, this.#coverage),
-      soon: (run) => void time.after(0, run),
-    });
+    const restore = simulateRuntime(connections, { coverage: this.#coverage, fail: this.#fail });
     await this.#play().catch(this.#fail);
     site.close();
-    // No promise of this run may continue in the next one.
-    await settled();
-    useRuntime(null);
-    globals.restore();
-    release();
+    await restore();
     const failure = this.#ended === "running" ? null : this.#ended;
     const [plan, coverage, trace] = [this.#plan, this.#coverage, this.#trace];
     return { plan, failure, simulatedMs: time.nowMs, coverage, trace };
@@ -147,7 +132,7 @@ class ClientSimulation {
       time.step(Infinity);
       faults.look();
       scene.look();
-      await settled();
+      await afterPromises();
     }
   }
 
@@ -195,9 +180,6 @@ class ClientSimulation {
     return Promise.race([committed, scene.sleep(2_000)]);
   }
 }
-
-/** Resolves when all promises have reacted to the last event. */
-const settled = (): Promise<void> => new Promise((resolve) => void realImmediate(resolve));
 
 /** All that is needed to see a failure again. */
 export function describeClientRun(

@@ -49,7 +49,7 @@ export async function changeAKeyspace(process: GroupProcess, world: GroupCluster
   trace.note(time.nowMs, `${name} is ${done}:`, process.id, wanted.join());
 }
 
-function drawNodes({ random, options }: GroupCluster, count: number): NodeId[] {
+export function drawNodes({ random, options }: GroupCluster, count: number): NodeId[] {
   const left = Array.from({ length: options.nodeCount }, (_, at) => nodeId(at + 1));
   return Array.from({ length: count }).flatMap(() => left.splice(random.below(left.length), 1));
 }

@@ -23,7 +23,7 @@ async function watchOnce(scene: ClientScene, kv: Client): Promise<void> {
   const listing = kv.keys({ prefix });
   const { history, ...read } = await scene.ending("a list", Array.fromAsync(listing));
   if ("error" in read || history === null) return;
-  const model = new WatchModel(history, listing.revision ?? 0);
+  const model = new WatchModel(history, { prefix, since: listing.revision ?? 0 });
   const stop = new AbortController();
   const { signal } = stop;
   if (scene.chance(0.4)) scene.atAnyStep(() => stop.abort());
@@ -58,25 +58,30 @@ async function watchOnce(scene: ClientScene, kv: Client): Promise<void> {
   stop.abort();
 }
 
-class WatchModel {
+/** The changes that a watch of one Raft group has to yield. */
+export class WatchModel {
   /** The revision of the last change that the watch has yielded. */
   revision: number;
   readonly #history: CommittedChanges;
+  readonly #prefix: string;
   /** The changes of `revision` that it has not yielded. */
   #rest: CommittedChange[] = [];
 
-  constructor(history: CommittedChanges, since: number) {
+  constructor(history: CommittedChanges, watched: { prefix: string; since: number }) {
     this.#history = history;
-    this.revision = since;
+    this.#prefix = watched.prefix;
+    this.revision = watched.since;
   }
 
   get owed(): string | null {
-    const next = this.#rest.length > 0 ? this : nextChanges(this.#history, prefix, this.revision);
+    const next =
+      this.#rest.length > 0 ? this : nextChanges(this.#history, this.#prefix, this.revision);
     return next && `a watch lacks a change of revision ${next.revision}`;
   }
 
   take(change: Change): void {
-    const next = this.#rest.length > 0 ? null : nextChanges(this.#history, prefix, this.revision);
+    const next =
+      this.#rest.length > 0 ? null : nextChanges(this.#history, this.#prefix, this.revision);
     if (next !== null) [this.revision, this.#rest] = [next.revision, next.changes];
     const due = this.#rest.find(({ key }) => key === change.key);
     this.#rest = this.#rest.filter((each) => each !== due);
