@@ -141,12 +141,12 @@ export class LabServer {
       return { kv: this.#kv, clock, data: localData(this.#kv, () => readerOf(node)) };
     const { catalog, replicas } = shards.process;
     const kv = this.#kv.keyspace(shards.keyspace);
-    const data = keyspaceData(kv, () => {
-      const shard = catalog.table.find(shards.keyspace)?.shards[0];
-      const replica = shard && replicas.preferred(shard);
+    const find = () => catalog.table.find(shards.keyspace);
+    const stored = keyspaceData(kv, find, (shard) => {
+      const replica = replicas.preferred(shard);
       return replica ? readerOf(replica.node) : null;
     });
-    return { kv, clock, data };
+    return { kv, clock, ...stored };
   }
 
   #nodeOptions(port: ClientPort): HttpOptions {

@@ -363,7 +363,7 @@ export class HttpService {
       status: await this.#status(),
       standby: standby.ok ? standby : null,
       followers: offer,
-      shards: this.#options.shards.metrics,
+      shards: this.#options.shards.metrics(this.keyspaces.relay.sentCount),
       requests: this.#requests,
       listener: this.#listener,
       bugs: this.#options.bugs.total,

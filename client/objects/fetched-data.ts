@@ -11,6 +11,7 @@
 
 import type { Entry } from "../values/entry.ts";
 import type { ListOptions } from "../requests/options.ts";
+import type { ShardLayout } from "../values/shard-key.ts";
 import type { ObjectHost } from "./object-calls.ts";
 import type { ObjectData, RowRange, StoredRow } from "./object-data.ts";
 import { ObjectsInUse } from "./objects-in-use.ts";
@@ -22,13 +23,14 @@ interface RowSource {
 
 /** The objects of a client. */
 export const fetchedObjects = (
-  kv: RowSource & ObjectHost["kv"],
+  kv: RowSource & ObjectHost["kv"] & { readonly layout: ShardLayout | null },
   warn: (text: string) => void,
 ): ObjectsInUse =>
   new ObjectsInUse({
     kv,
     warn,
     data: () => new FetchedData(kv),
+    layout: () => kv.layout,
     clock: { monotonicMs: () => performance.now() },
   });
 

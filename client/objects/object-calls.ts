@@ -18,11 +18,13 @@
 
 import type { Transaction } from "../keys/transaction.ts";
 import { KvError } from "../values/error.ts";
+import type { ShardLayout } from "../values/shard-key.ts";
 import { callError } from "./call-error.ts";
 import type { ObjectData } from "./object-data.ts";
-import { ObjectRun, type AnyKind, type Called } from "./object-run.ts";
+import { keyOfObject, ObjectRun, type AnyKind, type Called } from "./object-run.ts";
 import { ObjectTurn, type TurnOptions } from "./object-turn.ts";
 import { Refusal } from "./refusal.ts";
+import { shardFitProblem } from "./shard-fit.ts";
 
 /** A transaction has at most 128 operations, and 128 conditions. */
 const callsMax = 100;
@@ -49,8 +51,10 @@ export interface ObjectHost extends Pick<TurnOptions, "clock"> {
     get(key: string): Promise<{ readonly revision: number } | undefined>;
     txn(): Transaction;
   };
-  /** The data for the next methods. Rejects with a `KvError` if there is none. */
-  readonly data: () => ObjectData | Promise<ObjectData>;
+  /** The data for the next methods of the object with this key. Rejects with a `KvError` if there is none. */
+  readonly data: (key: string) => ObjectData | Promise<ObjectData>;
+  /** Known when data has been read. Null, or left out, for a keyspace without shards. */
+  readonly layout?: () => ShardLayout | null;
   /** Called after each method, with the time that it took. */
   readonly ran?: (kind: string, method: string, ms: number) => void;
   readonly warn: (text: string) => void;
@@ -148,7 +152,7 @@ export class ObjectCalls {
   }
 
   get #label(): string {
-    return `${this.kind.name}/${this.#id}`;
+    return keyOfObject(this.kind.name, this.#id);
   }
 
   async #work(): Promise<void> {
@@ -185,6 +189,8 @@ export class ObjectCalls {
           await this.#turnBegins(endMs - clock.monotonicMs());
         }
         const batch = await this.#run(count);
+        const problem = shardFitProblem(this.#id, this.#host.layout?.() ?? null);
+        if (problem !== null) return this.#reject(Infinity, callError("bad_request", problem));
         count = batch.settlings.length;
         const revision = await this.#commit(batch, batch.data.isConfirmed ?? tries > 1);
         if (revision === null) continue;
@@ -202,9 +208,12 @@ export class ObjectCalls {
         return;
       }
       this.#alone = isCause ? Math.max(0, this.#alone - 1) : 0;
-      const reason = isCause ? this.#impossible(error) : error;
-      for (const { settled } of this.#waiting.splice(0, count)) settled.reject(reason);
+      this.#reject(count, isCause ? this.#impossible(error) : error);
     }
+  }
+
+  #reject(count: number, reason: unknown): void {
+    for (const { settled } of this.#waiting.splice(0, count)) settled.reject(reason);
   }
 
   #impossible({ code, status, message }: KvError): KvError {
@@ -232,7 +241,7 @@ export class ObjectCalls {
 
   /** Runs at most the first `count` calls. */
   async #run(count: number): Promise<Batch> {
-    const given = this.#host.data();
+    const given = this.#host.data(this.#label);
     const data = given instanceof Promise ? await given : given;
     const { fetchMissing } = data;
     if (fetchMissing === undefined) return this.#runOn(data, count);
@@ -378,6 +387,7 @@ const isImpossible = (error: unknown): error is KvError =>
 const impossible: ReadonlySet<string> = new Set([
   "bad_request",
   "conflict",
+  "cross_shard",
   "forbidden",
   "key_too_long",
   "too_large",

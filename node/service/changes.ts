@@ -3,19 +3,22 @@
 import { KvError, type Client } from "../../client/client.ts";
 import type { Kind } from "../../client/objects/kind.ts";
 import { keyOfObject } from "../../client/objects/object-run.ts";
+import { shardOfRevision } from "../../client/values/shard-key.ts";
 
 export interface ObjectChange<S> {
   readonly id: string;
   /** An object that was deleted has its first state again. */
   readonly state: S;
   readonly revision: number;
+  /** Only if the changes come from several shards: the `since` that misses no later change. */
+  readonly revisions?: readonly number[];
 }
 
 export interface ChangesOptions {
   /** Only the changes of this object. */
   readonly id?: string;
-  /** Begin after this revision. Default: with the changes from now on. */
-  readonly since?: number;
+  /** Begin after this revision, or after the `revisions` of a change. Default: with the changes from now on. */
+  readonly since?: number | readonly number[];
   readonly signal?: AbortSignal;
 }
 
@@ -24,13 +27,21 @@ export interface ChangesOptions {
  * node forgets them when it gets a snapshot of the others, or when a standby becomes a cluster.
  */
 export async function* changesOf<S extends object>(
-  kv: Pick<Client, "keys" | "list" | "watch">,
+  whole: Pick<Client, "keys" | "list" | "watch" | "shardOf">,
   { name, initial }: Kind<S>,
   { id, since, signal }: ChangesOptions = {},
 ): AsyncGenerator<ObjectChange<S>, void> {
   const prefix = `${name}/`;
   const key = id === undefined ? null : keyOfObject(name, id);
+  const kv = key === null ? whole : whole.shardOf(key);
   const ended = signal === undefined ? {} : { signal };
+  let from: readonly number[] =
+    typeof since === "number" ? [since] : [...(since ?? (await newestRevisions(kv, ended)))];
+  /** The revision in `from` of the shard that `revision` names. */
+  const reached = (revision: number): number =>
+    from[from.length === 1 ? 0 : shardOfRevision(revision)] ?? 0;
+  const placed = (change: ObjectChange<S>): ObjectChange<S> =>
+    from.length === 1 ? change : { ...change, revisions: [...from] };
   /** Null if the key is that of a row, or if a program has written it without a method. */
   const changed = (at: string, text: string, revision: number): ObjectChange<S> | null => {
     const objectId = at.slice(prefix.length);
@@ -39,16 +50,21 @@ export async function* changesOf<S extends object>(
     const state = { ...structuredClone(initial), ...(stored as Partial<S>) };
     return { id: objectId, state, revision };
   };
-  let from = since ?? (await newestRevision(kv, ended));
   for (;;) {
     let oldest: number | undefined;
     try {
+      const ofRevision: ObjectChange<S>[] = [];
       const selection = key === null ? { prefix } : { key };
       for await (const change of kv.watch({ ...selection, since: from }, ended)) {
         const text = change.type === "put" ? change.text() : "{}";
         const found = changed(change.key, text, change.revision);
-        if (found !== null) yield found;
-        if (change.last) from = change.revision;
+        if (found !== null) ofRevision.push(found);
+        if (!change.last) continue;
+        // One revision may change several objects, so only the last of them may name it as reached.
+        const last = ofRevision.pop();
+        for (const each of ofRevision.splice(0)) yield placed(each);
+        from = change.revisions;
+        if (last !== undefined) yield placed(last);
       }
     } catch (error) {
       if (!KvError.is(error, "compacted")) throw error;
@@ -61,22 +77,25 @@ export async function* changesOf<S extends object>(
       ...(oldest === undefined ? {} : { minRevision: oldest }),
     });
     for await (const entry of states) {
-      if (entry.revision <= from || (key !== null && entry.key !== key)) continue;
+      if (entry.revision <= reached(entry.revision) || (key !== null && entry.key !== key))
+        continue;
       const found = changed(entry.key, entry.text(), entry.revision);
-      if (found !== null) yield found;
+      if (found !== null) yield placed(found);
     }
-    from = states.revision;
+    // The replica of a shard that has forgotten nothing may be behind the watch.
+    const listed = states.revisions;
+    from = listed.map((each) => (listed.length === 1 ? each : Math.max(each, reached(each))));
   }
 }
 
-/** That of the data on the node that answers. */
-async function newestRevision(
+/** The revisions of the data on the nodes that answer, by shard. */
+async function newestRevisions(
   kv: Pick<Client, "keys">,
   ended: { readonly signal?: AbortSignal },
-): Promise<number> {
+): Promise<readonly number[]> {
   const listing = kv.keys({ limit: 1, level: "local", ...ended });
   for await (const _key of listing) break;
-  return listing.revision;
+  return listing.revisions;
 }
 
 /** Null if the value is no state of an object. */

@@ -4,7 +4,11 @@ import { Buffer } from "node:buffer";
 import type { Client } from "../../client/client.ts";
 import { callError } from "../../client/objects/call-error.ts";
 import { FetchedData } from "../../client/objects/fetched-data.ts";
+import type { ObjectHost } from "../../client/objects/object-calls.ts";
 import type { ObjectData, RowRange, StoredRow } from "../../client/objects/object-data.ts";
+import { shardOfKey } from "../../client/values/shard-key.ts";
+import { layoutOf, type FoundKeyspace } from "../../server/state/catalog/catalog-table.ts";
+import type { Shard } from "../../server/state/catalog/catalog.ts";
 import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import type { Row } from "../../server/state/commands/row.ts";
@@ -21,12 +25,26 @@ export const localData =
     return read === null ? laterData(kv, reader) : new LocalData(read);
   };
 
-/** `reader` returns null unless this node has a replica of the keyspace that is in good order. */
-export const keyspaceData =
-  (kv: Pick<Client, "get" | "list">, reader: () => LocalReader | null) => (): ObjectData => {
-    const read = reader();
+/**
+ * `find` looks the keyspace up in the catalog of this node. `readerOf` returns null unless this node has a replica of the
+ * shard that is in good order.
+ */
+export const keyspaceData = (
+  kv: Pick<Client, "get" | "list">,
+  find: () => FoundKeyspace | null,
+  readerOf: (shard: Shard) => LocalReader | null,
+): Pick<ObjectHost, "data" | "layout"> => ({
+  data(key) {
+    const found = find();
+    const shard = found?.shards[shardOfKey(key, layoutOf(found))];
+    const read = shard === undefined ? null : readerOf(shard);
     return read === null ? new FetchedData(kv) : new ReplicaData(read);
-  };
+  },
+  layout() {
+    const found = find();
+    return found !== null && found.shards.length > 1 ? layoutOf(found) : null;
+  },
+});
 
 async function laterData(
   kv: Pick<Client, "get">,

@@ -39,7 +39,10 @@ export type { ChangesOptions, ObjectChange } from "./changes.ts";
 export type { EmbeddedNodeOptions } from "../options.ts";
 
 export interface ServiceKeyspace {
-  /** The keyspace that stores the objects. Calls fail with `no_keyspace` until it exists. Default: `default`. */
+  /**
+   * The keyspace that stores the objects. If it has shards, the objects are spread over them by their ids. Calls fail with
+   * `no_keyspace` until it exists. Default: `default`.
+   */
   readonly keyspace?: string;
 }
 
@@ -72,13 +75,15 @@ export async function serve(
   );
   const isOfDefault = keyspace === defaultKeyspace;
   const kv = isOfDefault ? node.kv : node.kv.keyspace(keyspace);
-  const data = isOfDefault
-    ? localData(kv, () => server.reader())
-    : keyspaceData(kv, () => server.shards.readerOf(keyspace));
+  const { catalog, replicas } = server.shards;
+  const find = () => catalog.table.find(keyspace);
+  const stored = isOfDefault
+    ? { data: localData(kv, () => server.reader()) }
+    : keyspaceData(kv, find, (shard) => replicas.preferred(shard)?.reader() ?? null);
   const warn = (text: string): void => server.log.warn(text);
   const registry = new ObjectRegistry({
     kinds: kinds as readonly AnyKind[],
-    host: { kv, data, clock: server.clock },
+    host: { kv, ...stored, clock: server.clock },
     warn,
   });
   const port = objectPort(registry, (text) => server.log.error(text));
@@ -87,6 +92,7 @@ export async function serve(
   if (ofNode === undefined) void endWithNode(node);
   const { ready, ...served } = node;
   await ready();
+  if (!isOfDefault && find() === null) warn(awaitedKeyspace(keyspace));
   return {
     ...served,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
@@ -96,6 +102,10 @@ export async function serve(
     },
   };
 }
+
+/** The service does not create it, because the number of shards is a choice of the operator that cannot be changed. */
+const awaitedKeyspace = (name: string): string =>
+  `calls fail until the keyspace ${name} exists; make it with kv keyspace create ${name}, and add --shards N to spread its objects`;
 
 /** `ofNode` is undefined if the command line has the options of the node. */
 function separated(options: ServiceKeyspace | undefined) {

@@ -32,7 +32,7 @@ import { exitCodes, StartError } from "../process/exit.ts";
 import { diskErrorIn } from "../process/fatal-error.ts";
 import { labelledLog } from "../process/log.ts";
 import { systemRandom } from "../process/system.ts";
-import { suspectOf, type LocalReader } from "../running/group-keeper.ts";
+import { suspectOf } from "../running/group-keeper.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import { ReplicaKeeper, type ReplicaKeeperOptions } from "./replica-keeper.ts";
 import { shardMetrics } from "./shard-metrics.ts";
@@ -87,11 +87,16 @@ export class NodeShards {
     return reportOfReplicas(this.replicas);
   }
 
-  get metrics(): Metric[] {
+  metrics(relayed: number): Metric[] {
     const role = this.#options.cluster()?.node.leadership.role;
     if (role === undefined) return [];
     const topology = role === "leader" ? this.keyspaces.topology() : null;
-    return shardMetrics({ catalog: this.catalog.table.current, replicas: this.replicas, topology });
+    return shardMetrics({
+      catalog: this.catalog.table.current,
+      replicas: this.replicas,
+      topology,
+      relayed,
+    });
   }
 
   get #directory(): NodeDirectory {
@@ -124,12 +129,6 @@ export class NodeShards {
       keeper.abandon();
       return null;
     }
-  }
-
-  /** Reads the data of a keyspace at this moment. Null unless its replica on this node is the best one to ask. */
-  readerOf(keyspace: string): LocalReader | null {
-    const shard = this.catalog.table.find(keyspace)?.shards[0];
-    return (shard && this.replicas.preferred(shard)?.reader()) ?? null;
   }
 
   /** Returns true if the error says that files of a replica are damaged. That replica is repaired, if it still runs. */

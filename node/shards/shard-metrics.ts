@@ -13,9 +13,11 @@ export interface ShardFigures {
   readonly replicas: Pick<Replicas<RunningReplica>, "running" | "problems">;
   /** Null unless this node leads group 0. Only that node lists all shards, so that each has one series. */
   readonly topology: Topology | null;
+  /** The requests that this node has relayed. */
+  readonly relayed: number;
 }
 
-export function shardMetrics({ catalog, replicas, topology }: ShardFigures): Metric[] {
+export function shardMetrics({ catalog, replicas, topology, relayed }: ShardFigures): Metric[] {
   const { running, problems } = replicas;
   const shards = catalog.shards.filter(({ isDeleted }) => !isDeleted);
   if (shards.length === 0 && problems.length === 0) return [];
@@ -62,6 +64,12 @@ export function shardMetrics({ catalog, replicas, topology }: ShardFigures): Met
       "Writes that wait for their result.",
       own(({ pendingWriteCount }) => pendingWriteCount),
     ),
+    counter(
+      "kv_shard_log_syncs_total",
+      "Syncs of the replica's log.",
+      own(({ measures }) => measures.logSync.counts.reduce((sum, count) => sum + count)),
+    ),
+    counter("kv_shard_relayed_requests_total", "Requests that this node has relayed.", relayed),
     gauge(
       "kv_shard_data_bytes",
       "Size of the data, as the quota counts it.",

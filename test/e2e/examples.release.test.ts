@@ -141,6 +141,12 @@ test("the manual begins with the counter", () => {
   const [, code = ""] = readFileSync(join(root, "examples/counter.ts"), "utf8").split("*/\n\n");
   const page = manualPages().find(({ path }) => path === "docs/services.md");
   assert.ok(page?.text.includes(`\`\`\`typescript\n// counter.ts\n${code}\`\`\``));
+  const [, partitioned = ""] = readFileSync(
+    join(root, "examples/partitioned-counter.ts"),
+    "utf8",
+  ).split("*/\n\n");
+  const lastLine = /```typescript\n(if \(import.*\n)```/.exec(page?.text ?? "")?.[1] ?? "";
+  assert.is(partitioned, code.replace(/^if \(import.*\n/m, lastLine), "only the last line differs");
 });
 
 test.run();

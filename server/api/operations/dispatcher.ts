@@ -189,7 +189,7 @@ export class HttpDispatcher {
     const operation = resource.operations.get(call.head.method);
     const isStream = operation?.mayStream === true && call.head.method === "GET";
     const request = {
-      ...{ call, path, token, needsReplica: operation !== undefined },
+      ...{ call, path, token, needsReplica: operation !== undefined, operationId: operation?.id },
       refuse: (failure: Failure) =>
         isStream ? unstreamed(call.head, failure) : refusal(call, failure),
       answerHere: (objects = port.objects) =>

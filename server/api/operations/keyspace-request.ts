@@ -30,6 +30,7 @@ export interface KeyspaceRequest {
   readonly answerHere: (objects?: ObjectPort) => Answering;
   /** If false, the answer depends on no data, so `answerHere` gives it for every keyspace that exists. */
   readonly needsReplica: boolean;
+  readonly operationId?: string | undefined;
 }
 
 export interface KeyspaceRouter {

@@ -13,7 +13,10 @@
  *
  * A node whose own replica is in good order does all steps. No node relays a request that it has got by the relay.
  * A request for all shards takes steps 4 to 7 for each, and the first node merges the answers.
- * A node that has the methods of the keyspace's objects runs their calls itself, with or without a replica.
+ *
+ * A node that has the methods of the keyspace's objects can run their calls with or without a replica. Without shards it
+ * always does. With shards, the first replica with the method runs the call, and the leader is asked first. So the calls of
+ * an object meet on one node, and share their transactions.
  *
  * The catalog of a node may be old. So the node reads the newest one before it says that a keyspace does not exist. An old
  * list of replicas only costs attempts, because a node without a serving replica rejects the request.
@@ -44,7 +47,7 @@ import type { Limits } from "../../limits.ts";
 import type { Clock, Network, Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { Relay, type RelayedAnswer, type RelayedRequest } from "../../replica/relay/relay.ts";
-import { ShardRouting } from "../../replica/relay/routing.ts";
+import { ShardRouting, type ShardRoutingOptions } from "../../replica/relay/routing.ts";
 import { stoppingFailure } from "../../replica/requests/failures.ts";
 import type { CatalogAccess } from "../../replica/shards/catalog-access.ts";
 import type { Replicas } from "../../replica/shards/replicas.ts";
@@ -69,7 +72,8 @@ import {
 import {
   arrivedOf,
   attemptOf,
-  historyAttemptOf,
+  hasCode,
+  lacksMethod,
   relayedAnswerOf,
   relayedContentOf,
 } from "./relayed-forms.ts";
@@ -99,8 +103,10 @@ export interface KeyspaceRequestsOptions {
 interface ShardRequest extends Pick<KeyspaceRequest, "call" | "path" | "refuse"> {
   /** It comes from the prompt, or from the program around the node. */
   readonly isTrusted: boolean;
-  /** Decides after which answers another replica is asked. */
-  readonly attemptOf?: typeof attemptOf;
+  /** Whether the next replica is asked after this answer, which says that nothing was executed. */
+  readonly isInsufficient?: (answer: OperationAnswer) => boolean;
+  /** It calls an object in a keyspace with shards. */
+  readonly isCall?: boolean;
 }
 
 /** `map`: the node answers from its catalog. */
@@ -112,6 +118,8 @@ export class KeyspaceRequests {
   readonly relay: Relay;
   readonly #options: KeyspaceRequestsOptions;
   readonly #routing: ShardRouting;
+  /** Has its own experience, because a node that lacks a method serves all other requests. */
+  readonly #callRouting: ShardRouting;
   readonly #apis = new WeakMap<ServedReplica, ReplicaApi>();
   /** By keyspace. Only the objects of their ports are used. */
   readonly #objectGates = new Map<string, KeyspaceGate>();
@@ -127,10 +135,15 @@ export class KeyspaceRequests {
       onBug: (error) => node.onBug?.(error),
       execute: (request, signal) => this.#execute(request, signal),
     });
-    this.#routing = new ShardRouting({
+    const routing: ShardRoutingOptions = {
       ...{ clock, limits },
       nodesFor: (shard) => replicas.nodesFor(shard),
       isSilent: (id) => id !== self && this.relay.isSilent(id),
+    };
+    this.#routing = new ShardRouting(routing);
+    this.#callRouting = new ShardRouting({
+      ...routing,
+      knownLeader: ({ group }) => replicas.serving(group)?.node?.leadership.leaderId ?? null,
     });
   }
 
@@ -208,9 +221,21 @@ export class KeyspaceRequests {
       return merged.then((answer) => ("code" in answer ? refuse(answer) : answer));
     }
     if (!request.needsReplica) return request.answerHere();
-    const objects = this.#shardIn(found, choice) && this.#objectsFor(request, isTrusted);
-    if (objects !== null) return request.answerHere(objects);
-    return this.#answerOn(found, choice, request);
+    const isCall = request.operationId === callObject.id && this.#shardIn(found, choice) !== null;
+    return isCall ? this.#call(found, choice, request) : this.#answerOn(found, choice, request);
+  }
+
+  async #call(
+    found: FoundKeyspace,
+    shard: number,
+    request: KeyspaceRequest & ShardRequest,
+  ): Promise<OperationAnswer> {
+    const objects = this.#objectsFor(request);
+    if (found.shards.length === 1)
+      return objects === null ? this.#answerOn(found, shard, request) : request.answerHere(objects);
+    const call = { ...request, isCall: true, isInsufficient: lacksMethod };
+    const answer = await this.#answerOn(found, shard, call);
+    return objects !== null && lacksMethod(answer) ? request.answerHere(objects) : answer;
   }
 
   /** For a request that every shard answers alike. A shard without a majority is the last choice. */
@@ -247,21 +272,21 @@ export class KeyspaceRequests {
       // A client could not find a node at which the replicas of all shards have enough history.
       return known === null
         ? answer
-        : this.#route(known, placeIn(found, shard), { ...request, attemptOf: historyAttemptOf });
+        : this.#route(known, placeIn(found, shard), {
+            ...request,
+            isInsufficient: ({ status }) => status === 410,
+          });
     };
     const { clock, limits } = this.#options;
     return { keyspace: name, layout: layoutOf(found), clock, limits, merging: this.#merging, ask };
   }
 
-  /** The objects as the client may use them. Null unless the request is a call that this node can run. */
-  #objectsFor({ call, path, token }: KeyspaceRequest, isTrusted: boolean): ObjectPort | null {
+  /** The objects as the client may use them. Null if this node has no methods for the keyspace. */
+  #objectsFor({ path, token, isTrusted }: KeyspaceRequest & ShardRequest): ObjectPort | null {
     const { gate, objectsIn, port } = this.#options;
     const { name: keyspace } = path;
     const objects = objectsIn(keyspace);
-    if (objects === null) return null;
-    const { operations } = routes.resourceOf(path.prefix + path.target);
-    if (operations.get(call.head.method)?.id !== callObject.id) return null;
-    if (isTrusted) return objects;
+    if (objects === null || isTrusted) return objects;
     const scope = { keyspace, open: { ...port, objects }, storeOf: () => port.store };
     const own = this.#objectGates.get(keyspace) ?? new KeyspaceGate(gate, scope);
     this.#objectGates.set(keyspace, own);
@@ -293,7 +318,7 @@ export class KeyspaceRequests {
     const { call, path, refuse, isTrusted } = request;
     const [shard, place] = [this.#shardIn(found, number), placeIn(found, number)];
     if (shard === null) return refuse(missingShard(place));
-    const replica = this.#options.replicas.preferred(shard);
+    const replica = request.isCall ? null : this.#options.replicas.preferred(shard);
     if (replica === null && this.#isStopping && !isTrusted) return refuse(stoppingFailure);
     if (replica === null) return this.#route(shard, place, request);
     const resource = routes.resourceOf(path.prefix + path.target);
@@ -326,11 +351,11 @@ export class KeyspaceRequests {
         : ({ kind: "answered", answer } as const);
     };
     if (isShort) this.#shortCount++;
-    const routed = this.#routing.route({
+    const routed = (request.isCall ? this.#callRouting : this.#routing).route({
       ...{ shard, signal, isWrite: isWrite(method, target) },
       attempt: (to) =>
-        (to === self ? here() : this.relay.send(to, relayed, signal)).then(
-          request.attemptOf ?? attemptOf,
+        (to === self ? here() : this.relay.send(to, relayed, signal)).then((ended) =>
+          attemptOf(ended, request.isInsufficient),
         ),
     });
     const result = await routed.finally(() => void (isShort && this.#shortCount--));
@@ -371,10 +396,9 @@ export class KeyspaceRequests {
 
 /** Keeps the status and the code of an answer to `/readyz`. */
 function withoutDetail(answer: OperationAnswer): OperationAnswer {
-  const { status, body } = answer;
+  const { status } = answer;
   if (status === 200) return { status, headers: { "Cache-Control": "no-store" }, body: null };
-  const text = body instanceof Uint8Array ? new TextDecoder().decode(body) : body;
-  const isStale = typeof text === "string" && text.includes('"code":"stale"');
+  const isStale = hasCode(answer, "stale");
   const detail = "this node cannot serve the keyspace with this id now";
   return problemAnswer({ ok: false, code: isStale ? "stale" : "no_leader", detail });
 }

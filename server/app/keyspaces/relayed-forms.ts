@@ -59,7 +59,10 @@ export function relayedAnswerOf(answer: OperationAnswer): RelayedAnswer {
   };
 }
 
-export function attemptOf(result: RelayResult): RelayAttempt<OperationAnswer> {
+export function attemptOf(
+  result: RelayResult,
+  isInsufficient?: (answer: OperationAnswer) => boolean,
+): RelayAttempt<OperationAnswer> {
   if (result.kind !== "answered") return result;
   const { status, headers, body } = result.answer;
   if (unexecutedHeader in headers && !(body instanceof ReadableStream)) {
@@ -72,12 +75,16 @@ export function attemptOf(result: RelayResult): RelayAttempt<OperationAnswer> {
     body instanceof ReadableStream
       ? new Response(body, { status, headers })
       : { status, headers, body };
+  if (isInsufficient?.(answer) === true) return { kind: "unavailable", answer };
   return { kind: "answered", answer, leader: leader === undefined ? null : nodeId(Number(leader)) };
 }
 
-/** Like `attemptOf`, but a replica whose history is too short counts as unavailable. */
-export function historyAttemptOf(result: RelayResult): RelayAttempt<OperationAnswer> {
-  const attempt = attemptOf(result);
-  const isCompacted = attempt.kind === "answered" && attempt.answer.status === 410;
-  return isCompacted ? { kind: "unavailable", answer: attempt.answer } : attempt;
+export function hasCode({ body }: OperationAnswer, code: Failure["code"]): boolean {
+  const text = body instanceof Uint8Array ? new TextDecoder().decode(body) : body;
+  return typeof text === "string" && text.includes(`"code":"${code}"`);
+}
+
+/** Whether a node has not run a call of an object, because it has no such kind or method. */
+export function lacksMethod(answer: OperationAnswer): boolean {
+  return answer.status === 404 && hasCode(answer, "not_found");
 }

@@ -17,8 +17,10 @@ import type { Clock } from "../../ports.ts";
 import type { Backups } from "../../replica/requests/backups.ts";
 import type { RunningReplica } from "../../replica/shards/replicas.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
-import type { Failure } from "../../store/failure.ts";
+import { notApplied, type Failure } from "../../store/failure.ts";
+import type { ObjectPort } from "../../store/objects.ts";
 import { ofShard, subjectOf } from "./keyspace-failures.ts";
+import { ShardRules } from "./shard-rules.ts";
 import type { ShardStore } from "./shard-store.ts";
 
 export interface ServedReplica extends RunningReplica {
@@ -51,7 +53,7 @@ export class ReplicaApi {
     this.#replica = replica;
     this.#options = options;
     const open: ClientPort = {
-      ...{ store, objects, keyspaces: port.keyspaces },
+      ...{ store, objects: objectsOfShard(objects, options.place), keyspaces: port.keyspaces },
       deno: new DenoDatabases(store, clock),
       lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
       operations: { ...port.operations, backup: () => backups.make() },
@@ -84,6 +86,18 @@ export class ReplicaApi {
       [shardHeader]: shardHeaderValue(place.shard, leader),
     });
   }
+}
+
+/** The methods of a node reach all shards, so the store of this replica does not see the key of a call. */
+function objectsOfShard(objects: ObjectPort, place: ShardPlace): ObjectPort {
+  if (place.shards === 1) return objects;
+  const rules = new ShardRules(place);
+  return {
+    async call(asked) {
+      const failure = rules.key(`${asked.kind}/${asked.id}`);
+      return failure === null ? objects.call(asked) : notApplied(failure);
+    },
+  };
 }
 
 /** The sentences of a store speak of "the nodes" and "the leader", which are those of the shard here. */

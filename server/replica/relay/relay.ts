@@ -45,6 +45,8 @@ export interface RelayOptions {
 }
 
 export class Relay {
+  /** The requests for shards that this node has sent to another one. */
+  sentCount = 0;
   readonly #line: RelayLine;
   readonly #caller: RelayCaller;
   readonly #executor: RelayExecutor;
@@ -71,6 +73,7 @@ export class Relay {
    * A stream that breaks fails with a `RelayBroken`.
    */
   send(to: NodeId, request: RelayedRequest, signal: AbortSignal): Promise<RelayResult> {
+    if (request.group > 0) this.sentCount++;
     return new Promise((resolve) => this.#caller.send(to, { request, signal, resolve }));
   }
 

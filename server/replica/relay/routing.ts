@@ -23,6 +23,8 @@ export interface ShardRoutingOptions {
   /** The nodes that may serve the shard, the best first. */
   readonly nodesFor: (shard: Shard) => readonly NodeId[];
   readonly isSilent: (node: NodeId) => boolean;
+  /** The leader, if this node knows it better than from the last answer. */
+  readonly knownLeader?: (shard: Shard) => NodeId | null;
 }
 
 export type RelayAttempt<Answer> =
@@ -121,8 +123,9 @@ export class ShardRouting {
   }
 
   /** The leader saves a hop. */
-  #inOrder(shard: Shard, { leader, failed }: Experience): NodeId[] {
-    const { isSilent, nodesFor } = this.#options;
+  #inOrder(shard: Shard, { leader: named, failed }: Experience): NodeId[] {
+    const { isSilent, knownLeader, nodesFor } = this.#options;
+    const leader = knownLeader?.(shard) ?? named;
     const rankOf = (id: NodeId): number => {
       if (isSilent(id)) return 2 + failed.size;
       if (id === leader) return 0;

@@ -3,13 +3,16 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
+import { shardOfKey } from "../../../client/values/shard-key.ts";
 import { setupOf } from "../../../node/flags.ts";
 import { prepareNode } from "../../../node/prepare-node.ts";
 import { object, serve } from "../../../node/service/service.ts";
 import { must } from "../../../server/raft/assert.ts";
+import { askPort } from "../../e2e/http.ts";
+import { until } from "../../e2e/wait.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { startMembers } from "../embedded-nodes.ts";
-import { recordKeyspace } from "./keyspace-nodes.ts";
+import { recordKeyspace, settleMs, startedServer, untilShardsSettle } from "./keyspace-nodes.ts";
 
 const counter = object(
   "counter",
@@ -64,6 +67,70 @@ scenario("objects in a keyspace count every call once, on every node", async (sc
     assert.is(await (await call("a", token)).text(), String(7 + at));
     assert.equal([(await call("b", token)).status, (await call("a", "")).status], [403, 401]);
   }
+});
+
+scenario("with shards, a call runs on the best node that has its method", async (scope) => {
+  // Only node 1 has the method `newer`, and node 3 has no code.
+  const kindOn = (id: number) =>
+    object("place", {}, { node: () => id, ...(id === 1 && { newer: () => id }) });
+  const { nodes, options, lines } = await startMembers(scope, async (own) =>
+    own.id === 3
+      ? startedServer(own)
+      : { ...(await serve([kindOn(own.id)], { ...own, keyspace: "shop" })), server: null },
+  );
+  assert.match(lines.join("\n"), "make it with kv keyspace create shop, and add --shards N");
+  const plain = must(nodes[2].server, "node 3 is plain");
+  const on = [[2, 1, 3], [3, 2], [3]];
+  await recordKeyspace(plain, { name: "shop", on });
+  await untilShardsSettle(plain);
+  const ids = Array.from({ length: 50 }, (_, at) => `id-${at}`);
+  const idOn = (shard: number) =>
+    ids.find((id) => shardOfKey(`place/${id}`, { shards: 3, depth: 2 }) === shard);
+  const ports = options.map(({ id, cluster }) =>
+    Number(String(cluster).split(",")[id - 1]?.split(":").at(-1)),
+  );
+  const headers: Record<string, string> = {};
+  const onAll = (method: string, path: string) =>
+    Promise.all(ports.map((port) => askPort(port, method, `/keyspaces/shop${path}`, { headers })));
+  for (const [shard, [leader]] of on.entries()) {
+    await until(`node ${leader} leads shard ${shard}`, settleMs, async () => {
+      const answers = await onAll("GET", `/shards/${shard}/v1/status`);
+      return answers.every((answer) => answer.json()["leaderId"] === leader);
+    });
+  }
+  const results = async (path: string) =>
+    (await onAll("POST", path)).map((each) =>
+      each.status === 200 ? each.text : each.json()["code"],
+    );
+  const call = (shard: number, method: string) =>
+    results(`/v1/objects/place/${idOn(shard)}/${method}`);
+
+  assert.equal(await call(0, "node"), ["2", "2", "2"], "the leader");
+  assert.equal(await call(0, "newer"), ["1", "1", "1"], "the leader has older code");
+  assert.equal(await call(1, "node"), ["2", "2", "2"], "the leader has no code");
+  assert.equal(await call(2, "node"), ["1", "2", "not_found"], "no replica has the code");
+  assert.equal(await call(0, "none"), Array(3).fill("not_found"));
+  assert.equal(await results(`/shards/0/v1/objects/place/${idOn(0)}/node`), ["2", "2", "2"]);
+  assert.equal(
+    await results(`/shards/2/v1/objects/place/${idOn(0)}/node`),
+    Array(3).fill("cross_shard"),
+  );
+  assert.equal((await results("/v1/objects/place/a%7Bb%7D/node")).slice(0, 2), [
+    "bad_request",
+    "bad_request",
+  ]);
+
+  const body = JSON.stringify({
+    name: "web",
+    rights: { keyspaces: { shop: { write: [`place/${idOn(2)}`] } } },
+  });
+  const made = await askPort(must(ports[0], "node 1"), "POST", "/v1/tokens", {
+    headers: { "content-type": "application/json" },
+    body,
+  });
+  headers["authorization"] = `Bearer ${String(made.json()["token"])}`;
+  assert.equal(await call(2, "node"), ["1", "2", "not_found"]);
+  assert.equal(await call(0, "node"), Array(3).fill("forbidden"));
 });
 
 test("an invalid name of a keyspace starts no node", async () => {
