@@ -92,6 +92,8 @@ function selectedIn(
           "delete it, or select the others with --keyspace",
       );
     }
+    // A creation may wait for a node for a long time. No replica has started until then, so there is no data.
+    if (names.length === 0 && each.shards.every(({ founders }) => founders === null)) continue;
     found.push(each);
   }
   return { ok: true, found };

@@ -18,12 +18,13 @@ import { inDirectory } from "../../../node/directory/node-directory.ts";
 import { encodeCommand } from "../../../server/state/commands/command-codec.ts";
 import { frameCommand } from "../../../server/state/commands/command-header.ts";
 import { index, nodeId } from "../../../server/raft/entry.ts";
+import { withoutKeyspace } from "../../../server/state/catalog/catalog.ts";
 import { abandonFiles, openAlone } from "../../../storage/directory/group-making.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { freeCluster } from "../embedded-nodes.ts";
 import { backupScene, loneNode, refusalOf } from "./backup-scene.ts";
-import { settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
+import { planAt, recordKeyspace, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
 
 const sqlite = "SQLite format 3";
 const partsOf = (file: string): string =>
@@ -66,6 +67,10 @@ scenario("a backup has every shard, or fails", async (scope) => {
   // The failed backup has given back the part of group 0.
   assert.ok(readFileSync(await scene.backUp("plain", ["default"]), "latin1").startsWith(sqlite));
   assert.equal(readdirSync(scene.folder).sort(), ["all", "plain", "some"]);
+
+  await recordKeyspace(scene.serverOf(1), { name: "forming", on: [2] });
+  await planAt(scene.serverOf(1), (catalog) => withoutKeyspace(catalog, 1));
+  assert.is(partsOf(await scene.backUp("rest")), "kv-backup.json default.sqlite shop.0.sqlite");
 });
 
 scenario("a part that breaks off ends the download, and frees the other parts", async (scope) => {
