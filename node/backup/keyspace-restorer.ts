@@ -234,7 +234,7 @@ export class KeyspaceRestorer {
   }
 
   async #copy(group: number, old: ReplacedShard, source: SeedSource) {
-    const { clock, cluster, directory } = this.#options;
+    const { clock, cluster, directory, shards } = this.#options;
     const { place, replicas, identity: own } = directory;
     const { appliedIndex, appliedTimeMs, configuration: last } = source.head.applied;
     const features = last?.features ?? [];
@@ -248,7 +248,8 @@ export class KeyspaceRestorer {
     }
     const timeMs = Math.floor(clock.wallMs());
     const end = { index: source.log?.lastIndex ?? appliedIndex, timeMs: appliedTimeMs };
-    const index = shardIndexAfterLoss(old === null ? [end] : [end, old.shard.start], timeMs);
+    const known = old === null ? [end] : [end, old.shard.start];
+    const index = shardIndexAfterLoss(known, timeMs, shards.catalog.table.current.head.indexLead);
     const founder = { node: own.nodeId, incarnation: drawIncarnation() };
     const members = configuration([memberOfShard(founder, "voter")]);
     const { node: nodeId, incarnation } = founder;

@@ -13,7 +13,10 @@ import { encodeCatalogCommand } from "../../server/state/catalog/catalog-command
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import {
   entriesPerSecondMax,
+  firstIndexOfShard,
   indexByClock,
+  indexesOfShard,
+  shardStartMax,
   type Catalog,
   type ShardStart,
 } from "../../server/state/catalog/catalog.ts";
@@ -94,13 +97,21 @@ export type ShardMoment = Pick<ShardStart, "index" | "timeMs">;
 
 /**
  * Like `indexAfterLoss`, for a shard. Its log has begun at the index of the clock, so the distance from `known` is ahead of
- * the clock for hours. The result therefore grows with the time since then: a second restore begins above the first one.
+ * the clock for hours. The result therefore grows with the time since then, and is always ahead of the clock: a second restore
+ * begins above the first one, also from another backup. It stays in the range of the shard. `indexLead` is that of the catalog.
  */
-export function shardIndexAfterLoss(known: readonly ShardMoment[], wallMs: number): Index {
+export function shardIndexAfterLoss(
+  known: readonly ShardMoment[],
+  wallMs: number,
+  indexLead = 0,
+): Index {
   const after = known.map(({ index: last, timeMs }) => {
     const since = Math.floor((Math.max(0, wallMs - timeMs) / 1000) * entriesPerSecondMax);
-    const byTime = Math.min(since, Math.max(0, indexByClock(wallMs)), clockIndexMax / 2);
-    return indexAfterLoss(index(last + byTime), wallMs);
+    const room = Math.max(0, shardStartMax - (last % indexesOfShard));
+    const byTime = Math.min(since, Math.max(0, indexByClock(wallMs)), room);
+    const number = Math.floor(last / indexesOfShard);
+    const byClock = firstIndexOfShard(number, wallMs, Math.max(indexLead, lostEntriesMax));
+    return Math.max(last + byTime + lostEntriesMax, byClock);
   });
   return index(Math.max(...after));
 }

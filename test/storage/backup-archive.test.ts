@@ -61,4 +61,16 @@ test("each later restore of a young shard begins above the entries of the one be
   assert.ok(shardIndexAfterLoss([backup, replaced], timeMs + 2_000) >= replaced.index + 2 ** 32);
 });
 
+test("a restore begins above an earlier one from another backup, and within the range of its shard", () => {
+  const [created, wallMs] = [Date.UTC(2026, 5), Date.UTC(2026, 6)];
+  for (const base of [0, 5 * 2 ** 47]) {
+    const older = { index: base + indexByClock(created) + 9, timeMs: created };
+    const newer = { index: older.index + 1, timeMs: wallMs - 1_000 };
+    const first = shardIndexAfterLoss([older], wallMs);
+    assert.ok(shardIndexAfterLoss([newer], wallMs + 60_000) >= first + 60 * 50_000);
+    const late = { index: base + 2 ** 46, timeMs: created };
+    assert.ok(shardIndexAfterLoss([late], Date.UTC(9999)) < base + 2 ** 47 - 2 ** 44);
+  }
+});
+
 test.run();

@@ -63,7 +63,7 @@ export function withNewKeyspace(
   const keyspace = { id, name, replicas, maxBytes, zones, createdMs: wallMs, isDeleted: false };
   const common = { keyspace: id, clusterId: topology.clusterId, wanted: [], wallMs, features };
   const added = Array.from({ length: count }, (_, number) =>
-    newShard({ ...common, group: id + number, number }),
+    newShard({ ...common, group: id + number, number, indexLead: head.indexLead }),
   );
   const next = {
     ...{ ...catalog, head: { ...head, nextGroup: id + count } },

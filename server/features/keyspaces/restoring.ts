@@ -17,6 +17,7 @@ import {
   votesOn,
   withEachShard,
   withFoundingReplicas,
+  withoutShards,
   type Catalog,
   type Keyspace,
   type ReplicaId,
@@ -129,9 +130,7 @@ export function withRestoredShard(catalog: Catalog, placing: SeedPlacing): Catal
     wallMs: start.timeMs,
     features: [],
   });
-  const others = withEachShard(catalog, (shard) =>
-    shard.group === old?.shard.group ? { ...shard, wanted: [], isDeleted: true } : shard,
-  );
+  const others = withoutShards(catalog, (shard) => shard.group === old?.shard.group);
   const added = {
     ...others,
     keyspaces: old === null ? [...catalog.keyspaces, keyspace] : catalog.keyspaces,

@@ -37,6 +37,8 @@ export interface CatalogHead {
   readonly nextGroup: number;
   /** The number of operators' changes. Each of them writes this row, so no two are based on the same plan. */
   readonly plans: number;
+  /** The indexes of all deleted shards are less than this far ahead of the clock. A restored shard is ahead. Default: 0. */
+  readonly indexLead?: number;
 }
 
 export interface Keyspace {
@@ -103,6 +105,8 @@ export interface CatalogNode {
   readonly zone: string | null;
   /** The node gets no replicas. */
   readonly isDrained: boolean;
+  /** The incarnation that `member replace` ends. The node counts as drained while it has this one. */
+  readonly replaced?: string | undefined;
 }
 
 /** Each list is sorted by the number in the keys of its rows. */
@@ -176,12 +180,23 @@ export interface NewShard extends Pick<
   readonly wallMs: number;
   /** The features in force in group 0. */
   readonly features: readonly string[];
+  /** The value in the head of the catalog. */
+  readonly indexLead?: number | undefined;
 }
 
-/** The log begins at an index that follows from the clock, so a keyspace that is created again repeats no revision. */
-export function newShard({ wallMs, features, ...place }: NewShard): Shard {
-  const byClock = Math.min(Math.max(1, indexByClock(wallMs)), indexesOfShard / 2);
-  const index = place.number * indexesOfShard + byClock;
+/** A wrong clock must not use up the range of a shard. */
+const shardIndexByClock = (wallMs: number): number =>
+  Math.min(Math.max(1, indexByClock(wallMs)), indexesOfShard / 2);
+
+/** No log begins later in the range of its shard, unless its data requires that. */
+export const shardStartMax = 0.75 * indexesOfShard;
+
+/** The first index follows from the clock and from the deleted shards, so a keyspace that is created again repeats no revision. */
+export const firstIndexOfShard = (number: number, wallMs: number, indexLead = 0): number =>
+  number * indexesOfShard + Math.min(shardIndexByClock(wallMs) + indexLead, shardStartMax);
+
+export function newShard({ wallMs, features, indexLead, ...place }: NewShard): Shard {
+  const index = firstIndexOfShard(place.number, wallMs, indexLead);
   const start: ShardStart = { index, timeMs: wallMs, features, isEmpty: true };
   const empty = { replicas: [], founders: null, voters: [], revision: 0, isDeleted: false };
   return { ...place, start, ...empty };
@@ -217,7 +232,19 @@ export function withoutKeyspace(catalog: Catalog, id: number): Catalog {
   const keyspaces = catalog.keyspaces.map((each) =>
     each.id === id ? { ...each, isDeleted: true } : each,
   );
-  return withEachShard({ ...catalog, keyspaces }, (shard) =>
-    shard.keyspace === id ? { ...shard, wanted: [], isDeleted: true } : shard,
+  return withoutShards({ ...catalog, keyspaces }, ({ keyspace }) => keyspace === id);
+}
+
+/** The index of the clock changes once a second, and the clocks of two nodes may differ by some seconds. */
+const clockErrorEntries = 16 * entriesPerSecondMax;
+
+/** The catalog in which the selected shards are deleted. It remembers how far their indexes may be ahead of the clock. */
+export function withoutShards(catalog: Catalog, selects: (shard: Shard) => boolean): Catalog {
+  const leads = catalog.shards.filter(selects).map(({ start }) => {
+    return (start.index % indexesOfShard) - shardIndexByClock(start.timeMs) + clockErrorEntries;
+  });
+  const indexLead = Math.max(catalog.head.indexLead ?? 0, ...leads);
+  return withEachShard({ ...catalog, head: { ...catalog.head, indexLead } }, (shard) =>
+    selects(shard) ? { ...shard, wanted: [], isDeleted: true } : shard,
   );
 }

@@ -62,6 +62,17 @@ scenario(
     assert.is(server.shards.catalog.table.find("mail")?.keyspace.maxBytes, 1e9);
     assert.match(await restoreAt(server, "copy", { file, source: "shop" }), /on nodes 1, 2, 3$/);
     await scene.assertRestored(kv, "copy", "shop");
+
+    // The backup of a restored keyspace is further ahead of the clock than the first backup.
+    const sources = [await scene.backUp("later", ["mail"]), file, null];
+    for (const source of sources) {
+      const before = await kv.keyspace("mail").put("probe", "1");
+      assert.ok((await server.shards.keyspaces.remove("mail")).ok);
+      if (source === null) await server.shards.keyspaces.create("mail", { replicas: 1 });
+      else assert.match(await restoreAt(server, "mail", { file: source }), /is restored/);
+      const after = await kv.keyspace("mail").put("probe", "2");
+      assert.ok(after.revision > before.revision, `revisions grow with the source ${source}`);
+    }
     assert.equal(
       scene.lines.filter((line) => /unknown to the cluster/.test(line)),
       [],
