@@ -162,6 +162,7 @@ export class NodeServer {
         standbyFailure: () => this.#following.failure,
         removeMember: (asked, remove) => this.shards.keyspaces.removeMember(asked, remove),
         replaceMember: (id, change) => this.shards.keyspaces.replaceMember(id, change),
+        drainedNodes: () => this.shards.keyspaces.drainedNodes(),
         hasKeyspace: (name) => this.shards.catalog.table.find(name) !== null,
       },
       () => this.http.reach,

@@ -12,6 +12,7 @@ import type { Taking } from "../../server/store/jobs.ts";
 export interface PromptStoreOptions extends NodeStoreOptions {
   readonly removeMember: ClusterKeyspaces["removeMember"];
   readonly replaceMember: ClusterKeyspaces["replaceMember"];
+  readonly drainedNodes: ClusterKeyspaces["drainedNodes"];
 }
 
 export class PromptStore extends NodeStore implements CommandStore {
@@ -19,6 +20,7 @@ export class PromptStore extends NodeStore implements CommandStore {
   readonly #reach: () => Reach;
   readonly #removeMember: PromptStoreOptions["removeMember"];
   readonly #replaceMember: PromptStoreOptions["replaceMember"];
+  readonly #drainedNodes: PromptStoreOptions["drainedNodes"];
 
   /** `reach` is first called with the first command. */
   constructor(options: PromptStoreOptions, reach: () => Reach) {
@@ -26,8 +28,14 @@ export class PromptStore extends NodeStore implements CommandStore {
     this.random = options.random;
     this.#removeMember = options.removeMember;
     this.#replaceMember = options.replaceMember;
+    this.#drainedNodes = options.drainedNodes;
     let known: Reach | undefined;
     this.#reach = () => (known ??= reach());
+  }
+
+  override async members(): Promise<MembersAnswer> {
+    const found = await super.members();
+    return found.ok ? { ...found, drained: this.#drainedNodes() } : found;
   }
 
   /** Only group 0 knows which members have replicas of keyspaces. */

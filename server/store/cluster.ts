@@ -10,6 +10,7 @@ import {
   namedObject,
   natural,
   nodeIdField,
+  optionalField,
   type ValueOf,
 } from "./field.ts";
 
@@ -70,6 +71,10 @@ export type ShownRole = MemberInfo["role"];
 export const membersJson = namedObject("Members", {
   members: frozenList(memberJson),
   revision: documented(natural, "The revision of this list. A change can name it."),
+  drained: optionalField(
+    frozenList(nodeIdField),
+    "With `drained`: the nodes that get no replicas.",
+  ),
 });
 export type MemberList = ValueOf<typeof membersJson>;
 export type MembersAnswer = Result<MemberList>;

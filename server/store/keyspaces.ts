@@ -30,7 +30,7 @@ export interface KeyspacePort {
   rebalance(isDryRun: boolean): Promise<Result<MovePlan>>;
   /** Resolves before replicas have moved. `isDrained: false` lets the node get replicas again. */
   drain(id: NodeId, isDrained: boolean): Promise<Result<MovePlan>>;
-  moves(): Promise<Result<{ readonly moves: readonly PendingMove[] }>>;
+  moves(): Promise<Result<PendingMoves>>;
   /** Needs no leader of group 0. */
   health(): Promise<Result<KeyspaceHealth>>;
 }
@@ -126,11 +126,27 @@ export const movePlanJson = namedObject("MovePlan", {
 });
 export type MovePlan = ValueOf<typeof movePlanJson>;
 
-export const pendingMoveJson = namedObject("PendingMove", {
+const pendingMoveJson = namedObject("PendingMove", {
   ...moveFields,
   obstacle: documented(nullableText, "Why the move cannot go on. Null if it can."),
 });
 export type PendingMove = ValueOf<typeof pendingMoveJson>;
+
+const pendingLeaderJson = namedObject("PendingLeader", {
+  keyspace: v.string(),
+  shard: natural,
+  leader: documented(nodeIdField, "The node that should lead."),
+});
+export type PendingLeader = ValueOf<typeof pendingLeaderJson>;
+
+export const pendingMovesJson = namedObject("Moves", {
+  moves: frozenList(pendingMoveJson),
+  leaders: optionalField(
+    frozenList(pendingLeaderJson),
+    "The other shards whose planned leader runs, and does not lead yet.",
+  ),
+});
+export type PendingMoves = ValueOf<typeof pendingMovesJson>;
 
 export const keyspaceHealthJson = namedObject("KeyspaceHealth", {
   problems: documented(sentences, "Shards that do not serve, and replicas of this node that lag."),

@@ -35,45 +35,61 @@ import { memberWords } from "./status-text.ts";
 const membersKind = (status: number) => ({
   ...plainKind("The current members.", membersJson, status),
   headers: etagHeaders,
-  make({ members, revision }: MemberList): HttpAnswer {
-    const answer = plainJson({ members, revision }, status);
+  make({ members, revision, drained }: MemberList): HttpAnswer {
+    const answer = plainJson({ members, revision, drained }, status);
     return { ...answer, headers: { ...answer.headers, ETag: `"${revision}"` } };
   },
 });
 
-function membersReply({ members, revision }: MemberList): ReplyForms {
-  const lines = members.map((member) =>
-    [...memberWords(member), ...(member.incarnation === null ? ["not started yet"] : [])].join(
-      ", ",
-    ),
-  );
+function membersReply({ members, revision, drained = [] }: MemberList): ReplyForms {
+  const drainOf = (id: NodeId): string[] => (drained.includes(id) ? ["drained"] : []);
+  const lines = members.map((member) => {
+    const start = member.incarnation === null ? ["not started yet"] : [];
+    return [...memberWords(member), ...start, ...drainOf(member.id)].join(", ");
+  });
   const rows = members.map(({ id, role, raft, http }) =>
-    [`${id}`, role, raft, http].map(renderLine),
+    [`${id}`, [role, ...drainOf(id)].join(", "), raft, http].map(renderLine),
   );
   const table = () => ({ header: ["id", "role", "raft", "http"], rows });
   const remark = `(${counted(members.length, "member", "members")}, revision ${revision})`;
-  return reply(lines.join("\n"), { members, revision }, { table, remark });
+  const json = { members, revision, ...(drained.length > 0 && { drained }) };
+  return reply(lines.join("\n"), json, { table, remark });
 }
 
 const listMembers = operation({
   id: "members",
   summary: "Lists the members",
   route: "GET /v1/members",
+  query: { drained: optionalField(booleanField, "Add the drained nodes, and never answer 304.") },
+  ignoresOtherParameters: true,
   headers: {
     "If-None-Match": documented(v.string(), "304 if one of these ETags is the current one."),
   },
   isLenient: true,
   answer: membersKind(200),
   ownAnswers: { 304: { description: "The members have not changed.", headers: etagHeaders } },
-  async run({ store }, _, { head }) {
+  async run({ store }, { drained }, { head }) {
     const found = await store.members();
     if (!found.ok) return found;
     const condition = readCondition(head, found.revision);
-    if (condition !== "unchanged") return condition ?? found;
+    // A drain does not change the ETag.
+    if (condition === null) return drained ? found : { ...found, drained: undefined };
+    if (condition !== "unchanged") return condition;
+    if (drained) return found;
     const headers = { ETag: `"${found.revision}"`, "Cache-Control": "no-store" };
     return { status: 304, headers, body: null };
   },
-  command: { name: "member list", help: "List the members", reply: membersReply },
+});
+
+const listCommand = ownCommand({
+  name: "member list",
+  help: "List the members",
+  fields: {},
+  isWrite: false,
+  async run(store, _, signal) {
+    const sent = await sendOperation(store, listMembers, { drained: true }, { signal });
+    return sent.ok ? membersReply(sent.answer) : sent;
+  },
 });
 
 // ------------------------------------------------------------------ changes
@@ -276,6 +292,7 @@ export const memberDeclarations: readonly Declaration[] = [
     wrongAction: (action) => `member has no action "${action}"`,
   },
   ...[listMembers, addMember, replaceMember, updateMember, removeMember, promoteMember],
+  listCommand,
   changeCommand("add", addMember, byPlace, "Add a node as a learner, which has no vote"),
   changeCommand("promote", promoteMember, byId, "Give a vote to a learner that has caught up"),
   removeCommand,

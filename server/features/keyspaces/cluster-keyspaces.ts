@@ -32,6 +32,7 @@ import type {
   KeyspacePort,
   KeyspaceSettings,
   MovePlan,
+  PendingMoves,
   ShardSettings,
 } from "../../store/keyspaces.ts";
 import { keyspaceInfo, keyspaceNamed, movesBetween } from "./catalog-views.ts";
@@ -45,12 +46,13 @@ import {
   withDrainMark,
   withNewKeyspace,
   withoutFormerMembers,
+  withReplacementMark,
   withSettings,
 } from "./decisions.ts";
 import { keyspaceHealth } from "./health.ts";
 import { nodesAre } from "./phrases.ts";
 import { withReplicasBalanced, type Topology } from "./placement.ts";
-import { keyspaceDetails, pendingMoves, type ShardSurvey } from "./shard-survey.ts";
+import { keyspaceDetails, pendingLeaders, pendingMoves, type ShardSurvey } from "./shard-survey.ts";
 import { nodeIn, topologyOf, type TopologySources } from "./topology.ts";
 
 export interface ClusterKeyspacesOptions extends Pick<
@@ -193,10 +195,16 @@ export class ClusterKeyspaces implements KeyspacePort {
     return [`node ${id} also votes for the keyspace default; before you remove it, ${step}`];
   }
 
-  async moves() {
-    return (
-      (await this.#refresh()) ?? { ok: true as const, moves: pendingMoves(await this.#survey()) }
-    );
+  /** Call it only on a member of a formed cluster. */
+  drainedNodes(): NodeId[] {
+    return this.topology().nodes.flatMap(({ id, isDrained }) => (isDrained ? [id] : []));
+  }
+
+  async moves(): Promise<Result<PendingMoves>> {
+    const failure = await this.#refresh();
+    if (failure !== null) return failure;
+    const survey = await this.#survey();
+    return { ok: true, moves: pendingMoves(survey), leaders: pendingLeaders(survey) };
   }
 
   /** Concurrent calls share one check, because probes need no token and a check reads all shards. */
@@ -210,12 +218,42 @@ export class ClusterKeyspaces implements KeyspacePort {
     return { ok: true, ...keyspaceHealth(await this.#survey(), self) };
   }
 
-  /** Calls `replace` unless a shard would lose its majority with the member's directory. */
+  /**
+   * Calls `replace` unless a shard would lose its majority with the member's directory. That directory counts as drained from the
+   * check on, so that no plan puts a replica there.
+   */
   async replaceMember(id: NodeId, replace: () => Promise<MembersAnswer>): Promise<MembersAnswer> {
     if (this.#options.cluster() === null) return replace();
-    const failure =
-      (await this.#refresh()) ?? replacementObstacle(this.#catalog, this.topology(), id);
-    return failure === null ? replace() : notApplied(failure);
+    const failure = await this.#refresh();
+    if (failure !== null) return notApplied(failure);
+    const marked = (catalog: Catalog, incarnation: string | undefined): CatalogAnswer => {
+      const node = this.#hasFeature ? nodeIn(this.topology(), id) : undefined;
+      return {
+        ok: true,
+        catalog: node ? withReplacementMark(catalog, node, incarnation) : catalog,
+      };
+    };
+    // A member that has not started has no directory, and its successor has the same empty incarnation.
+    const ending =
+      memberOf(this.#cluster.node.configurations.committed, id)?.incarnation || undefined;
+    const obstacle = () => replacementObstacle(this.#catalog, this.topology(), id);
+    const answer = await this.#checked(obstacle, (newest) => marked(newest, ending), replace);
+    if (!answer.ok && answer.outcome !== "unknown" && this.#hasFeature)
+      await this.#plan((newest) => marked(newest, undefined));
+    return answer;
+  }
+
+  /** Calls `change` if there is no obstacle. The check and `mark` are one plan. */
+  async #checked(
+    obstacle: () => Failure | null,
+    mark: Decision,
+    change: () => Promise<MembersAnswer>,
+  ): Promise<MembersAnswer> {
+    const checked = await this.#plan((newest, topology) => obstacle() ?? mark(newest, topology));
+    // If group 0 takes no writes, as with a full disk, it takes no plan either, and the change may be the remedy.
+    if (!checked.ok && ["conflict", "overloaded"].includes(checked.code)) return checked;
+    const failure = checked.ok ? null : obstacle();
+    return failure === null ? change() : notApplied(failure);
   }
 
   /**
@@ -230,13 +268,11 @@ export class ClusterKeyspaces implements KeyspacePort {
     const failure = await this.#refresh();
     if (failure !== null) return notApplied(failure);
     const wasDrained = nodeIn(this.topology(), id)?.isDrained ?? true;
-    const checked = await this.#plan(
-      (newest) => this.#removalObstacle(id, isForced) ?? this.#marked(newest, id, true),
+    const answer = await this.#checked(
+      () => this.#removalObstacle(id, isForced),
+      (newest) => this.#marked(newest, id, true),
+      remove,
     );
-    // If group 0 takes no writes, as with a full disk, it takes no plan either, and the removal may be the remedy.
-    if (!checked.ok && ["conflict", "overloaded"].includes(checked.code)) return checked;
-    const obstacle = checked.ok ? null : this.#removalObstacle(id, isForced);
-    const answer = obstacle === null ? await remove() : notApplied(obstacle);
     if (answer.ok && id !== this.#options.self && this.#hasFeature) {
       await this.#plan((newest, topology) => ({
         ok: true,

@@ -14,6 +14,7 @@ import {
   withCatalogNode,
   withoutKeyspace,
   type Catalog,
+  type CatalogNode,
   type Keyspace,
   type Shard,
 } from "../../state/catalog/catalog.ts";
@@ -131,11 +132,24 @@ export function withDeletion(catalog: Catalog, topology: Topology, name: string)
 
 // ------------------------------------------------------------------ nodes
 
-/** Says only whether the node gets new replicas. */
+/** Says only whether the node gets new replicas. It ends the mark of a replacement. */
 export function withDrainMark(catalog: Catalog, node: PlacementNode, isDrained: boolean): Catalog {
   const { id, zone } = node;
-  const row = { ...catalog.nodes.find((each) => each.id === id), id, zone, isDrained };
-  return node.isDrained === isDrained ? catalog : withCatalogNode(catalog, row);
+  const { replaced: _, ...old }: Partial<CatalogNode> =
+    catalog.nodes.find((each) => each.id === id) ?? {};
+  const isSame = isDrained ? old.isDrained === true : !node.isDrained;
+  return isSame ? catalog : withCatalogNode(catalog, { ...old, id, zone, isDrained });
+}
+
+/** The node counts as drained while it has the incarnation `replaced`, so its successor does not. */
+export function withReplacementMark(
+  catalog: Catalog,
+  { id, zone }: PlacementNode,
+  replaced: string | undefined,
+): Catalog {
+  const old = catalog.nodes.find((each) => each.id === id);
+  if (old?.replaced === replaced) return catalog;
+  return withCatalogNode(catalog, { id, zone, isDrained: false, ...old, replaced });
 }
 
 /** The end of a drain moves nothing back. */
@@ -171,7 +185,8 @@ export function removalObstacle(catalog: Catalog, topology: Topology, id: NodeId
 
 /**
  * Why the member must not be replaced: only a majority of a shard can give a replica to the successor. If the member
- * runs, that majority must run too, because a node that is down may be lost.
+ * runs, that majority must run too, because a node that is down may be lost. It must also be there after a move that has
+ * begun, and without the drained nodes, because these may be in a replacement or a removal.
  */
 export function replacementObstacle(
   catalog: Catalog,
@@ -182,17 +197,19 @@ export function replacementObstacle(
   if (node === undefined) return null;
   const isLeft = (other: NodeId): boolean => {
     const found = other === id ? undefined : nodeIn(topology, other);
-    return found !== undefined && (found.isUp || !node.isUp);
+    return found !== undefined && ((found.isUp && !found.isDrained) || !node.isUp);
   };
   const needing = liveShards(catalog, topology).filter((shard) => {
     const left = shard.voters.filter((voter) => votesOn(shard, voter.node) && isLeft(voter.node));
-    return votesOn(shard, id) && 2 * left.length <= shard.voters.length;
+    if (votesOn(shard, id) && 2 * left.length <= shard.voters.length) return true;
+    const { wanted } = shard;
+    return node.isUp && wanted.includes(id) && 2 * wanted.filter(isLeft).length <= wanted.length;
   });
   if (needing.length === 0) return null;
   const names = keyspacesPhrase(needing.map((shard) => nameOfShard(catalog, shard)));
   return conflict(
     `without node ${id}, too few replicas of ${names} are left to copy the data; start the nodes that are down, ` +
-      `or move the replicas with kv member drain ${id}, or abandon them with kv member remove ${id} --force`,
+      `or let other drains and replacements end, or move the replicas with kv member drain ${id}, or abandon them with kv member remove ${id} --force`,
   );
 }
 

@@ -95,7 +95,8 @@ const rebalanceCommand = ownCommand({
     const summary = (verb: string) => (plan.moves[0] ? `${verb} ${moved}` : "nothing to move");
     if (dryRun)
       return planReply([...plan.moves.map(moveLine), summary("would move")].join("\n"), plan);
-    return followed(store, plan, { selects: () => true, signal, tell, done: summary("moved") });
+    const watch = { selects: () => true, awaitsLeaders: leaders > 0, signal, tell };
+    return followed(store, plan, { ...watch, done: summary("moved") });
   },
 });
 

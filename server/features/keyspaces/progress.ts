@@ -5,8 +5,7 @@ import { operation } from "../../api/operations/command.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { httpStatusOf, type Failure } from "../../store/failure.ts";
-import { frozenList, namedObject } from "../../store/field.ts";
-import { pendingMoveJson, type PendingMove } from "../../store/keyspaces.ts";
+import { pendingMovesJson, type PendingLeader, type PendingMove } from "../../store/keyspaces.ts";
 import { keyspacesPhrase } from "./phrases.ts";
 import { groupedBy } from "../../state/commands/grouped.ts";
 
@@ -14,7 +13,7 @@ export const listMoves = operation({
   id: "moves",
   summary: "Lists the shards whose replicas are not yet on the wanted nodes",
   route: "GET /v1/moves",
-  answer: plainKind("The moves.", namedObject("Moves", { moves: frozenList(pendingMoveJson) })),
+  answer: plainKind("The moves.", pendingMovesJson),
   run: ({ keyspaces }) => keyspaces.moves(),
 });
 
@@ -26,14 +25,22 @@ const patience = 40;
 
 export interface MoveWatch {
   readonly selects: (move: PendingMove) => boolean;
+  /** Also waits until the planned leaders lead. */
+  readonly awaitsLeaders?: boolean;
   readonly signal: AbortSignal | undefined;
   readonly tell: ((line: string) => void) | undefined;
 }
 
+/** A change of the leader takes a moment, so it counts as waiting, and the command does not wait long for it. */
+const asMove = ({ keyspace, shard, leader }: PendingLeader): PendingMove => ({
+  ...{ keyspace, shard, from: [], to: [] },
+  obstacle: `node ${leader} has not taken over the leadership`,
+});
+
 /** Resolves to null when the selected moves have ended. */
 export async function untilMoved(
   store: Pick<CommandStore, "send" | "signalAfter">,
-  { selects, signal, tell }: MoveWatch,
+  { selects, awaitsLeaders, signal, tell }: MoveWatch,
 ): Promise<Failure | null> {
   const seen = new Set<string>();
   let [lastLine, unchanged, blocked] = ["", 0, 0];
@@ -41,6 +48,7 @@ export async function untilMoved(
     const sent = await sendOperation(store, listMoves, {}, { signal });
     if (signal?.aborted) return unfinished("interrupted");
     const moves = sent.ok ? sent.answer.moves.filter(selects) : null;
+    if (sent.ok && awaitsLeaders) moves?.push(...(sent.answer.leaders ?? []).map(asMove));
     if (moves?.length === 0) return null;
     const obstacle = sent.ok ? obstacleOfAll(moves ?? []) : sent.detail;
     blocked = obstacle === null ? 0 : blocked + 1;

@@ -11,6 +11,7 @@ import {
 } from "../../state/catalog/catalog.ts";
 import type {
   KeyspaceDetails,
+  PendingLeader,
   PendingMove,
   ReplicaInfo,
   ShardInfo,
@@ -97,6 +98,18 @@ export function pendingMoves(survey: ShardSurvey): PendingMove[] {
         obstacle: obstacleOf(survey, shard),
       };
     });
+}
+
+/** The shards that lack only their planned leader. One whose planned leader cannot take over is left out. */
+export function pendingLeaders(survey: ShardSurvey): PendingLeader[] {
+  const { catalog, topology } = survey;
+  return liveShards(catalog, topology).flatMap((shard) => {
+    const [leader] = shard.wanted;
+    if (leader === undefined || !isInPlace(shard) || !replicaOn(survey, shard, leader)) return [];
+    const now = shardInfo(survey, shard);
+    if (now.leader === leader || !now.hasMajority) return [];
+    return [{ keyspace: nameOfShard(catalog, shard), shard: shard.number, leader }];
+  });
 }
 
 /** A replica that works stays for as long as a wanted one does not run. */

@@ -29,7 +29,8 @@ export function topologyOf(sources: TopologySources): Topology {
     const isUp = peer?.incarnation === incarnation;
     const zone = (isUp ? peer.zone : row?.zone) ?? null;
     const host = parseAddress(raft)?.host.toLowerCase() ?? raft;
-    return { id, zone, host, isUp, isDrained: row?.isDrained ?? false };
+    const isDrained = row !== undefined && (row.isDrained || row.replaced === incarnation);
+    return { id, zone, host, isUp, isDrained };
   });
   return { clusterId, nodes: nodes.sort((a, b) => a.id - b.id) };
 }

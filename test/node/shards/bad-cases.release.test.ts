@@ -103,6 +103,7 @@ scenario("running nodes are replaced only while the others have a majority", asy
   await until("the successor votes", settleMs, () => server.shards.replicas.serving(1));
   await untilShardsSettle(server);
   assert.is((await askKey(server, "GET", "mail")).text, "v");
+  assert.not.match(await type("member list"), /drained/);
   assert.not.match(await type(`member replace ${await freeMember(3)}`), /^error/);
 });
 

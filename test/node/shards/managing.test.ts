@@ -104,6 +104,9 @@ scenario("a keyspace is created, changed, moved and deleted, and keeps its data"
   assert.match(await type("member drain 1"), /^node 1 has no replicas\nnode 1 also votes/);
   assert.is(await type("keyspace list"), "mail: ready, 1 replica on node 2, at most 2 MB");
   assert.match(await type("keyspace set mail --replicas 3"), /finds 2: node 1 is drained/);
+  assert.match(await type("member list", 2), /^member +1, [^\n]*, drained\n(?![^]*drained)/);
+  const members = await send("GET /v1/members");
+  assert.equal(Object.keys(members.json()), ["members", "revision"], "the ETag covers the answer");
   assert.match(await type("member drain 1 --undo"), /can get replicas/);
   assert.is(
     await type("keyspace set mail --replicas 3 --max-bytes none", 3),
@@ -140,6 +143,18 @@ scenario("a replacement or a removal takes no keyspace with it", async (scope) =
   assert.match(meanwhile, /^error.*node 3 is drained/);
   assert.is(await type("keyspace create mail", 2), "mail: ready, 3 replicas on nodes 1, 2, 3");
 
+  // A replacement keeps plans away too, and a second one must not take the next replica.
+  let other = "";
+  await type("keyspace delete solo --confirm solo");
+  await keyspaces.replaceMember(nodeId(3), async () => {
+    [meanwhile, other] = [await type("keyspace create shop", 2), await type(replace, 3)];
+    return { ok: false, code: "conflict", detail: "rejected", outcome: "not_applied" };
+  });
+  assert.match(meanwhile, /^error.*node 3 is drained/);
+  assert.match(other, /^error.* without node 2, .* keyspace mail/);
+  assert.not.match(await type("member list"), /drained/);
+  await create({ name: "solo", on: [2] });
+
   const [first, second] = await Promise.all([keyspaces.health(), keyspaces.health()]);
   assert.is(first, second, "probes share one check");
 
@@ -148,6 +163,15 @@ scenario("a replacement or a removal takes no keyspace with it", async (scope) =
     /2: down/.test(await type("keyspace show solo")),
   );
   assert.match(await type(replace), refusal);
+});
+
+scenario("a rebalance ends when the leaders have moved", async (scope) => {
+  const { create, send, type } = await managedNodes(scope);
+  await create(...["a", "b", "c"].map((name) => ({ name, on: [1, 2, 3] })));
+  assert.is(await type("rebalance"), "moved 0 replicas and 2 leaders");
+  const { keyspaces } = (await send("GET /v1/keyspaces?details")).json();
+  const leaders = (keyspaces as KeyspaceDetails[]).map(({ shards }) => shards[0]?.leader);
+  assert.equal(new Set(leaders), new Set([1, 2, 3]));
 });
 
 scenario("of two creations of one name, one succeeds", async (scope) => {

@@ -3,6 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
+  replacementObstacle,
+  withDeletion,
   withDrain,
   withNewKeyspace,
   withoutFormerMembers,
@@ -103,6 +105,21 @@ test("a drained replica stays in its zone, and the node keeps its zone while it 
   const drained = done(withDrain(before, clusterOf("abCabc"), { id: nodeId(3), isDrained: true }));
   assert.is(wantedIn(drained), "1,2,6");
   assert.equal(drained.nodes, [{ id: 3, zone: "c", isDrained: true }]);
+});
+
+test("a keyspace that is created again in the same second begins above the deleted one", () => {
+  const first = done(create(emptyCatalog, "abc"));
+  const { shards } = done(create(done(withDeletion(first, clusterOf("abc"), "k1")), "abc"));
+  const [before = 0, after = 0] = shards.map(({ start }) => start.index);
+  assert.ok(after >= before + 2 ** 16);
+});
+
+test("a running node is not replaced while a move makes it the only replica", () => {
+  const moving = done(create(emptyCatalog, "abc", { replicas: 1 }));
+  const obstacleIn = (zones: string) => replacementObstacle(moving, clusterOf(zones), nodeId(1));
+  assert.is(wantedIn(moving), "1");
+  assert.match(obstacleIn("abc")?.detail ?? "none", /too few replicas of keyspace k1/);
+  assert.is(obstacleIn("Abc"), null, "the successor of a lost node lets the move go on");
 });
 
 test.run();

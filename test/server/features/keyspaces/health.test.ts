@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { keyspaceHealth } from "../../../../server/features/keyspaces/health.ts";
 import {
+  pendingLeaders,
   pendingMoves,
   shardInfo,
   type ShardSurvey,
@@ -134,6 +135,15 @@ test("a move names what it waits for", () => {
   assert.is(obstacleIn({ down: [4] }), "node 4 is down");
   assert.is(obstacleIn({ absent: [4] }), "no replica runs on node 4");
   assert.is(obstacleIn({ absent: [2, 3] }), "it has no majority");
+});
+
+test("a planned leader is awaited only if it can take over", () => {
+  const replicas = { 1: { role: "follower" }, 2: { role: "leader" } } as const;
+  const awaited = (scene: Scene) => pendingLeaders(surveyOf(scene)).map(({ leader }) => leader);
+  assert.equal(awaited({}), []);
+  assert.equal(awaited({ replicas }), [1]);
+  assert.equal(awaited({ replicas, down: [1] }), []);
+  assert.equal(awaited({ replicas, down: [2, 3] }), []);
 });
 
 test.run();
