@@ -254,7 +254,8 @@ export class Replicas<Running extends RunningReplica> {
     const cluster = this.#options.cluster();
     if (this.#phase !== "started" || cluster === null) return;
     const hasFeature = isActive(cluster.node.configurations.committed, "keyspaces");
-    if (!hasFeature && this.#held.size === 0) return;
+    // After a snapshot, the catalog changes a turn before the features do.
+    if (!hasFeature && this.#held.size === 0 && catalog.table.current.shards.length === 0) return;
     this.#retries ??= clock.every(retryMs, () => this.follow());
     const shards = catalog.table.current.shards.filter(
       ({ clusterId }) => clusterId === cluster.clusterId,
