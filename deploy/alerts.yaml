@@ -98,7 +98,10 @@ groups:
           description: Renew it with kv cert node. The log of the node says what is wrong with the files.
 
       - alert: KvStandbyLags
-        expr: (kv_standby_lag_seconds > 60 or kv_standby_connected == 0) unless kv_standby_suspended == 1
+        expr: >-
+          (kv_standby_lag_seconds > 60 or kv_standby_connected == 0
+          or kv_standby_shard_lag_seconds > 60 or kv_standby_shard_connected == 0)
+          unless ignoring (keyspace, shard) kv_standby_suspended == 1
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -168,10 +168,11 @@ export class HttpService {
     const local = takeLocalToken();
     this.#currency = new TokenCurrency({
       clock,
-      isBehind: () => store.isBehind,
+      // A standby cannot ask for the newest state. Without tokens it serves what it has, as it does for `default`.
+      isBehind: () => store.isBehind && !(store.isStandby && this.gate.isOpen),
       doubt: () => store.tokenDoubt,
-      refresh: () => store.refresh(),
-      othersHaveNewer: () => this.#othersHaveNewerTokens(),
+      refresh: async () => (store.isStandby ? store.tokenDoubt : store.refresh()),
+      othersHaveNewer: async () => !store.isStandby && this.#othersHaveNewerTokens(),
     });
     this.gate = new Gate({
       currency: this.#currency,

@@ -12,10 +12,10 @@ import type { Backups } from "../server/replica/requests/backups.ts";
 import type { NodeStore } from "../server/app/node-store.ts";
 import type { RoleStatus } from "../server/replica/loop/leadership.ts";
 import { must } from "../server/raft/assert.ts";
-import type { Offer, OfferedNode } from "../server/features/standby/offer.ts";
+import type { Offer } from "../server/features/standby/offer.ts";
 import type { CatalogTable } from "../server/state/catalog/catalog-table.ts";
 import type { Suspect } from "../storage/directory/group-files.ts";
-import { becomeCluster } from "./directory/new-cluster.ts";
+import { becomeCluster, type Promotion } from "./directory/new-cluster.ts";
 import type { HttpService } from "./http-service.ts";
 import type { Peers } from "./peers.ts";
 import { GroupKeeper } from "./running/group-keeper.ts";
@@ -51,11 +51,6 @@ export class NodeKeeper extends GroupKeeper {
   constructor(options: NodeKeeperOptions) {
     super(options);
     this.#options = options;
-  }
-
-  /** The running node, as standbys see it. Null before the cluster has formed, and while files are replaced. */
-  get offered(): OfferedNode | null {
-    return this.isReplacing ? null : (this.running?.offered ?? null);
   }
 
   protected override open(formed: Formed, suspect: Suspect | undefined): RunningNode {
@@ -104,14 +99,12 @@ export class NodeKeeper extends GroupKeeper {
     store.formed(running.node, clusterId, running.watches);
   }
 
-  /** Makes this standby, whose last entry is `promotedAt`, a cluster of its own. Returns the id of the new cluster. */
-  promote(own: PlannedMember, promotedAt: number): string {
-    const features = this.node?.configurations.committed.features ?? [];
+  /** Makes this standby a cluster of its own. Its replicas must be closed. Returns the id of the new cluster. */
+  promote(own: PlannedMember, promotion: Promotion): string {
     this.isReplacing = true;
     this.leave();
     const directory = must(this.#options.directory(), "a standby has a directory");
-    const survivor = { own, features, promotedAt };
-    const formed = directory.become((place) => becomeCluster({ ...place, ...survivor }));
+    const formed = directory.become((place) => becomeCluster({ ...place, own, promotion }));
     this.isReplacing = false;
     this.start(formed);
     this.#options.parts().peers.transport.dial();

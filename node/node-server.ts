@@ -25,7 +25,7 @@ import type { Clock } from "../server/ports.ts";
 import { ReplicaDiffers } from "../server/replica/loop/replica-comparison.ts";
 import { Offer } from "../server/features/standby/offer.ts";
 import type { NodeId } from "../server/raft/entry.ts";
-import { defaultKeyspace, keyspaceNames } from "../server/state/catalog/catalog.ts";
+import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
 import { noObjects } from "../server/store/objects.ts";
 import { syncDirectory } from "../storage/disk/directory-sync.ts";
 import { isLoopback, type NodeConfig } from "./config/node-config.ts";
@@ -36,6 +36,7 @@ import { keepClosed } from "./closed-clusters.ts";
 import { connectionsWithin } from "./process/descriptors.ts";
 import { StartError } from "./process/exit.ts";
 import { createLog, type Log } from "./process/log.ts";
+import { becomeCluster } from "./directory/new-cluster.ts";
 import { NodeDirectory } from "./directory/node-directory.ts";
 import { Hooks } from "../server/replica/trace/hooks.ts";
 import { Following } from "./standby/following.ts";
@@ -152,6 +153,7 @@ export class NodeServer {
       ...{ self: config.nodeId, version, limits: config.limits, clock, random: systemRandom },
       otherLimits: { ...shownHttp1Limits(limits), ...admissionLimits, ...programLimits },
       onBug: bugs.report,
+      standbyFailure: () => this.#following.failure,
     };
     this.store = new PromptStore(
       {
@@ -159,7 +161,6 @@ export class NodeServer {
         plan: config.plan,
         identityOf: (peer) => this.#peers.transport.identityOf(peer),
         failed: (error) => this.#keeper.failed(error),
-        standbyFailure: () => this.#following.failure,
         removeMember: (asked, remove) => this.shards.keyspaces.removeMember(asked, remove),
         replaceMember: (id, change) => this.shards.keyspaces.replaceMember(id, change),
         drainedNodes: () => this.shards.keyspaces.drainedNodes(),
@@ -173,7 +174,9 @@ export class NodeServer {
       network: this.#peers.transport,
       whenMember: () => this.store.becomeNewest(),
       cluster: () => this.#member,
-      catalogChanged: () => this.#following.catalogChanged(),
+      offer: () => this.#offer,
+      following: () => this.#following,
+      catalogChanged: () => this.#following.shards?.follow(),
     });
     this.#wholeBackups = new NodeBackups({
       ...context,
@@ -190,6 +193,7 @@ export class NodeServer {
       failed: (error) => this.#keeper.failed(error),
       clusterId: () => this.#directory?.identity.clusterId ?? null,
       origin: () => this.#following.origin,
+      ofShards: () => this.shards.followers,
       directories: () => [this.#directory?.identity.incarnation ?? "", ...this.#following.through],
       asksForTokens: () => !this.http.gate.isOpen,
       usesHttps: () => this.#usesHttps,
@@ -197,12 +201,12 @@ export class NodeServer {
     this.#following = new Following({
       ...context,
       running: () => this.#keeper.offered,
-      keyspaces: () => keyspaceNames(this.shards.catalog.table.current),
+      shards: this.shards,
       differs: (detail) => this.#keeper.failed(new ReplicaDiffers(detail)),
       formed: (formed) => this.#isOver || this.#keeper.start(formed),
-      promote: (own, promotedAt) => {
+      promote: (own, promotion) => {
         try {
-          const clusterId = this.#keeper.promote(own, promotedAt);
+          const clusterId = this.#keeper.promote(own, promotion);
           this.#keepClosed();
           this.#startShards();
           return clusterId;
@@ -263,6 +267,14 @@ export class NodeServer {
     });
     this.#directory = opened;
     if (!syncDirectory(this.#config.directory)) this.log.warn(unsyncedNames);
+    const {
+      formerOwner,
+      members: [own],
+    } = opened.identity;
+    if (formerOwner !== undefined && own !== undefined) {
+      opened.become((place) => becomeCluster({ ...place, own }));
+      this.log.info("the interrupted promotion is completed");
+    }
     const { identity } = opened;
     if (this.#following.isWanted(identity)) {
       this.#logFirstLines();
@@ -447,6 +459,7 @@ export class NodeServer {
     this.store.endWatches();
     this.#keeper.running?.stop();
     this.shards.halt();
+    this.#following.close();
     void this.http.listener?.close(0);
     this.http.stop();
     this.#peers.close();

@@ -55,6 +55,8 @@ export interface EmbeddedNodeOptions {
   readonly zone?: string;
   /** Copy the data of another cluster, whose nodes have these HTTP addresses, until the node is promoted. */
   readonly follow?: string;
+  /** The keyspaces that `follow` copies besides `default`, separated by commas. Default: `*`, which means all. */
+  readonly followKeyspaces?: string;
   /** The maximum bytes a second for `follow`. */
   readonly followRate?: number;
   /** With `follow`: delete the data that this node has of the cluster with this id. */

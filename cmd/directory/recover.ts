@@ -12,7 +12,7 @@ import { advised } from "./check.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { becomeCluster } from "../../node/directory/new-cluster.ts";
 import { isActive } from "../../server/state/keys/known-features.ts";
-import { shardsOf } from "../../server/state/catalog/catalog.ts";
+import { shardsOf, type Shard } from "../../server/state/catalog/catalog.ts";
 import { catalogAt } from "../../storage/directory/digest-at.ts";
 import { groupDirectory, replicaGroupsIn } from "../../storage/directory/replica-directories.ts";
 import { isLogFile } from "../../node/directory/directory-errors.ts";
@@ -46,8 +46,7 @@ export async function recover(options: RecoverOptions): Promise<Report> {
         ];
         return { lines, code: exitCodes.usage };
       }
-      const features = found.configuration?.features ?? [];
-      const { clusterId } = becomeCluster({ ...place, identity, own, features });
+      const { clusterId } = becomeCluster({ ...place, identity, own });
       const done = `Done. Node ${identity.nodeId} is now cluster ${clusterId}. Start it, then add other nodes.`;
       return { lines: [...warning, done], code: exitCodes.done };
     } finally {
@@ -62,7 +61,12 @@ function missingKeyspaces(place: DiskPlace, identity: Identity, found: GroupChec
   if (log === null || !isActive(newest, "keyspaces")) return [];
   const catalog = catalogAt(groupIn(place, identity), { index: log.lastIndex, term: log.lastTerm });
   const groups = replicaGroupsIn(place.disk, place.path);
-  const keyspaces = catalog.keyspaces.filter(({ isDeleted }) => !isDeleted);
+  // An interrupted promotion brings the keyspaces that the standby has followed.
+  const isBrought = ({ group, isDeleted }: Shard) =>
+    isDeleted || identity.promotedGroups?.includes(group) === true;
+  const keyspaces = catalog.keyspaces.filter(
+    (each) => !each.isDeleted && !shardsOf(catalog, each).every(isBrought),
+  );
   const lines = keyspaces.map((keyspace) => {
     const shards = shardsOf(catalog, keyspace).filter(({ isDeleted }) => !isDeleted);
     const command = `  kv keyspace restore ${keyspace.name}`;

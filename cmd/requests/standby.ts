@@ -18,6 +18,7 @@ import {
   type FollowerInfo,
   type Promoted,
   type StandbyInfo,
+  type StreamProgress,
 } from "../../server/store/standby.ts";
 import { clientFlags, endpointsOf, parseMode } from "../../node/config/endpoints.ts";
 import { parseRate } from "../../node/config/follow-settings.ts";
@@ -45,7 +46,7 @@ export const standbyCommand = subcommand({
   group: "cluster",
   flags: {
     force: {
-      help: "Promote the standby even if its source still answers, or has keyspaces",
+      help: "Promote the standby even if its source still answers, or keyspaces are missing",
       actions: ["promote"],
     },
     ...clientFlags,
@@ -141,7 +142,7 @@ async function changedFollowers(
 ): Promise<FollowerInfo[]> {
   const known = await followersOf(endpoints);
   if (!known.some((follower) => follower.name === name)) {
-    const names = known.map((follower) => follower.name).join(", ") || "none";
+    const names = [...new Set(known.map((follower) => follower.name))].join(", ") || "none";
     const detail = `no standby ${name} is connected to these nodes; connected: ${names}`;
     refuse({ ok: false, code: "not_found", detail, outcome: "not_applied" }, "text");
   }
@@ -152,7 +153,7 @@ async function changedFollowers(
 
 /** Operators wait for "0 entries behind" before a promotion, so a node that may lack entries must not say that. */
 function behind(
-  { state, lagEntries, lagMs }: StandbyInfo | FollowerInfo,
+  { state, lagEntries, lagMs }: StreamProgress | FollowerInfo,
   { hasData = true, isKnown = true } = {},
 ): string {
   if (state === "copying" || !hasData) return "no complete copy yet";
@@ -161,7 +162,20 @@ function behind(
   return `${counted(lagEntries, "entry", "entries")} behind${age === null ? "" : `, ${age}`}`;
 }
 
+/** The first line is that of the keyspace `default`. */
 export function standbyText(standby: StandbyInfo): string {
+  const { shards = [], missingKeyspaces } = standby;
+  return [
+    progressText(standby),
+    ...shards.map((each) => `${shardName(each)}   ${progressText(each)}`),
+    ...(missingKeyspaces ? [lackOfStandby(missingKeyspaces)] : []),
+  ].join("\n");
+}
+
+const shardName = ({ keyspace, shard }: Pick<FollowerInfo, "keyspace" | "shard">): string =>
+  `${keyspace}, shard ${shard}`;
+
+function progressText(standby: StreamProgress): string {
   const { state, source, copies, receivedBytes, problem, revision } = standby;
   const isFollowing = state === "following";
   // Nodes of earlier versions do not send `lagKnown`.
@@ -172,8 +186,7 @@ export function standbyText(standby: StandbyInfo): string {
     `copied ${counted(copies, "time", "times")}`,
     `received ${(receivedBytes / 1e6).toFixed(1)} MB`,
   ];
-  const lack = standby.missingKeyspaces ? [lackOfStandby(standby.missingKeyspaces)] : [];
-  return [parts.join("   "), ...(problem === null ? [] : [problem]), ...lack].join("\n");
+  return [parts.join("   "), ...(problem === null ? [] : [problem])].join("\n");
 }
 
 export const followersText = (followers: readonly FollowerInfo[]): string =>
@@ -181,7 +194,13 @@ export const followersText = (followers: readonly FollowerInfo[]): string =>
     ? "no standby is connected"
     : followers
         .map((each) =>
-          [each.name, each.address ?? "unknown address", each.state, behind(each)].join("   "),
+          [
+            each.name,
+            each.address ?? "unknown address",
+            each.state,
+            behind(each),
+            ...(each.keyspace === undefined ? [] : [shardName(each)]),
+          ].join("   "),
         )
         .join("\n");
 

@@ -20,7 +20,7 @@ import {
   wholeNumber,
 } from "./flag-parsers.ts";
 import type { FlagDeclaration, FlagValues, Setting } from "./flag.ts";
-import { parseClusterId } from "./follow-settings.ts";
+import { parseClusterId, parseFollowedKeyspaces } from "./follow-settings.ts";
 import { parseHistory } from "./history-settings.ts";
 import { defaultMemoryBytes, parseLimits } from "./limit-settings.ts";
 
@@ -180,6 +180,13 @@ export const nodeFlags = {
     value: "LIST",
     help: "Follow another cluster as a standby: HTTP addresses of its nodes, separated by commas",
     field: "follow",
+    isPerNode: true,
+  },
+  "follow-keyspaces": {
+    value: "LIST",
+    help: "The keyspaces that a standby follows besides default, separated by commas (default: *, all)",
+    parse: parseFollowedKeyspaces,
+    field: "followKeyspaces",
     isPerNode: true,
   },
   "follow-rate": {

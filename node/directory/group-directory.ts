@@ -58,6 +58,8 @@ interface GroupOwner {
   readonly space: DiskSpace;
   /** The identity of the node for group 0, and that of the replica for other groups. */
   readonly identity: () => Identity;
+  /** Whether the node is a standby. */
+  readonly hasSource: () => boolean;
 }
 
 export class GroupDirectory {
@@ -95,7 +97,7 @@ export class GroupDirectory {
     const identity = this.#owner.identity();
     // The source of a standby can send everything again.
     const hasPeers = (newest: Configuration | null): boolean =>
-      identity.standby !== undefined || hasOtherVoter(newest ?? formed, identity.nodeId);
+      this.#owner.hasSource() || hasOtherVoter(newest ?? formed, identity.nodeId);
     const directory = this.path;
     const opened = openGroup({
       ...groupIn(this.#place, identity, group),

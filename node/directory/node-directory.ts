@@ -47,6 +47,7 @@ export class NodeDirectory {
       group: 0,
       space: this.space,
       identity: () => this.#identity,
+      hasSource: () => this.#identity.standby !== undefined,
     });
     this.replicas = replicaFilesIn(parts, parts.identity.nodeId);
   }
@@ -181,7 +182,8 @@ function ownIdentity(disk: Disk, path: string, nodeId: NodeId): Identity | null 
     case "damaged":
       throw damagedError(found);
     case "found":
-      if (found.identity.formerOwner !== undefined) {
+      // The start completes an interrupted promotion.
+      if (found.identity.formerOwner !== undefined && found.identity.promotedGroups === undefined) {
         throw new StartError(`${path}: kv recover was interrupted; run it again`);
       }
       if (found.identity.nodeId === nodeId) return found.identity;

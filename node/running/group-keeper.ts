@@ -3,6 +3,7 @@
  * start, without a restart of the process.
  */
 
+import type { OfferedNode } from "../../server/features/standby/offer.ts";
 import type { Node } from "../../server/replica/loop/node.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import type { Formed } from "../../server/replica/members/formation.ts";
@@ -56,6 +57,11 @@ export abstract class GroupKeeper {
 
   get node(): Node | null {
     return this.#running?.node ?? null;
+  }
+
+  /** The running node, as standbys see it. Null while it does not run. */
+  get offered(): OfferedNode | null {
+    return this.isReplacing || this.isEnded ? null : (this.running?.offered ?? null);
   }
 
   /** Reads the data of this node at this moment. Null if this node has no data that it can vouch for. */

@@ -9,6 +9,8 @@ import {
   ClusterKeyspaces,
   type ClusterKeyspacesOptions,
 } from "../../server/features/keyspaces/cluster-keyspaces.ts";
+import { nameOfShard } from "../../server/features/keyspaces/catalog-views.ts";
+import type { FollowedShards } from "../../server/features/standby/followed-shards.ts";
 import type { SharedNetwork } from "../../server/ports.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { FormedNode } from "../../server/replica/requests/status.ts";
@@ -22,6 +24,7 @@ import {
   type ReplicaHalt,
   type ReplicaWiring,
 } from "../../server/replica/shards/replicas.ts";
+import type { FollowerInfo } from "../../server/store/standby.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { adviceForReplica } from "../../storage/directory/replica-directories.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
@@ -37,11 +40,18 @@ import type { NodeContext } from "../running/node-context.ts";
 import { ReplicaKeeper, type ReplicaKeeperOptions } from "./replica-keeper.ts";
 import { shardMetrics } from "./shard-metrics.ts";
 
-export interface NodeShardsOptions extends NodeContext, Pick<ReplicaKeeperOptions, "ofStores"> {
+export interface NodeShardsOptions
+  extends NodeContext, Pick<ReplicaKeeperOptions, "ofStores" | "offer"> {
   readonly network: SharedNetwork;
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedNode | null;
   readonly whenMember: ClusterKeyspacesOptions["whenMember"];
+  /** The side of this node that is a standby. On a member, its fields are null or empty. */
+  readonly following: () => {
+    readonly clusterId: string | null;
+    readonly shards: Pick<FollowedShards, "linkOf"> | null;
+    readonly warnings: string[];
+  };
   /** It must not read the catalog at once. */
   readonly catalogChanged: () => void;
 }
@@ -67,7 +77,11 @@ export class NodeShards {
       ...{ self: config.nodeId, zone: config.zone, clock, network, cluster },
       catalog: this.catalog,
       directories: () => this.#directory.replicas,
-      run: (wiring) => this.#run(wiring),
+      followedCluster: () => options.following().clusterId,
+      run: (wiring) => {
+        const link = options.following().shards?.linkOf(wiring.group);
+        return this.#run(link ? { ...wiring, network: link } : wiring);
+      },
       obstacle: (replicas) => {
         const members = cluster()?.node.configuration.members.length ?? 0;
         return descriptorShortage({ replicas, members });
@@ -80,6 +94,7 @@ export class NodeShards {
       catalog: this.catalog,
       whenMember: options.whenMember,
       ownReport: () => this.report,
+      standbyWarnings: () => options.following().warnings,
     });
   }
 
@@ -97,6 +112,16 @@ export class NodeShards {
       topology,
       relayed,
     });
+  }
+
+  /** The streams of the replicas to standbys. */
+  get followers(): FollowerInfo[] {
+    const { current } = this.catalog.table;
+    return current.shards.flatMap((shard) =>
+      (this.replicas.at(shard.group)?.offer.list ?? []).map((follower) => {
+        return { ...follower, keyspace: nameOfShard(current, shard), shard: shard.number };
+      }),
+    );
   }
 
   get #directory(): NodeDirectory {

@@ -2,6 +2,7 @@
 
 import { ShardStore } from "../../server/app/keyspaces/shard-store.ts";
 import type { NodeStoreOptions } from "../../server/app/node-store.ts";
+import type { Offer } from "../../server/features/standby/offer.ts";
 import type { DiskSpace } from "../../server/ports.ts";
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { Backups } from "../../server/replica/requests/backups.ts";
@@ -22,6 +23,8 @@ export interface ReplicaKeeperOptions extends Pick<
   /** The directory of the node. */
   readonly place: DiskPlace;
   readonly space: DiskSpace;
+  /** The offer of group 0 to standbys. */
+  readonly offer: () => Offer;
   /** The options that the stores of all groups have in common. */
   readonly ofStores: Omit<NodeStoreOptions, "plan" | "identityOf" | "failed">;
 }
@@ -29,6 +32,7 @@ export interface ReplicaKeeperOptions extends Pick<
 export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
   readonly store: ShardStore;
   readonly backups: Backups;
+  readonly offer: Offer;
   readonly log: Log;
   readonly #options: ReplicaKeeperOptions;
   readonly #directory: GroupDirectory;
@@ -39,7 +43,15 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
     const { group, incarnation, clusterId, members, network } = wiring;
     const identity = { nodeId: config.nodeId, incarnation, clusterId, members };
     this.#options = options;
-    this.#directory = new GroupDirectory(place, { group, space, identity: () => identity });
+    this.#directory = new GroupDirectory(place, {
+      ...{ group, space, identity: () => identity },
+      hasSource: () => this.store.isStandby,
+    });
+    this.offer = options.offer().forShard({
+      group,
+      running: () => this.offered,
+      failed: (error) => this.failed(error),
+    });
     this.log = options.log;
     const ofStore: NodeStoreOptions = {
       ...ofStores,
@@ -66,6 +78,7 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
       ...{ self, incarnation, shared, formed, group, history, clock, log, network, steer },
       quotaBytes: wiring.quotaBytes,
       tracedEntries: tracedShardEntries,
+      followedIndex: () => this.offer.keptIndex,
       hooks: null,
       logStore: undefined,
       fatal: (error) => this.failed(error),
@@ -86,6 +99,7 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
 
   protected override leave(): void {
     this.running?.stop();
+    this.offer.end();
     this.backups.closeAll();
     this.#directory.leave();
   }
@@ -95,6 +109,7 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
     this.isEnded = true;
     this.store.waits.stop();
     this.store.endWatches();
+    this.offer.end();
     this.running?.stop();
   }
 

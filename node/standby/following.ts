@@ -1,6 +1,6 @@
 /**
- * A process that runs a standby: finds the source, keeps the settings on disk, and promotes the node. The stream itself is
- * in `server/features/standby/standby.ts`.
+ * A process that runs a standby: finds the source, keeps the settings on disk, and promotes the node. A stream is in
+ * `server/features/standby/standby.ts`, and `followed-shards.ts` beside it has one for each shard.
  */
 
 import { accessToken } from "../outbound/access-token.ts";
@@ -14,7 +14,13 @@ import type { Node } from "../../server/replica/loop/node.ts";
 import { must, unreachable } from "../../server/raft/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
+import { replicasOnNodeMax } from "../../server/features/keyspaces/placement.ts";
+import { FollowedShards, keyspacesWithout } from "../../server/features/standby/followed-shards.ts";
+import { progressOf, shardWarning } from "../../server/features/standby/progress.ts";
+import { SendRate } from "../../server/features/standby/send-rate.ts";
 import { Standby } from "../../server/features/standby/standby.ts";
+import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
+import { defaultKeyspace, type Shard } from "../../server/state/catalog/catalog.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import {
   lackOfStandby,
@@ -30,30 +36,33 @@ import { readClientToken } from "../config/client-token.ts";
 import { parseEndpoints } from "../config/endpoints.ts";
 import { parseRate } from "../config/follow-settings.ts";
 import { isLoopback, isOnNetwork } from "../config/node-config.ts";
+import type { Promotion } from "../directory/new-cluster.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
 import { StartError, UsageError } from "../process/exit.ts";
 import { HttpSource, type FormedSource, type SourceProblem } from "./http-source.ts";
+import { labelledLog } from "../process/log.ts";
+import { untilTrue } from "../running/last-requests.ts";
 import type { NodeContext } from "../running/node-context.ts";
+import type { NodeShards } from "../shards/node-shards.ts";
 
 export interface FollowingOptions extends NodeContext {
   /** Null while there is no node. */
   readonly running: () => { readonly node: Node; readonly log: LogReader } | null;
-  /** The keyspaces of the source besides `default`. A standby has only their names. */
-  readonly keyspaces: () => readonly string[];
+  readonly shards: Pick<NodeShards, "catalog" | "replicas">;
   /** The data differs from that of the source, and has to be replaced. */
   readonly differs: (detail: string) => void;
   /** Called when the source is known. Starts the node. */
   readonly formed: (source: Formed) => void;
   /** Makes this node a cluster of its own, in this process. Returns its id. */
-  readonly promote: (own: PlannedMember, promotedAt: number) => string;
+  readonly promote: (own: PlannedMember, promotion: Promotion) => string;
 }
 
 /** Time between two attempts to reach the source for the first time. */
 const retryMs = 1_000;
 /** A source that does not answer within this time does not prevent a promotion. */
 const silentMs = 1_000;
-/** If the source has not confirmed the data for this long, it may have more entries. */
-const currentMs = 3_000;
+/** After a start, a promotion waits at most this long for the replicas to open. */
+const openingMs = 5_000;
 
 const isOff: Failure = {
   ok: false,
@@ -86,19 +95,20 @@ export class Following implements StandbyPort {
   readonly #options: FollowingOptions;
   readonly #source: HttpSource;
   #standby: Standby | null = null;
+  #shards: FollowedShards | null = null;
   #isActive = false;
-  /** The missing keyspaces that the log has named last. */
-  #namedKeyspaces = "";
+  readonly #pace: SendRate;
 
   constructor(options: FollowingOptions) {
     const { config, directory } = options;
     this.#options = options;
+    this.#pace = new SendRate(options.clock, null);
     this.#source = new HttpSource({
       name: `standby-${config.nodeId}`,
       token: currentToken,
       directory: () => directory()?.identity.incarnation ?? null,
       // A node that discards its data may follow any cluster.
-      clusterId: () => (this.#standby && directory()?.identity.clusterId) ?? null,
+      clusterId: () => this.clusterId,
       rateBytes: () => this.#settings?.rateBytes ?? null,
       toldHttps: (https) => {
         const settings = this.#settings;
@@ -131,16 +141,29 @@ export class Following implements StandbyPort {
     return { ok: false, code: "wrong_host", detail };
   }
 
-  /** Call it when the catalog has changed. It acts later. */
-  catalogChanged(): void {
-    const { clock, keyspaces, log } = this.#options;
-    if (!this.#isActive) return;
-    clock.soon(() => {
-      const names = keyspaces();
-      if (this.#standby === null || names.join() === this.#namedKeyspaces) return;
-      this.#namedKeyspaces = names.join();
-      if (names.length > 0) log.warn(`${lackOfStandby(names)}; back them up with kv backup`);
-    });
+  /** Null if this node is not a standby. */
+  get shards(): FollowedShards | null {
+    return this.#shards;
+  }
+
+  /** The id of the source. Null if this node is not a standby. */
+  get clusterId(): string | null {
+    return this.#standby && (this.#options.directory()?.identity.clusterId ?? null);
+  }
+
+  /** The findings of `kv health` about the followed keyspaces. */
+  get warnings(): string[] {
+    if (this.#shards === null) return [];
+    const { table } = this.#options.shards.catalog;
+    const unknown = (this.#settings?.keyspaces ?? []).filter(
+      (name) => name !== defaultKeyspace && table.find(name) === null,
+    );
+    return [
+      ...unknown.map(
+        (name) => `--follow-keyspaces names ${name}, but the source has no such keyspace`,
+      ),
+      ...this.#shards.infos.flatMap((info) => shardWarning(info) ?? []),
+    ];
   }
 
   /** Whether a node with this directory is a standby, or should become one. */
@@ -148,10 +171,9 @@ export class Following implements StandbyPort {
     const { config, log } = this.#options;
     if (standby !== undefined) return true;
     if (config.follow === null) {
-      if (config.followRate !== null)
-        log.warn(
-          `${config.followRate.from} has no effect: this node is not a standby; add --follow`,
-        );
+      for (const given of [config.followRate, config.followKeyspaces])
+        if (given)
+          log.warn(`${given.from} has no effect: this node is not a standby; add --follow`);
       return false;
     }
     if (promotedFrom === undefined || config.discard === clusterId) return true;
@@ -167,7 +189,9 @@ export class Following implements StandbyPort {
     this.#isActive = true;
     try {
       const formed = await this.#connect(directory);
-      if (formed !== null) this.#options.formed(formed);
+      if (formed === null) return;
+      this.#options.formed(formed);
+      this.#followShards(directory, formed.clusterId);
     } catch (error) {
       this.#options.failed(error);
     }
@@ -175,7 +199,7 @@ export class Following implements StandbyPort {
 
   /** Returns the cluster of the source. Null if this node stops before a source has answered. */
   async #connect(directory: NodeDirectory): Promise<Formed | null> {
-    const { follow, followRate, discard } = this.#options.config;
+    const { follow, followKeyspaces, followRate, discard } = this.#options.config;
     const { standby, clusterId, members } = directory.identity;
     const isDiscarded = follow !== null && clusterId !== null && discard === clusterId;
     const given = follow === null ? null : parseEndpoints(follow.text, follow.from);
@@ -184,10 +208,16 @@ export class Following implements StandbyPort {
       rest: (isDiscarded ? null : standby?.rest) ?? null,
       https: standby?.https ?? false,
       rateBytes: followRate === null ? (standby?.rateBytes ?? null) : parseRate(followRate),
+      keyspaces: followKeyspaces === null ? (standby?.keyspaces ?? null) : followKeyspaces.names,
     };
     let formed: Formed;
     if (clusterId !== null && standby === undefined && !isDiscarded)
       throw await this.#ownEntries(directory, settings.addresses);
+    // The replica of a member may vote, and may have entries that were never committed.
+    if (clusterId === null && directory.replicas.groups().length > 0)
+      throw new StartError(
+        `${this.#options.config.directory} has replicas of keyspaces from an earlier node; delete its directories group-N, or use another --data-dir`,
+      );
     if (clusterId === null || isDiscarded) {
       const source = await this.#find(settings.addresses);
       if (source === null) return null;
@@ -213,9 +243,44 @@ export class Following implements StandbyPort {
     this.#standby = new Standby({
       ...{ clock, source: this.#source, node: running, differs, log },
       addresses: () => this.#addresses,
+      pace: () => this.#sharedPace,
     });
     this.#standby.start(settings.rest);
     return formed;
+  }
+
+  /** Call it when group 0 runs. */
+  #followShards(directory: NodeDirectory, clusterId: string): void {
+    const { clock, failed, log, running, shards } = this.#options;
+    const known = running()?.log.lastIndex ?? 0;
+    directory.replicas.removeUnfinished();
+    this.#shards = new FollowedShards({
+      ...{ clock, clusterId, table: shards.catalog.table, replicas: shards.replicas },
+      directories: directory.replicas,
+      isCatalogCurrent: () => {
+        const node = running()?.node;
+        return node?.info.repairs === null && node.appliedIndex >= known;
+      },
+      chosen: this.#settings?.keyspaces ?? null,
+      shardsMax: replicasOnNodeMax,
+      rest: () => this.#settings?.rest ?? null,
+      streamOf: (name, shard) => ({
+        source: this.#source.ofShard({ ...shard, name }),
+        addresses: () => this.#addressesOf(shards.catalog.table.shard(shard.group) ?? shard),
+        differs: (detail) => shards.replicas.at(shard.group)?.failed(new ReplicaDiffers(detail)),
+        pace: () => this.#sharedPace,
+        log: labelledLog(log, () => `keyspace ${name}, shard ${shard.number}`),
+      }),
+      warn: (text) => log.warn(text),
+      fatal: failed,
+    });
+    this.#shards.follow();
+  }
+
+  /** Null while there is only one stream, which the source limits. */
+  get #sharedPace(): SendRate | null {
+    this.#pace.bytesPerSecond = this.#settings?.rateBytes ?? null;
+    return this.#pace.bytesPerSecond !== null && this.#shards?.links.length ? this.#pace : null;
   }
 
   /** Whether other machines would reach data here that only the machine of the source can reach so far. */
@@ -267,7 +332,9 @@ export class Following implements StandbyPort {
 
   close(): void {
     this.#standby?.close();
+    this.#shards?.close();
     this.#standby = null;
+    this.#shards = null;
     this.#isActive = false;
     this.#source.close();
   }
@@ -287,23 +354,15 @@ export class Following implements StandbyPort {
   async standby(): Promise<Result<StandbyInfo>> {
     const [standby, settings] = [this.#standby, this.#settings];
     if (standby === null || settings === null) return notStandby;
-    const { directory, running } = this.#options;
-    const { sourceIndex, appliedIndex, ...status } = standby.status;
-    const info = running()?.node.info;
-    const missingKeyspaces = this.#options.keyspaces();
-    const lagEntries = Math.max(0, sourceIndex - appliedIndex);
+    const { infos: shards = [], missing: missingKeyspaces = [] } = this.#shards ?? {};
+    const progress = progressOf(standby.status, this.#options.running()?.node);
+    const { state, source, problem, receivedBytes, copies, ...lag } = progress;
     return {
-      ok: true,
-      ...status,
-      clusterId: directory()?.identity.clusterId ?? "",
-      sourceRevision: sourceIndex,
-      revision: appliedIndex,
-      lagEntries,
-      // A connection may be dead without a sign. Then only the age of the data grows.
-      lagKnown:
-        status.state === "following" && (lagEntries > 0 || info?.isOlderThan(currentMs) === false),
-      lagMs: info?.ageMs ?? null,
+      ...{ ok: true, state, source, problem, receivedBytes, copies },
+      clusterId: this.clusterId ?? "",
+      ...lag,
       rateBytes: settings.rateBytes,
+      ...(shards.length > 0 && { shards }),
       ...(missingKeyspaces.length > 0 && { missingKeyspaces }),
     };
   }
@@ -314,22 +373,23 @@ export class Following implements StandbyPort {
     const save = (changed: Partial<StandbySettings>): void =>
       this.#options.directory()?.saveStandby({ ...settings, ...changed });
     if (settings.rest === "off") return isOff;
+    const links = [standby, ...(this.#shards?.links ?? [])];
     switch (change.kind) {
       case "suspend":
         save({ rest: "suspended" });
-        standby.rest("suspended");
+        for (const link of links) link.rest("suspended");
         break;
       case "off":
         save({ rest: "off" });
-        standby.rest("off");
+        for (const link of links) link.rest("off");
         break;
       case "resume":
         save({ rest: null });
-        standby.resume();
+        for (const link of links) link.resume();
         break;
       case "rate":
         save({ rateBytes: change.rateBytes });
-        standby.reconnect();
+        for (const link of links) link.reconnect();
         break;
       default:
         unreachable(change);
@@ -339,27 +399,31 @@ export class Following implements StandbyPort {
 
   async promote(isForced: boolean): Promise<Result<Promoted>> {
     if (this.#standby === null) return notStandby;
+    await untilTrue(() => this.#shards?.isSettled !== false, openingMs);
     const obstacle = isForced ? null : await this.#obstacle();
     if (obstacle !== null) return obstacle;
     // While the source was asked, another request may have promoted this node, or its files may be replaced.
-    if (this.#standby === null) return notStandby;
+    const shards = this.#shards;
+    if (shards === null) return notStandby;
     const { node, log } = this.#options.running() ?? {};
-    if (!node || !log || node.appliedIndex === 0 || node.info.repairs !== null) return isIncomplete;
-    const missingKeyspaces = this.#options.keyspaces();
-    if (missingKeyspaces.length > 0 && !isForced) {
+    if (!node || !log || node.appliedIndex === 0 || !shards.isSettled) return isIncomplete;
+    if (shards.missing.length > 0 && !isForced) {
       const detail =
-        `${lackOfStandby(missingKeyspaces)}; promote with --force, and fill them from a backup ` +
+        `${lackOfStandby(shards.missing)}; promote with --force, and fill what is missing from a backup ` +
         "with kv keyspace restore";
       return { ok: false, code: "conflict", detail, outcome: "not_applied" };
     }
     const revision = node.appliedIndex;
+    const promotion = { promotedAt: log.lastIndex, promotedGroups: shards.release() };
     this.close();
     const { nodeId, plan } = this.#options.config;
     const own = must(
       plan.find(({ id }) => id === nodeId),
       "a node is in its own plan",
     );
-    const clusterId = this.#options.promote(own, log.lastIndex);
+    const clusterId = this.#options.promote(own, promotion);
+    const { table } = this.#options.shards.catalog;
+    const missingKeyspaces = keyspacesWithout(table, (shard) => shard.clusterId === clusterId);
     return {
       ok: true,
       clusterId,
@@ -383,12 +447,15 @@ export class Following implements StandbyPort {
     if (revisions.length + refusals.length === 0) return null;
     // One node of the source may lack entries that another one has.
     const newest = Math.max(0, ...revisions);
-    const missing = Math.max(0, newest - (this.#options.running()?.node.appliedIndex ?? 0));
+    const missing = (this.#shards?.infos ?? []).reduce(
+      (sum, { lagEntries }) => sum + lagEntries,
+      Math.max(0, newest - (this.#options.running()?.node.appliedIndex ?? 0)),
+    );
     const has =
       revisions.length > 0
         ? `has ${counted(missing, "entry", "entries")} that this node lacks`
         : `does not say what this node lacks (${refusals[0]})`;
-    const names = this.#options.keyspaces();
+    const names = this.#shards?.missing ?? [];
     const detail =
       `the source still answers, and ${has}; ` +
       (names.length > 0 ? `${lackOfStandby(names)}; ` : "") +
@@ -421,9 +488,24 @@ export class Following implements StandbyPort {
   /** The given addresses, and those of the members as the log names them. */
   get #addresses(): readonly string[] {
     const given = this.#settings?.addresses ?? [];
+    return [...new Set([...given, ...this.#memberUrls.values()])];
+  }
+
+  get #memberUrls(): ReadonlyMap<number, string> {
     const scheme = this.usesHttps ? "https" : "http";
     const members = this.#options.running()?.node.configuration.members ?? [];
-    return [...new Set([...given, ...members.map(({ http }) => `${scheme}://${http}`)])];
+    return new Map(members.map(({ id, http }) => [id, `${scheme}://${http}`]));
+  }
+
+  /**
+   * The nodes with a replica come first, their leader last of them, because other nodes would relay the stream. But if the
+   * operator has named no member, the way may have to lead through a proxy or another standby.
+   */
+  #addressesOf({ wanted }: Shard): readonly string[] {
+    const urls = this.#memberUrls;
+    const isDirect = [...urls.values()].some((url) => this.#settings?.addresses.includes(url));
+    const first = isDirect ? wanted.toReversed().flatMap((id) => urls.get(id) ?? []) : [];
+    return [...new Set([...first, ...this.#addresses])];
   }
 }
 

@@ -1,5 +1,6 @@
-/** The source of a standby over HTTP: `GET /v1/log` and `GET /v1/log/copy` of its nodes. */
+/** The source of a standby over HTTP: `GET /v1/log` and `GET /v1/log/copy` of its nodes, or of one of their shards. */
 
+import { keyspaceIdHeader } from "../../server/api/operations/keyspace-request.ts";
 import { FrameAssembler } from "../../server/replica/peers/frame.ts";
 import { decodePeerMessage } from "../../server/replica/peers/peer-codec.ts";
 import { index, type Index } from "../../server/raft/entry.ts";
@@ -10,6 +11,7 @@ import type {
   SourceStream,
   WantedCopy,
 } from "../../server/features/standby/source.ts";
+import type { Shard } from "../../server/state/catalog/catalog.ts";
 import type { MemberInfo } from "../../server/store/cluster.ts";
 import type { SourceInfo } from "../../server/store/standby.ts";
 import { HttpTransport } from "../outbound/http-transport.ts";
@@ -34,6 +36,7 @@ export interface HttpSourceOptions {
 
 const connectMs = 3_000;
 const notSource = "cannot be followed: its version of kv is too old, or it is another program";
+const oldSource = "offers no keyspaces to standbys; upgrade the nodes of the source";
 const weakToken =
   "does not let this token follow; use one that may read all keys (kv token create NAME --read '')";
 /** A description of the source arrives within this time. */
@@ -51,6 +54,8 @@ export interface SourceProblem {
   readonly isSelf: boolean;
   /** A node of the source has answered, for example that the token is not valid. */
   readonly isAlive: boolean;
+  /** The code of the node's failure, if it has answered with one. */
+  readonly code?: string | null;
 }
 
 type Answer =
@@ -65,15 +70,32 @@ type Answer =
 /** The program at this address does not belong to the source. */
 const isOther = (code: string | null): boolean => code === "not_found" || code === "wrong_host";
 
+/** A shard of the source, and the name of its keyspace. */
+type NamedShard = Pick<Shard, "group" | "keyspace" | "number"> & { readonly name: string };
+
+/** With these codes, a node refuses a shard until an operator acts. */
+const lastingCodes: readonly unknown[] = ["not_found", "unauthorized", "forbidden"];
+
 export class HttpSource implements Source {
   readonly #options: HttpSourceOptions;
-  readonly #transport = new HttpTransport();
+  /** Null for group 0. */
+  #shard: NamedShard | null = null;
+  #transport = new HttpTransport();
   #through: readonly string[] = [];
   /** Learned addresses that have named the cluster, until one fails. */
-  readonly #proven = new Set<string>();
+  #proven = new Set<string>();
 
   constructor(options: HttpSourceOptions) {
     this.#options = options;
+  }
+
+  /** The source of one shard, on the same connections. */
+  ofShard(shard: NamedShard): Source {
+    const source = new HttpSource(this.#options);
+    source.#shard = shard;
+    source.#transport = this.#transport;
+    source.#proven = this.#proven;
+    return source;
   }
 
   entries(
@@ -106,7 +128,7 @@ export class HttpSource implements Source {
     const given = await this.#get(address, `/v1/log${query}`, AbortSignal.timeout(answerMs));
     if (!given.ok) {
       const isAlive = given.code !== null && !isOther(given.code);
-      return { detail: given.detail, isSelf: false, isAlive };
+      return { detail: given.detail, isSelf: false, isAlive, code: given.code };
     }
     const problem = (text: string, isSelf = false) => ({
       ...{ detail: `${address} ${text}`, isSelf, isAlive: false },
@@ -120,6 +142,8 @@ export class HttpSource implements Source {
       if (directories.includes(this.#options.directory() ?? ""))
         return problem("gets its entries from this node, which would follow itself", true);
       if (!clusterId) return problem("belongs to no cluster yet");
+      if (info.group !== this.#shard?.group)
+        return problem("has replaced this shard by a restored one");
       this.#through = directories;
       this.#options.toldHttps(https);
       return { clusterId, revision, members, isLeader, asksForTokens, https, origin };
@@ -140,7 +164,7 @@ export class HttpSource implements Source {
     mayLead = true,
   ): Promise<OpenedStream> {
     const info = await this.info(address);
-    if ("detail" in info) return { ok: false, reason: "failed", detail: info.detail };
+    if ("detail" in info) return this.#unopened(info);
     if (info.isLeader && !mayLead) {
       const detail = `${address} leads its cluster, so another node is asked for the copy`;
       return { ok: false, reason: "failed", detail };
@@ -151,12 +175,19 @@ export class HttpSource implements Source {
     const ended = new AbortController();
     const given = await this.#get(address, `${path}?${new URLSearchParams(all)}`, ended.signal);
     if (given.ok) return { ok: true, stream: new FrameStream(given.response, ended) };
-    const reason = given.code === "compacted" ? "compacted" : "failed";
-    return { ok: false, reason, detail: given.detail };
+    return this.#unopened(given);
+  }
+
+  #unopened({ code, detail }: Pick<SourceProblem, "code" | "detail">): OpenedStream {
+    if (code === "compacted") return { ok: false, reason: "compacted", detail };
+    const isLasting = this.#shard !== null && lastingCodes.includes(code);
+    return { ok: false, reason: isLasting ? "refused" : "failed", detail };
   }
 
   async #get(address: string, target: string, signal: AbortSignal): Promise<Answer> {
     const { clusterId, token } = this.#options;
+    const shard = this.#shard;
+    const prefix = shard === null ? "" : `/keyspaces/${shard.name}/shards/${shard.number}`;
     try {
       const [cluster, text] = [clusterId(), token()];
       if (text !== null && !(await this.#isProven(address, signal)))
@@ -164,19 +195,21 @@ export class HttpSource implements Source {
       const headers = {
         ...(cluster === null ? {} : { "X-KV-Cluster": cluster }),
         ...(text === null ? {} : { Authorization: `Bearer ${text}` }),
+        ...(shard === null ? {} : { [keyspaceIdHeader]: String(shard.keyspace) }),
       };
-      const response = await this.#transport.fetch(address + target, {
+      const response = await this.#transport.fetch(address + prefix + target, {
         headers,
         signal,
         connectMs,
       });
       if (response.ok) return { ok: true, response };
-      if (response.status === 404)
+      if (response.status === 404 && shard === null)
         return { ok: false, code: "not_found", detail: `${address} ${notSource}` };
       const { code = null, detail = `status ${response.status}` } = (await response.json()) as {
         readonly code?: string;
         readonly detail?: string;
       };
+      if (code === "not_found") return { ok: false, code, detail: `${address} ${oldSource}` };
       if (code === "unauthorized" && (await this.#isProven(address, signal)))
         this.#options.refused();
       return { ok: false, code, detail: `${address}: ${detail}` };

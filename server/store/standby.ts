@@ -48,6 +48,10 @@ export const sourceJson = openObject({
   isLeader: documented(v.boolean(), "A copy costs some work, so the leader should not make it."),
   revision: documented(indexField, "The newest entry that the node has applied."),
   directories: documented(frozenList(v.string()), "Its data directory, and those that it follows."),
+  group: optionalField(
+    natural,
+    "Of a shard: its group. A shard that is restored gets another one.",
+  ),
   origin: v.nullable(v.looseObject({})),
   members: v.optional(v.array(v.unknown())),
 });
@@ -81,6 +85,8 @@ const lagMs = v.nullable(v.number());
 
 export const followerJson = openObject({
   name: v.string(),
+  keyspace: optionalField(v.string(), "Missing for the stream of the keyspace `default`."),
+  shard: optionalField(natural, "The shard of `keyspace` that this stream has."),
   address: documented(v.nullish(v.string()), "The IP address of the standby. Null: unknown."),
   state: documented(
     v.picklist(["following", "copying", "suspended"]),
@@ -96,7 +102,7 @@ export type FollowersAnswer = Result<{ readonly followers: readonly FollowerInfo
 export interface StandbyPort {
   standby(): Promise<Result<StandbyInfo>>;
   changeStandby(change: StandbyChange): Promise<Result<StandbyInfo>>;
-  /** Makes this node a cluster of its own. Fails with `conflict` if the source still answers or has keyspaces, unless forced. */
+  /** Makes this node a cluster of its own. Fails with `conflict` if the source still answers or keyspaces are missing, unless forced. */
   promote(isForced: boolean): Promise<Result<Promoted>>;
 }
 
@@ -118,16 +124,15 @@ export type StandbyState = (typeof standbyStates)[number];
 
 /** Says that a standby does not have these keyspaces. */
 export const lackOfStandby = (names: readonly string[]): string =>
-  `a standby follows only the keyspace default, so this one lacks ${names.join(", ")}`;
+  `this standby lacks the keyspace${names.length > 1 ? "s" : ""} ${names.join(", ")}`;
 
 const missingKeyspaces = optionalField(
   frozenList(v.string()),
-  "The keyspaces of the source that this node lacks, if there are any.",
+  "The keyspaces of the source of which this node lacks a shard, if there are any.",
 );
 
-export const standbyJson = openObject({
+const streamFields = {
   state: v.picklist(standbyStates),
-  clusterId: v.string(),
   source: documented(v.string(), "The address of the source that is used, or that is tried next."),
   problem: documented(nullableText, "Why there is no connection. Null if there is one."),
   sourceRevision: documented(indexField, "The source's newest entry that this node has heard of."),
@@ -138,7 +143,19 @@ export const standbyJson = openObject({
   lagKnown: optionalField(v.boolean(), "False if the source may have more than `sourceRevision`."),
   receivedBytes: natural,
   copies: documented(natural, "Copies of the whole state since the start of the process."),
+};
+
+const followedShardJson = openObject({ keyspace: v.string(), shard: natural, ...streamFields });
+export type FollowedShardInfo = ValueOf<typeof followedShardJson>;
+/** How far a standby is with one group of its source. */
+export type StreamProgress = Omit<FollowedShardInfo, "keyspace" | "shard">;
+
+/** The fields of a stream concern the keyspace `default`. */
+export const standbyJson = openObject({
+  ...streamFields,
+  clusterId: v.string(),
   rateBytes: documented(v.nullable(natural), "Maximum bytes in a second. Null: no limit."),
+  shards: optionalField(frozenList(followedShardJson), "The followed shards, if there are any."),
   missingKeyspaces,
 });
 export type StandbyInfo = ValueOf<typeof standbyJson>;

@@ -132,7 +132,7 @@ export function* restoreGroup(options: RestoreGroupOptions, backup: GroupSource)
   yield* making(options, function* ({ machine, log, hardState }) {
     yield* fill(machine, { ...options, applied }, backup);
     for (const change of options.changes?.(machine) ?? [])
-      applyChange(machine, encodeCommand(change), machineNumbers.keys);
+      machine.apply(nextEntry(machine, encodeCommand(change), machineNumbers.keys));
     if (options.catalog) replaceCatalog(machine, options.catalog);
     makeDurable(options, machine);
     const base = { lastIndex: machine.applied.appliedIndex, lastTerm: applied.appliedTerm };
@@ -216,35 +216,59 @@ function* applyRest(
 }
 
 function replaceCatalog(machine: KeyValueStore, catalog: Catalog): void {
+  const entry = catalogEntry(machine, () => catalog);
+  if (entry !== null) machine.apply(entry);
+}
+
+/** The next entry of the state, which changes its catalog. Null if nothing changes. */
+function catalogEntry(machine: KeyValueStore, change: CatalogChange): LogEntry | null {
   const table = new CatalogTable();
   table.load(machine);
-  const writes = table.writesFor(catalog);
-  if (writes.length > 0) applyChange(machine, encodeCatalogCommand(writes), machineNumbers.catalog);
+  const writes = table.writesFor(change(table.current));
+  if (writes.length === 0) return null;
+  return nextEntry(machine, encodeCatalogCommand(writes), machineNumbers.catalog);
 }
 
-function applyChange(machine: KeyValueStore, command: Uint8Array, number: MachineNumber): void {
+function nextEntry(machine: KeyValueStore, command: Uint8Array, number: MachineNumber): LogEntry {
   const { appliedIndex, appliedTerm, appliedTimeMs: timeMs } = machine.applied;
   const data = frameCommand({ origin: nodeId(1), runId: 0, sequence: 0 }, command, number);
-  const place = { index: index(appliedIndex + 1), term: appliedTerm, timeMs };
-  machine.apply({ ...place, kind: "command", data });
+  return { index: index(appliedIndex + 1), term: appliedTerm, timeMs, kind: "command", data };
 }
 
+type CatalogChange = (before: Catalog) => Catalog;
+
 /**
- * Makes the files of one node the start of a new cluster with `options.members`. All valid entries of its
- * log count as committed. If this is interrupted, it can be run again.
+ * Makes the files of one node the start of a new cluster with `options.members`. All valid entries of its log count as
+ * committed, and their features stay in force. If this is interrupted, it can be run again. Returns the new beginning.
  */
-export function recoverGroup(options: NewClusterOptions): void {
-  using({ ...options, cutsLog: true }, (files) => {
-    const { machine, note, members } = files;
-    members.save(options.members);
+export function recoverGroup(
+  options: NewClusterOptions,
+  change: CatalogChange = (catalog) => catalog,
+): ShardStart {
+  const { directory, group, wallMs } = options;
+  return using({ ...options, cutsLog: true }, (files) => {
+    const { machine, log, note } = files;
+    files.members.save(options.members);
     for (const _ of applyRest(options, files));
-    const { appliedIndex, appliedTimeMs: timeMs } = machine.applied;
-    beginLogAfter(files, {
-      ...options,
-      index: indexAfterLoss(appliedIndex, options.wallMs),
-      timeMs,
-    });
+    const entry = catalogEntry(machine, change);
+    if (entry !== null) {
+      // The entry is written first, because a state that is ahead of its log counts as damaged.
+      if (log.append([entry]) === "full")
+        throw new DiskError(directory, "write", "ENOSPC", "no space for an entry");
+      log.sync();
+      machine.apply(entry);
+    }
+    const { appliedIndex: last, appliedTimeMs: timeMs, configuration: newest } = machine.applied;
+    const features = newest?.features ?? [];
+    const at =
+      group === 0
+        ? indexAfterLoss(last, wallMs)
+        : shardIndexAfterLoss([{ index: last, timeMs }], wallMs);
+    const start = { index: at, timeMs, features };
+    const members = configuration(options.members.members, { features });
+    beginLogAfter(files, { ...foundingEntry(options, start), ...(group === 0 && { members }) });
     note.clear();
+    return { ...start, timeMs: Math.floor(wallMs) };
   });
 }
 
@@ -287,15 +311,17 @@ export function beginLogAfter(
   log.reset(base);
 }
 
-function using(options: Opening, run: (files: Files) => void): void {
+function using<T>(options: Opening, run: (files: Files) => T): T {
   const files = openAlone(options);
+  let result: T;
   try {
-    run(files);
+    result = run(files);
   } catch (error) {
     abandonFiles(files);
     throw error;
   }
   close(files);
+  return result;
 }
 
 function close({ machine, log, hardState }: Files): void {

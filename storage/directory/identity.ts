@@ -19,7 +19,7 @@ export interface Identity {
   readonly members: readonly Member[];
   /** The node has formed the cluster on a network, so the cluster asks for tokens before there is one. */
   readonly asksForTokens?: true;
-  /** Owner of the files before `kv recover`. Set only while that command is under way. */
+  /** Owner of the files before `kv recover`. Set only while that command or a promotion is under way. */
   readonly formerOwner?: Owner;
   /** Set if the node is a standby: `clusterId` and `members` are those of its source. */
   readonly standby?: StandbySettings;
@@ -27,6 +27,8 @@ export interface Identity {
   readonly promotedFrom?: string;
   /** The last entry of that cluster that this node had. */
   readonly promotedAt?: number;
+  /** Set only while a promotion is under way: the groups whose replicas become part of the new cluster. */
+  readonly promotedGroups?: readonly number[];
 }
 
 /** The settings of a standby that last beyond a restart. */
@@ -39,6 +41,8 @@ export interface StandbySettings {
   readonly rest: "suspended" | "off" | null;
   /** Maximum bytes in a second. Null: no limit. */
   readonly rateBytes: number | null;
+  /** The names of the keyspaces to follow besides `default`. Null: all. */
+  readonly keyspaces: readonly string[] | null;
 }
 
 export type ReadIdentity =
@@ -81,6 +85,7 @@ function encodeIdentity(identity: Identity): Uint8Array {
     standby: identity.standby,
     promotedFrom: identity.promotedFrom,
     promotedAt: identity.promotedAt,
+    promotedGroups: identity.promotedGroups,
     asksForTokens: identity.asksForTokens,
   });
   return new TextEncoder().encode(`${text}\n${crc32(text)}\n`);
@@ -110,6 +115,7 @@ function identityOf(value: unknown): Identity | null {
     formerOwner,
     promotedFrom,
     promotedAt,
+    promotedGroups,
   } = found;
   const isStandby = found["format"] === standbyFormat;
   if (!isStandby && found["format"] !== format) return null;
@@ -125,13 +131,14 @@ function identityOf(value: unknown): Identity | null {
     ...(isStandby && { standby: standbyIn(found["standby"]) }),
     ...(typeof promotedFrom === "string" && { promotedFrom }),
     ...(typeof promotedAt === "number" && { promotedAt }),
+    ...(Array.isArray(promotedGroups) && { promotedGroups }),
   };
 }
 
 /** Throws if `value` is not an object. Its checksum was right, so the fields are as this program wrote them. */
 function standbyIn(value: unknown): StandbySettings {
-  // Earlier versions did not store `https`.
-  type Stored = Omit<StandbySettings, "https"> & { readonly https?: boolean };
-  const { addresses, https = false, rest, rateBytes } = value as Stored;
-  return { addresses, https, rest, rateBytes };
+  // Earlier versions did not store `https` and `keyspaces`.
+  type Stored = Omit<StandbySettings, "https" | "keyspaces"> & Partial<StandbySettings>;
+  const { addresses, https = false, rest, rateBytes, keyspaces = null } = value as Stored;
+  return { addresses, https, rest, rateBytes, keyspaces };
 }

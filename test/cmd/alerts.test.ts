@@ -62,6 +62,8 @@ const healthy: Readonly<Record<string, string>> = {
   kv_standby_connected: "1x40",
   kv_standby_suspended: "0x40",
   kv_standby_lag_seconds: "1x40",
+  'kv_standby_shard_connected{shard="1"}': "1x40",
+  'kv_standby_shard_lag_seconds{shard="1"}': "1x40",
   'kv_raft_commit_duration_seconds_bucket{le="0.05"}': "0+100x40",
   'kv_raft_commit_duration_seconds_bucket{le="5"}': "0+100x40",
   'kv_raft_commit_duration_seconds_bucket{le="+Inf"}': "0+100x40",
@@ -90,7 +92,10 @@ const scenes: readonly (readonly [alert: string | null, differing: Record<string
   ["KvCertificate", { kv_tls_reload_failed: "1x40" }],
   ["KvStandbyLags", { kv_standby_connected: "0x40" }],
   ["KvStandbyLags", { kv_standby_lag_seconds: "61x40" }],
+  ["KvStandbyLags", { 'kv_standby_shard_connected{shard="1"}': "0x40" }],
+  ["KvStandbyLags", { 'kv_standby_shard_lag_seconds{shard="1"}': "61x40" }],
   [null, { kv_standby_connected: "0x40", kv_standby_suspended: "1x40" }],
+  [null, { 'kv_standby_shard_connected{shard="1"}': "0x40", kv_standby_suspended: "1x40" }],
   ["KvSlowWrites", { 'kv_raft_commit_duration_seconds_bucket{le="0.05"}': "0+98x40" }],
 ];
 

@@ -1,17 +1,48 @@
-/** What the tests of a standby of real processes share: commands, and waits for the standby. */
+/** What the tests of a standby of real processes share: its start, commands, and waits for it. */
 
 import * as assert from "uvu/assert";
-import type { Cluster } from "./cluster.ts";
-import { type ClusterNode } from "./cluster.ts";
+import type { StandbyInfo } from "../../server/store/standby.ts";
+import { Cluster, type ClusterNode } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
 import { KvProcess } from "./process.ts";
 import type { Scope } from "./scope.ts";
 import { until } from "./wait.ts";
 
-const commandMs = 20_000;
+export const standbyCommandMs = 20_000;
 export const standbyCatchUpMs = 20_000;
 
 export const urlOfNode = ({ httpPort }: ClusterNode): string => `http://127.0.0.1:${httpPort}`;
+
+/** With these flags, the log of a source is soon too short for a standby. */
+export const shortSourceFlags = ["--snapshot-entries", "50", "--snapshot-tail-bytes", "1"];
+
+export const followFlags = (...nodes: readonly ClusterNode[]): string[] => [
+  "--follow",
+  nodes.map(urlOfNode).join(),
+];
+
+/** A node of its own, far away from the source. It gets `flags` at every start, and does not run yet. */
+export async function farNode(scope: Scope, flags: readonly string[] = []): Promise<ClusterNode> {
+  return (await Cluster.prepare(scope, { size: 1, flags })).node(1);
+}
+
+/** Starts a standby that knows these nodes of its source. */
+export async function startStandby(
+  scope: Scope,
+  ...known: readonly ClusterNode[]
+): Promise<ClusterNode> {
+  const standby = await farNode(scope, followFlags(...known));
+  standby.start();
+  return standby;
+}
+
+export const standbyInfoAt = async (standby: ClusterNode): Promise<StandbyInfo> =>
+  (await standby.ask("GET", "/v1/standby")).json() as unknown as StandbyInfo;
+
+export const untilLocalValue = (standby: ClusterNode, key: string, value: string) =>
+  until(`the standby has ${value} in ${key}`, standbyCatchUpMs, async () => {
+    return (await standby.get(key, "local")).text === value;
+  });
 
 export async function kvAt(
   scope: Scope,
@@ -21,7 +52,7 @@ export async function kvAt(
   const endpoints = "httpPort" in node ? urlOfNode(node) : node.join();
   const command = [...commandLineOf("executable"), ...words, "--endpoints", endpoints];
   const child = new KvProcess(scope, { name: `kv ${words.join(" ")}`, command });
-  const { code } = await child.endsWithin(commandMs);
+  const { code } = await child.endsWithin(standbyCommandMs);
   return { code, text: child.stdout + child.stderr };
 }
 
@@ -36,12 +67,9 @@ export async function assertCaughtUp(standby: ClusterNode, source: Cluster): Pro
   });
 }
 
-export async function untilFollowing(standby: ClusterNode): Promise<Record<string, unknown>> {
+export function untilFollowing(standby: ClusterNode): Promise<StandbyInfo> {
   return until("the standby follows", standbyCatchUpMs, async () => {
-    const answer = await standby.ask("GET", "/v1/standby");
-    const state = answer.json();
-    return state["state"] === "following" && state["lagEntries"] === 0 && state["lagKnown"]
-      ? state
-      : null;
+    const info = await standbyInfoAt(standby);
+    return info.state === "following" && info.lagEntries === 0 && info.lagKnown ? info : null;
   });
 }

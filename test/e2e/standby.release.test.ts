@@ -9,32 +9,28 @@ import { openSchema, prepareSaveMeta, saveMeta } from "../../storage/tables/sche
 import { Cluster } from "./cluster.ts";
 import { databaseFile, filesOf } from "./node-files.ts";
 import { startSecure, storeCertificate } from "./secure-cluster.ts";
-import { type Scope, scenario } from "./scope.ts";
+import { scenario } from "./scope.ts";
 import {
   assertCaughtUp,
+  farNode,
+  followFlags,
   kvAt,
+  shortSourceFlags,
   standbyCatchUpMs,
+  standbyCommandMs,
+  standbyInfoAt,
+  startStandby,
   untilFollowing,
-  urlOfNode,
+  untilLocalValue,
 } from "./standby-scene.ts";
 import { until } from "./wait.ts";
 
-const commandMs = 20_000;
-/** A node of its own, far away from `source`. It does not run yet. */
-async function standbyOf(source: Cluster, scope: Scope, more: readonly string[] = []) {
-  const follow = source.nodes.map(urlOfNode).join(",");
-  const far = await Cluster.prepare(scope, { size: 1, flags: ["--follow", follow, ...more] });
-  return far.node(1);
-}
-
 scenario("a standby that was away for too long gets a copy, and goes on", async (scope) => {
-  const flags = ["--snapshot-entries", "50", "--snapshot-tail-bytes", "1"];
-  const source = await Cluster.start(scope, { flags });
+  const source = await Cluster.start(scope, { flags: shortSourceFlags });
   const leader = await source.leader();
   await leader.mustPut("first", "1");
-  const standby = await standbyOf(source, scope);
-  standby.start();
-  assert.is((await untilFollowing(standby))["copies"], 0);
+  const standby = await startStandby(scope, ...source.nodes);
+  assert.is((await untilFollowing(standby)).copies, 0);
   const suspended = await kvAt(scope, standby, "standby", "suspend");
   assert.match(suspended.text, /^suspended/);
   for (let i = 0; i < 400; i++) await leader.mustPut(`k${i % 100}`, `value ${i}`);
@@ -45,14 +41,12 @@ scenario("a standby that was away for too long gets a copy, and goes on", async 
   // The old state answers reads meanwhile, also after a restart.
   await standby.stop();
   standby.start();
-  await until("the standby answers", commandMs, async () => {
-    return (await standby.get("first", "local")).text === "1";
-  });
+  await untilLocalValue(standby, "first", "1");
   assert.is((await standby.get("k1", "local")).status, 404);
   assert.match((await kvAt(scope, standby, "standby")).text, /^suspended \S+ {3}lag unknown/);
-  assert.is((await standby.ask("GET", "/v1/standby")).json()["lagKnown"], false);
+  assert.is((await standbyInfoAt(standby)).lagKnown, false);
   assert.match((await kvAt(scope, standby, "standby", "resume")).text, /^(?:connecting|following)/);
-  assert.is((await untilFollowing(standby))["copies"], 1);
+  assert.is((await untilFollowing(standby)).copies, 1);
   await assertCaughtUp(standby, source);
   await leader.mustPut("last", "1");
   await assertCaughtUp(standby, source);
@@ -73,15 +67,14 @@ scenario("a standby that was away for too long gets a copy, and goes on", async 
 });
 
 scenario("a standby whose state differs gets a new copy, and is promoted once", async (scope) => {
-  const flags = ["--snapshot-entries", "50", "--snapshot-tail-bytes", "1"];
-  const source = await Cluster.start(scope, { size: 1, flags });
+  const source = await Cluster.start(scope, { size: 1, flags: shortSourceFlags });
   const member = source.node(1);
   for (let i = 0; i < 200; i++) await member.mustPut(`k${i}`, `value ${i}`);
   await until("the log of the source is short", standbyCatchUpMs, async () => {
     return (await member.status()).firstLogIndex > 20;
   });
-  const standby = (await Cluster.prepare(scope, { size: 1 })).node(1);
-  standby.start({ flags: ["--follow", urlOfNode(member)] });
+  const standby = await farNode(scope);
+  standby.start({ flags: followFlags(member) });
   await untilFollowing(standby);
   await assertCaughtUp(standby, source);
   await standby.stop();
@@ -96,7 +89,7 @@ scenario("a standby whose state differs gets a new copy, and is promoted once", 
     /its state at entry \d+ differs from that of the source/.test(standby.process.stderr),
   );
   await until("a copy replaces the state", standbyCatchUpMs, async () => {
-    const { state, copies } = (await standby.ask("GET", "/v1/standby")).json();
+    const { state, copies } = await standbyInfoAt(standby);
     return state === "following" && copies === 1 && (await standby.status()).mending === null;
   });
   await assertCaughtUp(standby, source);
@@ -115,31 +108,26 @@ scenario(
     const source = await Cluster.start(scope, { size: 1 });
     const [member] = source.nodes;
     assert.ok(member);
-    const follow = ["--follow", urlOfNode(member)];
+    const follow = followFlags(member);
 
-    const lonely = await Cluster.prepare(scope, { size: 1 });
-    const self = lonely.node(1).start({ flags: ["--follow", urlOfNode(lonely.node(1))] });
-    assert.is((await self.endsWithin(commandMs)).code, 1);
+    const lonely = await farNode(scope);
+    const self = lonely.start({ flags: followFlags(lonely) });
+    assert.is((await self.endsWithin(standbyCommandMs)).code, 1);
     assert.match(self.stderr, /gets its entries from this node, which would follow itself/);
 
     // The second standby follows the first one. Then the first one is told to follow the second one.
-    const near = await Cluster.prepare(scope, { size: 1 });
-    const first = near.node(1);
+    const first = await farNode(scope);
     first.start({ flags: follow });
     await untilFollowing(first);
-    const far = await Cluster.prepare(scope, { size: 1, flags: ["--follow", urlOfNode(first)] });
-    const second = far.node(1);
-    second.start();
+    const second = await startStandby(scope, first);
     await member.mustPut("k", "v");
-    await until("the second standby has the entry", standbyCatchUpMs, async () => {
-      return (await second.get("k", "local")).text === "v";
-    });
+    await untilLocalValue(second, "k", "v");
     // The source stops first. Otherwise the second standby may turn to it, and then no longer follows the first one.
     await member.stop();
     await first.stop();
-    first.start({ flags: ["--follow", urlOfNode(second)] });
+    first.start({ flags: followFlags(second) });
     await until("the ring is found", standbyCatchUpMs, async () => {
-      const { problem } = (await first.ask("GET", "/v1/standby")).json();
+      const { problem } = await standbyInfoAt(first);
       return (
         String(problem).includes("would follow itself") ||
         Promise.reject(new Error(String(problem)))
@@ -148,7 +136,7 @@ scenario(
     assert.is((await first.get("k", "local")).text, "v");
 
     member.start({ flags: follow });
-    assert.is((await member.process.endsWithin(commandMs)).code, 1);
+    assert.is((await member.process.endsWithin(standbyCommandMs)).code, 1);
     assert.match(
       member.process.stderr,
       /belongs to cluster [0-9a-f]+ and has data of its own; add --discard/,
@@ -173,8 +161,7 @@ scenario(
     const admin = (await make("admin", { admin: true })).json()["token"] as string;
     source.token = admin;
     const made = await make("far", { read: [""] });
-    const flags = ["--follow", endpoints.join()];
-    const standby = (await Cluster.prepare(scope, { size: 1, flags })).node(1);
+    const standby = await farNode(scope, ["--follow", endpoints.join()]);
     const trust = { KV_CA_FILE: join(tls, "ca.pem") };
     standby.environment = trust;
     standby.start();

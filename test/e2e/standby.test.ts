@@ -9,28 +9,30 @@ import { CheckedLoad } from "./load.ts";
 import { scenario } from "./scope.ts";
 import {
   assertCaughtUp,
+  followFlags,
   kvAt,
   standbyCatchUpMs,
+  standbyCommandMs,
+  standbyInfoAt,
+  startStandby,
   untilFollowing,
+  untilLocalValue,
   urlOfNode,
 } from "./standby-scene.ts";
 import { until } from "./wait.ts";
 
-const commandMs = 20_000;
 scenario("a standby follows under load, answers local reads, and is promoted", async (scope) => {
   const source = await Cluster.start(scope);
   const load = CheckedLoad.start(source);
   // The standby knows one node, and learns the others from it.
   const known = await source.leader();
-  const flags = ["--follow", urlOfNode(known)];
-  const standby = (await Cluster.prepare(scope, { size: 1, flags })).node(1);
-  standby.start();
-  await load.progresses(200, commandMs);
+  const standby = await startStandby(scope, known);
+  await load.progresses(200, standbyCommandMs);
   await until("the standby is connected", standbyCatchUpMs, async () => {
-    return (await standby.ask("GET", "/v1/standby")).json()["state"] === "following";
+    return (await standbyInfoAt(standby)).state === "following";
   });
   await known.kill();
-  await load.progresses(200, commandMs);
+  await load.progresses(200, standbyCommandMs);
   await load.stop();
   load.assertClean();
   const writer = await source.leader();
@@ -87,7 +89,7 @@ scenario("a standby follows under load, answers local reads, and is promoted", a
   assert.match(promoted.text, /this node is now cluster [0-9a-f]{32}/);
 
   const headers = { "If-Match": `"${revision}"` };
-  const next = await until("the new cluster accepts writes", commandMs, async () => {
+  const next = await until("the new cluster accepts writes", standbyCommandMs, async () => {
     const answer = await standby.ask("PUT", "/v1/kv/doc", { headers, body: "new" });
     return answer.status === 200 ? answer : Promise.reject(new Error(answer.text));
   });
@@ -112,25 +114,23 @@ scenario("a standby follows under load, answers local reads, and is promoted", a
   // The flags of the first start are still there, and the node stays a cluster of its own.
   await standby.stop();
   standby.start();
-  await until("the promoted node serves again", commandMs, () => standby.isReady());
+  await until("the promoted node serves again", standbyCommandMs, () => standby.isReady());
   assert.is((await standby.get("doc")).text, "new");
   assert.match(standby.process.stderr, /--follow is ignored: this node was promoted/);
 
   // The old source follows the new cluster, when an operator discards what only the old source has.
   const old = source.node(1);
-  const follow = ["--follow", urlOfNode(standby)];
-  assert.is((await old.start({ flags: follow }).endsWithin(commandMs)).code, 1);
+  const follow = followFlags(standby);
+  assert.is((await old.start({ flags: follow }).endsWithin(standbyCommandMs)).code, 1);
   const refusal =
     /cluster (\w+) and has \d+ entr\w+ after \d+ that the source lacks; add --discard/;
   const [, cluster = ""] = refusal.exec(old.process.stderr) ?? [];
   assert.ok(cluster, old.process.stderr);
   old.start({ flags: [...follow, "--discard", cluster] });
-  await until("the old source has the new state", standbyCatchUpMs, async () => {
-    return (await old.get("doc", "local")).text === "new";
-  });
+  await untilLocalValue(old, "doc", "new");
   await old.stop();
   old.start({ flags: [...follow, "--discard", cluster] });
-  assert.is((await untilFollowing(old))["copies"], 0);
+  assert.is((await untilFollowing(old)).copies, 0);
 });
 
 test.run();

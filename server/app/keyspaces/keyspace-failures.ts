@@ -4,11 +4,11 @@ import type { ShardLayout } from "../../../client/values/shard-key.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";
 
-export const notOnStandby: Failure = {
+export const notOnStandby = (name: string): Failure => ({
   ok: false,
   code: "wrong_host",
-  detail: "this node is a standby, which has only the keyspace default; ask a node of its source",
-};
+  detail: `this node is a standby that lacks data of the keyspace ${name}; ask a node of its source, and see kv standby`,
+});
 
 /** `why` is the failure of the read of the catalog. */
 export const uncertainName = (name: string, why: Failure): Failure => ({

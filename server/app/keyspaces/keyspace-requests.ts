@@ -168,13 +168,13 @@ export class KeyspaceRequests {
   async #answer(request: KeyspaceRequest, isTrusted: boolean): Promise<OperationAnswer> {
     const { catalog, gate, isStandby } = this.#options;
     const { path, refuse, token } = request;
-    if (isStandby()) return refuse(notOnStandby);
     const entering = isTrusted ? null : gate.enter(path.name, token);
     const failure = entering instanceof Promise ? await entering : entering;
     if (failure !== null) return refuse(failure);
     let found = catalog.table.find(path.name);
     let choice = found && this.#choiceFor(request, found);
     if (found === null || choice === null || this.#mayBeOld(found, choice)) {
+      if (isStandby()) return refuse(notOnStandby(path.name));
       const newest = await catalog.newest();
       if (!newest.ok) return refuse(uncertainName(path.name, newest));
       found = catalog.table.find(path.name);
@@ -248,12 +248,14 @@ export class KeyspaceRequests {
   }
 
   #mapOf(found: FoundKeyspace) {
-    const { replicas } = this.#options;
+    const { isStandby, replicas } = this.#options;
     const shards = found.shards.map((shard) => ({
       shard: shard.number,
       nodes: [...new Set([...shard.wanted, ...shard.voters.map(({ node }) => node)])],
-      leader:
-        replicas.serving(shard.group)?.node?.leadership.leaderId ?? this.#routing.bestNode(shard),
+      leader: isStandby()
+        ? null
+        : (replicas.serving(shard.group)?.node?.leadership.leaderId ??
+          this.#routing.bestNode(shard)),
     }));
     return { depth: layoutOf(found).depth, shards };
   }
@@ -318,7 +320,9 @@ export class KeyspaceRequests {
     const { call, path, refuse, isTrusted } = request;
     const [shard, place] = [this.#shardIn(found, number), placeIn(found, number)];
     if (shard === null) return refuse(missingShard(place));
-    const replica = request.isCall ? null : this.#options.replicas.preferred(shard);
+    const isStandby = this.#options.isStandby();
+    const replica = request.isCall && !isStandby ? null : this.#options.replicas.preferred(shard);
+    if (replica === null && isStandby) return refuse(notOnStandby(path.name));
     if (replica === null && this.#isStopping && !isTrusted) return refuse(stoppingFailure);
     if (replica === null) return this.#route(shard, place, request);
     const resource = routes.resourceOf(path.prefix + path.target);

@@ -19,6 +19,7 @@ import type { RunningReplica } from "../../replica/shards/replicas.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
 import type { ObjectPort } from "../../store/objects.ts";
+import type { SourcePort } from "../../store/standby.ts";
 import { ofShard, subjectOf } from "./keyspace-failures.ts";
 import { ShardRules } from "./shard-rules.ts";
 import type { ShardStore } from "./shard-store.ts";
@@ -26,6 +27,8 @@ import type { ShardStore } from "./shard-store.ts";
 export interface ServedReplica extends RunningReplica {
   readonly store: ShardStore;
   readonly backups: Pick<Backups, "make">;
+  /** Default: no standby can follow the replica. */
+  readonly offer?: Pick<SourcePort, "source" | "follow">;
   /** Returns true, and repairs the replica, if the error says that its files are damaged. */
   repairs(error: unknown): boolean;
 }
@@ -40,6 +43,12 @@ export interface ReplicaApiOptions {
   readonly node: HttpOptions;
 }
 
+const noOffer: Failure = {
+  ok: false,
+  code: "not_implemented",
+  detail: "this replica has no standbys",
+};
+
 export class ReplicaApi {
   readonly #replica: ServedReplica;
   readonly #options: ReplicaApiOptions;
@@ -47,7 +56,7 @@ export class ReplicaApi {
   readonly #trusting: HttpDispatcher;
 
   constructor(replica: ServedReplica, options: ReplicaApiOptions) {
-    const { store, backups } = replica;
+    const { store, backups, offer } = replica;
     const { clock, gate, objects, port, node } = options;
     const { keyspace } = options.place;
     this.#replica = replica;
@@ -56,7 +65,12 @@ export class ReplicaApi {
       ...{ store, objects: objectsOfShard(objects, options.place), keyspaces: port.keyspaces },
       deno: new DenoDatabases(store, clock),
       lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
-      operations: { ...port.operations, backup: () => backups.make() },
+      operations: {
+        ...port.operations,
+        backup: () => backups.make(),
+        source: async (isNewest) => offer?.source(isNewest) ?? noOffer,
+        follow: async (asked) => offer?.follow(asked) ?? noOffer,
+      },
     };
     const ofReplica: HttpOptions = {
       ...node,
@@ -79,7 +93,8 @@ export class ReplicaApi {
     const { place, gate } = this.#options;
     const given = await (isTrusted ? this.#trusting : this.#guarded).execute(resource, call);
     const answer = isTrusted ? given : streamUntil(given, gate.doubted);
-    const leader = this.#replica.node?.leadership.leaderId ?? null;
+    const { node, store } = this.#replica;
+    const leader = store.isStandby ? null : (node?.leadership.leaderId ?? null);
     const failure = answer instanceof Response ? undefined : answer.failure;
     const isOfState = failure !== undefined && answer.status >= 503;
     return withHeaders(isOfState ? problemAnswer(namingShard(place, failure)) : answer, {

@@ -12,6 +12,8 @@ export interface AgeQuestionsOptions {
   readonly source: Pick<Source, "newest">;
   /** Null while there is no connection. */
   readonly address: () => string | null;
+  /** Minimum time between two requests. Questions in between wait for a later one. */
+  readonly pauseMs: () => number;
   readonly answer: (requestId: number, newest: Index) => void;
 }
 
@@ -22,6 +24,7 @@ export class AgeQuestions {
   readonly #options: AgeQuestionsOptions;
   #waiting: number[] = [];
   #isAsking = false;
+  #askedMs = -Infinity;
   /** Time of the first question since the last answer. Null if every question is answered. */
   #unansweredSinceMs: number | null = null;
 
@@ -48,9 +51,11 @@ export class AgeQuestions {
   }
 
   #ask(): void {
-    const { source, address, answer } = this.#options;
+    const { clock, source, address, answer, pauseMs } = this.#options;
     const asked = address();
     if (this.#isAsking || this.#waiting.length === 0 || asked === null) return;
+    if (clock.monotonicMs() < this.#askedMs + pauseMs()) return;
+    this.#askedMs = clock.monotonicMs();
     const answered = this.#waiting;
     this.#waiting = [];
     this.#isAsking = true;

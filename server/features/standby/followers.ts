@@ -15,6 +15,8 @@ export interface FollowersOptions {
   readonly clock: Clock;
   /** Null before the cluster has formed. */
   readonly source: () => (FeedSource & { readonly copies: SnapshotStore }) | null;
+  /** For a replica of a shard: the standbys of its node. A standby that is suspended there gets no entries here either. */
+  readonly ofNode?: Followers;
 }
 
 export interface FollowerRequest {
@@ -34,7 +36,7 @@ export interface FollowerStream {
   close(): void;
 }
 
-/** Maximum standbys of one node. Each costs a reader of the log. */
+/** Maximum standbys of one group on a node. Each costs a reader of the log. */
 const followersMax = 16;
 
 const notFormed: Failure = {
@@ -69,12 +71,14 @@ export class Followers {
   readonly #copies: Copies;
   readonly #connected = new Set<Connected>();
   /** Names of the standbys that get no entries until an operator resumes them. */
-  readonly #suspended = new Set<string>();
-  #sentBytes = 0;
+  readonly #suspended: Set<string>;
+  readonly #sent: { bytes: number };
 
   constructor(options: FollowersOptions) {
-    const { clock, source } = options;
+    const { clock, source, ofNode } = options;
     this.#options = options;
+    this.#suspended = ofNode === undefined ? new Set() : ofNode.#suspended;
+    this.#sent = ofNode === undefined ? { bytes: 0 } : ofNode.#sent;
     this.#copies = new Copies({
       clock,
       store: () => source()?.copies ?? null,
@@ -135,9 +139,9 @@ export class Followers {
     return this.#options.source()?.machine.applied.appliedIndex ?? index(0);
   }
 
-  /** Bytes of entries and copies that standbys were sent since the start. */
+  /** Bytes of entries and copies that standbys were sent since the start, with those of the shards. */
   get sentBytes(): number {
-    return this.#sentBytes;
+    return this.#sent.bytes;
   }
 
   /**
@@ -178,7 +182,7 @@ export class Followers {
         return;
       }
       feed.next((fed) => {
-        this.#sentBytes += bytesIn(fed);
+        this.#sent.bytes += bytesIn(fed);
         done(fed);
       });
     };

@@ -8,13 +8,14 @@ import type { LogReader } from "../../raft/log-view.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type {
   FollowerChange,
+  FollowerInfo,
   FollowersAnswer,
   FollowRequest,
   SourceInfo,
   SourcePort,
 } from "../../store/standby.ts";
 import type { Watches } from "../../replica/watch/watches.ts";
-import { Followers } from "./followers.ts";
+import { Followers, type FollowersOptions } from "./followers.ts";
 import { streamBodyOf } from "./stream-body.ts";
 import { whenCurrent } from "../../replica/requests/node-calls.ts";
 
@@ -27,7 +28,7 @@ export interface OfferedNode {
   readonly copies: SnapshotStore;
 }
 
-export interface OfferOptions {
+export interface OfferOptions extends Pick<FollowersOptions, "ofNode"> {
   readonly clock: Clock;
   /** Null before the cluster has formed. */
   readonly running: () => OfferedNode | null;
@@ -39,6 +40,10 @@ export interface OfferOptions {
   /** The data directories through which the entries come: that of this node, and those that it follows. */
   readonly directories: () => readonly string[];
   readonly origin: () => SourceInfo["origin"];
+  /** Set for a replica of a shard. */
+  readonly group?: number;
+  /** The streams of the node's replicas to standbys. Default: there are none. */
+  readonly ofShards?: () => readonly FollowerInfo[];
 }
 
 const noLeader: Failure = {
@@ -51,9 +56,9 @@ export class Offer extends Followers implements SourcePort {
   readonly #options: OfferOptions;
 
   constructor(options: OfferOptions) {
-    const { clock, running } = options;
+    const { running } = options;
     super({
-      clock,
+      ...options,
       source: () => {
         const offered = running();
         if (offered === null) return null;
@@ -65,13 +70,25 @@ export class Offer extends Followers implements SourcePort {
     this.#options = options;
   }
 
+  /** Makes the offer of a replica on the same node. */
+  forShard(shard: Required<Pick<OfferOptions, "group" | "running" | "failed">>): Offer {
+    const [origin, ofShards] = [() => null, () => []];
+    return new Offer({ ...this.#options, ...shard, origin, ofShards, ofNode: this });
+  }
+
+  override get list(): readonly FollowerInfo[] {
+    return [...super.list, ...(this.#options.ofShards?.() ?? [])];
+  }
+
   async source(isNewest: boolean): Promise<Result<{ readonly source: SourceInfo }>> {
     const { running, clusterId, directories, origin, asksForTokens, usesHttps } = this.#options;
+    const { group } = this.#options;
     const node = running()?.node;
     const isLeader = node?.leadership.role === "leader";
     const common = {
       ...{ clusterId: clusterId(), directories: directories(), origin: origin() },
       ...{ asksForTokens: asksForTokens(), https: usesHttps(), isLeader },
+      ...(group !== undefined && { group }),
     };
     // A node that was told to follow itself has to learn it from this answer.
     if (!node) return { ok: true, source: { ...common, revision: index(0), members: [] } };

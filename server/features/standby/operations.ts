@@ -45,7 +45,7 @@ const followerName = v.message(
 );
 
 const wholeNumber = withTraits(v.message(v.pipe(v.number(), v.integer()), "a whole number"), {
-  fromText: (text) => (/^\d{1,15}$/.test(text) ? Number(text) : text),
+  fromText: (text) => (/^\d{1,16}$/.test(text) && Number(text) < 2 ** 53 ? Number(text) : text),
 });
 
 const streamRate = v.pipe(
@@ -66,7 +66,7 @@ const streamParameters = {
 };
 
 const streamType = "application/vnd.kv.log";
-const streaming = { isLenient: true, mayStream: true, lacksHead: true };
+const streaming = { isLenient: true, mayStream: true, lacksHead: true, scope: "shard" } as const;
 
 async function follow(
   { port, requester }: CheckedCall,
@@ -224,7 +224,7 @@ export const promoteStandby = operation({
   id: "promoteStandby",
   summary: "On a standby: makes it a cluster of its own",
   route: "POST /v1/standby/promote",
-  query: { force: mark("Promote even if the source still answers, or has keyspaces.") },
+  query: { force: mark("Promote even if the source still answers, or keyspaces are missing.") },
   answer: plainKind("The new cluster.", promotedJson),
   run: ({ operations }, { force }) => operations.promote(force !== undefined),
 });

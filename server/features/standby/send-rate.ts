@@ -5,13 +5,13 @@ import type { Clock } from "../../ports.ts";
 export class SendRate {
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** Null: no limit. */
-  readonly #bytesPerSecond: number | null;
+  bytesPerSecond: number | null;
   /** Time from which the next message may be sent. */
   #freeMs = -Infinity;
 
   constructor(clock: Pick<Clock, "monotonicMs">, bytesPerSecond: number | null) {
     this.#clock = clock;
-    this.#bytesPerSecond = bytesPerSecond;
+    this.bytesPerSecond = bytesPerSecond;
   }
 
   /** Milliseconds until the next message may be sent. 0: now. */
@@ -20,8 +20,8 @@ export class SendRate {
   }
 
   sent(bytes: number): void {
-    if (this.#bytesPerSecond === null) return;
+    if (this.bytesPerSecond === null) return;
     const fromMs = Math.max(this.#freeMs, this.#clock.monotonicMs());
-    this.#freeMs = fromMs + (1_000 * bytes) / this.#bytesPerSecond;
+    this.#freeMs = fromMs + (1_000 * bytes) / this.bytesPerSecond;
   }
 }

@@ -13,11 +13,16 @@ export interface SourceStream {
 
 /**
  * - `compacted`: the log of the source no longer has the next entry, so the standby needs a copy.
+ * - `refused`: the source does not offer this shard to this standby, which is unlikely to change soon.
  * - `failed`: another node of the source may succeed, or this one later.
  */
 export type OpenedStream =
   | { readonly ok: true; readonly stream: SourceStream }
-  | { readonly ok: false; readonly reason: "compacted" | "failed"; readonly detail: string };
+  | {
+      readonly ok: false;
+      readonly reason: "compacted" | "refused" | "failed";
+      readonly detail: string;
+    };
 
 export interface WantedCopy {
   /** The part of a copy that has arrived. The source continues after it if it still has that copy. */

@@ -6,6 +6,7 @@ import type { Index, NodeId } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import type { StandbyState } from "../../store/standby.ts";
+import type { SendRate } from "./send-rate.ts";
 import type { Source } from "./source.ts";
 
 /** The node that follows, and its files. */
@@ -25,6 +26,14 @@ export interface StandbyOptions {
   readonly node: () => { readonly node: FollowingNode; readonly log: LogReader } | null;
   /** The state of this node differs from that of the source. */
   readonly differs: (detail: string) => void;
+  /** The limit that all streams of the node share. The source limits only each of them. Default: there is none. */
+  readonly pace?: () => SendRate | null;
+  /** Minimum time between two requests for the newest entry of the source. Default: 0. */
+  readonly questionPauseMs?: () => number;
+  /** Whether a copy may begin now. Default: it may. */
+  readonly mayCopy?: () => boolean;
+  /** The number of the source's nodes that have the data. Default: one for each address. */
+  readonly holders?: () => number;
   /** The features that this version knows. Default: `knownFeatures`. */
   readonly features?: readonly string[];
   readonly log: { info(text: string): void; warn(text: string): void };

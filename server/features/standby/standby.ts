@@ -12,6 +12,8 @@
  * 3. If the connection breaks, the next address of the source is asked.
  * 4. Now and then the source sends checksums of its state after an entry. If this node's differ, its data is replaced.
  *
+ * Each group has a `Standby` of its own: group 0, and each followed shard (`followed-shards.ts`).
+ *
  * The source decides alone what is committed. Nothing that happens here can delay it.
  */
 
@@ -38,6 +40,7 @@ import type { OpenedStream } from "./source.ts";
 /** Time between two heartbeats to the node. It must be shorter than an election timeout. */
 const tickMs = 200;
 const retryMs = 500;
+const refusedMs = 5_000;
 /** Time after which the source is asked again if it needs a newer version of this node. */
 const outdatedMs = 60_000;
 
@@ -60,6 +63,8 @@ export class Standby implements Network {
   /** Problems since the last connection. Each is logged once, because each retry repeats it. */
   readonly #logged = new Set<string>();
   #sourceIndex = index(0);
+  /** The newest entry that the source has named in an answer to a question. */
+  #answeredIndex = index(0);
   #receivedBytes = 0;
   readonly #questions: AgeQuestions;
 
@@ -70,10 +75,12 @@ export class Standby implements Network {
     this.#window = new DeliveryWindow(clock, (message) => this.#deliver(message));
     this.#copy = new CopyNeed(clock);
     this.#questions = new AgeQuestions({
-      ...{ clock, source },
+      ...{ clock, source, pauseMs: options.questionPauseMs ?? (() => 0) },
       address: () => this.#connection?.address ?? null,
-      answer: (requestId, readIndex) =>
-        this.#receive({ type: "readIndexResponse", term: this.#newestTerm, requestId, readIndex }),
+      answer: (requestId, readIndex) => {
+        this.#answeredIndex = readIndex;
+        this.#receive({ type: "readIndexResponse", term: this.#newestTerm, requestId, readIndex });
+      },
     });
   }
 
@@ -105,6 +112,11 @@ export class Standby implements Network {
     this.#disconnect(null);
     this.#retryAtMs = -Infinity;
     this.#options.clock.soon(() => this.#tick());
+  }
+
+  /** Whether a copy is being asked for, or received. */
+  get isCopying(): boolean {
+    return this.#connection?.kind === "copy";
   }
 
   get status(): StandbyStatus {
@@ -212,18 +224,25 @@ export class Standby implements Network {
 
   #connect(nowMs: number): void {
     const log = this.#options.node()?.log;
-    if (!log) return;
-    const { source } = this.#options;
+    const { source, addresses, holders, mayCopy } = this.#options;
+    if (!log || (this.#copy.isOpen && mayCopy?.() === false)) return;
     const address = this.#address;
     const connection: SourceConnection = {
       ...{ kind: this.#copy.isOpen ? "copy" : "entries", address, stream: null, isReading: true },
-      ...{ waitsSinceMs: nowMs, offer: null, isTaken: false, offset: 0 },
+      ...{
+        waitsSinceMs: nowMs,
+        offer: null,
+        isTaken: false,
+        offset: 0,
+        stalePositions: 0,
+        isPaced: false,
+      },
     };
     this.#connection = connection;
     this.#questions.connected();
     const done = (opened: OpenedStream): void => this.#opened(connection, opened);
     if (connection.kind === "copy") {
-      source.copy(address, this.#copy.try(this.#options.addresses().length), done);
+      source.copy(address, this.#copy.try(holders?.() ?? addresses().length), done);
       return;
     }
     const last = log.lastIndex;
@@ -248,7 +267,7 @@ export class Standby implements Network {
       this.reconnect();
       return;
     }
-    this.#disconnect(opened.detail);
+    this.#disconnect(opened.detail, opened.reason === "refused" ? refusedMs : retryMs);
   }
 
   #connected(text: string): void {
@@ -278,14 +297,26 @@ export class Standby implements Network {
   #read(): void {
     const connection = this.#connection;
     const stream = connection?.stream;
-    if (!connection || !stream || connection.isReading) return;
+    if (!connection || !stream || connection.isReading || connection.isPaced) return;
     if (this.#window.isFull || this.#marks !== null || isWaiting(connection)) return;
     connection.isReading = true;
     connection.waitsSinceMs = this.#options.clock.monotonicMs();
     stream.next((fed) => {
       if (connection !== this.#connection) return;
       connection.isReading = false;
+      const before = this.#receivedBytes;
       this.#take(connection, fed);
+      this.#readAfter(connection, this.#receivedBytes - before);
+    });
+  }
+
+  #readAfter(connection: SourceConnection, bytes: number): void {
+    const pace = bytes > 0 ? this.#options.pace?.() : null;
+    pace?.sent(bytes);
+    if (!pace || pace.waitMs === 0) return this.#read();
+    connection.isPaced = true;
+    this.#options.clock.after(pace.waitMs, () => {
+      connection.isPaced = false;
       this.#read();
     });
   }
@@ -299,6 +330,9 @@ export class Standby implements Network {
       case "append":
         if (connection.kind === "copy") return;
         this.#sourceIndex = fed.commitIndex;
+        if (fed.entries.length > 0 || fed.commitIndex >= this.#answeredIndex)
+          connection.stalePositions = 0;
+        else connection.stalePositions++;
         this.#takeEntries(fed);
         return;
       case "ask":

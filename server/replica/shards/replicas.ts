@@ -16,6 +16,9 @@
  * that the catalog does not name is kept, and reported.
  *
  * Formed replicas start without the catalog, so shards elect and commit while group 0 has no majority.
+ *
+ * A standby takes none of these steps. It opens and deletes the replicas of its source's shards itself
+ * (`server/features/standby/followed-shards.ts`).
  */
 
 import type { PeerMessage } from "../../peer-message.ts";
@@ -84,6 +87,8 @@ export interface ReplicasOptions<Running extends RunningReplica> {
   readonly directories: () => ReplicaDirectories;
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedNode | null;
+  /** On a standby: the id of its source. Otherwise null. Default: null. */
+  readonly followedCluster?: () => string | null;
   /** Opens the files of a replica, and starts it. Null if it has called `halted`. */
   readonly run: (wiring: ReplicaWiring) => Running | null;
   /** Why the process cannot run that many replicas. Null if it can. Default: it can. */
@@ -151,6 +156,10 @@ export class Replicas<Running extends RunningReplica> {
     this.#retries?.cancel();
   }
 
+  get isStopped(): boolean {
+    return this.#phase === "stopped";
+  }
+
   /** Call it when the catalog or the members of group 0 have changed. It acts later. */
   follow(): void {
     if (this.#isScheduled || this.#phase !== "started") return;
@@ -194,10 +203,33 @@ export class Replicas<Running extends RunningReplica> {
     return found;
   }
 
-  /** The replica of the group if it votes. Others may lack most of the data, or hear nothing more. */
+  /** Null unless the replica of the group runs. */
+  at(group: number): Running | null {
+    const held = this.#held.get(group);
+    return held?.kind === "running" ? held.replica : null;
+  }
+
+  /** Why the directory of the group cannot be used. Null if nothing is known against it. */
+  problemOf(group: number): string | null {
+    const held = this.#held.get(group);
+    return held?.kind === "unusable" ? held.detail : null;
+  }
+
+  get #followedCluster(): string | null {
+    return this.#options.followedCluster?.() ?? null;
+  }
+
+  /**
+   * The replica of the group if it votes. Others may lack most of the data, or hear nothing more. On a standby, the replica
+   * serves when it has received data.
+   */
   serving(group: number): Running | null {
     const held = this.#held.get(group);
     if (held?.kind !== "running" || held.replica.node === null) return null;
+    if (this.#followedCluster !== null) {
+      const start = this.#options.catalog.table.shard(group)?.start.index ?? Infinity;
+      return held.replica.node.appliedIndex > start ? held.replica : null;
+    }
     const member = memberOf(held.replica.node.configuration, this.#options.self);
     return member?.role === "voter" && member.incarnation === held.incarnation
       ? held.replica
@@ -207,6 +239,7 @@ export class Replicas<Running extends RunningReplica> {
   /** The replica of the shard if it is the best one to ask: it votes, it is wanted, and it has caught up. */
   preferred(shard: Shard): Running | null {
     const replica = this.serving(shard.group);
+    if (this.#followedCluster !== null) return replica;
     const isCaughtUp = replica?.node?.info.isCaughtUp === true;
     return isCaughtUp && shard.wanted.includes(this.#options.self) ? replica : null;
   }
@@ -321,7 +354,7 @@ export class Replicas<Running extends RunningReplica> {
       this.#held.set(group, { kind: "empty", incarnation });
       return;
     }
-    if (clusterId !== this.#options.cluster()?.clusterId) {
+    if (clusterId !== (this.#options.cluster()?.clusterId ?? this.#followedCluster)) {
       const detail = `${directories().pathOf(group)} belongs to cluster ${clusterId}, and is kept; see kv keyspace restore`;
       this.#held.set(group, { kind: "unusable", incarnation: null, detail });
       return;
@@ -373,7 +406,7 @@ export class Replicas<Running extends RunningReplica> {
   }
 
   #halt(group: number, incarnation: string, { detail, mayPass }: ReplicaHalt): void {
-    this.#abandon(group);
+    this.abandon(group);
     const againMs = mayPass ? this.#options.clock.monotonicMs() + reopenMs : Infinity;
     this.#held.set(group, { kind: "unusable", incarnation, detail, againMs });
     this.#warnOnce(detail);
@@ -386,7 +419,8 @@ export class Replicas<Running extends RunningReplica> {
     return reason && `${directories().pathOf(group)} does not run: ${reason}`;
   }
 
-  #abandon(group: number): void {
+  /** Ends the replica of the group, and keeps its directory. */
+  abandon(group: number): void {
     const held = this.#held.get(group);
     this.#held.delete(group);
     if (held?.kind === "running") held.replica.abandon();
@@ -394,7 +428,7 @@ export class Replicas<Running extends RunningReplica> {
 
   /** Ends the replica of the group, and deletes its directory. */
   delete(group: number): void {
-    this.#abandon(group);
+    this.abandon(group);
     this.#options.directories().remove(group);
   }
 

@@ -2,11 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { startNode } from "../../../node/start-node.ts";
 import { must } from "../../../server/raft/assert.ts";
 import type { Rights } from "../../../server/store/tokens.ts";
-import { freePorts } from "../../e2e/ports.ts";
-import { scenario, type Scope } from "../../e2e/scope.ts";
+import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { keyspaceNodes, settleMs, type KeyspaceNodes } from "./keyspace-nodes.ts";
 
@@ -18,20 +16,6 @@ async function tokenOf({ serverOf }: KeyspaceNodes, name: string, rights: Rights
   return { text: made.text, headers: { authorization: `Bearer ${made.text}` }, revoke };
 }
 
-async function assertStandbyLacks(scope: Scope, { portOf }: KeyspaceNodes): Promise<void> {
-  const [raft, http] = await freePorts(2);
-  const standby = await startNode({
-    ...{ id: 1, cluster: `1=127.0.0.1:${raft}/127.0.0.1:${http}`, log: () => {} },
-    ...{ dataDir: scope.temporaryDirectory(), follow: `127.0.0.1:${portOf(1)}` },
-  });
-  await standby.ready();
-  const answer = await standby.fetch(
-    new Request("http://localhost/keyspaces/shop/v1/kv?level=local"),
-  );
-  await standby.stop();
-  assert.equal([answer.status, /only the keyspace default/.test(await answer.text())], [421, true]);
-}
-
 scenario("a token has rights by keyspace, and strangers learn no names", async (scope) => {
   const nodes = await keyspaceNodes(scope, { audit: "all" });
   const { ask, lines, portOf, serverOf } = nodes;
@@ -40,7 +24,6 @@ scenario("a token has rights by keyspace, and strangers learn no names", async (
   });
   assert.is(early.ok || early.code, "no_keyspace");
   await nodes.create({ name: "shop", on: [3] }, { name: "mail", on: [3] });
-  await assertStandbyLacks(scope, nodes);
   const watchUrl = `http://127.0.0.1:${portOf(1)}/keyspaces/shop/v1/watch?prefix=cart/`;
   const openWatch = await fetch(watchUrl);
   const web = await tokenOf(nodes, "web", { keyspaces: { shop: { write: ["cart/"] } } });

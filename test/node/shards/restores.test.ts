@@ -170,20 +170,26 @@ scenario(
     const [file, follow] = [await scene.backUp("all"), endpointOf(scene.serverOf(1))];
     const [cluster = ""] = (await freeCluster()).split(",");
     const options = { id: 1, cluster, dataDir: scope.temporaryDirectory() };
-    const standby = await loneNode(scope, { ...options, follow }, false);
+    const standby = await loneNode(
+      scope,
+      { ...options, follow, followKeyspaces: "default" },
+      false,
+    );
     const { operations } = standby.server.http.reach.port;
     await until("it has all entries", settleMs, async () => {
       return (await standby.kv.get("k", { level: "local" }).catch(() => undefined)) !== undefined;
     });
     const info = await operations.standby();
-    assert.match(info.ok ? standbyText(info) : "", /\n.* lacks mail, shop$/);
-    await until("it logs them", settleMs, () => /lacks mail, shop/.test(standby.lines.join()));
+    assert.match(info.ok ? standbyText(info) : "", /\n.* lacks the keyspaces mail, shop$/);
+    await until("it logs them", settleMs, () =>
+      /mail, shop, because --follow-keyspaces/.test(standby.lines.join()),
+    );
     assert.match(await restoreAt(standby.server, "mail", { file }), /^wrong_host/);
     await scene.stopAll();
     const refused = await operations.promote(false);
     assert.match(
       refused.ok ? "" : refused.detail,
-      /^a standby .* lacks mail, shop; promote with --force/,
+      /^this standby lacks the keyspaces mail, shop; promote with --force/,
     );
     const promoted = await operations.promote(true);
     assert.equal(promoted.ok && promoted.missingKeyspaces, ["mail", "shop"]);
@@ -194,7 +200,11 @@ scenario(
 
     // A node of the old cluster becomes a standby of the new one.
     const path = `${scene.dataDir}/node-2`;
-    const former = { ...scene.options[1], follow: endpointOf(standby.server) };
+    const former = {
+      ...scene.options[1],
+      follow: endpointOf(standby.server),
+      followKeyspaces: "default",
+    };
     const discard = /"clusterId":"(\w+)"/.exec(readFileSync(`${path}/identity`, "utf8"))?.[1] ?? "";
     assert.equal(groupsIn(path), ["group-0", "group-1", "group-2"]);
     await loneNode(scope, { ...former, discard }, false);

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { SendRate } from "../../../../server/features/standby/send-rate.ts";
 import { must } from "../../../../server/raft/assert.ts";
 import { configuration } from "../../../../server/raft/configuration.ts";
 import type { SimulatedNodes } from "../../simulated-nodes.ts";
@@ -23,6 +24,18 @@ test("a slow line carries all entries in the end, without a copy", () => {
   far.awaitEqual();
   assert.ok(nodes.time.nowMs - nowMs > 4_000, "400 KB take more than 4 s");
   assert.is(far.standby.status.copies, 0);
+});
+
+test("streams that share a rate carry no more together than one of them may", () => {
+  const nodes = cluster(longLog);
+  const all = [new SimulatedStandby(nodes), new SimulatedStandby(nodes)];
+  const pace = new SendRate(nodes.time.clock(), 64 << 10);
+  for (const far of all) far.pace = pace;
+  const { nowMs } = nodes.time;
+  writeKeys(nodes, 100, "x".repeat(4_000));
+  for (const far of all) far.awaitEqual();
+  const tookMs = nodes.time.nowMs - nowMs;
+  assert.ok(tookMs > 10_000 && tookMs < 15_000, `800 KB have taken ${tookMs} ms`);
 });
 
 test("the old state answers reads while a new copy arrives", () => {
@@ -88,20 +101,26 @@ test("a standby that is suspended at the source says so, and continues from ther
   assert.is(far.standby.status.copies, 0);
 });
 
-test("a node of the source that has lost the other nodes is not followed any longer", () => {
-  const nodes = cluster(longLog);
-  writeKeys(nodes, 10);
-  const far = new SimulatedStandby(nodes);
-  far.awaitEqual();
-  const { source } = far.standby.status;
-  nodes.onMessage = (from, to) => (String(from) === source || String(to) === source ? "lost" : 1);
-  nodes.time.until(() => nodes.leader !== null && String(nodes.leader) !== source, 10_000);
-  const call = nodes.put(must(nodes.leader, "another node leads"), "k", "elsewhere");
-  nodes.time.until(() => call.answer?.ok === true, 10_000);
-  far.awaitEqual();
-  assert.is.not(far.standby.status.source, source);
-  assert.ok(far.told.some((text) => /has not known the newest entry .* for 30 s/.test(text)));
-});
+for (const [how, isRelayed, reason] of [
+  ["", false, /has not known the newest entry .* for 30 s/],
+  [", also if another one answers for it", true, /sends no entries, although there are more/],
+] as const) {
+  test(`a node of the source that has lost the other nodes is not followed any longer${how}`, () => {
+    const nodes = cluster(longLog);
+    writeKeys(nodes, 10);
+    const far = new SimulatedStandby(nodes);
+    far.awaitEqual();
+    const { source } = far.standby.status;
+    nodes.onMessage = (from, to) => (String(from) === source || String(to) === source ? "lost" : 1);
+    nodes.time.until(() => nodes.leader !== null && String(nodes.leader) !== source, 10_000);
+    if (isRelayed) far.source.answering = nodes.leader;
+    const call = nodes.put(must(nodes.leader, "another node leads"), "k", "elsewhere");
+    nodes.time.until(() => call.answer?.ok === true, 10_000);
+    far.awaitEqual();
+    assert.is.not(far.standby.status.source, source);
+    assert.ok(far.told.some((text) => reason.test(text)));
+  });
+}
 
 /** The next version knows this feature, and turns it on when all members know it. */
 const later = "later";

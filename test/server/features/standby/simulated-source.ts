@@ -35,6 +35,8 @@ interface Offered {
 export class SimulatedSource implements Source {
   line: SourceLine = "open";
   rateBytes: number | null = null;
+  /** The node that answers all questions for the newest entry, as behind a relay. Null: the node that is asked. */
+  answering: NodeId | null = null;
   /** Messages of each type that have arrived. */
   readonly arrived = new Map<string, number>();
   readonly #nodes: SimulatedNodes;
@@ -105,7 +107,7 @@ export class SimulatedSource implements Source {
 
   newest(address: string, done: (newest: Index | null) => void): void {
     this.#later(() => {
-      const node = this.#nodes.host(Number(address) as NodeId).node;
+      const node = this.#nodes.host(this.answering ?? (Number(address) as NodeId)).node;
       if (node === null || this.line !== "open") done(null);
       else node.read(({ ok }) => this.#later(() => done(ok ? node.appliedIndex : null)));
     });

@@ -6,6 +6,7 @@ import { Node } from "../../../../server/replica/loop/node.ts";
 import { must } from "../../../../server/raft/assert.ts";
 import { configuration } from "../../../../server/raft/configuration.ts";
 import { nodeId, type LogEntry } from "../../../../server/raft/entry.ts";
+import type { SendRate } from "../../../../server/features/standby/send-rate.ts";
 import { Standby } from "../../../../server/features/standby/standby.ts";
 import type { MemoryMachine } from "../../memory-machine.ts";
 import { SimulatedHost } from "../../simulated-host.ts";
@@ -22,6 +23,8 @@ export class SimulatedStandby {
   readonly host: SimulatedHost;
   /** What the standby has told its operator. */
   readonly told: string[] = [];
+  /** The limit that the standby shares with others. */
+  pace: SendRate | null = null;
   readonly #nodes: SimulatedNodes;
   readonly #limits: Limits;
   /** The hash of the state after each entry, as the first machine had it. */
@@ -62,6 +65,7 @@ export class SimulatedStandby {
       clock: time,
       source: this.source,
       features: this.host.features,
+      pace: () => this.pace,
       addresses: () => this.source.addresses,
       node: () => this.host.node && { node: this.host.node, log: files.log },
       differs: (detail) => this.#ended(new Error(detail)),

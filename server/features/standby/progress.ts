@@ -1,0 +1,43 @@
+/** How far a standby is with one group of its source, as operators see it. */
+
+import { index } from "../../raft/entry.ts";
+import type { Node } from "../../replica/loop/node.ts";
+import type { FollowedShardInfo, StreamProgress } from "../../store/standby.ts";
+import type { StandbyStatus } from "./standby-options.ts";
+
+/** If the source has not confirmed the data for this long, it may have more entries. */
+const currentMs = 3_000;
+/** `kv health` warns of older data. */
+const oldMs = 60_000;
+
+/** The log of the group begins after the entry `start`. */
+export function progressOf(
+  status: StandbyStatus,
+  node: Node | undefined,
+  start = 0,
+): StreamProgress {
+  const { sourceIndex, appliedIndex, ...rest } = status;
+  const lagEntries = Math.max(0, sourceIndex - Math.max(appliedIndex, start));
+  return {
+    ...rest,
+    sourceRevision: sourceIndex,
+    revision: appliedIndex > start ? appliedIndex : index(0),
+    lagEntries,
+    // A connection may be dead without a sign. Then only the age of the data grows.
+    lagKnown:
+      status.state === "following" &&
+      (lagEntries > 0 || node?.info.isOlderThan(currentMs) === false),
+    lagMs: node?.info.ageMs ?? null,
+  };
+}
+
+/** The finding of `kv health` about a followed shard. Null if it is in good order, or if an operator has suspended it. */
+export function shardWarning(info: FollowedShardInfo): string | null {
+  const { keyspace, shard, state, problem, revision, lagMs } = info;
+  const finding = (text: string) =>
+    `keyspace ${keyspace}, shard ${shard}: ${text}${problem === null ? "" : ` (${problem})`}`;
+  if (revision === 0) return finding("this standby has no data of it yet");
+  if (state === "connecting") return finding("this standby is not connected to its source");
+  const isOld = (lagMs ?? 0) > oldMs && (state === "following" || state === "copying");
+  return isOld ? finding(`the data of this standby is more than ${oldMs / 1000} s old`) : null;
+}
