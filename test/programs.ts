@@ -213,6 +213,10 @@ const sim: Record<string, Program> = {
     summary: "a source and its standby under faults: --seeds A-B",
     command: ["bun", "test/server/features/standby/simulation.ts"],
   },
+  "standby-keyspaces": {
+    summary: "a standby of keyspaces whose replicas move: --minutes M, --seeds A-B, or --seed N",
+    command: ["bun", "test/sim/groups/run-standby.ts"],
+  },
   services: {
     summary: "the example services, with as many seeds as the argument says",
     command: ["node", "test/lab/run-stories.ts"],

@@ -4,6 +4,7 @@ import type { ServedReplica } from "../../server/app/keyspaces/replica-api.ts";
 import { ShardStore } from "../../server/app/keyspaces/shard-store.ts";
 import type { NodeStoreOptions } from "../../server/app/node-store.ts";
 import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
+import type { OfferedNode } from "../../server/features/standby/offer.ts";
 import type { Limits } from "../../server/limits.ts";
 import { encodeJson } from "../../server/peer-json.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
@@ -65,6 +66,8 @@ interface GroupPlace {
 
 export interface SimReplica extends ServedReplica {
   readonly node: Node;
+  /** The node, as standbys see it. Null after `abandon`. */
+  readonly offered: OfferedNode | null;
 }
 
 export class GroupProcess {
@@ -109,7 +112,8 @@ export class GroupProcess {
       node: () => this.cluster.node,
     });
     this.directories = this.#directories();
-    const cluster = () => ({ node: this.cluster.node, clusterId });
+    const isStandby = world.linkOf !== undefined;
+    const cluster = () => (isStandby ? null : { node: this.cluster.node, clusterId });
     const member = { self: id, zone: null, clock, network, catalog: this.catalog, cluster };
     this.keyspaces = new ClusterKeyspaces({
       ...member,
@@ -119,6 +123,7 @@ export class GroupProcess {
     this.replicas = new Replicas({
       ...{ ...member, fatal: life.fatal },
       directories: () => this.directories,
+      followedCluster: () => (isStandby ? clusterId : null),
       run: (wiring) => this.#runUnlessFull(wiring),
       warn: (text) => world.trace.note(world.time.nowMs, "warns", id, text),
     });
@@ -230,7 +235,8 @@ export class GroupProcess {
         return { ok: true, store };
       },
       setMachineAside: () => file.wipe(),
-      hasPeers: (newest) => hasOtherVoter(newest ?? formed, this.id),
+      hasPeers: (newest) =>
+        this.#world.linkOf !== undefined || hasOtherVoter(newest ?? formed, this.id),
     });
     claim(opened.ok, () => `node ${this.id} cannot open group ${group}: ${JSON.stringify(opened)}`);
     const { log: lost } = opened.files.note.current;
@@ -274,6 +280,7 @@ export class GroupProcess {
     const ofSnapshots = { ...this.#groupOptions(wiring), clusterId, drawId, machine, log, formed };
     const node = new Node({
       ...{ ...wiring, self, formed, limits, clock, log, hardState, machine, fatal: life.fatal },
+      network: this.#world.linkOf?.(this, group) ?? wiring.network,
       random: this.random,
       ...(history && { history }),
       repairs: note,
@@ -312,12 +319,26 @@ export class GroupProcess {
     shared.join(sharer);
     node.start();
     store.formed(node, clusterId, watches);
+    let [copies, isAbandoned] = [null as SnapshotFiles | null, false];
     const abandon = (): void => {
+      isAbandoned = true;
       store.endWatches();
       node.stop();
       history?.close();
       shared.leave(sharer);
     };
-    return { node, store, abandon, backups: { make: unsimulated }, repairs: () => false };
+    return {
+      ...{ node, store, abandon, backups: { make: unsimulated }, repairs: () => false },
+      get offered() {
+        if (isAbandoned) return null;
+        const directory = `${ofSnapshots.directory}/standbys`;
+        return {
+          node,
+          watches,
+          log,
+          copies: (copies ??= new SnapshotFiles({ ...ofSnapshots, directory })),
+        };
+      },
+    };
   }
 }

@@ -1,6 +1,7 @@
 /** The surroundings that the machines of a simulation with keyspaces share. */
 
 import type { Limits } from "../../server/limits.ts";
+import type { Network } from "../../server/ports.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { Relay } from "../../server/replica/relay/relay.ts";
@@ -52,6 +53,8 @@ export interface GroupWorld {
   changesOf(group: number): CommittedChanges | null;
   /** Called when a process has started. Returns the relay of the part that takes its requests. */
   serve(process: GroupProcess): Pick<Relay, "receive" | "disconnected">;
+  /** Only the world of a standby has this. It gives each group the link to its source, in place of the network. */
+  linkOf?(process: GroupProcess, group: number): Network;
   /** Called when the process of a node has ended. */
   died(id: NodeId): void;
   /** Ends the simulation with an error that a promise has caught. */

@@ -13,9 +13,11 @@ import { GroupClients } from "./group-clients.ts";
 import { GroupFaults, restartLater } from "./group-faults.ts";
 import { changeAKeyspace } from "./group-operator.ts";
 import { drawGroupOptions, type GroupRunOptions } from "./group-options.ts";
+import { GroupStandby } from "./group-standby.ts";
 
 export interface GroupRun {
   readonly seed: number;
+  readonly hasStandby: boolean;
   readonly simulatedMs: number;
   readonly coverage: Coverage;
   readonly trace: Trace;
@@ -25,36 +27,42 @@ export interface GroupRun {
 /** Time for the cluster to settle after the last fault. */
 const settleMsMax = 60_000;
 
-export async function simulateGroups(seed: number): Promise<GroupRun> {
+export async function simulateGroups(seed: number, hasStandby = false): Promise<GroupRun> {
   const random = new SeededRandom(seed);
   const simulation = new GroupSimulation(random, drawGroupOptions(random));
-  const failure = await simulation.run().catch((error: unknown) => error as Error);
+  const failure = await simulation.run(hasStandby).catch((error: unknown) => error as Error);
   const { time, coverage, trace } = simulation;
-  return { seed, simulatedMs: time.nowMs, coverage, trace, failure };
+  return { seed, hasStandby, simulatedMs: time.nowMs, coverage, trace, failure };
 }
 
-export function describeGroupRun({ seed, failure, trace }: GroupRun, eventCount: number): string {
+export function describeGroupRun(run: GroupRun, eventCount: number): string {
+  const { seed, hasStandby, failure, trace } = run;
   const head = failure === null ? `seed ${seed} holds` : `seed ${seed} fails: ${failure.stack}`;
-  const replay = `replay: npm run sim -- keyspaces --seed ${seed}`;
+  const replay = `replay: npm run sim -- ${hasStandby ? "standby-" : ""}keyspaces --seed ${seed}`;
   return [head, ...trace.lastEvents.slice(-eventCount), replay].join("\n");
 }
 
 class GroupSimulation extends CountingCluster {
   declare readonly options: GroupRunOptions;
   #isCalm = false;
+  #standby: GroupStandby | null = null;
 
   override died(id: GroupMachine["id"]): void {
     super.died(id);
     restartLater(this, id);
   }
 
-  async run(): Promise<null> {
+  async run(hasStandby: boolean): Promise<null> {
     const { options, random, time } = this;
     const faults = new GroupFaults(this);
     const clients = new GroupClients(this, () => random.pick(this.machines).process);
     for (const machine of this.machines) machine.start();
     await this.runUntil(1_000);
     this.#repeat(options.faultEveryMs, () => faults.strike());
+    if (hasStandby) {
+      this.#standby = new GroupStandby(this);
+      this.#repeat(options.faultEveryMs, () => this.#standby?.strike());
+    }
     this.#repeat(options.planEveryMs, () => {
       const { process } = random.pick(this.machines);
       process?.life.enter(
@@ -84,12 +92,14 @@ class GroupSimulation extends CountingCluster {
     const endMs = this.time.nowMs + settleMsMax;
     for (let calmSeconds = 0; calmSeconds < 4;) {
       this.network.heal();
+      this.#standby?.heal();
       for (const machine of this.machines) {
         machine.heal();
         machine.start();
       }
       await this.runUntil(this.time.nowMs + 1_000);
       const open = this.machines.flatMap((machine) => whatIsOpen(machine, this.machines));
+      open.push(...(this.#standby?.lacks ?? []));
       claim(open.length === 0 || this.time.nowMs < endMs, () => `no end: ${open.join("\n")}`);
       calmSeconds = open.length === 0 ? calmSeconds + 1 : 0;
     }

@@ -15,10 +15,19 @@ for (let seed = 11; seed <= 22; seed++) {
   });
 }
 
+for (let seed = 1; seed <= 3; seed++) {
+  test(`seed ${seed} holds with a standby`, async () => {
+    const run = await simulateGroups(seed, true);
+    coverage.merge(run.coverage);
+    assert.is(run.failure, null, describeGroupRun(run, 40));
+  });
+}
+
 test("these seeds reach the situations that matter", () => {
   const wanted = [
     ...["a power loss during a pending sync", "a directory is lost", "a replica joins"],
     ...["a keyspace is deleted", "a call ends: answered", "a call ends: unknown"],
+    "a standby has copied a shard",
   ];
   assert.equal(
     wanted.filter((name) => !coverage.counts.has(name)),
