@@ -125,8 +125,10 @@ export class LabServer {
     for (const reject of open) reject(new TypeError("the connection was closed"));
   }
 
+  /** An open request, also one that is being relayed, would keep the whole cluster in memory. */
   close(): void {
     this.#kv.close();
+    this.keyspaces?.relay.close();
   }
 
   #objectHost() {

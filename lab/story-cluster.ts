@@ -32,6 +32,6 @@ export interface StoryCluster {
   partition(groups: readonly (readonly number[])[]): void;
   /** Ends partitions, pauses, and the faults of all disks. Nodes that are down stay down. */
   heal(): void;
-  /** Closes the clients in the nodes. An open request would keep the whole cluster in memory. */
+  /** Closes the servers of all nodes, when the story has ended. */
   close(): void;
 }

@@ -57,11 +57,11 @@ const counting: Story = async (lab) => {
 };
 
 test("no answered call of an object is lost while its shard moves and loses its leader", () =>
-  simulate({ objects: [counter], keyspace: {}, nodes: 5, seeds: 2 }, counting));
+  simulate({ objects: [counter], keyspace, nodes: 5, seeds: 2 }, counting));
 
 test("a seed gives the same run again, and another seed gives another run", async () => {
   const play = (seed: number) =>
-    runStory({ seed, nodeCount: 4, kinds: [counter] as never, keyspace: {} }, counting);
+    runStory({ seed, nodeCount: 4, kinds: [counter] as never, keyspace }, counting);
   const [first, again, other] = [await play(7), await play(7), await play(8)];
   assert.is(first.failure, null);
   assert.equal(again, first);

@@ -27,7 +27,9 @@ const bugs: readonly PlantedBug[] = [
     name: "a merged list leaves out a shard that fails",
     file: "server/api/shards/merged-page.ts",
     find: "if (!part.ok) return part;\n    const json",
-    replace: "if (!part.ok) return shard === 0 ? part : null;\n    const json",
+    replace:
+      "if (!part.ok && this.#parts[0]) this.#parts[shard] = { ...this.#parts[0], revision: 0 };\n" +
+      "    if (!part.ok) return this.#parts[0] ? null : part;\n    const json",
   },
   {
     name: "a merged page skips the rows after the share of a shard",
