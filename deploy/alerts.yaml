@@ -38,7 +38,7 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: The keyspace {{ $labels.keyspace }} of {{ $labels.job }} does not serve
+          summary: Shard {{ $labels.shard }} of the keyspace {{ $labels.keyspace }} of {{ $labels.job }} does not serve
           description: Most of its replicas are down or lost. `kv health` names their nodes.
 
       - alert: KvShardFull
@@ -46,7 +46,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The keyspace {{ $labels.keyspace }} of {{ $labels.job }} has almost used its quota
+          summary: Shard {{ $labels.shard }} of the keyspace {{ $labels.keyspace }} of {{ $labels.job }} has almost used its share of the quota
           description: Above the quota, its writes are rejected. Delete keys, or raise it with `kv keyspace set`.
 
       - alert: KvShardDirectory

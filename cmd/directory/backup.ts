@@ -166,7 +166,7 @@ async function fetchFrom(
   }
 }
 
-/** Verifies every page and row. Returns a summary of the content, with a line for each further keyspace. */
+/** Verifies every page and row. Returns a summary of the content, with a line for each further group. */
 async function verified({ keyspaces }: BackupOptions, path: string): Promise<string[]> {
   const place = { disk: new NodeDisk(), driver: await loadSqlite(), path };
   const file = new BackupParts({ ...place, unpackIn: dirname(path) });
@@ -177,7 +177,11 @@ async function verified({ keyspaces }: BackupOptions, path: string): Promise<str
   const lines: string[] = [];
   for (const part of file.parts) {
     await file.read(part, ({ head: { applied, clusterId } }, rowCount) => {
-      const name = part.keyspace === defaultKeyspace ? "" : `keyspace ${part.keyspace}: `;
+      const isOneOfSeveral = file.parts.some(
+        (each) => each.keyspace === part.keyspace && each.shard > 0,
+      );
+      const shard = isOneOfSeveral ? `, shard ${part.shard}` : "";
+      const name = part.keyspace === defaultKeyspace ? "" : `keyspace ${part.keyspace}${shard}: `;
       const cluster = lines.length === 0 ? ` of cluster ${clusterId}` : "";
       const rows = counted(rowCount, "row", "rows");
       lines.push(`${name}${rows}${cluster}, as of entry ${applied.appliedIndex}`);

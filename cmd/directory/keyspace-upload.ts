@@ -1,20 +1,23 @@
-/** `kv keyspace restore NAME --file FILE`: verifies one keyspace of a backup, sends it to one node, and restores it there. */
+/** `kv keyspace restore NAME --file FILE`: verifies one keyspace of a backup, and sends each shard to one node, which restores it. */
 
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
 import { inDirectory } from "../../node/directory/node-directory.ts";
 import { StartError, UsageError } from "../../node/process/exit.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
+import { olderNodeText } from "../../server/features/keyspaces/operations.ts";
 import {
-  restoredReply,
+  restoreEach,
   sendRestore,
   uploadBackup,
   uploadPieceBytesMax,
   type RestoreValues,
 } from "../../server/features/keyspaces/restore-operations.ts";
+import { must } from "../../server/raft/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { notApplied, type Failure, type Result } from "../../server/store/failure.ts";
 import type { ReplyForms } from "../../server/store/format/reply-forms.ts";
+import type { KeyspaceSettings, ShardSettings } from "../../server/store/keyspaces.ts";
 import type { ArchivedKeyspace, ArchivePart } from "../../storage/snapshots/backup-archive.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { restoringFrom, type BackupParts } from "./backup-parts.ts";
@@ -33,52 +36,70 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
     throw new UsageError("--file cannot be combined with --from-node; use one of them");
   return inDirectory(file, (place) =>
     restoringFrom(place, async (backup) => {
-      const { part, settings } = partOf(backup, source, resolve(file));
+      const { parts, settings } = partsOf(backup, source, resolve(file));
+      const partOf = (shard: number) => (parts.length === 1 ? parts[0] : parts[shard]);
+      const selected = values.shard === undefined ? parts : [partOf(values.shard) ?? []].flat();
+      if (selected.length === 0)
+        throw new UsageError(
+          `keyspace ${source} in the backup has no shard ${values.shard}; use 0 to ${parts.length - 1}`,
+        );
       // This comes first, because a node may advise to delete the keyspace that the file should replace.
-      await backup.read(part, ({ isOfShard }) => {
-        if (!isOfShard) throw lacking(resolve(file), source, []);
-      });
-      const asked = { ...values, ...settings, upload: randomUUID() };
-      const chosen = await firstReady(endpoints, (node) =>
-        sendRestore(node, { ...asked, dryRun: true }),
-      );
-      if (!chosen.ok) return notApplied(chosen);
-      const { node } = chosen;
-      try {
-        let offset = 0;
-        for await (const body of backup.bytesOf(part, uploadPieceBytesMax)) {
-          const piece = { name: asked.name, upload: asked.upload, offset };
-          const sent = await sendOperation(node, uploadBackup, piece, { body });
-          if (!sent.ok) return notApplied(sent);
-          offset += body.byteLength;
-        }
-        const restored = await sendRestore(node, asked);
-        return restored.ok ? restoredReply(restored.answer) : restored;
-      } finally {
-        node.close();
+      for (const part of selected) {
+        await backup.read(part, ({ isOfShard }) => {
+          if (!isOfShard) throw lacking(resolve(file), source, []);
+        });
       }
+      return restoreEach({ ...values, shardCount: parts.length }, (shard) => {
+        const part = must(partOf(shard) ?? null, "the backup has the shard");
+        const bytes = () => backup.bytesOf(part, uploadPieceBytesMax);
+        return restorePart(endpoints, { ...values, ...settings, shard }, bytes);
+      });
     }),
   );
 }
 
-function partOf(
+async function restorePart(
+  endpoints: readonly string[],
+  values: RestoreValues,
+  bytes: () => AsyncIterable<Uint8Array>,
+): ReturnType<typeof sendRestore> {
+  const asked = { ...values, upload: randomUUID() };
+  const chosen = await firstReady(endpoints, (node) =>
+    sendRestore(node, { ...asked, dryRun: true }),
+  );
+  if (!chosen.ok) return notApplied({ ...chosen, detail: olderNodeText(chosen) ?? chosen.detail });
+  const { node } = chosen;
+  try {
+    let offset = 0;
+    for await (const body of bytes()) {
+      const piece = { name: asked.name, upload: asked.upload, offset };
+      const sent = await sendOperation(node, uploadBackup, piece, { body });
+      if (!sent.ok) return notApplied(sent);
+      offset += body.byteLength;
+    }
+    return await sendRestore(node, asked);
+  } finally {
+    node.close();
+  }
+}
+
+/** The part of each shard. The backup of one shard alone is a database, and has no settings. */
+function partsOf(
   { archive, parts }: BackupParts,
   name: string,
   path: string,
 ): {
-  readonly part: ArchivePart;
-  readonly settings?: Pick<ArchivedKeyspace, "replicas" | "maxBytes" | "zones">;
+  readonly parts: readonly ArchivePart[];
+  readonly settings?: KeyspaceSettings & ShardSettings;
 } {
-  const [whole] = parts;
-  if (archive === null && whole !== undefined) return { part: whole };
-  const { keyspaces = [] } = archive?.contents ?? {};
+  if (archive === null) return { parts };
+  const { keyspaces } = archive.contents;
   const found = keyspaces.find((each) => each.name === name);
-  const part = parts.find(({ keyspace }) => keyspace === name);
-  if (found === undefined || part === undefined) throw lacking(path, name, keyspaces);
-  if (found.shardBytes.length > 1)
-    throw new StartError(`keyspace ${name} in ${path} has several shards, and needs a newer kv`);
-  const { replicas, maxBytes, zones } = found;
-  return { part, settings: { replicas, maxBytes, zones } };
+  if (found === undefined) throw lacking(path, name, keyspaces);
+  const { replicas, maxBytes, zones, shardDepth, shardBytes } = found;
+  const layout = shardDepth !== undefined && { shards: shardBytes.length, shardDepth };
+  const own = parts.filter(({ keyspace }) => keyspace === name);
+  return { parts: own, settings: { replicas, maxBytes, zones, ...layout } };
 }
 
 function lacking(path: string, name: string, keyspaces: readonly ArchivedKeyspace[]): StartError {

@@ -67,15 +67,18 @@ function missingKeyspaces(place: DiskPlace, identity: Identity, found: GroupChec
   const keyspaces = catalog.keyspaces.filter(
     (each) => !each.isDeleted && !shardsOf(catalog, each).every(isBrought),
   );
-  const lines = keyspaces.map((keyspace) => {
+  const lines = keyspaces.flatMap((keyspace) => {
     const shards = shardsOf(catalog, keyspace).filter(({ isDeleted }) => !isDeleted);
     const command = `  kv keyspace restore ${keyspace.name}`;
     if (shards.every(({ group }) => groups.includes(group)))
       return `${command} --from-node ${identity.nodeId}`;
-    const replicas = shards.flatMap(({ group, replicas: all }) =>
-      all.map(({ node }) => `node-${node}/group-${group}`),
-    );
-    return `${command} --file BACKUP   (its replicas were ${replicas.join(", ") || "not made yet"})`;
+    const lacking = shards.filter((shard) => !isBrought(shard));
+    return lacking.map(({ group, number, replicas }) => {
+      const ofShard = shards.length > 1 ? `${command} --shard ${number}` : command;
+      if (groups.includes(group)) return `${ofShard} --from-node ${identity.nodeId}`;
+      const paths = replicas.map(({ node }) => `node-${node}/group-${group}`).join(", ");
+      return `${ofShard} --file BACKUP   (its replicas were ${paths || "not made yet"})`;
+    });
   });
   if (lines.length === 0) return [];
   const names = keyspaces.map(({ name }) => name).join(", ");

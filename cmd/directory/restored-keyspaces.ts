@@ -16,6 +16,7 @@ import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
 import { memberOfShard } from "../../server/replica/shards/steering.ts";
 import { parseAddress } from "../../server/socket/address.ts";
 import {
+  featuresOfCatalog,
   newShard,
   shardsOf,
   withEachShard,
@@ -132,7 +133,11 @@ export async function makeReplicas(making: KeyspaceMaking, planned: Catalog) {
     lines.push(restoredLine(keyspace, shards, rows));
   }
   const catalog = withEachShard(planned, (shard) => made.get(shard.group) ?? shard);
-  return { catalog, lines, features: made.size === 0 ? [] : [...features, "keyspaces"] };
+  return {
+    catalog,
+    lines,
+    features: made.size === 0 ? [] : [...features, ...featuresOfCatalog(catalog)],
+  };
 }
 
 async function makeShard(
@@ -160,7 +165,8 @@ function restoredLine(keyspace: Keyspace, shards: readonly Shard[], rows: number
   const { name, replicas, zones } = keyspace;
   const fewest = Math.min(...shards.map(({ wanted }) => wanted.length));
   const where = nodesPhrase(shards.flatMap(({ wanted }) => wanted));
-  const line = `keyspace ${name} with ${counted(rows, "row", "rows")}: ${where}`;
+  const spread = shards.length > 1 ? ` in ${shards.length} shards` : "";
+  const line = `keyspace ${name} with ${counted(rows, "row", "rows")}${spread}: ${where}`;
   if (fewest < replicas)
     return `${line}; only ${fewest} of its ${replicas} replicas: add nodes, then run kv rebalance`;
   if (zones === null) return line;

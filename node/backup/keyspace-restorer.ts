@@ -15,16 +15,20 @@
 import { delay } from "../../server/delay.ts";
 import { replicasOnNodeMax, type Topology } from "../../server/features/keyspaces/placement.ts";
 import {
+  intactShard,
   replacedShard,
   restoreConflict,
+  restoredSubject,
   withRestoredShard,
   type ReplacedShard,
   type ShardSeed,
 } from "../../server/features/keyspaces/restoring.ts";
 import { must } from "../../server/raft/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
+import { bringIntoForce } from "../../server/replica/requests/node-calls.ts";
 import type { FormedNode } from "../../server/replica/requests/status.ts";
 import { memberOfShard } from "../../server/replica/shards/steering.ts";
+import { layoutOf } from "../../server/state/catalog/catalog-table.ts";
 import { isSettled, recordOn, type Catalog } from "../../server/state/catalog/catalog.ts";
 import type { RestoredShard, RestoreRequest, UploadPiece } from "../../server/store/backup.ts";
 import {
@@ -49,7 +53,7 @@ import { drawIncarnation, type NodeDirectory } from "../directory/node-directory
 import type { NodeContext } from "../running/node-context.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
 import { BackupUpload, unknownUpload } from "./backup-upload.ts";
-import { replicaSource, uploadedSource, type SeedSource } from "./seed-sources.ts";
+import { replicaSource, uploadedSource, type SeedSource, type SeedTarget } from "./seed-sources.ts";
 
 export interface KeyspaceRestorerOptions extends Pick<NodeContext, "clock" | "failed" | "log"> {
   readonly directory: NodeDirectory;
@@ -162,12 +166,15 @@ export class KeyspaceRestorer {
     const reserved = await this.#reserve();
     if (!reserved.ok) return notApplied(reserved);
     const { group } = reserved;
-    const built = await this.#build(group, old, { file, cutsLog: asked.isForced });
+    const known = old?.keyspace.shardDepth === undefined ? null : shards.catalog.table.find(name);
+    const target = { shard, layout: asked.layout ?? (known && layoutOf(known)) };
+    const built = await this.#build(group, old, { file, target, cutsLog: asked.isForced });
     if (!built.ok) return built;
     const committed = await this.#commit(asked, old, built.seed);
     if (!committed.ok) return committed;
     const source = file === null && old ? directory.replicas.pathOf(old.shard.group) : "a backup";
-    log.info(`keyspace ${name} is restored from ${source}, as group ${group}`);
+    const ofShard = target.layout === null ? "" : `shard ${shard} of `;
+    log.info(`${ofShard}keyspace ${name} is restored from ${source}, as group ${group}`);
     // Nothing else deletes a directory that the catalog does not name, such as one of another cluster.
     if (file === null && old !== null && !this.#isStopped) shards.replicas.delete(old.shard.group);
     return {
@@ -193,10 +200,10 @@ export class KeyspaceRestorer {
     const { shard } = found.old ?? {};
     const isRecorded = shard && recordOn(shard, directory.identity.nodeId) !== undefined;
     const leader = isRecorded && running.get(shard.group)?.node?.leadership.leaderId;
-    if (typeof leader === "number")
-      return restoreConflict(
-        `keyspace ${asked.name} has a leader, node ${leader}, so it is not lost`,
-      );
+    if (found.old && typeof leader === "number") {
+      const subject = restoredSubject(found.old.keyspace, found.old.shard);
+      return intactShard(`${subject} has a leader, node ${leader}, so it is not lost`);
+    }
     const others = [...running.keys()].filter((group) => !shards.replicas.provisional.has(group));
     if (asked.fromNode !== null || others.length < replicasOnNodeMax) return found;
     return restoreConflict(`this node has ${replicasOnNodeMax} replicas already; ask another node`);
@@ -216,7 +223,11 @@ export class KeyspaceRestorer {
   async #build(
     group: number,
     old: ReplacedShard,
-    { file, cutsLog }: { readonly file: string | null; readonly cutsLog: boolean },
+    {
+      file,
+      target,
+      cutsLog,
+    }: { readonly file: string | null; readonly target: SeedTarget; readonly cutsLog: boolean },
   ): Promise<Result<{ readonly seed: ShardSeed; readonly entry: number }>> {
     const { directory, shards } = this.#options;
     if (this.#isStopped) return stopping;
@@ -225,7 +236,7 @@ export class KeyspaceRestorer {
       const source =
         file === null
           ? replicaSource(must(old, "a replica has a shard").shard, { directory, keepers, cutsLog })
-          : uploadedSource(directory.place.driver, file);
+          : uploadedSource(directory.place.driver, file, target);
       return source.ok ? await this.#copy(group, old, source) : source;
     } catch (error) {
       if (!this.#isStopped) directory.replicas.remove(group);
@@ -239,7 +250,11 @@ export class KeyspaceRestorer {
     const { appliedIndex, appliedTimeMs, configuration: last } = source.head.applied;
     const features = last?.features ?? [];
     const inForce = cluster().node.configurations.committed.features ?? [];
-    const newer = features.filter((name) => !inForce.includes(name));
+    const lacking = features.filter((name) => !inForce.includes(name));
+    // This feature waits for a request, and the backup of another cluster is one.
+    const isBrought =
+      lacking.join() === "shards" && (await bringIntoForce(cluster().node, "shards")) === null;
+    const newer = isBrought ? [] : lacking;
     if (newer.length > 0) {
       source.close();
       return restoreConflict(

@@ -1,8 +1,11 @@
 /** The sources from which a node restores a shard: an uploaded backup, or a replica that it has. */
 
+import { shardOfKey, shardOfRevision, type ShardLayout } from "../../client/values/shard-key.ts";
 import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
+import { isHidden } from "../../server/state/keys/hidden-rows.ts";
+import { isActive } from "../../server/state/keys/known-features.ts";
 import type { RowBatch, StateView } from "../../server/state/keys/port.ts";
 import { badRequest, staleFailure, type Result } from "../../server/store/failure.ts";
 import type { GroupFiles } from "../../storage/directory/group-files.ts";
@@ -11,6 +14,7 @@ import { readReplica } from "../../storage/directory/replica-directories.ts";
 import { BackupReader } from "../../storage/snapshots/backup-file.ts";
 import type { SqliteDriver } from "../../storage/sqlite/port.ts";
 import type { KeyValueStore } from "../../storage/state/key-value-store.ts";
+import { userTable } from "../../storage/tables/schema.ts";
 import { groupIn } from "../directory/group-directory.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
 import type { ReplicaKeeper } from "../shards/replica-keeper.ts";
@@ -24,14 +28,50 @@ export interface SeedSource extends GroupSource {
 /** Bytes of rows that are copied in one step. */
 const batchBytes = 128 << 10;
 
+/** The shard that gets the data. `layout` is null if it is the only one of its keyspace. */
+export interface SeedTarget {
+  readonly shard: number;
+  readonly layout: ShardLayout | null;
+}
+
 /** The rows are verified while they are copied. */
-export function uploadedSource(driver: SqliteDriver, path: string): Result<SeedSource> {
+export function uploadedSource(
+  driver: SqliteDriver,
+  path: string,
+  target: SeedTarget,
+): Result<SeedSource> {
   const backup = BackupReader.open(driver, path);
   const { head, isOfShard } = backup;
-  if (isOfShard)
-    return { ok: true, head, batches: () => backup.batches(), close: () => backup.close() };
+  const { appliedIndex, configuration } = head.applied;
+  const shard = isActive(configuration, "shards") ? shardOfRevision(appliedIndex) : 0;
+  if (isOfShard && shard === target.shard)
+    return {
+      ok: true,
+      head,
+      batches: () => ownBatches(backup.batches(), target),
+      close: () => backup.close(),
+    };
   backup.close();
-  return badRequest("this is a backup of the keyspace default; only kv restore restores it");
+  return badRequest(
+    isOfShard
+      ? `this is a backup of shard ${shard}, not of shard ${target.shard}; restore it with --shard ${shard} into a keyspace with its shards`
+      : "this is a backup of the keyspace default; only kv restore restores it",
+  );
+}
+
+/** Throws at a key of another shard, which no request could reach. The file does not say how many shards its keyspace had. */
+function* ownBatches(
+  batches: Iterable<RowBatch>,
+  { shard, layout }: SeedTarget,
+): Generator<RowBatch> {
+  for (const batch of batches) {
+    const keys = batch.table === userTable.name ? batch.rows.map(([key]) => String(key)) : [];
+    if (layout !== null && keys.some((key) => !isHidden(key) && shardOfKey(key, layout) !== shard))
+      throw new Error(
+        "its keyspace had another number of shards, or another depth; restore it under another name",
+      );
+    yield batch;
+  }
 }
 
 export interface ReplicaSourceOptions {

@@ -10,7 +10,7 @@ import { votesOn, type Catalog, type Shard } from "../../server/state/catalog/ca
 
 export interface ShardFigures {
   readonly catalog: Catalog;
-  readonly replicas: Pick<Replicas<RunningReplica>, "running" | "problems">;
+  readonly replicas: Pick<Replicas<RunningReplica>, "running" | "problems" | "keyCountOf">;
   /** Null unless this node leads group 0. Only that node lists all shards, so that each has one series. */
   readonly topology: Topology | null;
   /** The requests that this node has relayed. */
@@ -76,8 +76,13 @@ export function shardMetrics({ catalog, replicas, topology, relayed }: ShardFigu
       own(({ info }) => info.dataBytes),
     ),
     gauge(
+      "kv_shard_keys",
+      "On the leader of one of several shards: its keys.",
+      samples(({ group }) => replicas.keyCountOf(group)),
+    ),
+    gauge(
       "kv_shard_quota_bytes",
-      "The quota, if there is one.",
+      "The quota, or the shard's share of it, if there is one.",
       own(({ info }) => info.quotaBytes),
     ),
     gauge(

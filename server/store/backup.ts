@@ -51,6 +51,8 @@ export interface RestoreRequest {
   readonly isDryRun: boolean;
   /** They count only if the keyspace does not exist. */
   readonly settings: Pick<Keyspace, "replicas" | "maxBytes" | "zones">;
+  /** Set if the upload is known to be one of several shards. An existing keyspace must have equal numbers. */
+  readonly layout?: { readonly shards: number; readonly depth: number };
 }
 
 export const restoredShardJson = namedObject("RestoredShard", {

@@ -97,6 +97,7 @@ const shardJson = namedObject("Shard", {
   group: documented(natural, "The replicas are in directories named `group-` and this number."),
   leader: v.nullable(nodeIdField),
   hasMajority: v.boolean(),
+  keys: optionalField(natural, "For one of several shards, once its leader has counted them."),
   replicas: frozenList(replicaJson),
 });
 export type ShardInfo = ValueOf<typeof shardJson>;
@@ -110,6 +111,7 @@ export type KeyspaceDetails = ValueOf<typeof keyspaceDetailsJson>;
 const moveFields = {
   keyspace: v.string(),
   shard: natural,
+  shardCount: keyspaceJson.entries.shardCount,
   from: documented(nodeList, "The nodes that lose their replica."),
   to: documented(nodeList, "The nodes that get one."),
 };

@@ -15,6 +15,7 @@ import { crc32 } from "node:zlib";
 import {
   defaultKeyspace,
   keyspaceNameForm,
+  shardsMax,
   type Keyspace,
 } from "../../server/state/catalog/catalog.ts";
 import { readFully, type DiskFile } from "../disk/disk.ts";
@@ -186,7 +187,7 @@ function areContents(found: Unchecked<ArchiveContents>): found is ArchiveContent
 }
 
 function isArchivedKeyspace(found: Unchecked<ArchivedKeyspace> | null): found is ArchivedKeyspace {
-  const { id, name, replicas, maxBytes, zones, createdMs, shardBytes } = found ?? {};
+  const { id, name, replicas, maxBytes, zones, shardDepth, createdMs, shardBytes } = found ?? {};
   return (
     [id, replicas].every((count) => isNatural(count) && count > 0 && count < 2 ** 31) &&
     typeof name === "string" &&
@@ -197,7 +198,10 @@ function isArchivedKeyspace(found: Unchecked<ArchivedKeyspace> | null): found is
     isNatural(createdMs) &&
     Array.isArray(shardBytes) &&
     shardBytes.length > 0 &&
-    shardBytes.length <= 64 &&
+    shardBytes.length <= shardsMax &&
+    (shardBytes.length === 1
+      ? shardDepth === undefined
+      : isNatural(shardDepth) && shardDepth > 0) &&
     shardBytes.every(isNatural)
   );
 }

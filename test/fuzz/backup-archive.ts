@@ -17,7 +17,9 @@ function drawContents(tape: Tape): ArchiveContents {
   const keyspaces = Array.from({ length: 1 + tape.below(3) }, (_, at) => ({
     ...{ id: at + 1, name: `k${at}`, replicas: 3, maxBytes: null, createdMs: 5 },
     zones: tape.once(2) ? null : ["a"],
-    shardBytes: Array.from({ length: 1 + tape.below(2) }, () => tape.below(1_100)),
+    ...(tape.below(2) === 0
+      ? { shardBytes: [tape.below(1_100)] }
+      : { shardDepth: 2, shardBytes: [tape.below(1_100), tape.below(1_100)] }),
   }));
   const defaultBytes = tape.once(2) ? null : tape.below(1_100);
   return { clusterId: "c".repeat(32), createdMs: 1e12, defaultBytes, keyspaces };

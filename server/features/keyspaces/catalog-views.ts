@@ -21,6 +21,15 @@ export const liveShards = ({ shards }: Catalog, { clusterId }: OfCluster): Shard
 export const nameOfShard = ({ keyspaces }: Catalog, shard: Shard): string =>
   keyspaces.find(({ id }) => id === shard.keyspace)?.name ?? "";
 
+/** The fields that name a shard in a move. */
+export function shardNames(catalog: Catalog, shard: Shard) {
+  const { length: shardCount } = catalog.shards.filter(
+    ({ keyspace, isDeleted }) => keyspace === shard.keyspace && !isDeleted,
+  );
+  const names = { keyspace: nameOfShard(catalog, shard), shard: shard.number };
+  return shardCount > 1 ? { ...names, shardCount } : names;
+}
+
 /** The nodes with a directory that the shard has not retired. */
 export const holdersOf = ({ replicas }: Shard): NodeId[] =>
   replicas.filter(({ isRetired }) => !isRetired).map(({ node }) => node);
@@ -63,12 +72,12 @@ export function keyspaceInfo(
 export function movesBetween(before: Catalog, after: Catalog): PlannedMove[] {
   const earlier = new Map(before.shards.map(({ group, wanted }) => [group, wanted]));
   return after.shards.flatMap((shard) => {
-    const { wanted, number } = shard;
+    const { wanted } = shard;
     const old = earlier.get(shard.group) ?? [];
     const from = old.filter((id) => !wanted.includes(id));
     const to = wanted.filter((id) => !old.includes(id));
     const leader = wanted[0] === old[0] ? null : (wanted[0] ?? null);
     if (from.length + to.length === 0 && leader === null) return [];
-    return [{ keyspace: nameOfShard(after, shard), shard: number, from, to, leader }];
+    return [{ ...shardNames(after, shard), from, to, leader }];
   });
 }

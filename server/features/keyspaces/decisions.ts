@@ -3,11 +3,11 @@
  * changed nothing. They set only which nodes are wanted; the nodes then move the replicas by themselves.
  */
 
+import { shardDepthDefault } from "../../../client/values/shard-key.ts";
 import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import {
-  defaultShardDepth,
   newShard,
   recordOn,
   votesOn,
@@ -52,7 +52,7 @@ export function withNewKeyspace(
   asked: NewKeyspace,
 ): CatalogAnswer {
   const { name, replicas = defaultReplicas, maxBytes = null, zones = null } = asked;
-  const { shards: count = 1, shardDepth = defaultShardDepth } = asked;
+  const { shards: count = 1, shardDepth = shardDepthDefault } = asked;
   const obstacle =
     nameObstacle(catalog, topology, name) ??
     unknownZone(topology, zones) ??

@@ -1,20 +1,23 @@
 /**
  * The findings of `kv health` about keyspaces. A *problem* fails the check: a shard does not serve, or the replicas of the
- * asked node lag, so that no other node should be stopped. A *warning* does not. Keyspaces with the same finding share a line.
+ * asked node lag, so that no other node should be stopped. A *warning* does not. Keyspaces with the same finding share a line,
+ * and so do shards of one keyspace.
  */
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Keyspace, Shard } from "../../state/catalog/catalog.ts";
 import type { KeyspaceHealth } from "../../store/keyspaces.ts";
-import { keyspacesPhrase, nodesAre, nodesPhrase } from "./phrases.ts";
+import { keyspacesPhrase, nodesAre, nodesPhrase, shardsPhrase } from "./phrases.ts";
 import { mayHold, type PlacementNode } from "./placement.ts";
 import {
   hasMajority,
   isServing,
+  keyspaceDetails,
   replicaOn,
   silentVoters,
   type ShardSurvey,
 } from "./shard-survey.ts";
+import { skewOf, skewText } from "./skew.ts";
 import { nodeIn } from "./topology.ts";
 import { groupedBy } from "../../state/commands/grouped.ts";
 
@@ -26,26 +29,40 @@ export function keyspaceHealth(survey: ShardSurvey, self: NodeId): KeyspaceHealt
     const keyspace = keyspaces.get(shard.keyspace);
     if (shard.isDeleted || keyspace === undefined) continue;
     const outage = outageOf(survey, shard);
-    problems.add(keyspace, outage ?? ownLag(survey, shard, self));
+    problems.add(keyspace, shard, outage ?? ownLag(survey, shard, self));
     if (outage !== null) continue;
-    warnings.add(keyspace, lossOf(survey, shard, keyspace));
-    warnings.add(keyspace, concentrationOf(survey, shard, keyspace));
+    warnings.add(keyspace, shard, lossOf(survey, shard, keyspace));
+    warnings.add(keyspace, shard, concentrationOf(survey, shard, keyspace));
   }
+  const ofSkew = catalog.keyspaces.flatMap((keyspace) => {
+    const { name, shardDepth, isDeleted } = keyspace;
+    if (shardDepth === undefined || isDeleted) return [];
+    const skew = skewOf(keyspaceDetails(survey, keyspace));
+    return skew === null ? [] : [`keyspace ${name}: ${skewText(skew, shardDepth)}`];
+  });
   const ofDirectories = [...reports]
     .sort(([a], [b]) => a - b)
     .flatMap(([id, report]) => report.problems.map((text) => `node ${id}: ${text}`));
-  return { problems: problems.lines, warnings: [...warnings.lines, ...ofDirectories] };
+  return { problems: problems.lines, warnings: [...warnings.lines, ...ofSkew, ...ofDirectories] };
 }
 
 class Findings {
-  readonly #names = new Map<string, string[]>();
+  readonly #all: { readonly keyspace: Keyspace; readonly shard: Shard; readonly text: string }[] =
+    [];
 
-  add({ name }: Keyspace, text: string | null): void {
-    if (text !== null) this.#names.set(text, [...(this.#names.get(text) ?? []), name]);
+  add(keyspace: Keyspace, shard: Shard, text: string | null): void {
+    if (text !== null) this.#all.push({ keyspace, shard, text });
   }
 
   get lines(): string[] {
-    return [...this.#names].map(([text, names]) => `${keyspacesPhrase(names)}: ${text}`);
+    return [...groupedBy(this.#all, ({ text }) => text)].flatMap(([text, same]) => {
+      const groups = groupedBy(same, ({ keyspace }) => (keyspace.shardDepth ? keyspace : null));
+      return [...groups].map(([sharded, own]) => {
+        const names = keyspacesPhrase(own.map(({ keyspace }) => keyspace.name));
+        const shards = sharded ? `, ${shardsPhrase(own.map(({ shard }) => shard.number))}` : "";
+        return `${names}${shards}: ${text}`;
+      });
+    });
   }
 }
 

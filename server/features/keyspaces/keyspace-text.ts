@@ -12,6 +12,7 @@ import type {
   ShardInfo,
 } from "../../store/keyspaces.ts";
 import { nodesPhrase } from "./phrases.ts";
+import { bytesOfShard, skewOf, skewText } from "./skew.ts";
 
 export function keyspaceLine(keyspace: KeyspaceInfo): string {
   const { name, state, replicas, maxBytes, zones, nodes } = keyspace;
@@ -41,12 +42,21 @@ export const keyspaceReply = (keyspace: KeyspaceInfo): ReplyForms =>
 
 export function keyspacesReply(keyspaces: readonly KeyspaceInfo[]): ReplyForms {
   if (keyspaces.length === 0) return reply(null, [], { remark: "no keyspaces besides default" });
+  const hasShards = keyspaces.some(({ shardCount }) => shardCount !== undefined);
   const table = () => ({
-    header: ["name", "state", "replicas", "nodes", "quota", "zones"],
-    rows: keyspaces.map(({ name, state, replicas, nodes, maxBytes, zones }) =>
-      [name, state, `${replicas}`, nodes.join(), sizeOf(maxBytes), zones?.join() ?? ""].map(
-        renderLine,
-      ),
+    header: [
+      "name",
+      "state",
+      "replicas",
+      "nodes",
+      "quota",
+      "zones",
+      ...(hasShards ? ["shards"] : []),
+    ],
+    rows: keyspaces.map(({ name, state, replicas, nodes, maxBytes, zones, shardCount = 1 }) =>
+      [name, state, `${replicas}`, nodes.join(), sizeOf(maxBytes), zones?.join() ?? ""]
+        .concat(hasShards ? `${shardCount}` : [])
+        .map(renderLine),
     ),
   });
   return reply(keyspaces.map(keyspaceLine).join("\n"), keyspaces, { table });
@@ -69,25 +79,65 @@ function shardLines({ shard, group, leader, hasMajority, replicas }: ShardInfo):
   return replicas.length === 0 ? [] : [head, ...replicas.map(replicaLine)];
 }
 
-export function detailsReply(details: KeyspaceDetails): ReplyForms {
+/** One of several shards has one line, so that they can be compared. It names only the replicas that are not in good order. */
+function oneOfShards(info: ShardInfo, quota: number | null): string {
+  const { shard, group, leader, hasMajority, keys, replicas } = info;
+  if (replicas.length === 0) return `shard ${shard}: missing`;
+  const bytes = bytesOfShard(info);
+  const figures = [
+    keys === undefined ? "counting keys" : counted(keys, "key", "keys"),
+    sizeOf(bytes ?? 0) + (quota === null ? "" : ` of ${sizeOf(quota)}`),
+  ];
+  const led = leader === null ? "no leader" : `${figures.join(", ")}, leader ${leader}`;
+  const nodes = nodesPhrase(replicas.map(({ node }) => node));
+  const odd = replicas.filter(
+    ({ role, isWanted, lag }) =>
+      !isWanted || !["leader", "follower"].includes(role) || (lag ?? 0) > usualLagMax,
+  );
+  const head = `shard ${shard} (group-${group}): ${hasMajority ? led : "no majority"}, on ${nodes}`;
+  return [head, ...odd.map(replicaLine)].join("\n");
+}
+
+/** A follower of a busy shard lacks up to about this many entries. */
+const usualLagMax = 1_000;
+
+/** `shardKey` is the most frequent one of the fullest shard, if it is known. */
+export function detailsReply(details: KeyspaceDetails, shardKey?: string): ReplyForms {
+  const { maxBytes, shardCount = 1, shardDepth, shards } = details;
+  const quota = maxBytes && Math.floor(maxBytes / shardCount);
   const table = () => ({
-    header: ["shard", "node", "zone", "role", "lag", "size", "quota"],
-    rows: details.shards.flatMap(({ shard, replicas }) =>
+    header: [
+      "shard",
+      "node",
+      "zone",
+      "role",
+      "lag",
+      "size",
+      "quota",
+      ...(shardCount > 1 ? ["keys"] : []),
+    ],
+    rows: shards.flatMap(({ shard, keys, replicas }) =>
       replicas.map(({ node, zone, role, lag, bytes }) => [
         ...[`${shard}`, `${node}`, renderLine(zone ?? ""), role, `${lag ?? ""}`],
-        ...[sizeOf(bytes), sizeOf(details.maxBytes)],
+        ...[sizeOf(bytes), sizeOf(quota), ...(shardCount > 1 ? [`${keys ?? ""}`] : [])],
       ]),
     ),
   });
-  const lines = [keyspaceLine(details), ...details.shards.flatMap(shardLines)];
-  return { ...keyspaceReply(details), text: () => lines.join("\n"), table };
+  const lines = shards.flatMap((each) =>
+    shardCount > 1 ? oneOfShards(each, quota) : shardLines(each),
+  );
+  const [skew, usual] = [skewOf(details), keyspaceReply(details)];
+  const warning = skew && renderLine(`warning: ${skewText(skew, shardDepth ?? 1, shardKey)}`);
+  const text = () => [keyspaceLine(details), ...lines].join("\n");
+  return { ...usual, text, table, remark: usual.remark ?? warning };
 }
 
-export function moveLine({ keyspace, from, to, leader }: PlannedMove): string {
+export function moveLine({ keyspace, shard, shardCount, from, to, leader }: PlannedMove): string {
+  const name = shardCount === undefined ? keyspace : `${keyspace}, shard ${shard}`;
   const ends = [
     ...(from.length === 0 ? [] : [`from ${nodesPhrase(from)}`]),
     ...(to.length === 0 ? [] : [`to ${nodesPhrase(to)}`]),
   ];
   const parts = [ends.join(" "), leader === null ? "" : `node ${leader} leads`];
-  return renderLine(`${keyspace}: ${parts.filter((part) => part !== "").join("; ")}`);
+  return renderLine(`${name}: ${parts.filter((part) => part !== "").join("; ")}`);
 }

@@ -13,7 +13,7 @@ import {
   shardDepthMax,
   shardsMax,
 } from "../../state/catalog/catalog.ts";
-import { badRequest } from "../../store/failure.ts";
+import { badRequest, type Failure } from "../../store/failure.ts";
 import { countField, needsWord, optionalField, parsedBy, withTraits } from "../../store/field.ts";
 import { parseBytes } from "../../store/format/byte-size.ts";
 import {
@@ -27,6 +27,7 @@ import { quotaBytesMin } from "./decisions.ts";
 import { detailsReply, keyspaceReply, keyspacesReply } from "./keyspace-text.ts";
 import { changingCatalog, moveDeclarations, readingCatalog } from "./move-operations.ts";
 import { movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
+import { crowdedShardKey } from "./skew.ts";
 
 // ------------------------------------------------------------------ fields
 
@@ -99,6 +100,12 @@ export const shardFields = {
   ),
 };
 
+/** A command sends only valid values, so a node that rejects these fields does not know them. */
+export const olderNodeText = ({ field }: Failure): string | null =>
+  field === "shards" || field === "shardDepth"
+    ? "the asked node runs a version without shards; update all nodes first"
+    : null;
+
 const depthWithoutShards = "a shard depth needs several shards";
 
 const settingFlags = {
@@ -152,16 +159,12 @@ const createKeyspace = operation({
       shards > 1 || shardDepth === undefined
         ? null
         : { at: "shardDepth", problem: [depthWithoutShards, "add --shards N, with N from 2"] },
-    // The command has checked both fields, so only an older node rejects them.
-    explain: ({ field }) =>
-      field === "shards" || field === "shardDepth"
-        ? "the asked node runs a version without shards; update all nodes first"
-        : null,
+    explain: olderNodeText,
     reply: keyspaceReply,
   },
 });
 
-const listKeyspaces = operation({
+export const listKeyspaces = operation({
   ...readingCatalog,
   id: "keyspaces",
   summary: "Lists the keyspaces that the token has rights for, without `default`",
@@ -190,11 +193,19 @@ const showKeyspace = operation({
   answer: plainKind("The keyspace.", keyspaceDetailsJson),
   errors: notFound,
   run: ({ keyspaces }, { name }) => keyspaces.show(name),
-  command: {
-    name: "keyspace show",
-    help: "Show the replicas of a keyspace",
-    example: "keyspace show mail",
-    reply: detailsReply,
+});
+
+const showCommand = ownCommand({
+  name: "keyspace show",
+  help: "Show the replicas of a keyspace",
+  example: "keyspace show mail",
+  fields: { name: nameField },
+  words: ["name"],
+  isWrite: false,
+  async run(store, values, signal) {
+    const sent = await sendOperation(store, showKeyspace, values, { signal });
+    if (!sent.ok) return sent;
+    return detailsReply(sent.answer, await crowdedShardKey(store, sent.answer, signal));
   },
 });
 
@@ -291,6 +302,7 @@ export const keyspaceDeclarations: readonly Declaration[] = [
     checkWith: "keyspace list",
     defaultAction: "list",
   },
-  ...[createKeyspace, listKeyspaces, showKeyspace, setKeyspace, setCommand, deleteKeyspace],
+  ...[createKeyspace, listKeyspaces, showKeyspace, showCommand],
+  ...[setKeyspace, setCommand, deleteKeyspace],
   ...[showKeyspaceHealth, ...moveDeclarations],
 ];

@@ -1,4 +1,4 @@
-/** Lists of nodes and keyspaces within a sentence. */
+/** Lists of nodes, shards and keyspaces within a sentence. */
 
 /** Further items of a list are only counted. */
 const namedMax = 5;
@@ -14,6 +14,12 @@ export const nodesPhrase = (ids: readonly number[]): string =>
   namedList(
     "node",
     [...new Set(ids)].sort((a, b) => a - b),
+  );
+
+export const shardsPhrase = (numbers: readonly number[]): string =>
+  namedList(
+    "shard",
+    numbers.toSorted((a, b) => a - b),
   );
 
 export const keyspacesPhrase = (names: readonly string[]): string =>

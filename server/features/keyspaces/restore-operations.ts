@@ -1,13 +1,16 @@
 /** The operations that restore one keyspace into a running cluster, and the command `keyspace restore`. */
 
 import * as v from "valibot";
+import { shardDepthDefault } from "../../../client/values/shard-key.ts";
 import { plainKind } from "../../api/operations/answer-kinds.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
+import { must } from "../../raft/assert.ts";
+import { shardsMax } from "../../state/catalog/catalog.ts";
 import { restoredShardJson, type RestoredShard } from "../../store/backup.ts";
 import type { CommandStore } from "../../store/command-store.ts";
-import { badRequest } from "../../store/failure.ts";
+import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
 import {
   countField,
   documented,
@@ -19,8 +22,9 @@ import {
 } from "../../store/field.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { defaultReplicas } from "./decisions.ts";
-import { nameField, settingFields } from "./operations.ts";
-import { nodesPhrase } from "./phrases.ts";
+import { listKeyspaces, nameField, settingFields, shardFields } from "./operations.ts";
+import { nodesPhrase, shardsPhrase } from "./phrases.ts";
+import { isIntact } from "./restoring.ts";
 
 export const uploadPieceBytesMax = 1 << 20;
 /** A node answers when it has copied all data. */
@@ -54,7 +58,7 @@ export const uploadBackup = operation({
     operations.uploadBackup({ upload, offset, bytes: body }),
 });
 
-const shardField = withTraits(countField(0, 63), { label: "N" });
+const shardField = withTraits(countField(0, shardsMax - 1), { label: "N" });
 
 const restoreKeyspace = operation({
   ...ofRestores,
@@ -70,6 +74,7 @@ const restoreKeyspace = operation({
       force: optionalField(v.boolean(), "Replace a shard that has lost most of its replicas."),
       dryRun: optionalField(v.boolean(), "Only check whether this node could restore it."),
       ...settingFields,
+      ...shardFields,
     },
   },
   answer: plainKind("The restored shard.", restoredShardJson),
@@ -77,11 +82,13 @@ const restoreKeyspace = operation({
   async run({ operations }, asked) {
     const { name, shard = 0, upload = null, fromNode = null, force, dryRun } = asked;
     const { replicas = defaultReplicas, maxBytes = null, zones = null } = asked;
+    const { shards = 1, shardDepth: depth = shardDepthDefault } = asked;
     if ((upload === null) === (fromNode === null))
       return badRequest("a restore needs one source; send either `upload` or `fromNode`", "body");
     return operations.restoreKeyspace({
       ...{ name, shard, upload, fromNode, settings: { replicas, maxBytes, zones } },
       ...{ isForced: force === true, isDryRun: dryRun === true },
+      ...(shards > 1 && { layout: { shards, depth } }),
     });
   },
 });
@@ -104,16 +111,51 @@ export function sendRestore(
   return sendOperation(store, restoreKeyspace, values, { signal, waitMs });
 }
 
-export function restoredReply(answer: RestoredShard): ReplyForms {
-  const { name, revision, replicas, wanted, voters } = answer;
+/**
+ * Restores the named shard, or else each shard that is missing or lost. A shard that cannot be restored from this source does not
+ * stop the others. So the command can be repeated, also with another source.
+ */
+export async function restoreEach(
+  { shard: named, shardCount }: { readonly shard: number | undefined; readonly shardCount: number },
+  restore: (shard: number) => ReturnType<typeof sendRestore>,
+): Promise<ReplyForms | Failure> {
+  if (named !== undefined || shardCount === 1) {
+    const sent = await restore(named ?? 0);
+    return sent.ok ? reply(restoredText(sent.answer, shardCount), sent.answer) : sent;
+  }
+  const restored: RestoredShard[] = [];
+  const failed = new Map<number, Failure>();
+  let intact: Failure | undefined;
+  for (let shard = 0; shard < shardCount; shard++) {
+    const sent = await restore(shard);
+    if (sent.ok) restored.push(sent.answer);
+    else if (isIntact(sent)) intact ??= sent;
+    else failed.set(shard, sent);
+    if (!sent.ok && sent.code !== "conflict") break;
+  }
+  const [last] = [...failed.values()].slice(-1);
+  const done = restored.map(({ shard }) => shard);
+  if (done.length === 0) return must(last ?? intact ?? null, "each shard has failed");
+  if (last === undefined)
+    return reply(restored.map((each) => restoredText(each, shardCount)).join("\n"), {
+      shards: restored,
+    });
+  const { outcome: _, ...failure } = last;
+  const detail = `restored ${shardsPhrase(done)}, but not ${shardsPhrase([...failed.keys()])}: ${last.detail}`;
+  return { ...failure, detail };
+}
+
+function restoredText(answer: RestoredShard, shardCount: number): string {
+  const { name, shard, revision, replicas, wanted, voters } = answer;
+  const subject = `${shardCount > 1 ? `shard ${shard} of ` : ""}keyspace ${name}`;
   const waiting = wanted.filter((id) => !voters.includes(id));
-  const parts = [`keyspace ${name} is restored as of entry ${revision}, on ${nodesPhrase(voters)}`];
+  const parts = [`${subject} is restored as of entry ${revision}, on ${nodesPhrase(voters)}`];
   if (waiting.length > 0) parts.push(`it is being copied to ${nodesPhrase(waiting)}`);
   if (wanted.length < replicas)
     parts.push(
       `only ${wanted.length} of its ${replicas} replicas: add nodes, then run kv rebalance`,
     );
-  return reply(parts.join("; "), answer);
+  return parts.join("; ");
 }
 
 const restoreCommand = ownCommand({
@@ -123,7 +165,7 @@ const restoreCommand = ownCommand({
   fields: commandFields,
   words: ["name"],
   flags: {
-    shard: "The shard to restore (default: 0)",
+    shard: "The shard to restore (default: each one that is missing or lost)",
     fromNode: "Take the data from the replica on this node",
     force: "Replace a shard that has lost most of its replicas",
   },
@@ -133,8 +175,13 @@ const restoreCommand = ownCommand({
       return badRequest(
         "a restore needs a source; add --from-node ID, or in a shell --file BACKUP",
       );
-    const sent = await sendRestore(store, values, signal);
-    return sent.ok ? restoredReply(sent.answer) : sent;
+    const listed = await sendOperation(store, listKeyspaces, {}, { signal });
+    if (!listed.ok) return notApplied(listed);
+    const { shardCount = 1 } =
+      listed.answer.keyspaces.find(({ name }) => name === values.name) ?? {};
+    return restoreEach({ ...values, shardCount }, (shard) =>
+      sendRestore(store, { ...values, shard }, signal),
+    );
   },
 });
 

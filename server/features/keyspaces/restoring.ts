@@ -7,6 +7,8 @@
  * | is *missing* | the cluster was recovered or promoted, and has only group 0 | a backup, or a replica of the old cluster |
  * | is *lost* | most of its voters were removed, or have lost their directories | a backup or a replica, and `force` |
  * | does not exist | its keyspace was deleted | a backup |
+ *
+ * Shards are restored one by one. The first shard of a deleted keyspace creates all the others, as missing ones.
  */
 
 import type { NodeId } from "../../raft/entry.ts";
@@ -39,6 +41,32 @@ export const restoreConflict = (detail: string): Failure => ({
   detail,
 });
 
+/** The shard needs no restore. `isIntact` tells this failure from others. */
+export const intactShard = (detail: string): Failure => ({
+  ...restoreConflict(detail),
+  field: "shard",
+});
+
+export const isIntact = ({ code, field }: Failure): boolean =>
+  code === "conflict" && field === "shard";
+
+/** Such as `keyspace mail`, or `shard 2 of keyspace shop`. */
+export const restoredSubject = ({ name, shardDepth }: Keyspace, { number }: Shard): string =>
+  shardDepth === undefined ? `keyspace ${name}` : `shard ${number} of keyspace ${name}`;
+
+/** Why the keys of the backup would lie on the wrong shards. */
+function layoutObstacle(
+  { name, layout }: RestoreRequest,
+  shards: number,
+  depth?: number,
+): Failure | null {
+  if (layout === undefined || (layout.shards === shards && layout.depth === depth)) return null;
+  const own = depth === undefined ? "one shard" : `${shards} shards of depth ${depth}`;
+  return restoreConflict(
+    `keyspace ${name} has ${own}, but the backup has ${layout.shards} shards of depth ${layout.depth}; restore it under another name, with --from-keyspace`,
+  );
+}
+
 /** The shard that the request replaces, or why it must not. */
 export function replacedShard(
   catalog: Catalog,
@@ -50,8 +78,13 @@ export function replacedShard(
   const keyspace = named?.isDeleted === false ? named : undefined;
   const shards = keyspace ? shardsOf(catalog, keyspace).filter((each) => !each.isDeleted) : [];
   const shard = shards.find(({ number }) => number === asked.shard);
-  if (shard === undefined && asked.shard > 0)
-    return badRequest(`keyspace ${name} has no shard ${asked.shard}; the first one is 0`, "shard");
+  const obstacle = keyspace && layoutObstacle(asked, shards.length, keyspace.shardDepth);
+  if (obstacle) return obstacle;
+  const count = keyspace ? shards.length : (asked.layout?.shards ?? 1);
+  if (asked.shard >= count) {
+    const advice = count === 1 ? "the first one is 0" : `use 0 to ${count - 1}`;
+    return badRequest(`keyspace ${name} has no shard ${asked.shard}; ${advice}`, "shard");
+  }
   if (keyspace === undefined || shard === undefined) {
     if (asked.fromNode !== null) {
       const detail = `there is no keyspace ${name}; only a backup restores a deleted one (--file)`;
@@ -71,33 +104,34 @@ export function replacedShard(
   );
   const isAlive =
     left.length > shard.voters.length / 2 || mayStillCommit({ ...shard, replicas: others });
-  if (shard.founders === null) return notLost(asked, shard, shard.wanted);
-  if (isAlive) return notLost(asked, shard, left);
+  if (shard.founders === null) return notLost(asked, old, shard.wanted);
+  if (isAlive) return notLost(asked, old, left);
   if (isForced) return { ok: true, old };
   return restoreConflict(
-    `keyspace ${name} has lost most of its replicas; a restore deletes the others, and loses for good ` +
+    `${restoredSubject(keyspace, shard)} has lost most of its replicas; a restore deletes the others, and loses for good ` +
       "all writes that its source lacks; add --force to do so",
   );
 }
 
 /** `left` are the nodes that have a replica. The advice never deletes the source. */
 function notLost(
-  { name, fromNode }: RestoreRequest,
-  { group }: Shard,
+  { fromNode }: RestoreRequest,
+  { keyspace, shard }: NonNullable<ReplacedShard>,
   left: readonly NodeId[],
 ): Failure {
   const others = left.filter((id) => id !== fromNode);
   const parts = [
-    `keyspace ${name} exists, and most of its replicas are left (${nodesPhrase(left)})`,
+    `${restoredSubject(keyspace, shard)} exists, and most of its replicas are left (${nodesPhrase(left)})`,
   ];
-  if (fromNode === null) parts.push("to replace its data, delete it first");
+  if (fromNode === null)
+    parts.push(`to replace its data, delete ${keyspace.shardDepth ? "the keyspace" : "it"} first`);
   if (others.length > 0) {
     parts.push(
       `if it is lost for good on ${nodesPhrase(others)}, use kv member remove --force, ` +
-        `or delete the directory group-${group} there`,
+        `or delete the directory group-${shard.group} there`,
     );
   }
-  return restoreConflict(parts.join("; "));
+  return intactShard(parts.join("; "));
 }
 
 /** A directory that has the data of a shard, and is the only voter of its new group. */
@@ -119,6 +153,7 @@ export function withRestoredShard(catalog: Catalog, placing: SeedPlacing): Catal
   const { group, node, incarnation, start } = seed;
   const keyspace: Keyspace = old?.keyspace ?? {
     ...{ id: group, name: asked.name, ...asked.settings },
+    ...(asked.layout && { shardDepth: asked.layout.depth }),
     ...{ createdMs: start.timeMs, isDeleted: false },
   };
   // A node that had a replica keeps one. A backup may have reached any node.
@@ -131,10 +166,31 @@ export function withRestoredShard(catalog: Catalog, placing: SeedPlacing): Catal
     features: [],
   });
   const others = withoutShards(catalog, (shard) => shard.group === old?.shard.group);
+  const { head } = catalog;
+  const numbers = Array.from(
+    { length: old === null ? (asked.layout?.shards ?? 0) : 0 },
+    (_, at) => at,
+  );
+  // No cluster has the empty id, so these shards are missing.
+  const missing = numbers
+    .filter((number) => number !== asked.shard)
+    .map((number, at) =>
+      newShard({
+        ...place,
+        group: head.nextGroup + at,
+        number,
+        wanted: [],
+        clusterId: "",
+        wallMs: start.timeMs,
+        features: [],
+      }),
+    );
+  const restored = withFoundingReplicas({ ...empty, start }, [{ node, incarnation }]);
   const added = {
     ...others,
+    head: { ...head, nextGroup: head.nextGroup + missing.length },
     keyspaces: old === null ? [...catalog.keyspaces, keyspace] : catalog.keyspaces,
-    shards: [...others.shards, withFoundingReplicas({ ...empty, start }, [{ node, incarnation }])],
+    shards: [...others.shards, restored, ...missing],
   };
   const placed = withReplicasPlaced(added, topology, (shard) => shard.group === group).catalog;
   return withEachShard(placed, (shard) =>

@@ -16,7 +16,14 @@ import type {
   ReplicaInfo,
   ShardInfo,
 } from "../../store/keyspaces.ts";
-import { holdersOf, isInPlace, keyspaceInfo, liveShards, nameOfShard } from "./catalog-views.ts";
+import {
+  holdersOf,
+  isInPlace,
+  keyspaceInfo,
+  liveShards,
+  nameOfShard,
+  shardNames,
+} from "./catalog-views.ts";
 import { nodesAre, nodesPhrase } from "./phrases.ts";
 import type { Topology } from "./placement.ts";
 import { nodeIn } from "./topology.ts";
@@ -81,7 +88,8 @@ export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
       ...{ isWanted: wanted.includes(id), lag: lagOf(id), bytes: bytes ?? null },
     };
   });
-  return { ...place, leader, hasMajority: hasMajority(survey, shard), replicas };
+  const keys = led?.keys !== undefined && { keys: led.keys };
+  return { ...place, leader, hasMajority: hasMajority(survey, shard), ...keys, replicas };
 }
 
 export function pendingMoves(survey: ShardSurvey): PendingMove[] {
@@ -89,10 +97,10 @@ export function pendingMoves(survey: ShardSurvey): PendingMove[] {
   return liveShards(catalog, topology)
     .filter((shard) => !isInPlace(shard))
     .map((shard) => {
-      const { number, wanted, voters } = shard;
+      const { wanted, voters } = shard;
       const present = new Set([...voters.map(({ node }) => node), ...holdersOf(shard)]);
       return {
-        ...{ keyspace: nameOfShard(catalog, shard), shard: number },
+        ...shardNames(catalog, shard),
         from: [...present].filter((id) => !wanted.includes(id)),
         to: wanted.filter((id) => !votesOn(shard, id)),
         obstacle: obstacleOf(survey, shard),

@@ -67,7 +67,7 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): F
       const { quotaBytes } = node.info;
       const quota = quotaBytes === null ? "its quota" : `its quota of ${quotaBytes} bytes`;
       const detail =
-        `the keyspace is larger than ${quota}, so nothing was written: delete keys, or raise the quota ` +
+        `the data is larger than ${quota}, so nothing was written: delete keys, or raise the quota ` +
         "with kv keyspace set NAME --max-bytes SIZE";
       return { ok: false, code: "no_space", detail, outcome };
     }

@@ -14,6 +14,8 @@ const replicaShape = v.object({
   isCaughtUp: v.boolean(),
   bytes: count,
   commitIndex: count,
+  /** From the leader of one of several shards, once it has counted them. */
+  keys: v.optional(count),
   /** From a leader: the other members, each with the last index that it has. */
   matches: v.optional(v.array(v.tuple([count, count]))),
 });
@@ -25,12 +27,15 @@ export type ReplicasReport = v.InferOutput<typeof replicasShape>;
 /** These keep a report below `reportBytesMax`. The log of the node has all problems. */
 const [problemsMax, problemLengthMax] = [8, 600];
 
-export function reportOfReplicas({
-  running,
-  problems,
-}: Pick<Replicas<RunningReplica>, "running" | "problems">): ReplicasReport {
+export function reportOfReplicas(
+  all: Pick<Replicas<RunningReplica>, "running" | "problems" | "keyCountOf">,
+): ReplicasReport {
+  const { running, problems } = all;
   return {
-    replicas: [...running].flatMap(([group, { node }]) => (node ? [reportOf(group, node)] : [])),
+    replicas: [...running].flatMap(([group, { node }]) => {
+      const keys = all.keyCountOf(group);
+      return node ? [{ ...reportOf(group, node), ...(keys !== null && { keys }) }] : [];
+    }),
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
   };
 }

@@ -46,6 +46,8 @@ import { memberOfShard, steeringStep } from "./steering.ts";
 export interface RunningReplica {
   /** Null while it starts. It is another object after a repair. */
   readonly node: Node | null;
+  /** The first use of `keyCount` starts a count in the background. It is null until that has ended. */
+  readonly store?: { readonly keyCount: number | null };
   /** Ends it, and closes its files without a flush, because they are deleted or damaged. */
   abandon(): void;
 }
@@ -255,6 +257,19 @@ export class Replicas<Running extends RunningReplica> {
     return [...all].filter((id) => id === self || network.isConnected(id));
   }
 
+  /** The keys of a shard that this node leads. Null while they are being counted, and if the keyspace has only one shard. */
+  keyCountOf(group: number): number | null {
+    const held = this.#held.get(group);
+    if (held?.kind !== "running" || this.#keyspaceOf(group)?.shardDepth === undefined) return null;
+    return ledBy(held.replica.node) && (held.replica.store?.keyCount ?? null);
+  }
+
+  #keyspaceOf(group: number) {
+    const { table } = this.#options.catalog;
+    const id = table.shard(group)?.keyspace;
+    return table.current.keyspaces.find((each) => each.id === id);
+  }
+
   /** One sentence for each directory that an operator has to look at. */
   get problems(): string[] {
     const { catalog, directories, self } = this.#options;
@@ -372,10 +387,6 @@ export class Replicas<Running extends RunningReplica> {
   #wiringOf(group: number, incarnation: string) {
     const { catalog, cluster, self } = this.#options;
     const { table } = catalog;
-    const keyspace = () => {
-      const id = table.shard(group)?.keyspace;
-      return table.current.keyspaces.find((each) => each.id === id);
-    };
     const steer: ReplicaWiring["steer"] = (current, view) => {
       const shard = table.shard(group);
       const features = cluster()?.node.configurations.committed.features ?? [];
@@ -387,12 +398,12 @@ export class Replicas<Running extends RunningReplica> {
     return {
       ...{ group, incarnation, steer },
       label: () => {
-        const { name, shardDepth } = keyspace() ?? {};
+        const { name, shardDepth } = this.#keyspaceOf(group) ?? {};
         if (name === undefined) return `group ${group}`;
         return `keyspace ${name}${shardDepth === undefined ? "" : `, shard ${table.shard(group)?.number}`}`;
       },
       quotaBytes: () => {
-        const { name = "", maxBytes = null } = keyspace() ?? {};
+        const { name = "", maxBytes = null } = this.#keyspaceOf(group) ?? {};
         return maxBytes && Math.floor(maxBytes / (table.find(name)?.shards.length || 1));
       },
       place: () => table.placeOf(group),

@@ -29,7 +29,6 @@ export const keyspaceNameRule =
   "1 to 63 of a-z, 0-9, `-` and `_`, beginning with a letter or digit";
 
 export const shardsMax = 64;
-export const defaultShardDepth = 2;
 export const shardDepthMax = 8;
 
 export interface CatalogHead {
@@ -169,9 +168,6 @@ export const withCatalogNode = (catalog: Catalog, node: CatalogNode): Catalog =>
 
 /** Each shard of a keyspace has its own range of indexes, so that a revision or a lease names its shard. */
 export const indexesOfShard = 2 ** 47;
-
-/** The number of the shard that has given a revision or a lease. */
-export const shardOfIndex = (index: number): number => Math.floor(index / indexesOfShard);
 
 export interface NewShard extends Pick<
   Shard,

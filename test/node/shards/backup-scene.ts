@@ -6,7 +6,9 @@ import * as assert from "uvu/assert";
 import type { Client } from "../../../client/client.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
 import { restoreFromFile, type KeyspaceUpload } from "../../../cmd/directory/keyspace-upload.ts";
+import { restore } from "../../../cmd/directory/restore.ts";
 import { RemoteStore } from "../../../cmd/remote/remote-store.ts";
+import { NodeSettings } from "../../../node/config/node-settings.ts";
 import type { NodeServer } from "../../../node/node-server.ts";
 import type { EmbeddedNodeOptions } from "../../../node/options.ts";
 import { StartError } from "../../../node/process/exit.ts";
@@ -17,6 +19,7 @@ import type { ReplyForms } from "../../../server/store/format/reply-forms.ts";
 import { askPort } from "../../e2e/http.ts";
 import type { Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
+import { freeCluster } from "../embedded-nodes.ts";
 import { keyspaceNodes, settleMs, startedServer } from "./keyspace-nodes.ts";
 
 /** Larger than a piece of an upload, and than the window of the relay. */
@@ -67,6 +70,27 @@ export async function loneNode(scope: Scope, options: EmbeddedNodeOptions, isAwa
   const node = await startedServer({ ...options, log: (line) => void lines.push(line) }, isAwaited);
   scope.onEnd(node.stop);
   return { ...node, lines };
+}
+
+/** `kv restore` onto the first `count` nodes of a new cluster. */
+export async function restoredCluster(
+  scope: Scope,
+  file: string,
+  count: number,
+  more = (text: string) => text,
+) {
+  const cluster = more((await freeCluster()).split(",").slice(0, count).join());
+  const dataDir = join(scope.temporaryDirectory(), "new");
+  const plan = new NodeSettings({ cluster }, {}).value("cluster");
+  const { lines } = await restore({ file, dataDir, plan, keepsTokens: true });
+  const start = async () => {
+    const nodes = await Promise.all(
+      plan.map(({ id }) => loneNode(scope, { id, cluster, dataDir })),
+    );
+    const stop = () => Promise.all(nodes.map((node) => node.stop()));
+    return { ...must(nodes[0], "a cluster has a node"), stop };
+  };
+  return { dataDir, start, text: lines.join("\n") };
 }
 
 /** The message of the `StartError` with which a command ends. */

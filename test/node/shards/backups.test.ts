@@ -20,10 +20,9 @@ import { frameCommand } from "../../../server/state/commands/command-header.ts";
 import { index, nodeId } from "../../../server/raft/entry.ts";
 import { withoutKeyspace } from "../../../server/state/catalog/catalog.ts";
 import { abandonFiles, openAlone } from "../../../storage/directory/group-making.ts";
-import { scenario, type Scope } from "../../e2e/scope.ts";
+import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
-import { freeCluster } from "../embedded-nodes.ts";
-import { backupScene, loneNode, refusalOf } from "./backup-scene.ts";
+import { backupScene, refusalOf, restoredCluster } from "./backup-scene.ts";
 import { planAt, recordKeyspace, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
 
 const sqlite = "SQLite format 3";
@@ -31,22 +30,6 @@ const partsOf = (file: string): string =>
   String(execFileSync("tar", ["-tf", file]))
     .trim()
     .replaceAll("\n", " ");
-
-/** `kv restore` onto the first `count` nodes of a new cluster. */
-async function restored(scope: Scope, file: string, count: number, more = (text: string) => text) {
-  const cluster = more((await freeCluster()).split(",").slice(0, count).join());
-  const dataDir = join(scope.temporaryDirectory(), "new");
-  const plan = new NodeSettings({ cluster }, {}).value("cluster");
-  const { lines } = await restore({ file, dataDir, plan, keepsTokens: true });
-  const start = async () => {
-    const nodes = await Promise.all(
-      plan.map(({ id }) => loneNode(scope, { id, cluster, dataDir })),
-    );
-    const stop = () => Promise.all(nodes.map((node) => node.stop()));
-    return { ...must(nodes[0], "a cluster has a node"), stop };
-  };
-  return { dataDir, start, text: lines.join("\n") };
-}
 
 scenario("a backup has every shard, or fails", async (scope) => {
   const scene = await backupScene(scope);
@@ -131,7 +114,7 @@ scenario("a restore brings back all that the file has, also onto fewer nodes", a
   writeFileSync(shard, (await scene.ask(1, "GET /keyspaces/shop/shards/0/v1/backup")).body);
   await scene.stopAll();
 
-  const three = await restored(scope, all, 3);
+  const three = await restoredCluster(scope, all, 3);
   assert.match(three.text, /^keyspace shop with 1 row: nodes 1, 2, 3$/m);
   const checked = await check(three.dataDir);
   assert.equal([checked.code, checked.lines.length], [0, 7], checked.lines.join("\n"));
@@ -143,15 +126,15 @@ scenario("a restore brings back all that the file has, also onto fewer nodes", a
   assert.equal(cluster.server.shards.replicas.problems, []);
   await cluster.stop();
 
-  const one = await restored(scope, all, 1);
+  const one = await restoredCluster(scope, all, 1);
   assert.match(one.text, /^keyspace shop .* node 1; only 1 of its 3 replicas/m);
   const alone = await one.start();
   assert.ok((await scene.assertRestored(alone.kv, "shop")) > first + 1_000, "no revision repeats");
 
-  const partial = await restored(scope, withoutShop, 1);
+  const partial = await restoredCluster(scope, withoutShop, 1);
   assert.match(partial.text, /^keyspace shop is not in the backup, and is missing/m);
 
-  const second = await restored(scope, onlyShop, 1);
+  const second = await restoredCluster(scope, onlyShop, 1);
   assert.match(second.text, /without tokens and with an empty keyspace default/);
   const { kv } = await second.start();
   await scene.assertRestored(kv, "shop");
@@ -159,7 +142,7 @@ scenario("a restore brings back all that the file has, also onto fewer nodes", a
 
   // Neither file has tokens, although its cluster may have had some.
   for (const file of [onlyShop, shard]) {
-    const { dataDir } = await restored(scope, file, 1, (text) =>
+    const { dataDir } = await restoredCluster(scope, file, 1, (text) =>
       text.replaceAll("127.0.0.1", "192.0.2.1"),
     );
     const found = readIdentity(new NodeDisk(), `${dataDir}/node-1`);
@@ -217,7 +200,7 @@ scenario("a check reads every replica, and compares those of one shard", async (
   );
   assert.match(text, /^node-3\/group-2\/identity is damaged; delete node-3\/group-2 /m);
 
-  const { dataDir } = await restored(scope, file, 3);
+  const { dataDir } = await restoredCluster(scope, file, 3);
   for (const id of [1, 2, 3])
     await inDirectory(`${dataDir}/node-${id}`, async (place) =>
       appendTo(place, 3, id === 2 ? "b" : "a"),

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeId } from "../../../server/raft/entry.ts";
-import { shardOfIndex } from "../../../server/state/catalog/catalog.ts";
+import { shardOfRevision } from "../../../client/values/shard-key.ts";
 import type { KeyspaceDetails, KeyspaceOverview } from "../../../server/store/keyspaces.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
@@ -85,7 +85,7 @@ scenario(
     assert.is(new Set(shards.map(({ wanted }) => wanted[0])).size, 3);
     for (const { group, number, start } of shards) {
       const node = await until("it runs", settleMs, () => replicas.running.get(group)?.node);
-      assert.equal([shardOfIndex(node.appliedIndex), node.info.quotaBytes], [number, 2e6]);
+      assert.equal([shardOfRevision(node.appliedIndex), node.info.quotaBytes], [number, 2e6]);
       assert.ok(start.features.includes("shards"), "earlier versions reject its backup");
     }
     assert.match(await type("keyspace set shop --max-bytes 2MB"), /at least 3MB/);
