@@ -32,7 +32,8 @@ async function absenceIn(store: RemoteStore, signal?: AbortSignal): Promise<Fail
   // A local read needs no leader.
   const path = "/v1/kv?keys=true&limit=1&level=local";
   const read = await store.send({ method: "GET", path, also: [403] }, { signal });
-  if (!read.ok) return read;
+  // One shard that is down does not keep a user from the others.
+  if (!read.ok) return store.layout === null ? read : null;
   // The token may have rights on only some keys. Without any, the node does not say whether the keyspace exists.
   if (read.status !== 403 || read.headers.get(keyspaceHeader) !== null) return null;
   const { detail } = objectIn(new TextDecoder().decode(read.bytes));

@@ -21,25 +21,25 @@ import { sentRequestOf } from "../../server/api/operations/sending.ts";
 import { definedIn } from "../../server/features/keys/fields.ts";
 import { deleteOperation, getOperation, putOperation } from "../../server/features/keys/key.ts";
 import { listRange } from "../../server/features/keys/range.ts";
+import { index } from "../../server/raft/entry.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
 import { queryOf, unsendableKey } from "../../server/store/format/key-path.ts";
-import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type {
-  DeleteAnswer,
-  GetAnswer,
-  ListAnswer,
-  PutAnswer,
-  Status,
-} from "../../server/store/store.ts";
+  CommandStore,
+  ListedPage,
+  SendOptions,
+  SentRequest,
+} from "../../server/store/command-store.ts";
+import type { DeleteAnswer, GetAnswer, PutAnswer, Status } from "../../server/store/store.ts";
 import type {
   ListRowsOptions,
   ReadOptions,
   RowMatch,
   WriteOptions,
 } from "../../server/store/options.ts";
-import type { Result } from "../../server/store/failure.ts";
-import type { WatchAnswer, WatchOptions } from "../../server/store/watching.ts";
+import type { Failure, Result } from "../../server/store/failure.ts";
+import type { WatchAnswer } from "../../server/store/watching.ts";
 import { answered, recencyOf, mustRevisionIn, revisionIn } from "../../node/outbound/answers.ts";
 import { directClient } from "./direct-client.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
@@ -59,6 +59,8 @@ export interface RemoteOptions {
   readonly keyspace?: string;
   /** The way to a node in this process. Default: HTTP. */
   readonly fetch?: Fetch;
+  /** Sends the requests, in place of a new client. */
+  readonly client?: Client;
 }
 
 export class RemoteStore implements CommandStore {
@@ -72,14 +74,32 @@ export class RemoteStore implements CommandStore {
   /** Throws a `TypeError` if an endpoint is not `http://HOST:PORT`, and a `KvError` if `keyspace` is invalid. */
   constructor(
     endpoints: readonly string[],
-    { timeoutMs, idempotencyKeys, eachNodeOnce = true, keyspace, fetch }: RemoteOptions = {},
+    {
+      timeoutMs,
+      idempotencyKeys,
+      eachNodeOnce = true,
+      keyspace,
+      fetch,
+      client,
+    }: RemoteOptions = {},
   ) {
     const options = {
       eachNodeOnce,
       keyspace,
       ...definedIn({ timeout: timeoutMs, idempotencyKeys }),
     };
-    this.#kv = directClient(endpoints, options, fetch ? { fetch } : this.#transport);
+    this.#kv = client ?? directClient(endpoints, options, fetch ? { fetch } : this.#transport);
+  }
+
+  /** Null if the keyspace has one shard, and until it has answered. */
+  get layout(): Client["layout"] {
+    return this.#kv.layout;
+  }
+
+  shards(): Promise<Result<{ readonly stores: readonly RemoteStore[] }>> {
+    return answered(async () => ({
+      stores: (await this.#kv.shards()).map((client) => new RemoteStore([], { client })),
+    }));
   }
 
   /** Closes the idle connections. The store can be used again. */
@@ -142,7 +162,7 @@ export class RemoteStore implements CommandStore {
     });
   }
 
-  list(options: ListRowsOptions): Promise<ListAnswer> {
+  list(options: ListRowsOptions): Promise<ListedPage | Failure> {
     const values = {
       ...options,
       ...recencyValuesOf(options),
@@ -152,15 +172,17 @@ export class RemoteStore implements CommandStore {
     };
     return answered(async () => {
       const reply = await this.#request(sentRequestOf(listRange, values), options);
-      const { rows, prefixes = [], cursor, revision } = jsonOf(reply) as Partial<Listing>;
+      const { rows, prefixes = [], cursor, revisions, ...one } = jsonOf(reply) as Partial<Listing>;
+      const revision = revisions === undefined ? one.revision : index(0);
       if (!Array.isArray(rows) || revision === undefined) throw notOfNode();
       const more = cursor !== undefined;
       const last = more ? Buffer.from(cursor, "base64url").toString() : null;
-      return { ...recencyOf(reply), rows: rows.map(rowOfJson), prefixes, more, last, revision };
+      const page = { rows: rows.map(rowOfJson), prefixes, more, last, revision };
+      return { ...recencyOf(reply), ...page, ...definedIn({ revisions }) };
     });
   }
 
-  watch(options: WatchOptions): Promise<WatchAnswer> {
+  watch(options: Parameters<CommandStore["watch"]>[0]): Promise<WatchAnswer> {
     return watchRemote(this.#kv, options);
   }
 
@@ -202,6 +224,7 @@ interface Listing {
   readonly prefixes: readonly string[];
   readonly cursor: string;
   readonly revision: Row["revision"];
+  readonly revisions: readonly number[];
 }
 
 const conditionHeadersOf = ({ ifMatch, ifNoneMatch }: WriteOptions): Record<string, string> => ({

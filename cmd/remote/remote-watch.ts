@@ -3,12 +3,13 @@
 import { KvError, type Client, type LineReader } from "../../client/client.ts";
 import { after } from "../../client/values/time.ts";
 import { watchPath } from "../../client/watch/watch.ts";
-import { WatchPlace } from "../../client/watch/watch-place.ts";
+import { WatchPlaces, type WatchPlace } from "../../client/watch/watch-place.ts";
 import { definedIn } from "../../server/features/keys/fields.ts";
 import { valueOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
 import { pathOfName } from "../../server/store/format/key-path.ts";
 import { eventOfJson } from "../../server/store/format/event-json.ts";
 import { index } from "../../server/raft/entry.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
 import type { ElectionLeader, LeaderEvent, LeaderEvents } from "../../server/store/sessions.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import type {
@@ -23,23 +24,26 @@ type Json = Readonly<Record<string, unknown>>;
 
 export async function watchRemote(
   kv: Pick<Client, "follow">,
-  options: WatchOptions,
+  options: Parameters<CommandStore["watch"]>[0],
 ): Promise<WatchAnswer> {
-  const { key, prefix, start, end, since, before } = options;
+  const { key, prefix, start, end, since, sinceEach, before } = options;
   const selection = { ...definedIn({ key, prefix, start, end }), prev: before === true };
-  return open(kv, watchReader(selection, new WatchPlace(since)), options);
+  return open(kv, watchReader(selection, new WatchPlaces(sinceEach ?? since)), options);
 }
 
 /** Reads every change once. `place` knows what the connections before have brought. */
 export const watchReader = (
   selection: Parameters<typeof watchPath>[0],
-  place: WatchPlace,
+  place: WatchPlace | WatchPlaces,
 ): LineReader<WatchEvent> => ({
   path: () => watchPath(selection, place),
   pin: place.pin,
+  readsShards: true,
   begin: () => place.begin(),
   read: (json) => {
     const isNew = place.next(json) !== null || json["type"] === "progress";
+    const revisions = json["revisions"] as readonly number[] | undefined;
+    if (revisions !== undefined) return { type: "progress", revision: index(0), revisions };
     return isNew ? eventOfJson(json) : null;
   },
 });

@@ -43,13 +43,19 @@ function lineRenderer(mode: Exclude<Mode, "json">, { keysOnly = false }: ListRow
 /** The texts of all pages are one JSON object in one line, as if the listing had only one page. */
 function jsonRenderer(options: ListRowsOptions) {
   const prefixes: string[] = [];
-  /** The revision of the first page. A watch from this revision misses no change. */
-  let revision: ListPage["page"]["revision"] | null = null;
+  /** The first page. A watch from its revision misses no change. */
+  let first: ListPage["page"] | null = null;
   return ({ page, isLast, listed }: ListPage): string => {
-    const start = revision === null ? '{"rows":[' : "";
-    revision ??= page.revision;
+    const start = first === null ? '{"rows":[' : "";
+    first ??= page;
     prefixes.push(...page.prefixes);
-    const { rows, ...rest } = listingJson(options, { ...page, prefixes, revision });
+    const { rows, ...rest } = listingJson(options, {
+      ...first,
+      rows: page.rows,
+      prefixes,
+      more: page.more,
+      last: page.last,
+    });
     const comma = rows.length > 0 && listed.rows > rows.length ? "," : "";
     const end = isLast ? `],${jsonLine(rest).slice(1)}\n` : "";
     return start + comma + rows.map((row) => jsonLine(row)).join(",") + end;

@@ -1,9 +1,11 @@
-/** Collects keys and stores them in transactions. */
+/** Collects keys and stores them: in transactions, or in a keyspace with shards in one batch of calls for each shard. */
 
+import { Buffer } from "node:buffer";
+import { shardOfKey, type ShardLayout } from "../../client/values/shard-key.ts";
 import { operationJson } from "../../server/features/keys/transaction-request.ts";
 import { sendTransaction } from "../../server/features/keys/transaction.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";
-import type { Failure } from "../../server/store/failure.ts";
+import { badRequest, type Failure } from "../../server/store/failure.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Exported } from "./entry.ts";
 
@@ -31,31 +33,85 @@ export interface Batches {
   flush(): Promise<void>;
 }
 
+/** The keys for one shard. */
+interface Part {
+  readonly puts: Exported[];
+  bytes: number;
+}
+
 export class BatchWriter implements Batches {
   count = 0;
   line: number | null = null;
   readonly #store: Pick<CommandStore, "send">;
-  #puts: object[] = [];
-  #bytes = 0;
+  readonly #layout: ShardLayout | null;
+  /** By shard. */
+  readonly #parts = new Map<number, Part>();
 
-  constructor(store: Pick<CommandStore, "send">) {
+  /** `layout` is null if the keyspace has one shard. */
+  constructor(store: Pick<CommandStore, "send">, layout: ShardLayout | null = null) {
     this.#store = store;
+    this.#layout = layout;
   }
 
   async add(put: Exported, line: number | null): Promise<void> {
-    const isFull = this.#puts.length === operationsMax;
-    if (isFull || this.#bytes + put.value.length > batchBytesMax) await this.flush();
-    if (this.#puts.length === 0) this.line = line;
-    this.#puts.push(operationJson({ ...put, op: "put" }));
-    this.#bytes += put.value.length;
+    const layout = this.#layout;
+    const shard = layout === null ? 0 : shardOfKey(put.key, layout);
+    // The limit of a batch of calls includes its line of JSON, in which a character has at most 6 bytes.
+    const textBytes =
+      layout === null ? 0 : 6 * (put.key.length + (put.contentType?.length ?? 0)) + 100;
+    const size = put.value.length + textBytes;
+    const { puts = [], bytes = 0 } = this.#parts.get(shard) ?? {};
+    // All parts are sent together, so that `line` moves on even if one shard gets few keys.
+    if (puts.length === operationsMax || bytes + size > batchBytesMax) await this.flush();
+    if (this.#parts.size === 0) this.line = line;
+    const part = this.#parts.get(shard) ?? { puts: [], bytes: 0 };
+    this.#parts.set(shard, part);
+    part.puts.push(put);
+    part.bytes += size;
   }
 
   async flush(): Promise<void> {
-    if (this.#puts.length === 0) return;
-    const answer = await sendTransaction(this.#store, { then: this.#puts });
-    if (!answer.ok) throw new StoreRefused(answer);
-    this.count += this.#puts.length;
-    this.#puts = [];
-    this.#bytes = 0;
+    const failures = await Promise.all(
+      [...this.#parts].map(async ([shard, { puts }]) => {
+        const mayBeOne = this.#layout === null || puts.length === 1;
+        const failure = await (mayBeOne ? inTransaction : inCalls)(this.#store, puts);
+        if (failure !== null) return [failure];
+        this.count += puts.length;
+        this.#parts.delete(shard);
+        return [];
+      }),
+    );
+    const [failure] = failures.flat();
+    if (failure !== undefined) throw new StoreRefused(failure);
   }
+}
+
+async function inTransaction(
+  store: Pick<CommandStore, "send">,
+  puts: readonly Exported[],
+): Promise<Failure | null> {
+  const answer = await sendTransaction(store, {
+    then: puts.map((put) => operationJson({ ...put, op: "put" })),
+  });
+  return answer.ok ? null : answer;
+}
+
+/** A transaction may have only one shard key, but a batch of calls may have all keys of a shard. */
+async function inCalls(
+  store: Pick<CommandStore, "send">,
+  puts: readonly Exported[],
+): Promise<Failure | null> {
+  const items = puts.map(({ key, value, contentType, ttlMs }) => [
+    ...["put", key, value.length],
+    { contentType: contentType ?? undefined, ttl: ttlMs && `${ttlMs}ms` },
+  ]);
+  const body = Buffer.concat([
+    Buffer.from(`${JSON.stringify(items)}\n`),
+    ...puts.map(({ value }) => value),
+  ]);
+  const sent = await store.send({ method: "POST", path: "/v1/batch/calls", body }, {});
+  if (!sent.ok) return sent;
+  const results = JSON.parse(Buffer.from(sent.bytes).toString()) as (unknown[] | Failure)[];
+  const problem = results.find((result): result is Failure => !Array.isArray(result));
+  return problem === undefined ? null : { ...badRequest(problem.detail), code: problem.code };
 }

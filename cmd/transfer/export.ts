@@ -1,16 +1,17 @@
 /**
  * `kv export`: prints all keys with a prefix as lines of JSON. Rows are read in pages, so memory is bounded.
- * All pages are of one instant (`export-pages.ts`).
+ * All pages of a shard are of one instant (`export-pages.ts`). Several shards are printed one after the other.
  */
 
+import { shardOfKey, shardOfSelection } from "../../client/values/shard-key.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { readSeriesNames } from "../../server/features/series/commands.ts";
 import { counted } from "../../server/store/format/counted.ts";
-import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Status } from "../../server/store/store.ts";
 import { wholeNumber } from "../../node/config/flag-parsers.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
+import type { RemoteStore } from "../remote/remote-store.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
 import { lineOf, type Exported } from "./entry.ts";
@@ -57,35 +58,46 @@ async function runExport(
     throw new UsageError("--after does not begin with the prefix; use the last key of the export");
   }
   const { store, statuses } = await patientStore(target);
-  const pages = new ExportPages({
-    store,
-    prefix,
-    revision,
-    hasHistory: statuses.some(keepsHistory),
-  });
+  const hasHistory = statuses.some(keepsHistory);
+  const shards = (await storesToExport(store, prefix, { after, revision })).map(
+    (shard, at) =>
+      new ExportPages({
+        store: shard,
+        prefix,
+        hasHistory,
+        revision: at === 0 ? revision : undefined,
+      }),
+  );
   const progress = new TransferProgress(!process.stdout.isTTY);
   let last = after ?? null;
   let count = 0;
   let leased = 0;
   const clock = new JobClock(store);
+  /** The pages of the shard that has the key `last`. */
+  let ofLast = shards[0];
   try {
-    do {
-      const page = await pages.pageAfter(last);
-      const rows: Exported[] = [];
-      for (const row of page.rows) rows.push(await clock.exported(row));
-      if (!(await write(process.stdout, rows.map(lineOf).join("")))) process.exit();
-      count += rows.length;
-      leased += rows.filter(({ lease }) => lease !== undefined).length;
-      last = page.more ? page.last : null;
-      progress.show(() => `${counted(count, "key", "keys")} …`);
-    } while (last !== null);
+    for (const [at, pages] of shards.entries()) {
+      let start = at === 0 ? last : null;
+      do {
+        const page = await pages.pageAfter(start);
+        const rows: Exported[] = [];
+        for (const row of page.rows) rows.push(await clock.exported(row));
+        if (!(await write(process.stdout, rows.map(lineOf).join("")))) process.exit();
+        count += rows.length;
+        leased += rows.filter(({ lease }) => lease !== undefined).length;
+        const end = page.last ?? rows.at(-1)?.key;
+        if (end !== undefined) [last, ofLast] = [end, pages];
+        start = page.more ? page.last : null;
+        progress.show(() => `${counted(count, "key", "keys")} …`);
+      } while (start !== null);
+    }
   } catch (error) {
     progress.end();
     if (!(error instanceof StoreRefused)) throw error;
-    throw await stopped(error, { last, count, revision: pages.revision });
+    throw await stopped(error, { last, count, revision: ofLast?.revision });
   }
   progress.end();
-  if (pages.isMixed) {
+  if (shards.some(({ isMixed }) => isMixed)) {
     printStderr(
       "kv: the export is not of one instant, because the nodes keep no history: they are of an older version, or run with --history off",
     );
@@ -98,6 +110,26 @@ async function runExport(
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);
   printStderr(`(${counted(count, "key", "keys")})`);
   process.exit(exitCodes.done);
+}
+
+/** The shards that can have keys of the export. `after` lies on the first one, and `revision` concerns only that one. */
+async function storesToExport(
+  store: RemoteStore,
+  prefix: string,
+  {
+    after,
+    revision,
+  }: { readonly after: string | undefined; readonly revision: number | undefined },
+): Promise<readonly RemoteStore[]> {
+  const { layout } = store;
+  if (layout === null || shardOfSelection({ prefix }, layout) !== null) return [store];
+  if (revision !== undefined && after === undefined)
+    throw new UsageError(
+      "--revision concerns one shard; leave it out, or use a prefix with a whole shard key",
+    );
+  const found = await store.shards();
+  if (!found.ok) throw new StartError(found.detail, exitCodeOf(found));
+  return found.stores.slice(after === undefined ? 0 : shardOfKey(after, layout));
 }
 
 const keepsHistory = ({ limits }: Partial<Status>): boolean =>
@@ -136,13 +168,14 @@ async function stopped(
 }
 
 /** The data below `prefix` that is not in keys. A node does not tell which databases of Deno KV it has. */
-async function leftOut(store: CommandStore, prefix: string): Promise<string[]> {
+async function leftOut(store: RemoteStore, prefix: string): Promise<string[]> {
   const answer = await store.status();
   const has = (feature: string): boolean =>
     !answer.ok || answer.status.features?.includes(feature) === true;
   const firstName = { names: true, prefix, limit: 1 };
   const series = has("series") ? await sendOperation(store, readSeriesNames, firstName) : null;
-  const isOfDeno = prefix.startsWith("deno/") || "deno/".startsWith(prefix);
+  const isOfDeno =
+    store.layout === null && (prefix.startsWith("deno/") || "deno/".startsWith(prefix));
   return [
     ...(series?.ok === true && series.answer.names.length > 0 ? ["series"] : []),
     ...(has("deno-kv") && isOfDeno ? ["any databases of Deno KV (except their queues)"] : []),

@@ -3,7 +3,7 @@
  *
  *   bytes ──text-source──> text ──json-records or csv-records──> records ──entry-reader──> keys ──batches──> cluster
  *
- * A batch is one transaction, so it is stored as a whole or not at all. Wrong input ends the import after the
+ * Without shards, a batch is one transaction, so it is stored as a whole or not at all. Wrong input ends the import after the
  * keys before it are stored, and the message says how to continue. To import a line twice changes nothing.
  */
 
@@ -108,7 +108,9 @@ export async function runImport(
   const source = new TextSource(bytesOf(name), encodingOf(flags));
   const store = isDry ? null : (await patientStore(target)).store;
   const writer =
-    store === null ? new Printer() : new JobWriter(store, new BatchWriter(store), Date.now);
+    store === null
+      ? new Printer()
+      : new JobWriter(store, new BatchWriter(store, store.layout), Date.now);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
   const reader = new EntryReader({ names: options.names, wallMs: Date.now });

@@ -31,10 +31,10 @@ export function jobIn(key: string): JobKey | null {
   return parts === null || queueNameProblem(queue) !== null ? null : { queue, ...parts };
 }
 
-/** The time of the log. It is read once, so that the jobs keep their order. */
+/** The time of the log. It is read once for each queue, so that its jobs keep their order. Each shard has a time of its own. */
 export class JobClock {
   readonly #store: Pick<CommandStore, "send">;
-  #timeMs: number | null | undefined;
+  readonly #timesMs = new Map<string, number | null>();
 
   constructor(store: Pick<CommandStore, "send">) {
     this.#store = store;
@@ -42,13 +42,15 @@ export class JobClock {
 
   /** Null if the node is of an older version, or if the token has no right to the whole queue. Throws a `StoreRefused`. */
   async timeMs(queue: string): Promise<number | null> {
-    if (this.#timeMs !== undefined) return this.#timeMs;
+    const known = this.#timesMs.get(queue);
+    if (known !== undefined) return known;
     const answer = await sendOperation(this.#store, countJobs, { queue });
     if (!answer.ok && answer.code !== "forbidden" && answer.code !== "not_found") {
       throw new StoreRefused(answer);
     }
-    this.#timeMs = answer.ok ? (answer.answer.timeMs ?? null) : null;
-    return this.#timeMs;
+    const timeMs = answer.ok ? (answer.answer.timeMs ?? null) : null;
+    this.#timesMs.set(queue, timeMs);
+    return timeMs;
   }
 
   /** Adds `dueInMs` to the row of a job. Throws a `StoreRefused`. */

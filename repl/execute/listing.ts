@@ -4,8 +4,7 @@
  */
 
 import type { PagedListOptions } from "../../server/api/operations/command.ts";
-import type { CommandStore } from "../../server/store/command-store.ts";
-import type { RowPage } from "../../server/features/keys/range.ts";
+import type { CommandStore, ListedPage } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
 import { renderCounts, renderList, type ListForm } from "../render/answers.ts";
@@ -21,7 +20,7 @@ const pageRowsMax = 1_000;
 
 export interface ListPage {
   readonly ok: true;
-  readonly page: RowPage;
+  readonly page: ListedPage;
   readonly isLast: boolean;
   /** The rows of all pages so far. */
   readonly listed: {
@@ -33,6 +32,12 @@ export interface ListPage {
     readonly revision: number | undefined;
   };
 }
+
+const instantOverShards: Failure = {
+  ok: false,
+  code: "cross_shard",
+  detail: "--one-instant concerns one shard; use a prefix with a whole shard key, or kv export",
+};
 
 /** Ends after the last row, after `options.limit` rows, or with a failure. */
 export async function* listingPages(
@@ -49,6 +54,10 @@ export async function* listingPages(
       yield page;
       return;
     }
+    if (oneInstant && page.revisions !== undefined) {
+      yield instantOverShards;
+      return;
+    }
     if (oneInstant) options = { revision: page.revision, ...options };
     rows += page.rows.length;
     prefixes += page.prefixes.length;
@@ -62,7 +71,7 @@ export async function* listingPages(
 export function pageRenderer(mode: Exclude<Mode, "json">, form: ListForm) {
   const { columns, keysOnly = false } = form;
   const table = new TableLines(columns);
-  return (page: RowPage, mayContinue: boolean): string | null => {
+  return (page: ListedPage, mayContinue: boolean): string | null => {
     if (mode === "text") return renderList(page, form);
     const { rows, prefixes } = page;
     return table.next(tableOf(rows, { keysOnly, prefixes, hasTimes: mayContinue })) || null;
@@ -94,19 +103,20 @@ export async function printPages(
 
 export const listingJson = (
   { keysOnly = false, delimiter }: ListRowsOptions,
-  { rows, prefixes, more, last, revision }: RowPage,
+  { rows, prefixes, more, last, revision, revisions }: ListedPage,
 ) => ({
   rows: rows.map(keysOnly ? keyJson : rowJson),
   ...(delimiter === undefined ? {} : { prefixes }),
   more,
   // The value for `--after` of the next command.
   ...(more && last !== null ? { after: last } : {}),
-  revision,
+  ...(revisions === undefined ? { revision } : { revisions }),
 });
 
 /** The reply with one page. */
-export function listReply(options: PagedListOptions, answer: RowPage): ReplyForms {
+export function listReply(options: PagedListOptions, answer: ListedPage): ReplyForms | Failure {
   const { keysOnly = false, oneInstant = false } = options;
+  if (oneInstant && answer.revisions !== undefined) return instantOverShards;
   const { rows, prefixes, more, last } = answer;
   const json = listingJson(options, answer);
   const revision = oneInstant ? answer.revision : options.revision;

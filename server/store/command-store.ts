@@ -4,9 +4,11 @@
  */
 
 import type { Row } from "../state/commands/row.ts";
-import type { Result } from "./failure.ts";
+import type { Failure, Result } from "./failure.ts";
 import type { TakenJob, Taking } from "./jobs.ts";
-import type { Store } from "./store.ts";
+import type { ListRowsOptions } from "./options.ts";
+import type { ListAnswer, Store } from "./store.ts";
+import type { WatchAnswer, WatchOptions } from "./watching.ts";
 
 export interface SentRequest {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -39,10 +41,17 @@ export interface NodeAnswer {
   readonly row?: Row;
 }
 
-export interface CommandStore extends Pick<
-  Store,
-  "put" | "get" | "delete" | "list" | "watch" | "status"
-> {
+/** A page of several shards has the revision of each one in `revisions`. Its `revision` is 0. */
+export type ListedPage = Extract<ListAnswer, { readonly ok: true }> & {
+  readonly revisions?: readonly number[];
+};
+
+export interface CommandStore extends Pick<Store, "put" | "get" | "delete" | "status"> {
+  /** `sinceEach` has a revision for each shard. Only a store with `shards` takes it. */
+  watch(options: WatchOptions & { readonly sinceEach?: readonly number[] }): Promise<WatchAnswer>;
+  list(options: ListRowsOptions): Promise<ListedPage | Failure>;
+  /** The store of each shard, in their order. A store that has only the keyspace `default` lacks this method. */
+  shards?(): Promise<Result<{ readonly stores: readonly CommandStore[] }>>;
   readonly sessions: Pick<Store["sessions"], "watchLeaders">;
   /** Draws the text of a new token. */
   readonly random: { bytes(count: number): Uint8Array };

@@ -45,6 +45,8 @@ export interface ChangeEvent {
 export interface ProgressEvent {
   readonly type: "progress";
   readonly revision: Index;
+  /** A command that watches several shards gets the revision of each one. `revision` is 0 then. */
+  readonly revisions?: readonly number[];
 }
 
 export type WatchEvent = ChangeEvent | ProgressEvent;

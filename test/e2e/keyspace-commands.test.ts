@@ -5,29 +5,11 @@ import * as assert from "uvu/assert";
 import { skipped } from "../harness/skipped.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
-import { KvProcess, whyNoTerminal } from "./process.ts";
-import { scenario, shared, type Scope } from "./scope.ts";
+import { outcomeAt } from "./keyspaces.ts";
+import { whyNoTerminal } from "./process.ts";
+import { scenario, shared } from "./scope.ts";
 
 const noTerminal = whyNoTerminal();
-
-/** Runs a command, whose words are separated by spaces. Resolves to its exit code and its output. */
-async function run(
-  scope: Scope,
-  all: Cluster,
-  line: string,
-  { input = "", ...environment }: Record<string, string> = {},
-) {
-  const child = new KvProcess(scope, {
-    name: `kv ${line}`,
-    command: [...commandLineOf("executable"), ...line.split(" ")],
-    input: "pipe",
-    environment: { KV_ENDPOINTS: `127.0.0.1:${all.node(1).httpPort}`, ...environment },
-  });
-  child.write(input);
-  child.endInput();
-  const { code } = await child.endsWithin(formationMs);
-  return `${code} ${child.stdout}${child.stderr}`;
-}
 
 const cluster = shared(async (scope) => {
   const all = await Cluster.prepare(scope);
@@ -36,13 +18,13 @@ const cluster = shared(async (scope) => {
     node.start({ input, flags: ["--zone", `z${node.id}`] });
   }
   await all.whole();
-  assert.match(await run(scope, all, "keyspace create mail --replicas 1 --zones z3"), /^0 /);
+  assert.match(await outcomeAt(scope, all, "keyspace create mail --replicas 1 --zones z3"), /^0 /);
   return all;
 });
 
 scenario("commands about data use the keyspace, and leave default empty", async (scope) => {
   const kv = (line: string, more: Record<string, string> = {}) =>
-    run(scope, cluster(), line, { KV_KEYSPACE: "mail", ...more });
+    outcomeAt(scope, cluster(), line, { KV_KEYSPACE: "mail", ...more });
   const answers = await Promise.all([
     kv("put a 1 --keyspace mail", { KV_KEYSPACE: "other" }),
     kv("import", { input: '{"key":"ab","value":"2"}\n' }),
@@ -68,7 +50,7 @@ scenario("commands about data use the keyspace, and leave default empty", async 
 scenario("an unknown keyspace is one line and exit code 2", async (scope) => {
   const lines = ["get a", "getdel a", "put a 1", "watch a", "export", "import", "bench", "shell"];
   for (const line of [...lines, "compact", "lock acquire l -- true", "job take q -- true"]) {
-    const answer = await run(scope, cluster(), line, { KV_KEYSPACE: "male" });
+    const answer = await outcomeAt(scope, cluster(), line, { KV_KEYSPACE: "male" });
     assert.match(answer, /^2 kv: .*no keyspace.*male.*\n$/, `${line}: ${answer}`);
   }
 });
@@ -84,7 +66,7 @@ scenario("the prompt of a node without a replica uses the keyspace", async (scop
   await type("use mail", /kv\[1 \w+\] mail> /);
   await type("use male", /error: .*male/);
   const created = await type("put typed 1", /created, revision \d+\s/);
-  assert.is(await run(scope, cluster(), "get typed --keyspace mail"), "0 1");
+  assert.is(await outcomeAt(scope, cluster(), "get typed --keyspace mail"), "0 1");
   await type(`watch typed --since ${Number(/\d+/.exec(created)) - 1}`, /put +typed/);
   node.write("\x03");
   await type("member list", /3 members/);
@@ -96,11 +78,11 @@ scenario(
   "a token can use a keyspace in which it has some keys, and no other one",
   async (scope) => {
     const tokenOf = async (words: string, more = {}): Promise<string> =>
-      /^0 (\S+)/.exec(await run(scope, cluster(), `token create ${words}`, more))?.[1] ?? "";
+      /^0 (\S+)/.exec(await outcomeAt(scope, cluster(), `token create ${words}`, more))?.[1] ?? "";
     const admin = { KV_TOKEN: await tokenOf("root --admin") };
     const KV_TOKEN = await tokenOf("web --keyspace mail --write cart/", admin);
     const input = "use mail\nput cart/1 x\nuse male\nput cart/2 x\n";
-    const answer = await run(scope, cluster(), "shell", { KV_TOKEN, input });
+    const answer = await outcomeAt(scope, cluster(), "shell", { KV_TOKEN, input });
     assert.match(answer, /^1 keyspace mail\ncreated, .*\nerror: .*male.*\nno further line .*\n$/);
   },
 );

@@ -9,7 +9,10 @@ import type {
   KeyspaceSettings,
   ShardSettings,
 } from "../../server/store/keyspaces.ts";
-import type { Cluster, ClusterNode } from "./cluster.ts";
+import { formationMs, type Cluster, type ClusterNode } from "./cluster.ts";
+import { commandLineOf } from "./executable.ts";
+import { KvProcess } from "./process.ts";
+import type { Scope } from "./scope.ts";
 import { until } from "./wait.ts";
 
 /** How long all moves may take after the last fault, and the leaders' return to their planned nodes. */
@@ -19,6 +22,34 @@ async function shown<Answer>(node: ClusterNode, path: string): Promise<Answer> {
   const answer = await node.ask("GET", path, { timeoutMs: 1_000 });
   if (answer.status !== 200) throw new Error(`${path}: ${answer.status} ${answer.text}`);
   return answer.json() as Answer;
+}
+
+/** Starts a command, whose words are separated by spaces, with node 1 as its endpoint. */
+export const kvProcessAt = (
+  scope: Scope,
+  all: Cluster,
+  line: string,
+  environment: Record<string, string>,
+) =>
+  new KvProcess(scope, {
+    name: `kv ${line}`,
+    command: [...commandLineOf("executable"), ...line.split(" ")],
+    input: "pipe",
+    environment: { KV_ENDPOINTS: `127.0.0.1:${all.node(1).httpPort}`, ...environment },
+  });
+
+/** Resolves to the exit code and the output of a command. */
+export async function outcomeAt(
+  scope: Scope,
+  all: Cluster,
+  line: string,
+  { input = "", ...environment }: Record<string, string> = {},
+) {
+  const child = kvProcessAt(scope, all, line, environment);
+  child.write(input);
+  child.endInput();
+  const { code } = await child.endsWithin(formationMs);
+  return `${code} ${child.stdout}${child.stderr}`;
 }
 
 export const keyspacesAt = async (node: ClusterNode): Promise<KeyspaceInfo[]> =>

@@ -1,10 +1,14 @@
 /** The operation of the cluster: the transfer of leadership, compaction and backups, and the list of all its declarations. */
 
 import * as v from "valibot";
+import { shardOfRevision } from "../../../client/values/shard-key.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { plainKind } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes } from "../../api/operations/byte-types.ts";
-import { operation, type Declaration } from "../../api/operations/command.ts";
+import { sendOperation } from "../../api/operations/sending.ts";
+import type { CommandStore } from "../../store/command-store.ts";
+import { shardByShard } from "../../store/shard-by-shard.ts";
+import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { keyspaceNameForm } from "../../state/catalog/catalog.ts";
 import { compactedJson } from "../../store/cluster.ts";
 import { invalidValue } from "../../store/failure.ts";
@@ -61,13 +65,24 @@ const compact = operation({
   body: { ...shortBody("Compact", { revision: v.optional(lastRevision) }), isOptional: true },
   answer: plainKind("The revisions and entries that the node has kept.", compactedJson),
   run: ({ store }, { revision }) => store.compact(revision),
-  command: {
-    name: "compact",
-    words: ["revision"],
-    reply(kept) {
-      const log = `node ${kept.nodeId}: the log begins at ${kept.firstLogIndex}`;
-      return reply(`${log}, watches can start after revision ${kept.oldestRevision}`, kept);
-    },
+});
+
+const compactCommand = ownCommand({
+  name: "compact",
+  fields: { revision: v.optional(lastRevision) },
+  words: ["revision"],
+  isWrite: true,
+  async run(store, values, signal) {
+    const only = values.revision && shardOfRevision(values.revision);
+    const send = (part: CommandStore) => sendOperation(part, compact, values, { signal });
+    const sent = await shardByShard(store, send, only);
+    if (!sent.ok) return sent;
+    const all = sent.parts.map(({ answer }) => answer);
+    const lines = all.map((kept, shard) => {
+      const log = `node ${kept.nodeId}${all.length > 1 ? `, shard ${shard}` : ""}: the log begins at ${kept.firstLogIndex}`;
+      return `${log}, watches can start after revision ${kept.oldestRevision}`;
+    });
+    return reply(lines.join("\n"), all.length > 1 ? { shards: all } : sent.parts[0].answer);
   },
 });
 
@@ -129,6 +144,6 @@ export const clusterDeclarations: readonly Declaration[] = [
     isOfKeyspace: true,
     checkWith: "status",
   },
-  ...[transfer, compact, backup],
+  ...[transfer, compact, compactCommand, backup],
   ...traceDeclarations,
 ];

@@ -8,6 +8,8 @@ import { revisionField } from "../../api/operations/read-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
+import { shardByShard, revisionsOfParts } from "../../store/shard-by-shard.ts";
+import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
 import { withTraits } from "../../store/field.ts";
 import { eventJson } from "../../store/format/event-json.ts";
 import { reply } from "../../store/format/reply-forms.ts";
@@ -98,6 +100,12 @@ export const countCommand = keyCommand({
   },
 });
 
+const limitOverShards: Failure = {
+  ok: false,
+  code: "cross_shard",
+  detail: "--limit concerns one shard; leave it out, or use a prefix with a whole shard key",
+};
+
 export const delrangeCommand = keyCommand({
   name: "delrange",
   usage: "delrange PREFIX",
@@ -116,14 +124,17 @@ export const delrangeCommand = keyCommand({
       : boundsProblem({ start, end }),
   isWrite: true,
   async run(store, { limit, idempotencyKey, ...selection }, signal) {
-    const answer = await deleteAll(
-      store,
-      definedIn(selection),
-      definedIn({ limit, idempotencyKey, signal }),
+    const options = definedIn({ limit, idempotencyKey, signal });
+    const answer = await shardByShard(store, async (part) =>
+      // The first keys of each shard are not the first keys of the range.
+      part !== store && limit !== undefined
+        ? notApplied(limitOverShards)
+        : deleteAll(part, definedIn(selection), options),
     );
     if (!answer.ok) return answer;
-    const { deleted, revision } = answer;
-    return reply(() => `deleted ${deleted}, revision ${revision}`, { deleted, revision });
+    const deleted = answer.parts.reduce((sum, part) => sum + part.deleted, 0);
+    const { text, json } = revisionsOfParts(answer.parts);
+    return reply(() => `deleted ${deleted}${text}`, { deleted, ...json });
   },
 });
 
@@ -151,6 +162,12 @@ async function deleteAll(
   return { ...failure, detail: `${detail}; ${before} keys were deleted before` };
 }
 
+const sinceFlag = withTraits(v.array(revisionField), {
+  label: "REVISION",
+  wordForm: "a revision, such as 12",
+  fromText: (text) => text.split(",").map((each) => (/^\d+$/.test(each) ? Number(each) : each)),
+});
+
 export const watchCommand = keyCommand({
   name: "watch",
   help: "Show changes until Ctrl-C",
@@ -159,7 +176,7 @@ export const watchCommand = keyCommand({
   fields: {
     ...rangeFields,
     key: keyFlag,
-    since: v.optional(revisionField),
+    since: v.optional(sinceFlag),
     prev: v.optional(booleanField),
   },
   words: ["prefix"],
@@ -176,9 +193,16 @@ export const watchCommand = keyCommand({
     return { at, problem: [`${what} cannot be combined with --key`, "use one of them"] };
   },
   isWrite: false,
-  async follow(store, { prefix = "", prev: before, ...flags }, signal) {
+  async follow(store, { prefix = "", prev: before, since: all = [], ...flags }, signal) {
+    if (all.length > 1 && store.shards === undefined)
+      return badRequest("--since is a list, but this keyspace has one shard; give one revision");
+    const from = all.length > 1 ? { sinceEach: all } : { since: all[0] };
     const selection = flags.key === undefined ? { prefix } : {};
-    const answer = await store.watch({ ...selection, ...definedIn({ ...flags, before }), signal });
+    const answer = await store.watch({
+      ...selection,
+      ...definedIn({ ...flags, ...from, before }),
+      signal,
+    });
     return answer.ok ? { ok: true, batches: changeLines(answer.batches, before === true) } : answer;
   },
 });

@@ -5,6 +5,9 @@ import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import type { SeriesLevel } from "../../state/commands/series.ts";
+import type { CommandStore } from "../../store/command-store.ts";
+import { shardByShard, revisionsOfParts } from "../../store/shard-by-shard.ts";
+import type { Failure, Result } from "../../store/failure.ts";
 import { needsWord, parsedBy, withTraits } from "../../store/field.ts";
 import { parseDuration } from "../../store/format/duration.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
@@ -68,6 +71,18 @@ const addCommand = ownCommand({
 const readBuckets = answeredWith(readSeries, foundSeriesSchema);
 export const readSeriesNames = answeredWith(readSeries, seriesNamesSchema);
 
+/** Asks for all names at once, or for each one alone if they are on different shards. */
+async function onEachName<Part extends { readonly ok: true }>(
+  [first = "", ...more]: readonly string[],
+  ask: (names: string[]) => Promise<Part | Failure>,
+): Promise<Result<{ readonly parts: readonly [Part, ...Part[]] }>> {
+  const whole = await ask([first, ...more]);
+  if (whole.ok) return { ok: true, parts: [whole] };
+  if (whole.code !== "cross_shard" || more.length === 0) return whole;
+  const [own, rest] = await Promise.all([onEachName([first], ask), onEachName(more, ask)]);
+  return !own.ok ? own : !rest.ok ? rest : { ok: true, parts: [...own.parts, ...rest.parts] };
+}
+
 const getCommand = ownCommand({
   name: "series get",
   help: "Show series; NAME/ shows all that begin with it",
@@ -94,10 +109,18 @@ const getCommand = ownCommand({
   isWrite: false,
   async run(store, { names, ...range }) {
     const prefix = names.find(isPrefix);
-    const selection = prefix === undefined ? { name: names } : { prefix };
-    const sent = await sendOperation(store, readBuckets, { ...selection, ...range });
+    const read = (from: CommandStore, selection: { name?: string[]; prefix?: string }) =>
+      sendOperation(from, readBuckets, { ...selection, ...range });
+    const sent = await (prefix === undefined
+      ? onEachName(names, (name) => read(store, { name }))
+      : shardByShard(store, (part) => read(part, { prefix })));
     if (!sent.ok) return sent;
-    const { answer } = sent;
+    const answers = sent.parts.map((part) => part.answer);
+    const answer = {
+      ...sent.parts[0].answer,
+      series: Object.fromEntries(answers.flatMap(({ series }) => Object.entries(series))),
+      events: answers.flatMap(({ events }) => events),
+    };
     // An object has names that are numbers before all others.
     const order = prefix === undefined ? names : Object.keys(answer.series).sort();
     const series = order.map((name) => [name, answer.series[name] ?? null] as const);
@@ -136,15 +159,14 @@ const deleteCommand = ownCommand({
   isWrite: true,
   ifInterrupted,
   async run(store, { name }) {
-    const sent = await sendOperation(
-      store,
-      deleteSeries,
-      isPrefix(name) ? { prefix: name } : { name },
-    );
+    const selection = isPrefix(name) ? { prefix: name } : { name };
+    const sent = await shardByShard(store, (part) => sendOperation(part, deleteSeries, selection));
     if (!sent.ok) return sent;
-    const { deleted, revision } = sent.answer;
-    if (deleted === 0) return nothing("not found", sent.answer);
-    return reply(`deleted ${deleted}, revision ${revision}`, sent.answer);
+    const answers = sent.parts.map(({ answer }) => answer);
+    const deleted = answers.reduce((sum, each) => sum + each.deleted, 0);
+    const { text, json } = revisionsOfParts(answers);
+    if (deleted === 0) return nothing("not found", { deleted, ...json });
+    return reply(`deleted ${deleted}${text}`, { deleted, ...json });
   },
 });
 
@@ -172,13 +194,19 @@ const levelsCommand = ownCommand({
   ifInterrupted: "it may have happened: check with series levels",
   async run(store, { levels }) {
     if (levels !== undefined) {
-      const sent = await sendOperation(store, lengthenSeries, { levels });
-      return sent.ok ? reply(`lengthened, revision ${sent.answer.revision}`, sent.answer) : sent;
+      const sent = await shardByShard(store, (part) =>
+        sendOperation(part, lengthenSeries, { levels }),
+      );
+      if (!sent.ok) return sent;
+      const { text, json } = revisionsOfParts(sent.parts.map(({ answer }) => answer));
+      return reply(`lengthened${text}`, json);
     }
-    const shown = await sendOperation(store, showSeriesLevels, {});
+    const shown = await shardByShard(store, (part) => sendOperation(part, showSeriesLevels, {}));
     if (!shown.ok) return shown;
-    const lines = Object.entries(shown.answer.levels).map(([step, kept]) => `${step}:${kept}`);
-    return reply(lines.join("\n"), shown.answer);
+    // The shards are lengthened in their order, so the last one has the levels that all have.
+    const { answer } = shown.parts.at(-1) ?? shown.parts[0];
+    const lines = Object.entries(answer.levels).map(([step, kept]) => `${step}:${kept}`);
+    return reply(lines.join("\n"), answer);
   },
 });
 

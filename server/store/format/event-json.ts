@@ -10,7 +10,10 @@ import type { ChangeEvent, WatchEvent } from "../watching.ts";
 
 /** With `withBefore`, `prev` is the row before the change. It has no value if the history has dropped it. */
 export function eventJson(event: WatchEvent, withBefore: boolean): object {
-  if (event.type === "progress") return { type: event.type, revision: event.revision };
+  if (event.type === "progress")
+    return event.revisions
+      ? { type: event.type, revisions: event.revisions }
+      : { type: event.type, revision: event.revision };
   const { type, key, row, revision, isLast } = event;
   return {
     type,

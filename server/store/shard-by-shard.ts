@@ -1,0 +1,47 @@
+/** Commands that concern all shards of a keyspace, although a request can concern only one. */
+
+import type { CommandStore } from "./command-store.ts";
+import type { Failure, Result } from "./failure.ts";
+
+/**
+ * Calls `ask` with the store. If the node rejects that with `cross_shard`, calls it with each shard in turn, up to the first
+ * failure. So a keyspace without shards costs no further request. `parts` has the results. `only` selects one shard.
+ */
+export async function shardByShard<Part extends { readonly ok: true }>(
+  store: CommandStore,
+  ask: (store: CommandStore) => Promise<Part | Failure>,
+  only?: number,
+): Promise<Result<{ readonly parts: readonly [Part, ...Part[]] }>> {
+  const whole = await ask(store);
+  if (whole.ok) return { ok: true, parts: [whole] };
+  const found = whole.code === "cross_shard" ? await store.shards?.() : undefined;
+  if (found?.ok !== true) return found ?? whole;
+  const parts: Part[] = [];
+  for (const shard of found.stores.filter((_, at) => at === (only ?? at))) {
+    const part = await ask(shard);
+    if (!part.ok) return parts.length === 0 ? part : afterOthers(part, parts.length);
+    parts.push(part);
+  }
+  const [first, ...more] = parts;
+  return first === undefined ? whole : { ok: true, parts: [first, ...more] };
+}
+
+/** `not_applied` would be wrong for the command as a whole. A read has no outcome. */
+function afterOthers({ outcome, ...failure }: Failure, shard: number): Failure {
+  if (outcome === undefined) return failure;
+  const done = `the shards before shard ${shard} are done, and the command can be repeated`;
+  return {
+    ...failure,
+    detail: `${failure.detail}; ${done}`,
+    ...(outcome === "unknown" && { outcome }),
+  };
+}
+
+/** The end of a reply about writes, as text and as JSON: their revision, or that of each shard. */
+export function revisionsOfParts(parts: readonly { readonly revision: number }[]) {
+  const revisions = parts.map(({ revision }) => revision);
+  const [revision] = revisions;
+  return revisions.length === 1
+    ? { text: `, revision ${revision}`, json: { revision } }
+    : { text: ` in ${revisions.length} shards`, json: { revisions } };
+}
