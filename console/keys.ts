@@ -236,7 +236,10 @@ function finds({ query, signal, fail }: OpenView, folder: string, text: string):
 
 async function removeAll({ signal }: OpenView, folder: string, said: Element): Promise<void> {
   const range = withQuery(dataPath("/v1/kv"), { prefix: folder });
-  const { count } = await askNode<{ count: number }>(`${range}&count`, { signal });
+  const { count, revisions } = await askNode<{ count: number; revisions?: number[] }>(
+    `${range}&count`,
+    { signal },
+  );
   const isMeant = await confirmed({
     title: `Delete ${amountText(count, "key")}?`,
     text: "This cannot be undone.",
@@ -245,10 +248,16 @@ async function removeAll({ signal }: OpenView, folder: string, said: Element): P
   });
   if (!isMeant) return;
   let deleted = 0;
-  for (let last = deletedMax; last === deletedMax; deleted += last) {
-    replace(said, note("good", `Deleted ${amountText(deleted, "key")} so far.`));
-    const path = `${range}&limit=${deletedMax}`;
-    ({ deleted: last } = await change<{ deleted: number }>(path, { method: "DELETE", signal }));
+  // A request deletes on one shard only.
+  for (const shard of revisions?.map((_, at) => `/shards/${at}`) ?? [""]) {
+    const path = withQuery(dataPath(`${shard}/v1/kv`), {
+      prefix: folder,
+      limit: String(deletedMax),
+    });
+    for (let last = deletedMax; last === deletedMax; deleted += last) {
+      replace(said, note("good", `Deleted ${amountText(deleted, "key")} so far.`));
+      ({ deleted: last } = await change<{ deleted: number }>(path, { method: "DELETE", signal }));
+    }
   }
   go("keys", { prefix: folder.replace(/[^/]*\/?$/, "") });
 }

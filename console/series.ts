@@ -12,6 +12,8 @@ import { go, poll, tellIn, viewAddress, type OpenView, type View } from "./view.
 interface Names {
   readonly names: readonly string[];
   readonly cursor?: string;
+  /** Set if the names are those of several shards. */
+  readonly revisions?: readonly number[];
 }
 
 const pollMs = 10_000;
@@ -48,11 +50,15 @@ export function seriesView({ query, signal }: OpenView): View {
       setText(status, "There are no series here.");
       return;
     }
-    const names = found.names.map((name) => `&name=${encodeURIComponent(name)}`).join("");
-    const answer = await askNode<SeriesData>(dataPath(`/v1/series?from=${from}${names}`), {
-      signal: visible,
-    });
-    replace(charts, ...found.names.map((name) => chart(name, answer)));
+    const ask = (names: readonly string[]) => {
+      const given = names.map((name) => `&name=${encodeURIComponent(name)}`).join("");
+      return askNode<SeriesData>(dataPath(`/v1/series?from=${from}${given}`), { signal: visible });
+    };
+    // A request reads the series of one shard only.
+    const groups = found.revisions ? found.names.map((name) => [name]) : [found.names];
+    const answers = await Promise.all(groups.map(ask));
+    const [answer] = answers as [SeriesData];
+    replace(charts, ...found.names.map((name, at) => chart(name, answers[at] ?? answer)));
     const [start, end] = [answer.from, answer.to].map(momentText);
     setText(status, `${start} to ${end}, in steps of ${answer.step}`);
     const more = { prefix, from, cursor: found.cursor };

@@ -22,6 +22,8 @@ interface LayoutShard {
   readonly shard: number;
   readonly leader: number | null;
   readonly hasMajority: boolean;
+  /** Only one of several shards has it. */
+  readonly keys?: number | undefined;
   readonly replicas: readonly LayoutReplica[];
 }
 
@@ -117,6 +119,7 @@ function rowOfShard(keyspace: LayoutKeyspace, shard: LayoutShard, to?: readonly 
     (sizes.length > 0 ? Math.max(...sizes) : null);
   const quota = maxBytes === null ? null : maxBytes / Math.max(1, shards.length);
   const used = bytes === null || quota === null ? null : bytes / quota;
+  const keys = shard.keys === undefined ? "" : `${amountText(shard.keys, "key")}, `;
   const [slowest] = replicas.toSorted((a, b) => (b.lag ?? 0) - (a.lag ?? 0));
   const marks = new Map(replicas.map((each) => [each.node, markOf(each, to)]));
   const [tone, state] = conditionOf(keyspace, shard, {
@@ -127,7 +130,8 @@ function rowOfShard(keyspace: LayoutKeyspace, shard: LayoutShard, to?: readonly 
   return {
     ...{ keyspace: name, label: shardLabel(name, shard.shard, shards.length) },
     ...{ state, tone, leader, used, marks },
-    size: (bytes === null ? "–" : bytesText(bytes)) + (quota ? ` of ${bytesText(quota)}` : ""),
+    size:
+      keys + (bytes === null ? "–" : bytesText(bytes)) + (quota ? ` of ${bytesText(quota)}` : ""),
     lag: slowest?.lag
       ? `${countText(slowest.lag)} on node ${slowest.node}`
       : leader === null
@@ -137,11 +141,12 @@ function rowOfShard(keyspace: LayoutKeyspace, shard: LayoutShard, to?: readonly 
 }
 
 function conditionOf(
-  { state }: LayoutKeyspace,
-  { leader, hasMajority }: LayoutShard,
+  { state, shards }: LayoutKeyspace,
+  { leader, hasMajority, replicas }: LayoutShard,
   found: { readonly isFull: boolean; readonly isMoving: boolean; readonly down: number },
 ): [GridRow["tone"], string] {
-  if (state === "missing") return ["bad", state];
+  // The other shards of a missing keyspace may be restored already.
+  if (state === "missing" && (shards.length < 2 || replicas.length === 0)) return ["bad", state];
   if (state === "deleting" || state === "forming") return ["warn", state];
   if (!hasMajority) return ["bad", "no majority"];
   if (leader === null) return ["bad", "no leader"];

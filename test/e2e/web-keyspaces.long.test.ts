@@ -128,6 +128,57 @@ function scenarios(path: string): void {
     assert.is((await node.get("cart/ada")).text, "in default");
   });
 
+  scenario("the views of data cover all shards of a keyspace", async (scope) => {
+    await send("POST", "/v1/keyspaces", { name: "wide", shards: 3, replicas: 1 });
+    const names = ["a", "b", "c", "d", "e", "f"];
+    const writeAll = (value: object) =>
+      Promise.all(names.map((name) => send("PUT", `/keyspaces/wide/v1/kv/cart/${name}`, value)));
+    await writeAll([1]);
+    for (const name of names)
+      await send("POST", "/keyspaces/wide/v1/series", {
+        values: [{ name: `cpu/${name}`, value: 5 }],
+      });
+    const page = await opened(scope, "#keyspaces");
+    await page.getByRole("row", { name: /^wide 2 ready \d keys?, / }).waitFor();
+    await link(page, "wide 2").click();
+    await link(page, "cart/").click();
+    assert.equal(
+      await link(page, "f")
+        .waitFor()
+        .then(() => page.locator("tbody a").allInnerTexts()),
+      names,
+    );
+    await link(page, "a").click();
+    await button(page, "Edit").click();
+    await page.getByRole("textbox", { name: "Value" }).fill("[2]");
+    await button(page, "Save").click();
+    await page.getByText("Saved.").waitFor();
+    await link(page, "Changes").click();
+    await until("the changes of all shards appear", formationMs, async () => {
+      await writeAll([3]);
+      return new Set(await page.locator("tbody a").allInnerTexts()).size === names.length;
+    });
+    // The watch continues with the revision of each shard.
+    await button(page, "Pause").click();
+    await writeAll([4]);
+    await button(page, "Continue").click();
+    await until(
+      "they appear",
+      formationMs,
+      async () => (await page.getByText("[4]").count()) === names.length,
+    );
+    await link(page, "Series").click();
+    for (const name of names) await page.getByText(`cpu/${name}`).waitFor();
+    await link(page, "Locks").click();
+    await page.getByText("There are no leases now.").waitFor();
+    await visit(page, "#keys?keyspace=wide&prefix=cart/");
+    await button(page, "Delete folder…").click();
+    await page.getByLabel("Type cart/ to confirm").fill("cart/");
+    await button(page, "Delete 6 keys").click();
+    await page.getByText("There are no keys here.").waitFor();
+    await scene().cluster.node(1).ask("DELETE", "/v1/keyspaces/wide?confirm=wide");
+  });
+
   scenario("an address with a wrong keyspace says so", async (scope) => {
     const page = await opened(scope, "#keys?keyspace=../<b>x</b>");
     await page.getByText('"../<b>x</b>" is not the name of a keyspace').waitFor();

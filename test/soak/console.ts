@@ -1,14 +1,16 @@
 /**
- * Pictures of every view of the console, in light, in dark and on a phone, for people to look at. `manual.png` is the picture of the
- * manual, before `pngquant --quality 80-95` makes it smaller.
+ * Pictures of every view of the console, in light, in dark and on a phone, for people to look at. `console.png` and `shards.png` are the
+ * pictures of the manual, before `pngquant --quality 80-95` makes them smaller.
  */
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Page } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { largeLayout } from "../console/large-layout.ts";
 import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
+import { createKeyspaceAt, outcomeAt } from "../e2e/keyspaces.ts";
+import type { Scope } from "../e2e/scope.ts";
 import { pauseFor } from "../e2e/wait.ts";
 import { browserPath, openConsole, Pages, showLayout, startBrowser } from "../e2e/web-page.ts";
 import { run } from "./run.ts";
@@ -118,6 +120,35 @@ async function firstToken(cluster: Cluster): Promise<string> {
   return cluster.token;
 }
 
+/** Six nodes in three zones, and a drain that waits for a node. */
+async function pictureOfShards(scope: Scope, browser: Browser, path: string): Promise<void> {
+  const cluster = await Cluster.prepare(scope, { size: 6 });
+  for (const node of cluster.nodes)
+    node.start({ flags: ["--zone", "abc"[(node.id - 1) % 3] ?? ""] });
+  await cluster.whole(30_000);
+  const node = cluster.node(1);
+  await createKeyspaceAt(node, { name: "shop", shards: 6, maxBytes: 12e6 });
+  await createKeyspaceAt(node, { name: "mail" });
+  const rows = Array.from({ length: 12_000 }, (_, at) => `cart/${at},${"x".repeat(300)}\n`);
+  await outcomeAt(scope, cluster, "import --keyspace shop --columns key,value", {
+    input: rows.join(""),
+  });
+  const look = { ...manual, viewport: { width: 1120, height: 640 } };
+  const page = await openConsole(scope, await Pages.of(browser, look), {
+    node,
+    view: "#keyspaces",
+  });
+  await page.getByRole("row", { name: /^shop 5 ready [\d,]+ keys/ }).waitFor();
+  await page.screenshot({ path: join(path, "shards.png") });
+  await node.ask("PUT", "/v1/members/6/drain");
+  await cluster.node(3).kill();
+  await page
+    .getByText(/waits: node 3 is down/)
+    .first()
+    .waitFor();
+  await page.screenshot({ path: join(path, "shards-moving.png"), fullPage: true });
+}
+
 await run(async (scope) => {
   const path = browserPath();
   if (path === null) throw new Error("there is no Chromium here (Debian: chromium)");
@@ -173,8 +204,9 @@ await run(async (scope) => {
   };
   await Promise.all([pauseFor(loadMs), ...pages.map(({ how, other }) => take(how, other))]);
   for (const { how, cluster: page } of pages) await save(page, how, "cluster");
-  await inManual.screenshot({ path: join(directory, "manual.png") });
+  await inManual.screenshot({ path: join(directory, "console.png") });
   loading.abort();
   await loaded;
-  console.log(`${pages.length * (pictures.length + 1) + 1} pictures are in ${directory}`);
+  await pictureOfShards(scope, browser, directory);
+  console.log(`${pages.length * (pictures.length + 1) + 3} pictures are in ${directory}`);
 });
