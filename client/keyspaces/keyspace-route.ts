@@ -75,6 +75,8 @@ export class KeyspaceRoute implements RequestRoute {
     let id: string | null = null;
     return ({ metId, perhapsDone }) => {
       knownId ??= this.#id;
+      // Ids grow, so a lower one is that of a deleted keyspace, from a node with an old catalog.
+      if (!perhapsDone && Number(metId ?? Infinity) < Number(knownId)) return id;
       // The known id may be that of a deleted keyspace, so it counts only if a try may have reached that keyspace.
       return (id ??= metId ?? (perhapsDone ? knownId : null));
     };

@@ -27,6 +27,17 @@ const gone = (): Response => problem(404, "no_keyspace", { outcome: "not_applied
 const guarded = (id: number, asked: FakeRequest, answer: () => Response): Response =>
   of(id, (idIn(asked) ?? String(id)) === String(id) ? answer() : gone());
 
+test("a write does not take the id of a deleted keyspace from a node with an old catalog", async () => {
+  const unserved = (): Response => of(1, problem(503, "no_leader", { outcome: "not_applied" }));
+  let count = 0;
+  const { kv } = fakeClient(
+    (asked) => (++count === 2 ? unserved() : guarded(3, asked, () => written(count))),
+    { keyspace: "mail", discover: false },
+  );
+  await kv.put("a", "1");
+  assert.equal(await kv.put("a", "2"), { revision: 3 });
+});
+
 test("data goes to the keyspace, and questions about the cluster do not", async () => {
   const members = (): Response => new Response('{"members":[],"revision":1}');
   const routes: string[] = [];
