@@ -163,9 +163,13 @@ export class Endpoints {
     return this.#proofs.get(url)?.node?.nodeId ?? null;
   }
 
-  /** Whether the address rests because it has not answered. */
+  /**
+   * Whether the address has not answered, and still rests or has sent no status since. After a rest alone, each shard that a
+   * frozen node has led would wait for it once more.
+   */
   isSilent(url: string): boolean {
-    return this.#rests.isLost(url) && this.#rests.isResting(url);
+    const lacksStatus = this.#proofs.get(url)?.untilMs === 0;
+    return this.#rests.isLost(url) && (lacksStatus || this.#rests.isResting(url));
   }
 
   /** The cluster that the client uses. Null until the first status of a node. */

@@ -243,6 +243,20 @@ test("the leader of a keyspace comes first, then its earlier leaders; that of th
   assert.equal([order(mail), order(cluster)], ["3124", "2134"]);
 });
 
+test("a leader that was silent for another shard comes last until it has sent its status again", () => {
+  let nowMs = 0;
+  const cluster = new Endpoints(["n:1", "n:2"], { nowMs: () => nowMs, warn: () => {} });
+  const status = { clusterId: "c", checksCluster: true, usesHttps: false, view: null };
+  for (const nodeId of [1, 2]) cluster.learn(`http://n:${nodeId}`, { ...status, nodeId });
+  const shard = new KeyspaceEndpoints(cluster, () => nowMs);
+  shard.hint(2);
+  new KeyspaceEndpoints(cluster, () => nowMs).failed("http://n:2", true);
+  nowMs += 60_000;
+  assert.equal(shard.candidates(), ["http://n:1", "http://n:2"]);
+  cluster.learn("http://n:2", { ...status, nodeId: 2 });
+  assert.equal(shard.candidates(), ["http://n:2", "http://n:1"]);
+});
+
 test("calls share a request only with calls of their keyspace", async () => {
   const stores = { mail: new BatchStore(), other: new BatchStore() };
   const server = new RawServer((request) => {
