@@ -84,10 +84,11 @@ export class ShardMap {
   /** Sends requests to the shard that has the key now. */
   channelOfKey(key: string): RequestChannel {
     const sendOnce: Sending = async (call, send) => {
+      const beganMs = performance.now();
       if (this.layout === null && this.#loadedId !== this.#route.id) await this.load(call);
       const { id, layout } = this.#route;
       const shard = layout === null ? undefined : shardOfKey(key, layout);
-      return this.#sendTo({ id, shard })(call, send);
+      return this.#sendTo({ id, shard })({ ...call, spentMs: performance.now() - beganMs }, send);
     };
     return this.#channelBy((call, send) =>
       sendOnce(call, send).catch((error: unknown) => {

@@ -25,6 +25,8 @@ export interface Call {
   readonly shard?: number | undefined;
   /** If the path has no key: a key of the request, or the shard whose keys it has. The leader of that shard is asked first. */
   readonly shardHint?: string | number | undefined;
+  /** The part of its time limit that the call has used already. */
+  readonly spentMs?: number;
   /** The time for which the request may be sent again. Default: what its `Idempotency-Key` allows. */
   readonly sendingMs?: number;
   /** Called for each try that may have been executed without giving the result. */
@@ -55,7 +57,15 @@ export interface Call {
 /** A request of the HTTP interface. The client adds the rest of a `Call`. */
 export type RawRequest = Omit<
   Call,
-  "write" | "repeatable" | "signal" | "isBatch" | "isOfNode" | "shard" | "sendingMs" | "onDoubt"
+  | "write"
+  | "repeatable"
+  | "signal"
+  | "isBatch"
+  | "isOfNode"
+  | "shard"
+  | "spentMs"
+  | "sendingMs"
+  | "onDoubt"
 > & {
   /** Set it for a request that only reads but is no `GET`. It needs no idempotency key to be sent again. */
   readonly readsOnly?: boolean;

@@ -148,7 +148,7 @@ export class RequestLoop {
   async #ask(call: Call, effort: Effort, lastWallMs: number): Promise<Reply> {
     const { timeoutMs, eachNodeOnce } = effort;
     const closing = call.isUncut === true ? undefined : this.#options.signal;
-    const limit = new Limit(timeoutMs + (call.waitMs ?? 0), call.signal, closing);
+    const limit = new Limit(limitMsOf(call, timeoutMs), call.signal, closing);
     limit.lastWallMs = lastWallMs;
     const misses = new Misses(call);
     const gaps = new HistoryGaps(call, this.#options.endpoints);
@@ -188,7 +188,7 @@ export class RequestLoop {
 
   async #open(call: Call, lostAt: string | null): Promise<OpenedStream> {
     const { timeoutMs, eachNodeOnce, signal } = this.#options;
-    const limit = new Limit(timeoutMs + (call.waitMs ?? 0), call.signal, signal);
+    const limit = new Limit(limitMsOf(call, timeoutMs), call.signal, signal);
     const misses = new Misses(call);
     let compacted: KvError | null = null;
     try {
@@ -450,6 +450,9 @@ export class RequestLoop {
  */
 const mayOverlap = ({ repeatable, isExclusive, isUncut, headers = {} }: Call): boolean =>
   repeatable && isExclusive !== true && (isUncut !== true || "Idempotency-Key" in headers);
+
+const limitMsOf = ({ waitMs = 0, spentMs = 0 }: Call, timeoutMs: number): number =>
+  timeoutMs + waitMs - spentMs;
 
 const shareMsLeastOf = ({ write }: Call): number => (write ? writeShareMsMin : shareMsMin);
 

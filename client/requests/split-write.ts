@@ -57,14 +57,15 @@ export class SplitWrite {
     this.#parts = shards.map((_, shard) => ({ shard, outcome: "not_applied", deleted: 0 }));
   }
 
-  /** Sends all parts at once, and returns the sum of all that were ever sent. Null: that shard has nothing to do. */
+  /** Sends all parts at once, and returns the sum of all that were ever sent. Null: that shard gets no request. */
   async send(
     requestOf: (shard: number) => RawRequest | null,
     options: RequestOptions,
   ): Promise<WholeWrite> {
-    const sending = this.#parts.map(async ({ shard, deleted }): Promise<ShardPart> => {
+    const sending = this.#parts.map(async (before): Promise<ShardPart> => {
+      const { shard, deleted } = before;
       const [port, request] = [this.#shards[shard], requestOf(shard)];
-      if (port === undefined || request === null) return { shard, outcome: "applied", deleted };
+      if (port === undefined || request === null) return before;
       try {
         const done = await writeWhole(port, request, options);
         this.#revision = Math.max(this.#revision, done.revision);

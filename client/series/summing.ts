@@ -252,7 +252,10 @@ export class Summing {
         const isSplit = parts.some((part) => part.shard !== shard);
         if (isSplit) this.#splits++;
         else this.#lose("were refused", error);
-        this.#replace(batch, isSplit ? parts : []);
+        // If one shard has all values, it may have taken an earlier try. It knows that by the key.
+        const keyed =
+          parts.length === 1 ? parts.map((part) => ({ ...part, idempotencyKey })) : parts;
+        this.#replace(batch, isSplit ? keyed : []);
       }
     }
   }

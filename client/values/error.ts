@@ -8,7 +8,6 @@ export const serverCodes = [
   "forbidden",
   "not_found",
   "no_keyspace",
-  "cross_shard",
   "method_not_allowed",
   "conflict",
   "refused",
@@ -71,6 +70,10 @@ export interface KvErrorFields {
   readonly field?: string | undefined;
   /** With `undecodable`: the key of the value. */
   readonly key?: string | undefined;
+  /** With `cross_shard`: two keys that cannot be in one request. */
+  readonly keys?: readonly [string, string] | undefined;
+  /** The shard that has failed, if the keyspace has several. */
+  readonly shard?: number | undefined;
   /** With `condition_failed`: the revision of the key, or 0 if the key does not exist. With `already_applied`: that of the write. */
   readonly revision?: number | undefined;
   /** With `already_applied`: whether the conditions of the transaction held. */
@@ -100,6 +103,8 @@ export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   declare readonly outcome: Outcome | undefined;
   declare readonly field: string | undefined;
   declare readonly key: string | undefined;
+  declare readonly keys: readonly [string, string] | undefined;
+  declare readonly shard: number | undefined;
   declare readonly revision: number | undefined;
   declare readonly succeeded: boolean | undefined;
   declare readonly oldestRevision: number | undefined;
@@ -149,6 +154,8 @@ export function errorWith<Code extends KvErrorCode>(
     outcome: error.outcome,
     field: error.field,
     key: error.key,
+    keys: error.keys,
+    shard: error.shard,
     revision: error.revision,
     succeeded: error.succeeded,
     oldestRevision: error.oldestRevision,
@@ -212,6 +219,7 @@ export interface ErrorAnswer {
 export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean): KvError {
   const fields = objectIn(body);
   const { code, detail, outcome, field, revision, succeeded, oldestRevision, leader } = fields;
+  const { keys, shard } = fields;
   const retryAfterSeconds = Number(headers.get("retry-after"));
   // A proxy that answers with 5xx may have passed the request on. With 4xx it has rejected the request.
   const refused = status >= 400 && status < 500;
@@ -231,6 +239,8 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
       status,
       outcome: write ? (said ?? (refused ? "not_applied" : "unknown")) : undefined,
       field: typeof field === "string" ? field : isOtherCluster ? clusterHeader : undefined,
+      keys: areTwoKeys(keys) ? keys : undefined,
+      shard: typeof shard === "number" ? shard : undefined,
       revision: typeof revision === "number" ? revision : undefined,
       succeeded: typeof succeeded === "boolean" ? succeeded : undefined,
       oldestRevision: typeof oldestRevision === "number" ? oldestRevision : undefined,
@@ -239,6 +249,9 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
     },
   );
 }
+
+const areTwoKeys = (json: unknown): json is readonly [string, string] =>
+  Array.isArray(json) && json.length === 2 && json.every((key) => typeof key === "string");
 
 /** A short answer in plain text, to follow a detail. */
 const sentenceIn = (headers: Headers, body: string): string =>

@@ -199,6 +199,56 @@ test("a split deletion that no shard has applied is `not_applied`", async () => 
   assert.equal([code, outcome], ["forbidden", "not_applied"]);
 });
 
+test("a deletion with a limit is `not_applied` if the only shard with keys rejects it", async () => {
+  const { kv } = shardedClient(({ method, path }) => {
+    const rows = [{ key: keyOn(1), revision: at(1, 5) }];
+    if (method === "GET") return Response.json({ rows, revisions: [1, at(1, 5), at(2, 1)] });
+    return path.includes("/shards/") ? problem(403, "forbidden") : crossing();
+  });
+  const { code, outcome } = await kvErrorOf(kv.deleteRange({ prefix: "cart/" }, { limit: 5 }));
+  assert.equal([code, outcome], ["forbidden", "not_applied"]);
+});
+
+test("an error has the keys and the shard that the node names", async () => {
+  const both = [keyOn(0), keyOn(1)] as const;
+  const { kv } = shardedClient(({ path }) => {
+    if (path.endsWith("/txn")) return problem(400, "cross_shard", { keys: both });
+    return problem(
+      507,
+      "no_space",
+      path.endsWith("/odd") ? { keys: [1], shard: "" } : { shard: 0 },
+    );
+  });
+  const deletions = both.map((key) => ({ op: "delete", key }) as const);
+  assert.equal(
+    (
+      await kvErrorOf(
+        kv
+          .txn()
+          .do(...deletions)
+          .commit(),
+      )
+    ).keys,
+    both,
+  );
+  assert.is((await kvErrorOf(kv.put(keyOn(0), ""))).withOutcome("unknown").shard, 0);
+  const odd = await kvErrorOf(kv.put("odd", ""));
+  assert.equal(["keys" in odd, "shard" in odd], [false, false]);
+});
+
+test("values count once if their first request had no result, and its answer told the shards", async () => {
+  const idempotencyKeys = new Set<string | null>();
+  const { kv } = shardedClient(({ path, headers }, turn) => {
+    if (path.includes("/shards/0/")) return crossing();
+    idempotencyKeys.add(headers.get("Idempotency-Key"));
+    return turn === 1 ? problem(500, "internal", { outcome: "unknown" }) : written(7);
+  });
+  kv.series.count(keyOn(2));
+  assert.is((await kvErrorOf(kv.series.flush())).outcome, "unknown");
+  await kv.series.flush();
+  assert.is(idempotencyKeys.size, 1);
+});
+
 test("values for a shard that fails wait, and those for other shards are sent once", async () => {
   let isDown = true;
   const taken: string[] = [];
@@ -234,6 +284,29 @@ test("the client of a shard asks once for the map, and its calls can be aborted 
     ["/keyspaces/shop/v1/shards", "/keyspaces/shop/shards/2/v1/kv/b"],
   );
   assert.throws(() => kv.shardOf(undefined as never), /`key` is undefined; use a string/);
+});
+
+test("the wait for the map counts towards the time limit of a call", async () => {
+  const now = performance.now.bind(performance);
+  const { kv, asked } = shardedClient(async ({ path }) => {
+    await new Promise(setImmediate);
+    // The map takes all the time of a call.
+    if (path.endsWith("/shards")) performance.now = () => now() + 3_000;
+    return written(7);
+  });
+  try {
+    const shard = kv.shardOf(keyOn(1));
+    const calls = [shard.put(keyOn(1), ""), shard.open({ method: "GET", path: "/v1/watch" })];
+    const errors = await Promise.all(calls.map(kvErrorOf));
+    assert.equal(
+      errors.map(({ code, outcome }) => `${code} ${outcome}`),
+      ["timeout not_applied", "timeout undefined"],
+    );
+    assert.is(asked.length, 1);
+    await shard.put(keyOn(1), "");
+  } finally {
+    performance.now = now;
+  }
 });
 
 test("without shards, the client of a shard covers the whole keyspace, also at an older node", async () => {
