@@ -73,18 +73,35 @@ scenario("the figures are those of the node's status", async () => {
 /** The samples of a member with a keyspace, and those of a standby. */
 async function allSamples(scope: Scope): Promise<string[]> {
   const leader = await cluster().leader();
-  await kvOutput(scope, [leader], "keyspace", "create", "measured", "--max-bytes", "1GB");
-  const ofShards = [...(await metricsOf(leader)).keys()];
-  await kvOutput(scope, [leader], "keyspace", "delete", "measured", "--confirm", "measured");
+  await kvOutput(
+    scope,
+    [leader],
+    "keyspace",
+    "create",
+    "measured",
+    "--max-bytes",
+    "1GB",
+    "--shards",
+    "3",
+  );
+  const ofShards = await until(
+    "the leader has counted the keys of a shard",
+    electionMs,
+    async () => {
+      const found = [...(await metricsOf(leader)).keys()];
+      return found.some((name) => name.startsWith("kv_shard_keys")) && found;
+    },
+  );
   const follow = `http://127.0.0.1:${cluster().node(1).httpPort}`;
   const far = await Cluster.prepare(scope, { size: 1, flags: ["--follow", follow] });
   const standby = far.node(1);
   standby.start();
-  const isListed = (name: string): boolean => name.startsWith("kv_standby_lag_seconds");
+  const isListed = (name: string): boolean => name.startsWith("kv_standby_shard_lag_seconds");
   const [own, others] = await until("the standby knows its age", electionMs, async () => {
     const found = [...(await metricsOf(standby)).keys()];
     return found.some(isListed) ? [found, [...(await metricsOf(cluster().node(1))).keys()]] : null;
   });
+  await kvOutput(scope, [leader], "keyspace", "delete", "measured", "--confirm", "measured");
   return [...new Set([...ofShards, ...(own ?? []), ...(others ?? [])])];
 }
 
