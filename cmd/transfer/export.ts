@@ -158,7 +158,7 @@ async function stopped(
     const advice = "export again with a faster reader, or give the nodes a longer --history";
     return new StartError(`${gone}; ${done}; ${advice}`, code);
   }
-  if (failure.code === "compacted" || (last === null && code !== exitCodes.unreachable)) {
+  if (failure.code === "compacted" || (count === 0 && code !== exitCodes.unreachable)) {
     return new StartError(message, code);
   }
   const at = revision === undefined ? "" : ` --revision ${revision}`;

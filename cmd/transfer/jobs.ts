@@ -56,9 +56,15 @@ export class JobClock {
   /** Adds `dueInMs` to the row of a job. Throws a `StoreRefused`. */
   async exported(row: Exported): Promise<Exported> {
     const job = jobIn(row.key);
-    const timeMs = job === null ? null : await this.timeMs(job.queue);
+    const timeMs = job === null ? null : await this.timeMs(job.queue).catch(nullIfNoQueue);
     return job === null || timeMs === null ? row : { ...row, dueInMs: job.dueMs - timeMs };
   }
+}
+
+/** In a keyspace with shards, a plain key can look like the job of a queue whose name is not allowed. */
+function nullIfNoQueue(error: unknown): null {
+  if (error instanceof StoreRefused && error.failure.field === "queue") return null;
+  throw error;
 }
 
 interface HeldJob extends JobKey {

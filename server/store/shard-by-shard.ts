@@ -6,11 +6,15 @@ import type { Failure, Result } from "./failure.ts";
 /**
  * Calls `ask` with the store. If the node rejects that with `cross_shard`, calls it with each shard in turn, up to the first
  * failure. So a keyspace without shards costs no further request. `parts` has the results. `only` selects one shard.
+ * `isWrite` is needed if a write can fail without an outcome.
  */
 export async function shardByShard<Part extends { readonly ok: true }>(
   store: CommandStore,
   ask: (store: CommandStore) => Promise<Part | Failure>,
-  only?: number,
+  {
+    only,
+    isWrite = false,
+  }: { readonly only?: number | undefined; readonly isWrite?: boolean } = {},
 ): Promise<Result<{ readonly parts: readonly [Part, ...Part[]] }>> {
   const whole = await ask(store);
   if (whole.ok) return { ok: true, parts: [whole] };
@@ -19,16 +23,18 @@ export async function shardByShard<Part extends { readonly ok: true }>(
   const parts: Part[] = [];
   for (const shard of found.stores.filter((_, at) => at === (only ?? at))) {
     const part = await ask(shard);
-    if (!part.ok) return parts.length === 0 ? part : afterOthers(part, parts.length);
+    if (!part.ok) {
+      const hasWritten = parts.length > 0 && (isWrite || part.outcome !== undefined);
+      return hasWritten ? afterOthers(part, parts.length) : part;
+    }
     parts.push(part);
   }
   const [first, ...more] = parts;
   return first === undefined ? whole : { ok: true, parts: [first, ...more] };
 }
 
-/** `not_applied` would be wrong for the command as a whole. A read has no outcome. */
+/** `not_applied` would be wrong for the command as a whole. */
 function afterOthers({ outcome, ...failure }: Failure, shard: number): Failure {
-  if (outcome === undefined) return failure;
   const done = `the shards before shard ${shard} are done, and the command can be repeated`;
   return {
     ...failure,

@@ -57,6 +57,10 @@ scenario("an import splits by shard, and an export is of one instant in each", a
     await kv(scope, `export --revision ${revision}`),
     /^2 kv: --revision concerns one shard/,
   );
+  assert.match(
+    await kv(scope, `export user/ --after ${after} --revision 5`),
+    /^2 kv: the revision 5 belongs to shard 0 .* of that shard\n$/,
+  );
 });
 
 scenario("commands on many keys and series cover all shards", async (scope) => {
@@ -121,6 +125,9 @@ scenario("locks, jobs, traces and the benchmark find their shards", async (scope
   const jobs = (await kv(scope, "export mail/eu/")).slice(2).replace(/\(\d+ keys?\)\n/, "");
   assert.match(await kv(scope, "import", jobs.replaceAll("mail/eu/", "mail/us/")), /^0 /);
   assert.is(await kv(scope, "job take mail/us -- cat"), "0 hello");
+  const likeJob = "plain/due/01798288951966-000000015d8217fa33ef";
+  await kv(scope, `put ${likeJob} 1`);
+  assert.match(await kv(scope, "export plain/"), `0 {"key":"${likeJob}"`);
 });
 
 scenario(

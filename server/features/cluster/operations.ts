@@ -75,7 +75,7 @@ const compactCommand = ownCommand({
   async run(store, values, signal) {
     const only = values.revision && shardOfRevision(values.revision);
     const send = (part: CommandStore) => sendOperation(part, compact, values, { signal });
-    const sent = await shardByShard(store, send, only);
+    const sent = await shardByShard(store, send, { only });
     if (!sent.ok) return sent;
     const all = sent.parts.map(({ answer }) => answer);
     const lines = all.map((kept, shard) => {

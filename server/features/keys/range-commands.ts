@@ -125,12 +125,12 @@ export const delrangeCommand = keyCommand({
   isWrite: true,
   async run(store, { limit, idempotencyKey, ...selection }, signal) {
     const options = definedIn({ limit, idempotencyKey, signal });
-    const answer = await shardByShard(store, async (part) =>
+    const deleteIn = async (part: CommandStore) =>
       // The first keys of each shard are not the first keys of the range.
       part !== store && limit !== undefined
         ? notApplied(limitOverShards)
-        : deleteAll(part, definedIn(selection), options),
-    );
+        : deleteAll(part, definedIn(selection), options);
+    const answer = await shardByShard(store, deleteIn, { isWrite: true });
     if (!answer.ok) return answer;
     const deleted = answer.parts.reduce((sum, part) => sum + part.deleted, 0);
     const { text, json } = revisionsOfParts(answer.parts);
