@@ -21,6 +21,7 @@
  * errors are thrown, and end the process.
  */
 
+import type { ShardLayout } from "../client/values/shard-key.ts";
 import type { PeerIdentity } from "./peer-identity.ts";
 import type { PeerMessage } from "./peer-message.ts";
 import type { Configuration, Member } from "./raft/configuration.ts";
@@ -165,8 +166,11 @@ export interface SnapshotInfo {
 
 /** Makes backups: copies of the state for users. */
 export interface BackupStore {
-  /** Begins a backup of the applied state. "busy": another backup or a snapshot is being made. */
-  begin(): BackupMaking | "busy" | "full";
+  /**
+   * Begins a backup of the applied state. `layout` is given if the group is one of several shards. "busy": another backup or a
+   * snapshot is being made.
+   */
+  begin(layout?: ShardLayout): BackupMaking | "busy" | "full";
 }
 
 /** A backup that is being made. */

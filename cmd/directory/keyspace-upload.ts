@@ -17,8 +17,9 @@ import { must } from "../../server/raft/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { notApplied, type Failure, type Result } from "../../server/store/failure.ts";
 import type { ReplyForms } from "../../server/store/format/reply-forms.ts";
-import type { KeyspaceSettings, ShardSettings } from "../../server/store/keyspaces.ts";
+import type { KeyspaceSettings } from "../../server/store/keyspaces.ts";
 import type { ArchivedKeyspace, ArchivePart } from "../../storage/snapshots/backup-archive.ts";
+import { shardOfBackup, type BackupHead } from "../../storage/snapshots/backup-file.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { restoringFrom, type BackupParts } from "./backup-parts.ts";
 
@@ -44,15 +45,21 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
           `keyspace ${source} in the backup has no shard ${values.shard}; use 0 to ${parts.length - 1}`,
         );
       // This comes first, because a node may advise to delete the keyspace that the file should replace.
+      const heads: BackupHead[] = [];
       for (const part of selected) {
-        await backup.read(part, ({ isOfShard }) => {
+        await backup.read(part, ({ head, isOfShard }) => {
           if (!isOfShard) throw lacking(resolve(file), source, []);
+          heads.push(head);
         });
       }
-      return restoreEach({ ...values, shardCount: parts.length }, (shard) => {
+      const head = must(heads[0], "a part is selected");
+      const { shards = 1, depth: shardDepth } = head.layout ?? {};
+      const only = values.shard ?? (parts.length === 1 ? shardOfBackup(head) : undefined);
+      const layout = shards > 1 && { shards, shardDepth };
+      return restoreEach({ shard: only, shardCount: shards }, (shard) => {
         const part = must(partOf(shard) ?? null, "the backup has the shard");
         const bytes = () => backup.bytesOf(part, uploadPieceBytesMax);
-        return restorePart(endpoints, { ...values, ...settings, shard }, bytes);
+        return restorePart(endpoints, { ...values, ...settings, ...layout, shard }, bytes);
       });
     }),
   );
@@ -90,16 +97,15 @@ function partsOf(
   path: string,
 ): {
   readonly parts: readonly ArchivePart[];
-  readonly settings?: KeyspaceSettings & ShardSettings;
+  readonly settings?: KeyspaceSettings;
 } {
   if (archive === null) return { parts };
   const { keyspaces } = archive.contents;
   const found = keyspaces.find((each) => each.name === name);
   if (found === undefined) throw lacking(path, name, keyspaces);
-  const { replicas, maxBytes, zones, shardDepth, shardBytes } = found;
-  const layout = shardDepth !== undefined && { shards: shardBytes.length, shardDepth };
+  const { replicas, maxBytes, zones } = found;
   const own = parts.filter(({ keyspace }) => keyspace === name);
-  return { parts: own, settings: { replicas, maxBytes, zones, ...layout } };
+  return { parts: own, settings: { replicas, maxBytes, zones } };
 }
 
 function lacking(path: string, name: string, keyspaces: readonly ArchivedKeyspace[]): StartError {

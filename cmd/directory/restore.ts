@@ -13,7 +13,7 @@ import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";
 import { defaultKeyspace, emptyCatalog, type Catalog } from "../../server/state/catalog/catalog.ts";
 import { featuresForMembers } from "../../server/state/keys/known-features.ts";
-import type { BackupReader } from "../../storage/snapshots/backup-file.ts";
+import { shardOfBackup, type BackupReader } from "../../storage/snapshots/backup-file.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreGroup, type GroupSource } from "../../storage/directory/group-making.ts";
 import { writeIdentity, type Identity } from "../../storage/directory/identity.ts";
@@ -65,6 +65,12 @@ async function makeCluster(
 ): Promise<string[]> {
   const { file, keepsTokens, path, plan } = restoring;
   const backup = first?.backup;
+  if (backup?.head.layout !== undefined) {
+    throw new StartError(
+      `the backup has only shard ${shardOfBackup(backup.head)} of ${backup.head.layout.shards}; ` +
+        "use a file of kv backup, or restore each shard into a running cluster with kv keyspace restore",
+    );
+  }
   const before = backup && must(backup.head.applied.configuration, "a backup has members");
   if (before) refuseNewerFeatures(before);
   const members: Member[] = plan.map(({ id, raft, http }) => {

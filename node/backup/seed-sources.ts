@@ -1,20 +1,18 @@
 /** The sources from which a node restores a shard: an uploaded backup, or a replica that it has. */
 
-import { shardOfKey, shardOfRevision, type ShardLayout } from "../../client/values/shard-key.ts";
+import type { ShardLayout } from "../../client/values/shard-key.ts";
+import { layoutPhrase } from "../../server/features/keyspaces/phrases.ts";
 import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
-import { isHidden } from "../../server/state/keys/hidden-rows.ts";
-import { isActive } from "../../server/state/keys/known-features.ts";
 import type { RowBatch, StateView } from "../../server/state/keys/port.ts";
 import { badRequest, staleFailure, type Result } from "../../server/store/failure.ts";
 import type { GroupFiles } from "../../storage/directory/group-files.ts";
 import { abandonFiles, openAlone, type GroupSource } from "../../storage/directory/group-making.ts";
 import { readReplica } from "../../storage/directory/replica-directories.ts";
-import { BackupReader } from "../../storage/snapshots/backup-file.ts";
+import { BackupReader, shardOfBackup } from "../../storage/snapshots/backup-file.ts";
 import type { SqliteDriver } from "../../storage/sqlite/port.ts";
 import type { KeyValueStore } from "../../storage/state/key-value-store.ts";
-import { userTable } from "../../storage/tables/schema.ts";
 import { groupIn } from "../directory/group-directory.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
 import type { ReplicaKeeper } from "../shards/replica-keeper.ts";
@@ -41,37 +39,28 @@ export function uploadedSource(
   target: SeedTarget,
 ): Result<SeedSource> {
   const backup = BackupReader.open(driver, path);
-  const { head, isOfShard } = backup;
-  const { appliedIndex, configuration } = head.applied;
-  const shard = isActive(configuration, "shards") ? shardOfRevision(appliedIndex) : 0;
-  if (isOfShard && shard === target.shard)
+  const problem = misfitOf(backup, target);
+  if (problem === null)
     return {
       ok: true,
-      head,
-      batches: () => ownBatches(backup.batches(), target),
+      head: backup.head,
+      batches: () => backup.batches(),
       close: () => backup.close(),
     };
   backup.close();
-  return badRequest(
-    isOfShard
-      ? `this is a backup of shard ${shard}, not of shard ${target.shard}; restore it with --shard ${shard} into a keyspace with its shards`
-      : "this is a backup of the keyspace default; only kv restore restores it",
-  );
+  return badRequest(problem);
 }
 
-/** Throws at a key of another shard, which no request could reach. The file does not say how many shards its keyspace had. */
-function* ownBatches(
-  batches: Iterable<RowBatch>,
-  { shard, layout }: SeedTarget,
-): Generator<RowBatch> {
-  for (const batch of batches) {
-    const keys = batch.table === userTable.name ? batch.rows.map(([key]) => String(key)) : [];
-    if (layout !== null && keys.some((key) => !isHidden(key) && shardOfKey(key, layout) !== shard))
-      throw new Error(
-        "its keyspace had another number of shards, or another depth; restore it under another name",
-      );
-    yield batch;
-  }
+/** Says why the target would lack keys, or would have keys that no request can reach. */
+function misfitOf({ head, isOfShard }: BackupReader, target: SeedTarget): string | null {
+  if (!isOfShard) return "this is a backup of the keyspace default; only kv restore restores it";
+  const [ofFile, ofTarget] = [layoutPhrase(head.layout ?? null), layoutPhrase(target.layout)];
+  if (ofFile !== ofTarget)
+    return `the keyspace of the backup has ${ofFile}, but this one has ${ofTarget}; restore it under another name, with its shards`;
+  const shard = shardOfBackup(head);
+  return shard === target.shard
+    ? null
+    : `this is a backup of shard ${shard}, not of shard ${target.shard}; restore it with --shard ${shard}`;
 }
 
 export interface ReplicaSourceOptions {

@@ -63,7 +63,12 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
     this.store = new ShardStore(ofStore, wiring.place);
     this.backups = new Backups({
       clock,
-      source: () => this.running && { node: this.running.node, store: this.running.group.backups },
+      source: () => {
+        const [{ running }, own] = [this, wiring.place()];
+        if (running === null || own === null) return null;
+        const layout = own.shards > 1 ? { shards: own.shards, depth: own.depth } : undefined;
+        return { node: running.node, store: running.group.backups, layout };
+      },
     });
   }
 

@@ -10,7 +10,7 @@ import { configuration, decodeFeatures, decodeMembers } from "../../server/raft/
 import { index, term } from "../../server/raft/entry.ts";
 import { catalogPrefix } from "../../server/state/catalog/catalog-command.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
-import type { Catalog } from "../../server/state/catalog/catalog.ts";
+import { indexesOfShard, type Catalog } from "../../server/state/catalog/catalog.ts";
 import type {
   AppliedState,
   RowBatch,
@@ -50,7 +50,12 @@ export interface BackupHead {
   /** `configuration` is not null. */
   readonly applied: AppliedState;
   readonly digest: StateDigest;
+  /** Set if the backup is of one of several shards. The applied index names the shard. */
+  readonly layout?: { readonly shards: number; readonly depth: number };
 }
+
+export const shardOfBackup = ({ applied, layout }: BackupHead): number =>
+  layout === undefined ? 0 : Math.floor(applied.appliedIndex / indexesOfShard);
 
 /**
  * Writes a backup from a view of the state, in small steps. Nothing is synced. If the node crashes, the
@@ -135,7 +140,8 @@ export class BackupWriter {
   }
 }
 
-function writeHead(database: SqliteDatabase, { clusterId, applied, digest }: BackupHead): void {
+function writeHead(database: SqliteDatabase, head: BackupHead): void {
+  const { clusterId, applied, digest, layout } = head;
   const { members = [], features } = applied.configuration ?? {};
   const values: Record<string, string> = {
     format: String(features === undefined ? format : featuredFormat),
@@ -145,6 +151,7 @@ function writeHead(database: SqliteDatabase, { clusterId, applied, digest }: Bac
     logTimeMs: String(applied.appliedTimeMs),
     members: JSON.stringify(members),
     ...(features && { features: JSON.stringify(features) }),
+    ...(layout && { shards: String(layout.shards), shardDepth: String(layout.depth) }),
     stateHash: digest.stateHash,
     historyHash: digest.entryChainHash,
     bookHash: digest.bookHash,
@@ -243,8 +250,10 @@ function readHead(path: string, database: SqliteDatabase): BackupHead {
   const appliedIndex = index(Number(text("index")));
   const members = decodeMembers(JSON.parse(text("members")));
   const features = decodeFeatures(JSON.parse(rest["features"] ?? "[]"));
+  const layout = { shards: Number(text("shards")), depth: Number(text("shardDepth")) };
   return {
     clusterId: text("clusterId"),
+    ...(layout.shards > 1 && { layout }),
     applied: {
       appliedIndex,
       appliedTerm: term(Number(text("term"))),

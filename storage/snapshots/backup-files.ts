@@ -5,7 +5,7 @@ import type { Configuration } from "../../server/raft/configuration.ts";
 import type { StateMachine } from "../../server/state/keys/port.ts";
 import { readFully, type Disk, type DiskFile } from "../disk/disk.ts";
 import { isFullDatabase, type SqliteDriver } from "../sqlite/port.ts";
-import { BackupWriter } from "./backup-file.ts";
+import { BackupWriter, type BackupHead } from "./backup-file.ts";
 
 export interface BackupFilesOptions {
   readonly disk: Disk;
@@ -26,7 +26,7 @@ export class BackupFiles implements BackupStore {
     this.#options = options;
   }
 
-  begin(): BackupMaking | "busy" | "full" {
+  begin(layout?: BackupHead["layout"]): BackupMaking | "busy" | "full" {
     if (this.#isBusy) return "busy";
     const { driver, machine, clusterId, formed } = this.#options;
     const view = machine.prepareSnapshot();
@@ -36,6 +36,7 @@ export class BackupFiles implements BackupStore {
       clusterId,
       applied: { ...view.applied, configuration: view.applied.configuration ?? formed },
       digest: view.digest,
+      ...(layout && { layout }),
     };
     try {
       const writer = new BackupWriter({ driver, path, view, head });

@@ -95,7 +95,7 @@ function inScope(resource: Resource, asked: PathScope): Resource {
   }
   if (resource === otherwise) return { ...otherwise, isInKeyspace: true };
   const detail = [...resource.operations.values()].some(({ scope }) => scope === "shard")
-    ? "this path concerns one shard, or the cluster; put it below /keyspaces/NAME/shards/0, or leave out /keyspaces/NAME"
+    ? "this path concerns one shard, or the cluster; put it below /keyspaces/NAME/shards/N, or leave out /keyspaces/NAME"
     : "this path concerns the cluster, and no keyspace; leave out /keyspaces/NAME";
   return { ...otherwise, failure: { ok: false, code: "not_found", detail }, isInKeyspace: true };
 }

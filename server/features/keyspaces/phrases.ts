@@ -1,5 +1,7 @@
 /** Lists of nodes, shards and keyspaces within a sentence. */
 
+import type { ShardLayout } from "../../../client/values/shard-key.ts";
+
 /** Further items of a list are only counted. */
 const namedMax = 5;
 
@@ -28,3 +30,7 @@ export const keyspacesPhrase = (names: readonly string[]): string =>
 /** Such as `node 1 is down`, or `nodes 1, 2 are down`. */
 export const nodesAre = (ids: readonly number[], what: string): string =>
   `${nodesPhrase(ids)} ${new Set(ids).size === 1 ? "is" : "are"} ${what}`;
+
+/** Such as `6 shards of depth 2`. A keyspace without shards has no layout. */
+export const layoutPhrase = (layout: ShardLayout | null): string =>
+  layout === null ? "one shard" : `${layout.shards} shards of depth ${layout.depth}`;

@@ -126,7 +126,8 @@ export async function restoreEach(
   const restored: RestoredShard[] = [];
   const failed = new Map<number, Failure>();
   let intact: Failure | undefined;
-  for (let shard = 0; shard < shardCount; shard++) {
+  const untried = Array.from({ length: shardCount }, (_, shard) => shard);
+  for (let shard = untried.shift(); shard !== undefined; shard = untried.shift()) {
     const sent = await restore(shard);
     if (sent.ok) restored.push(sent.answer);
     else if (isIntact(sent)) intact ??= sent;
@@ -142,7 +143,8 @@ export async function restoreEach(
     });
   const { outcome: _, ...failure } = last;
   const detail = `restored ${shardsPhrase(done)}, but not ${shardsPhrase([...failed.keys()])}: ${last.detail}`;
-  return { ...failure, detail };
+  const rest = untried.length === 0 ? "" : `; not tried: ${shardsPhrase(untried)}`;
+  return { ...failure, detail: detail + rest };
 }
 
 function restoredText(answer: RestoredShard, shardCount: number): string {

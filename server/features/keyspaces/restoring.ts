@@ -29,7 +29,7 @@ import {
 import type { RestoreRequest } from "../../store/backup.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import { keyspaceNamed } from "./catalog-views.ts";
-import { nodesPhrase } from "./phrases.ts";
+import { layoutPhrase, nodesPhrase } from "./phrases.ts";
 import { withReplicasPlaced, type Topology } from "./placement.ts";
 
 /** Null if the keyspace does not exist. */
@@ -61,9 +61,9 @@ function layoutObstacle(
   depth?: number,
 ): Failure | null {
   if (layout === undefined || (layout.shards === shards && layout.depth === depth)) return null;
-  const own = depth === undefined ? "one shard" : `${shards} shards of depth ${depth}`;
+  const own = layoutPhrase(depth === undefined ? null : { shards, depth });
   return restoreConflict(
-    `keyspace ${name} has ${own}, but the backup has ${layout.shards} shards of depth ${layout.depth}; restore it under another name, with --from-keyspace`,
+    `keyspace ${name} has ${own}, but the backup has ${layoutPhrase(layout)}; restore it under another name, with --from-keyspace`,
   );
 }
 

@@ -4,16 +4,24 @@
  * then sends it.
  */
 
+import type { ShardLayout } from "../../../client/values/shard-key.ts";
 import { CutOff, type Failure, type Result } from "../../store/failure.ts";
 import type { Node } from "../loop/node.ts";
 import type { BackupMaking, BackupStore, Clock } from "../../ports.ts";
 import { whenCurrent } from "./node-calls.ts";
 import { delay } from "../../delay.ts";
 
+interface BackupSource {
+  readonly node: Node;
+  readonly store: BackupStore;
+  /** Set if the group is one of several shards. */
+  readonly layout?: ShardLayout | undefined;
+}
+
 export interface BackupsOptions {
   readonly clock: Clock;
   /** Null until the cluster has formed. */
-  readonly source: () => { readonly node: Node; readonly store: BackupStore } | null;
+  readonly source: () => BackupSource | null;
 }
 
 /** Size of the pieces in which the file is made and sent. */
@@ -66,9 +74,9 @@ export class Backups {
   async make(): Promise<Made> {
     const source = this.#options.source();
     if (!source) return noLeader;
-    const { node, store } = source;
+    const { node } = source;
     if (!(await whenCurrent(node)).ok) return noLeader;
-    const begun = await this.#begin(store);
+    const begun = await this.#begin(source);
     if (begun === "busy") return busy;
     if (begun === "full" || node.info.disk.room !== "ok") {
       if (begun !== "full") begun.close();
@@ -125,11 +133,11 @@ export class Backups {
     for (const making of this.#running) this.#close(making);
   }
 
-  async #begin(store: BackupStore): Promise<BackupMaking | "busy" | "full"> {
+  async #begin({ store, layout }: BackupSource): Promise<BackupMaking | "busy" | "full"> {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + busyWaitMs;
     for (;;) {
-      const begun = store.begin();
+      const begun = store.begin(layout);
       if (begun !== "busy" || clock.monotonicMs() >= endMs) return begun;
       await delay(clock, busyPollMs);
     }

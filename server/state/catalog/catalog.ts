@@ -19,6 +19,7 @@
  * `server/replica/shards/replicas.ts` describes the life of a replica.
  */
 
+import { revisionsOfShard } from "../../../client/values/shard-key.ts";
 import type { NodeId } from "../../raft/entry.ts";
 
 /** The name of the data of group 0. It is not in the catalog. */
@@ -167,7 +168,7 @@ export const withCatalogNode = (catalog: Catalog, node: CatalogNode): Catalog =>
 });
 
 /** Each shard of a keyspace has its own range of indexes, so that a revision or a lease names its shard. */
-export const indexesOfShard = 2 ** 47;
+export const indexesOfShard: number = revisionsOfShard;
 
 export interface NewShard extends Pick<
   Shard,

@@ -1,6 +1,6 @@
 /** Backups and restores of a keyspace with several shards, on real nodes. */
 
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -8,9 +8,13 @@ import type { Client } from "../../../client/client.ts";
 import { shardOfKey, shardOfRevision } from "../../../client/values/shard-key.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
 import { recover } from "../../../cmd/directory/recover.ts";
+import {
+  restoreEach,
+  type sendRestore,
+} from "../../../server/features/keyspaces/restore-operations.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { scenario, shared } from "../../e2e/scope.ts";
-import { endpointOf, loneNode, restoreAt, restoredCluster } from "./backup-scene.ts";
+import { endpointOf, loneNode, refusalOf, restoreAt, restoredCluster } from "./backup-scene.ts";
 import { keyspaceNodes } from "./keyspace-nodes.ts";
 
 const layout = { shards: 3, depth: 1 };
@@ -79,11 +83,7 @@ scenario("a copy is made shard by shard, and no part reaches a wrong shard", asy
     await restoreAt(server, "copy", { file: parts[1], shard: 0 }),
     /backup of shard 1, not of shard 0/,
   );
-  assert.match(
-    await restoreAt(server, "other", { file: parts[1] }),
-    /backup of shard 1, not of shard 0/,
-  );
-  assert.match(await restoreAt(server, "copy", { file: parts[1], shard: 1 }), /is restored/);
+  assert.match(await restoreAt(server, "copy", { file: parts[1] }), /^shard 1 of keyspace copy is/);
   assert.match(
     await restoreAt(server, "copy", { file, source }),
     /^shard 0 of keyspace copy is restored[^\n]*$/,
@@ -93,7 +93,36 @@ scenario("a copy is made shard by shard, and no part reaches a wrong shard", asy
   await restoreAt(server, "half", { file, source: "wide", shard: 1 });
   assert.match(
     await restoreAt(server, "half", { file: parts[0], shard: 0 }),
-    /another number of shards/,
+    /has 2 shards of depth 2, but the backup has 3/,
+  );
+});
+
+scenario("the file of one shard never passes for a whole keyspace", async (scope) => {
+  const { ask, parts, serverOf } = scene();
+  assert.match(
+    await refusalOf(restoredCluster(scope, parts[0], 1)),
+    /has only shard 0 of 3; .*kv keyspace restore/,
+  );
+  assert.match(await restoreAt(serverOf(2), "one", { file: parts[0] }), /^shard 0 of keyspace one/);
+  const { problems } = (await ask(1, "GET /v1/health")).json();
+  assert.match(String(problems), /keyspace one, shards 1, 2: missing/);
+  // A program that calls the routes itself may leave out the layout.
+  const url = `${endpointOf(serverOf(2))}/v1/keyspaces/two`;
+  await fetch(`${url}/backup?upload=u&offset=0`, { method: "PUT", body: readFileSync(parts[0]) });
+  const headers = { "content-type": "application/json" };
+  const answer = await fetch(`${url}/restore`, { method: "POST", headers, body: '{"upload":"u"}' });
+  assert.match(await answer.text(), "has 3 shards of depth 1, but this one has one shard");
+});
+
+test("a restore that stops names all shards that it has not tried", async () => {
+  const answer = await restoreEach({ shard: undefined, shardCount: 4 }, async (shard) =>
+    shard === 0
+      ? ({ ok: true, answer: { shard } } as Awaited<ReturnType<typeof sendRestore>>)
+      : { ok: false, code: "no_space", detail: "the disk is full" },
+  );
+  assert.is(
+    answer.ok || answer.detail,
+    "restored shard 0, but not shard 1: the disk is full; not tried: shards 2, 3",
   );
 });
 
