@@ -26,5 +26,5 @@ export function parseFollowedKeyspaces({ text, from }: Setting) {
 export function parseRate({ text, from }: Setting): number {
   const bytes = parseBytes(text) ?? 0;
   if (bytes >= rateBytesMin && bytes <= rateBytesMax) return bytes;
-  throw new UsageError(`${from}: "${text}" is not a rate from 64 KiB to 1000 GB, such as 10MB`);
+  throw new UsageError(`${from}: "${text}" is not a rate from 65536 bytes to 1000GB, such as 10MB`);
 }

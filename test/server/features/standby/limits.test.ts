@@ -33,7 +33,11 @@ test("each rate that a standby accepts is accepted by its source", async () => {
   assert.equal(asked, [65_536, 1e12]);
   asked.push(parseRate({ text: "1000GB", from: "the rate" }));
   for (const text of ["1001GB", "999999999999GB", "10", "10M", "-1MB", ""])
-    assert.throws(() => parseRate({ text, from: "the rate" }), /is not a rate from 64 KiB/, text);
+    assert.throws(
+      () => parseRate({ text, from: "the rate" }),
+      /is not a rate from 65536 bytes/,
+      text,
+    );
 
   const source = { follow: async () => notStandby } as unknown as SourcePort;
   for (const rate of asked) {
