@@ -341,6 +341,39 @@ test("a slow watcher falls back to the disk in the middle of a revision, and mis
   scene.checkEvents([...first, ...(watcher.drain() as ChangeEvent[])], all, 0);
 });
 
+test("a watcher that searches the disk for long reports how far it has come, but not within a revision", () => {
+  const scene = new HistoryScene();
+  fill(scene, 1_500);
+  const large = "x".repeat(200_000);
+  const match = scene.transact(...["a", "b", "c"].map((key) => textPut(`rare/${key}`, large)));
+  fill(scene, 10);
+  scene.catchUp();
+  const opened = scene.watches.open({ kind: "prefix", prefix: "rare/" }, 0, false);
+  if (!opened.ok) throw new Error(opened.error);
+  const { watcher } = opened;
+  const told: [type: string, revision: number][] = [];
+  const take = (): void =>
+    watcher.take((batch) => {
+      if (typeof batch === "string") throw new Error(batch);
+      for (const { type, revision } of batch) told.push([type, revision]);
+      take();
+    });
+  take();
+  while (told.filter(([type]) => type === "put").length < 3) {
+    watcher.takeTurn();
+    watcher.progress();
+  }
+  const first = told.findIndex(([type]) => type === "put");
+  assert.ok(
+    told.slice(0, first).some(([, revision]) => revision > 0 && revision < match),
+    "a watch that begins again continues the search",
+  );
+  assert.equal(
+    told.slice(first, first + 3),
+    [match, match, match].map((revision) => ["put", revision]),
+  );
+});
+
 test("a watcher that falls behind the history on disk is ended", () => {
   const scene = new HistoryScene({ historyBytesMax: 20_000 });
   const watcher = watcherOf(scene, all, 0);

@@ -75,7 +75,8 @@ export class Watcher {
   #toldRevision: Index;
   /** The client also has this many changes of the next revision that has matching ones. */
   #toldCount = 0;
-  #owesProgress = true;
+  /** A `progress` event is sent `atEnd`, when the client has all changes. One that is due `now` also interrupts a search on disk. */
+  #owedProgress: "atEnd" | "now" | null = "atEnd";
   /** The client waits for the next batch. */
   #waiting: ((batch: WatchBatch) => void) | null = null;
   #end: WatchEnd | null = null;
@@ -113,9 +114,9 @@ export class Watcher {
     return this.#waiting !== null;
   }
 
-  /** Sends a `progress` event as soon as the client has all changes. */
+  /** Sends a `progress` event as soon as the client has all changes that were found. */
   progress(): void {
-    this.#owesProgress = true;
+    this.#owedProgress = "now";
     this.deliver();
   }
 
@@ -206,12 +207,19 @@ export class Watcher {
     const mayRead = hasTurn && stored?.isBehind === false;
     const found = mayRead ? stored.reader.changesAfter(place, selection) : undefined;
     if (found === undefined || found.changes.length === 0) awaitTurn(this);
-    if (found === undefined) return [];
+    if (found === undefined) return this.#progressOfSearch();
     this.#toldRevision = found.next.revision;
     this.#toldCount = found.next.count;
     return found.changes.map(({ type, key, row, revision, isLast, rowBefore, revisionsBefore }) => {
       return { type, key, row, revision, isLast, before: rowBefore, revisionsBefore };
     });
+  }
+
+  /** A search without a match may take so long that a client would take the node for silent, and begin it again. */
+  #progressOfSearch(): WatchEvent[] {
+    if (this.#owedProgress !== "now" || this.#toldCount > 0) return [];
+    this.#owedProgress = "atEnd";
+    return [{ type: "progress", revision: this.#toldRevision }];
   }
 
   #take(): WatchEvent[] {
@@ -258,8 +266,9 @@ export class Watcher {
     }
     if (this.#queue.length > 0 || this.#scanPlace !== null) return events;
     this.#toldRevision = appliedIndex();
-    if (this.#owesProgress) events.push({ type: "progress", revision: this.#toldRevision });
-    this.#owesProgress = false;
+    if (this.#owedProgress !== null)
+      events.push({ type: "progress", revision: this.#toldRevision });
+    this.#owedProgress = null;
     return events;
   }
 
