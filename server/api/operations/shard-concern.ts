@@ -13,6 +13,8 @@ import type { Arrived, OperationAnswer } from "./operation.ts";
 export type ShardConcern =
   /** A key, or the name of a lock, an election or a series. */
   | { readonly key: string }
+  /** Keys that the operation would execute one by one. Unless one shard has all, the request fails as a whole. */
+  | { readonly keys: readonly string[] }
   /** Without a whole shard key, it concerns all shards. */
   | { readonly selection: RowSelection }
   /** A revision, or the id of a lease. */

@@ -113,15 +113,16 @@ function isSmallTransaction({ head, body }: BatchedRequest): boolean {
   );
 }
 
-/** The first item that names a key decides. Items of other shards fail by themselves. */
+/** A client that knows no shards sends the items of a rejected batch alone, but not an item that has failed in it. */
 export function concernOfRequests({ body, requester }: Arrived): ShardConcern {
   const batch = body instanceof Uint8Array ? requestsInBatch(body) : body;
+  const keys: string[] = [];
   for (const { operation, ...item } of batch.ok ? batch.requests : []) {
     const input = targetValues(operation, item.target);
     const concern = input.ok && operation.shardBy?.(input.values, { ...item, requester });
-    if (typeof concern === "object" && "key" in concern) return concern;
+    if (typeof concern === "object" && "key" in concern) keys.push(concern.key);
   }
-  return "any";
+  return { keys };
 }
 
 /** Answers an item with the rights of its batch. */

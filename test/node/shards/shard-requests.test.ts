@@ -226,7 +226,10 @@ test("a batch, and a request for series, need one shard", async () => {
     await done(shop(request, body));
   assert.is((await shop("GET /v1/kv/cart/bob/b")).text, "3");
   const items = ["cart/di/b", "cart/ada/b"].map((key) => ["PUT", `/v1/kv/${key}`, 0, once]);
-  const each = await shop("POST /v1/batch/requests", batch(items));
+  const { keys } = await crosses(shop("POST /v1/batch/requests", batch(items)));
+  assert.equal(keys, ["cart/di/b", "cart/ada/b"]);
+  assert.is((await shop("GET /v1/kv/cart/di/b")).status, 404);
+  const each = await shard(2)("POST /v1/batch/requests", batch(items));
   assert.match(each.text, /^\[\{"key":"cart\/di\/b".*"code":"cross_shard".*"not_applied"\}\]/);
   assert.is(shardIn(await below("shop", { node: 3 })("POST /v1/batch/calls", batch([]))), 2);
 });
