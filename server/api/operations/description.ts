@@ -18,6 +18,7 @@ import {
 } from "../../store/field.ts";
 import { isWrite } from "../http/answer.ts";
 import { requestKeyField } from "./common-fields.ts";
+import { layoutHeader } from "./keyspace-request.ts";
 import {
   methodOf,
   templateOf,
@@ -68,6 +69,28 @@ const idempotencyHeader = {
       "A key is kept for a day, or for 10 minutes if it begins with `kv-10m-`.",
   ),
 };
+
+const layoutHeaders = {
+  [layoutHeader]: documented(
+    v.string(),
+    "Only in a keyspace with several shards: `COUNT; depth=SEGMENTS`.",
+  ),
+};
+
+const mergedHeaders = {
+  "X-KV-Revisions": documented(
+    v.string(),
+    "In place of `X-KV-Revision`, if the answer is merged from all shards: the revision of each, with commas.",
+  ),
+};
+
+/** Adds the headers that a successful answer has in a keyspace with several shards. */
+function withShardHeaders(content: Content, operation: HttpOperation): Content {
+  if (operation.shardBy === undefined) return content;
+  const { headers = {} } = content;
+  const isMerged = operation.overShards !== undefined && "X-KV-Revision" in headers;
+  return { ...content, headers: { ...headers, ...(isMerged && mergedHeaders), ...layoutHeaders } };
+}
 
 const mapValues = <From, To>(record: Readonly<Record<string, From>>, map: (value: From) => To) =>
   Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value)]));
@@ -165,11 +188,14 @@ class Description {
       }),
       ...operation.errors,
     };
-    const answers: Readonly<Record<string, Content>> = {
+    const answers: Record<string, Content> = {
       ...(answer && { [answer.status]: { ...answer, types: { [json]: answer.schema } } }),
       ...mapValues(errors, (text) => ({ description: text, types: problemTypes })),
       ...operation.ownAnswers,
     };
+    for (const [status, content] of Object.entries(answers)) {
+      if (Number(status) < 300) answers[status] = withShardHeaders(content, operation);
+    }
     const requestBody = body === undefined ? ownBody : { types: { [json]: bodySchema(body) } };
     return {
       operationId: isHead ? `${id}Head` : id,

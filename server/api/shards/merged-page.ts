@@ -42,7 +42,7 @@ export interface PageQuestion<Json, Item> {
   readonly reverse?: boolean;
   readonly entriesOf: (json: Json) => PageEntry<Item>[];
   /** Makes the request for a shard. Names beyond `last` are not needed. */
-  readonly read?: (last: string | null) => ShardRead;
+  readonly read?: (shard: number, last: string | null) => ShardRead;
 }
 
 export interface MergedPage<Item> extends MergedMeta {
@@ -119,7 +119,7 @@ class PageMaker<Json extends ShardPage, Item> {
     const headers = {
       [pageBytesHeader]: String(Math.ceil(share * this.#shards.limits.listBytesMax)),
     };
-    const own = read?.(this.#last) ?? {};
+    const own = read?.(shard, this.#last) ?? {};
     const query = { ...own.query, ...cursorIf(after), limit };
     const asked = readOfShard(shard, this.#call, { ...own, query, headers });
     const part = await jsonOfShard(this.#shards, shard, asked);

@@ -5,7 +5,9 @@
 
 import * as v from "valibot";
 import { refusedConditions } from "../../api/headers.ts";
+import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
+import { revisedFields } from "../../api/operations/listing-fields.ts";
 import {
   readOptionsIn,
   recencyHeaders,
@@ -16,7 +18,7 @@ import { defaultLimits } from "../../limits.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
 import type { Failure } from "../../store/failure.ts";
-import { documented, withTraits } from "../../store/field.ts";
+import { documented, namedObject, natural, withTraits } from "../../store/field.ts";
 import { folderOfPath } from "../../store/format/key-path.ts";
 import type { Store, DeleteRangeAnswer } from "../../store/store.ts";
 import { beyondHistory, deletedKind, keyReadFields } from "./fields.ts";
@@ -101,10 +103,13 @@ export const deleteBelow = operation({
   summary: "Deletes all keys below a path, in several log entries",
   description:
     "With an idempotency key, in one log entry: deletes all keys or, if there are too many, none. " +
-    "If the keys can be on several shards, each deletes its part, and the answer has `revisions` in place of `revision`.",
+    "If the keys can be on several shards, each deletes its part.",
   route: "DELETE /v1/kv/{folder}/:",
   ...ofFolder,
-  answer: deletedKind,
+  answer: writtenKind(
+    deletedKind.description,
+    namedObject("DeletedFolder", { deleted: natural, ...revisedFields }),
+  ),
   ignoresBody: true,
   overShards: (shards, _, call) => mergedDeletion(shards, call),
   async run({ store }, { folder: prefix }, { head, once }) {

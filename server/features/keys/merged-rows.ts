@@ -43,26 +43,32 @@ function upTo(last: string, options: ListRowsOptions): RowSelection {
 }
 
 /** The shards get all parameters of `call`. A listing changes only those that a folder or a further page needs. */
-export const mergedRows = (shards: AllShards, call: Arrived): RowSource => ({
-  count: () => mergedCount(shards, call),
-  async list(options) {
-    const { prefix, keysOnly: keys, after = null, reverse = false } = options;
-    const { limit = defaultLimits.listRowsDefault } = options;
-    const read = (last: string | null) => {
-      const bounds = last === null ? {} : upTo(last, options);
-      // A shard rejects a range within a shard key of another shard.
-      const isWide = shardKeyOfSelection({ ...options, ...bounds }, shards.layout.depth) === null;
-      return { path: "/v1/kv", query: { prefix, keys, ...(isWide && bounds) } };
-    };
-    const page = await mergedPage(shards, call, { after, limit, reverse, entriesOf, read });
-    if (!page.ok) return page;
-    const { entries, last, ...meta } = page;
-    return {
-      ...meta,
-      rows: entries.flatMap(({ item }) => (item === null ? [] : [rowOfJson(item)])),
-      prefixes: entries.flatMap(({ name, item }) => (item === null ? [name] : [])),
-      more: last !== null,
-      last: last ?? entries.at(-1)?.name ?? null,
-    };
-  },
-});
+export function mergedRows(shards: AllShards, call: Arrived): RowSource {
+  /** The revisions of the first page. A later local page may come from another replica, which must not be older. */
+  let first: readonly number[] | undefined;
+  return {
+    count: () => mergedCount(shards, call),
+    async list(options) {
+      const { prefix, keysOnly: keys, after = null, reverse = false } = options;
+      const { limit = defaultLimits.listRowsDefault } = options;
+      const read = (shard: number, last: string | null) => {
+        const bounds = last === null ? {} : upTo(last, options);
+        // A shard rejects a range within a shard key of another shard.
+        const isWide = shardKeyOfSelection({ ...options, ...bounds }, shards.layout.depth) === null;
+        const query = { prefix, keys, min_revision: first?.[shard], ...(isWide && bounds) };
+        return { path: "/v1/kv", query };
+      };
+      const page = await mergedPage(shards, call, { after, limit, reverse, entriesOf, read });
+      if (!page.ok) return page;
+      const { entries, last, ...meta } = page;
+      if (options.level === "local") first ??= meta.revisions;
+      return {
+        ...meta,
+        rows: entries.flatMap(({ item }) => (item === null ? [] : [rowOfJson(item)])),
+        prefixes: entries.flatMap(({ name, item }) => (item === null ? [name] : [])),
+        more: last !== null,
+        last: last ?? entries.at(-1)?.name ?? null,
+      };
+    },
+  };
+}

@@ -5,11 +5,14 @@ import * as assert from "uvu/assert";
 import { revisionsOfShard } from "../../../../client/values/shard-key.ts";
 import { SeededRandom } from "../../../../lab/world/random.ts";
 import { jsonAnswer } from "../../../../server/api/operations/answer-kinds.ts";
+import { withHeaders } from "../../../../server/api/operations/with-headers.ts";
 import { cursorAfter } from "../../../../server/api/query.ts";
 import { shardsAskedMax } from "../../../../server/api/shards/each-shard.ts";
 import { mergedPagesBytesMax } from "../../../../server/api/shards/merged-page.ts";
+import { openApi } from "../../../../server/app/openapi.ts";
 import { compareKeys } from "../../../../server/state/commands/key-range.ts";
 import { staleFailure } from "../../../../server/store/failure.ts";
+import { queryOf } from "../../../../server/store/format/key-path.ts";
 import { client } from "../../asker.ts";
 import { MapShards } from "./map-shards.ts";
 
@@ -224,6 +227,43 @@ test("min_revision binds the shard that it names, and a read at a revision is re
     const none = await jsonOf(shards.merged(`GET ${target}min_revision=${3 * revisionsOfShard}`));
     assert.equal([none["status"], none["field"]], [400, "min_revision"]);
   }
+});
+
+test("later pages of a local stream are at least as new as the revisions in its header", async () => {
+  const shards = await filled(2, 40, { listBytesMax: 20 });
+  const bounds = [new Set<string | null>(), new Set<string | null>()];
+  const firstOf = (shard: number): number => shard * revisionsOfShard + 7;
+  shards.intercept = async (shard, { target }, ask) => {
+    const asked = new URLSearchParams(queryOf(target));
+    if (asked.has("cursor")) bounds[shard]?.add(asked.get("min_revision"));
+    const revision = firstOf(shard) + Number(asked.has("cursor"));
+    return withHeaders(ask(), { "X-KV-Revision": String(revision) });
+  };
+  const answer = await shards.merged("GET /v1/kv/:?level=local");
+  assert.is(((await answer.json()) as string[]).length, 40);
+  assert.is(answer.headers.get("x-kv-revisions"), `${firstOf(0)},${firstOf(1)}`);
+  assert.equal(
+    bounds.map((each) => [...each]),
+    [0, 1].map((shard) => [String(firstOf(shard))]),
+  );
+});
+
+test("the OpenAPI document has the headers and fields of merged answers", () => {
+  type Described = { responses: { 200: { headers: object; content: Record<string, object> } } };
+  const { paths, components } = openApi("1") as {
+    paths: Record<string, Record<string, Described>>;
+    components: { schemas: Record<string, { required: string[]; properties: object }> };
+  };
+  const answerOf = (method: string, path: string) => paths[path]?.[method]?.responses[200];
+  const deletion = answerOf("delete", "/v1/kv/{folder}/:");
+  for (const answer of [deletion, answerOf("get", "/v1/kv"), answerOf("get", "/v1/locks")]) {
+    for (const name of ["X-KV-Revisions", "X-KV-Shards"])
+      assert.ok(name in (answer?.headers ?? {}), name);
+  }
+  const [, name = ""] = /schemas\/(\w+)/.exec(JSON.stringify(deletion?.content)) ?? [];
+  const { required, properties = {} } = components.schemas[name] ?? {};
+  assert.equal(required, ["deleted"]);
+  assert.ok("revisions" in properties);
 });
 
 test("a folder is deleted on all shards, and a failure says whether a part was", async () => {
