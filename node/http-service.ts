@@ -57,6 +57,7 @@ import {
   ownReport,
   reportIn,
 } from "../server/replica/members/node-report.ts";
+import type { SharedResources } from "../server/replica/sharing/shared-resources.ts";
 import type { RequestBugs } from "./request-bugs.ts";
 import type { NodeObjects } from "./server-options.ts";
 import { servedFetch } from "./served-fetch.ts";
@@ -70,6 +71,7 @@ export interface HttpServiceOptions {
   readonly limits: Http1Limits;
   readonly store: NodeStore;
   readonly shards: NodeShards;
+  readonly shared: Pick<SharedResources, "watcherCount">;
   readonly network: Network;
   readonly objects: () => Pick<NodeObjects, "keyspace" | "port">;
   readonly backups: NodeBackups;
@@ -372,7 +374,7 @@ export class HttpService {
       wrongTokens: this.gate.wrongTokens.total,
       certificates: this.certificates,
       admission: this.#admission,
-      watchers: store.watcherCount,
+      watchers: this.#options.shared.watcherCount,
       keys: store.keyCount,
     });
   }

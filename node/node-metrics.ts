@@ -42,7 +42,7 @@ export interface NodeFigures {
   /** Null without HTTPS. */
   readonly certificates: Pick<CertificateFiles, "remainingMs" | "hasFailed"> | null;
   readonly pendingWrites: number;
-  /** Watches, and reads that wait for a change. */
+  /** Watches, and reads that wait for a change, on all replicas of the node. */
   readonly watchers: number;
   /** Null while they are being counted. */
   readonly keys: number | null;

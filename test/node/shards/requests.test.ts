@@ -114,6 +114,7 @@ scenario("every node answers for a keyspace, and rejects what is wrong", async (
   const leaving = new AbortController();
   await fetch(`http://127.0.0.1:${nodes.portOf(1)}/keyspaces/shop/v1/watch`, leaving);
   assert.is(store.watcherCount, 1);
+  assert.match((await ask(3, "GET /metrics")).text, /^kv_watchers 1$/m);
   leaving.abort();
   await until("the watch ends with its client", settleMs, () => store.watcherCount === 0);
 
