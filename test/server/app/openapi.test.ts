@@ -108,7 +108,7 @@ test("each operation takes the query parameters that it names, and no others", a
     // What is not read is not looked at: these routes are asked without a query.
     if (own.length === 0 && !["get", "put", "delete"].includes(operation.operationId)) continue;
     // Released versions ignore every parameter of these operations.
-    if (["removeMember", "ready", "backup"].includes(operation.operationId)) continue;
+    if (["members", "removeMember", "ready", "backup"].includes(operation.operationId)) continue;
     for (const name of names) {
       const isTaken = await takes(method, exampleOf(template), name, own.includes("op"));
       assert.is(isTaken, own.includes(name), `${method} ${template}?${name}`);
