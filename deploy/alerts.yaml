@@ -97,10 +97,13 @@ groups:
           summary: The certificate of {{ $labels.instance }} expires within a week, or its new files cannot be used
           description: Renew it with kv cert node. The log of the node says what is wrong with the files.
 
+      # Data that has not been current since the start of the standby has no age.
       - alert: KvStandbyLags
         expr: >-
           (kv_standby_lag_seconds > 60 or kv_standby_connected == 0
-          or kv_standby_shard_lag_seconds > 60 or kv_standby_shard_connected == 0)
+          or kv_standby_shard_lag_seconds > 60 or kv_standby_shard_connected == 0
+          or (kv_standby_connected unless kv_standby_lag_seconds)
+          or (kv_standby_shard_connected unless kv_standby_shard_lag_seconds))
           unless ignoring (keyspace, shard) kv_standby_suspended == 1
         for: 5m
         labels: { severity: warning }

@@ -25,7 +25,7 @@ import { parseRate } from "../../node/config/follow-settings.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { subcommand } from "../command-line/subcommand.ts";
-import { RemoteStore } from "../remote/remote-store.ts";
+import { RemoteStore, type RemoteOptions } from "../remote/remote-store.ts";
 import { refuse } from "./client-commands.ts";
 
 const standbyActions = {
@@ -82,8 +82,9 @@ async function answerTo(
   if (action === "list") return shown(await followersOf(endpoints), followersText);
   if ((action === "suspend" || action === "resume") && word !== undefined)
     return shown(await changedFollowers(endpoints, word, action), followersText);
-  const nodes = nodesAt(endpoints);
-  if (action !== "promote") return shown(answerIn(await changed(nodes, action, word)), standbyText);
+  if (action !== "promote")
+    return shown(answerIn(await changed(nodesAt(endpoints), action, word)), standbyText);
+  const nodes = nodesAt(endpoints, { timeoutMs: promotionMs });
   const force = isForced ? "" : undefined;
   return shown(answerIn(await sendOperation(nodes, promoteStandby, { force })), promotedText);
 }
@@ -100,11 +101,14 @@ const argumentOf: {
 
 const isAction = (word: string): word is Action => Object.hasOwn(standbyActions, word);
 
+/** A promotion rewrites the files of each shard, and the node answers only after the last one. */
+const promotionMs = 120_000;
+
 type Nodes = Pick<CommandStore, "send">;
 
 /** Each request goes to one node at a time, because every node answers for itself. */
-function nodesAt(endpoints: readonly string[]): Nodes {
-  const store = new RemoteStore(endpoints, { idempotencyKeys: false });
+function nodesAt(endpoints: readonly string[], more: RemoteOptions = {}): Nodes {
+  const store = new RemoteStore(endpoints, { ...more, idempotencyKeys: false });
   return { send: (request, options) => store.send({ ...request, isExclusive: true }, options) };
 }
 

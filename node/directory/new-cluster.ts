@@ -63,7 +63,7 @@ export function becomeCluster(options: SurvivorOptions): Identity {
   );
   const first = { members: configuration([member]), wallMs: systemClock.wallMs() };
   recoverGroup({ ...groupIn(options, { ...made, formerOwner }), ...first }, (catalog) =>
-    shards.length === 0 ? catalog : withPromotedShards(catalog, shards, clusterId),
+    promotedGroups === undefined ? catalog : withPromotedShards(catalog, shards, clusterId),
   );
   writeIdentity(disk, path, made);
   return made;

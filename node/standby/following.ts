@@ -16,7 +16,7 @@ import { index } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
 import { replicasOnNodeMax } from "../../server/features/keyspaces/placement.ts";
 import { FollowedShards, keyspacesWithout } from "../../server/features/standby/followed-shards.ts";
-import { progressOf, shardWarning } from "../../server/features/standby/progress.ts";
+import { progressOf } from "../../server/features/standby/progress.ts";
 import { SendRate } from "../../server/features/standby/send-rate.ts";
 import { Standby } from "../../server/features/standby/standby.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
@@ -162,7 +162,7 @@ export class Following implements StandbyPort {
       ...unknown.map(
         (name) => `--follow-keyspaces names ${name}, but the source has no such keyspace`,
       ),
-      ...this.#shards.infos.flatMap((info) => shardWarning(info) ?? []),
+      ...this.#shards.warnings,
     ];
   }
 
@@ -447,14 +447,19 @@ export class Following implements StandbyPort {
     if (revisions.length + refusals.length === 0) return null;
     // One node of the source may lack entries that another one has.
     const newest = Math.max(0, ...revisions);
-    const missing = (this.#shards?.infos ?? []).reduce(
+    const infos = this.#shards?.infos ?? [];
+    const missing = infos.reduce(
       (sum, { lagEntries }) => sum + lagEntries,
       Math.max(0, newest - (this.#options.running()?.node.appliedIndex ?? 0)),
     );
+    const unknown = new Set(infos.flatMap(({ keyspace, lagKnown }) => (lagKnown ? [] : keyspace)));
+    const lacked = `${counted(missing, "entry", "entries")} that this node lacks`;
+    const count =
+      unknown.size === 0
+        ? lacked
+        : `at least ${lacked}; the lag of ${[...unknown].join(", ")} is unknown`;
     const has =
-      revisions.length > 0
-        ? `has ${counted(missing, "entry", "entries")} that this node lacks`
-        : `does not say what this node lacks (${refusals[0]})`;
+      revisions.length > 0 ? `has ${count}` : `does not say what this node lacks (${refusals[0]})`;
     const names = this.#shards?.missing ?? [];
     const detail =
       `the source still answers, and ${has}; ` +

@@ -145,7 +145,8 @@ export class HttpSource implements Source {
       if (info.group !== this.#shard?.group)
         return problem("has replaced this shard by a restored one");
       this.#through = directories;
-      this.#options.toldHttps(https);
+      // While the source changes to HTTPS, the nodes that answer for its shards disagree.
+      if (this.#shard === null) this.#options.toldHttps(https);
       return { clusterId, revision, members, isLeader, asksForTokens, https, origin };
     } catch (error) {
       return problem(`sent no valid answer (${reasonOf(error)})`);

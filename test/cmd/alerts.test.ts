@@ -94,6 +94,8 @@ const scenes: readonly (readonly [alert: string | null, differing: Record<string
   ["KvStandbyLags", { kv_standby_lag_seconds: "61x40" }],
   ["KvStandbyLags", { 'kv_standby_shard_connected{shard="1"}': "0x40" }],
   ["KvStandbyLags", { 'kv_standby_shard_lag_seconds{shard="1"}': "61x40" }],
+  ["KvStandbyLags", { kv_standby_lag_seconds: "_x40" }],
+  ["KvStandbyLags", { 'kv_standby_shard_lag_seconds{shard="1"}': "_x40" }],
   [null, { kv_standby_connected: "0x40", kv_standby_suspended: "1x40" }],
   [null, { 'kv_standby_shard_connected{shard="1"}': "0x40", kv_standby_suspended: "1x40" }],
   ["KvSlowWrites", { 'kv_raft_commit_duration_seconds_bucket{le="0.05"}': "0+98x40" }],

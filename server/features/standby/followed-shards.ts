@@ -19,7 +19,7 @@ import type { CatalogTable } from "../../state/catalog/catalog-table.ts";
 import { keyspaceNames, type Shard } from "../../state/catalog/catalog.ts";
 import { lackOfStandby, type FollowedShardInfo } from "../../store/standby.ts";
 import type { OfferedNode } from "./offer.ts";
-import { progressOf } from "./progress.ts";
+import { progressOf, shardWarning } from "./progress.ts";
 import type { StandbyOptions } from "./standby-options.ts";
 import { Standby } from "./standby.ts";
 
@@ -75,8 +75,10 @@ export class FollowedShards {
   #chosen: readonly ChosenShard[] = [];
   /** Runs only if the source has keyspaces. */
   #retries: Timer | null = null;
-  /** The last warning about keyspaces that are not followed. */
-  #warning = "";
+  /** The last warnings about keyspaces that are not followed. */
+  #logged: readonly string[] = [];
+  /** The warning about chosen keyspaces that do not fit, if there are any. */
+  #overLimit: readonly string[] = [];
   #isScheduled = false;
   #isClosed = false;
 
@@ -159,6 +161,11 @@ export class FollowedShards {
       const node = replicas.at(group)?.offered?.node;
       return { keyspace, shard: number, ...progressOf(status, node, start.index) };
     });
+  }
+
+  /** The findings of `kv health`. */
+  get warnings(): string[] {
+    return [...this.#overLimit, ...this.infos.flatMap((info) => shardWarning(info) ?? [])];
   }
 
   #follow(): void {
@@ -250,22 +257,29 @@ export class FollowedShards {
     this.#failures.set(group, { detail, againMs: clock.monotonicMs() + reopenMs });
   }
 
-  /** Names the keyspaces that this standby does not try to get. */
-  #warnOfLack(): void {
-    const { chosen, clusterId, shardsMax, table, warn } = this.#options;
-    const names = keyspacesWithout(
+  /** The keyspaces that this standby could get, but does not try to. */
+  get #leftOut(): string[] {
+    const { clusterId, table } = this.#options;
+    const groups = new Set(this.#chosen.map(({ shard }) => shard.group));
+    return keyspacesWithout(
       table,
       (shard) =>
-        shard.founders === null ||
-        shard.clusterId !== clusterId ||
-        this.#chosen.some((each) => each.shard === shard),
+        shard.founders === null || shard.clusterId !== clusterId || groups.has(shard.group),
     );
-    const why = names.some((name) => chosen?.includes(name) ?? true)
-      ? `it follows at most ${shardsMax} shards; choose with --follow-keyspaces`
-      : "--follow-keyspaces leaves that out";
-    const warning = names.length === 0 ? "" : `${lackOfStandby(names)}, because ${why}`;
-    if (warning !== "" && warning !== this.#warning) warn(warning);
-    this.#warning = warning;
+  }
+
+  #warnOfLack(): void {
+    const { chosen, shardsMax, warn } = this.#options;
+    const names = this.#leftOut;
+    const isWanted = (name: string) => chosen?.includes(name) ?? true;
+    const lack = (some: string[], why: string) =>
+      some.length === 0 ? [] : [`${lackOfStandby(some)}, because ${why}`];
+    const limit = `it follows at most ${shardsMax} shards; choose with --follow-keyspaces`;
+    const unwanted = names.filter((name) => !isWanted(name));
+    this.#overLimit = lack(names.filter(isWanted), limit);
+    const all = [...this.#overLimit, ...lack(unwanted, "--follow-keyspaces leaves that out")];
+    for (const text of all) if (!this.#logged.includes(text)) warn(text);
+    this.#logged = all;
   }
 }
 

@@ -33,11 +33,14 @@ export function progressOf(
 
 /** The finding of `kv health` about a followed shard. Null if it is in good order, or if an operator has suspended it. */
 export function shardWarning(info: FollowedShardInfo): string | null {
-  const { keyspace, shard, state, problem, revision, lagMs } = info;
+  const { keyspace, shard, state, problem, revision, lagEntries, lagMs } = info;
   const finding = (text: string) =>
     `keyspace ${keyspace}, shard ${shard}: ${text}${problem === null ? "" : ` (${problem})`}`;
   if (revision === 0) return finding("this standby has no data of it yet");
   if (state === "connecting") return finding("this standby is not connected to its source");
-  const isOld = (lagMs ?? 0) > oldMs && (state === "following" || state === "copying");
+  if (state !== "following" && state !== "copying") return null;
+  if (lagMs === null && (lagEntries > 0 || state === "copying"))
+    return finding("this standby has not caught up since its start");
+  const isOld = (lagMs ?? 0) > oldMs;
   return isOld ? finding(`the data of this standby is more than ${oldMs / 1000} s old`) : null;
 }

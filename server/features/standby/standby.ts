@@ -43,6 +43,8 @@ const retryMs = 500;
 const refusedMs = 5_000;
 /** Time after which the source is asked again if it needs a newer version of this node. */
 const outdatedMs = 60_000;
+/** The node drops a copy that pauses for long. So a copy waits at most this long for the shared rate, and the others longer. */
+const copyPauseMsMax = 2_000;
 
 export class Standby implements Network {
   readonly #options: StandbyOptions;
@@ -315,7 +317,8 @@ export class Standby implements Network {
     pace?.sent(bytes);
     if (!pace || pace.waitMs === 0) return this.#read();
     connection.isPaced = true;
-    this.#options.clock.after(pace.waitMs, () => {
+    const pauseMs = Math.min(pace.waitMs, connection.kind === "copy" ? copyPauseMsMax : Infinity);
+    this.#options.clock.after(pauseMs, () => {
       connection.isPaced = false;
       this.#read();
     });

@@ -124,6 +124,21 @@ test("a token that may not read all keys is named as the reason, and the source 
   });
 });
 
+test("the scheme of the members does not change with the node that answers for a shard", async () => {
+  const answer: RequestListener = ({ url = "" }, response) => {
+    const ofShard = url.startsWith("/keyspaces/") && { group: 1, https: false };
+    response.end(JSON.stringify({ ...described, https: true, ...ofShard }));
+  };
+  const told: boolean[] = [];
+  const run = async (source: HttpSource, address: string): Promise<void> => {
+    const shard = source.ofShard({ name: "mail", group: 1, keyspace: 1, number: 0 });
+    await source.info(address);
+    assert.is(await new Promise((resolve) => shard.newest(address, resolve)), described.revision);
+  };
+  await withSource(answer, run, { toldHttps: (https) => void told.push(https) });
+  assert.equal(told, [true]);
+});
+
 test("an address that was learned gets the token only after it has named the cluster", async () => {
   const token = `kv_${"0".repeat(12)}_${"A".repeat(43)}`;
   const seen: string[] = [];

@@ -38,6 +38,22 @@ test("streams that share a rate carry no more together than one of them may", ()
   assert.ok(tookMs > 10_000 && tookMs < 15_000, `800 KB have taken ${tookMs} ms`);
 });
 
+test("a copy arrives although other streams use up the shared rate", () => {
+  const nodes = cluster();
+  writeKeys(nodes, 300, "x".repeat(3_000));
+  const far = new SimulatedStandby(nodes);
+  const clock = nodes.time.clock();
+  const pace = new SendRate(clock, 64 << 10);
+  far.pace = pace;
+  // Twenty other streams read a message of 64 KiB each whenever they may.
+  const others = (): void => {
+    pace.sent(20 * (64 << 10));
+    clock.after(pace.waitMs, others);
+  };
+  others();
+  nodes.time.until(() => far.standby.status.copies === 1, 300_000);
+});
+
 test("the old state answers reads while a new copy arrives", () => {
   const nodes = cluster();
   writeKeys(nodes, 10, "old");
