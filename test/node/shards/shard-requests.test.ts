@@ -18,6 +18,7 @@ const nodes = shared(async (scope) => {
     { name: "shop", on: [[1], [2], [3]] },
     { name: "wide", on: Array.from({ length: 64 }, (_, at) => [1 + (at % 3)]), shardDepth: 1 },
     { name: "plain", on: [2] },
+    { name: "small", on: [[1], [2], [3]], maxBytes: 3e6 },
   );
   return started;
 });
@@ -273,6 +274,19 @@ test("an idempotency key is remembered by the shard, with and without its number
   const first = await incr(shop, "cart/ada/i");
   assert.equal(await incr(below("shop/shards/1", { node: 3 }), "cart/ada/i"), first);
   assert.is((await incr(shop, "cart/di/i"))["value"], 1);
+});
+
+test("a shard above its share of the quota accepts only deletes, and the others serve", async () => {
+  const small = below("small");
+  const value = "x".repeat(200_000);
+  let stored = 0;
+  while ((await small(`PUT /v1/kv/cart/ada/${stored}`, value)).status === 201) {
+    assert.ok(++stored < 8, "the share is a third of 3 MB");
+  }
+  assert.ok(stored >= 4, `only ${stored} values fit`);
+  await refused(small("PUT /v1/kv/cart/bob", "v"), "507 no_space not_applied", /shard 1/);
+  await done(small("PUT /v1/kv/cart/cy", value));
+  await done(small("DELETE /v1/kv/cart/ada/0"));
 });
 
 test("a queue without a whole shard key and Deno KV are rejected", async () => {
