@@ -139,7 +139,9 @@ export async function* stream<Line>(
   signal: AbortSignal,
 ): AsyncGenerator<readonly Line[]> {
   let rest = "";
-  for await (const part of open(path, { headers: { Accept: "application/x-ndjson" }, signal })) {
+  // A node watches several shards only for a reader that keeps a revision for each, as `follow.ts` does.
+  const headers = { Accept: "application/x-ndjson; shards=all" };
+  for await (const part of open(path, { headers, signal })) {
     const lines = (rest + part).split("\n");
     rest = lines.pop() ?? "";
     yield lines.map((line) => JSON.parse(line) as Line);

@@ -1,6 +1,6 @@
 /**
- * Pictures of every view of the console, in light, in dark and on a phone, for people to look at. `console.png` and `shards.png` are the
- * pictures of the manual, before `pngquant --quality 80-95` makes them smaller.
+ * Pictures of every view of the console, in light, in dark and on a phone, for people to look at. `console.png` is the picture of the
+ * manual, before `pngquant --quality 80-95` makes it smaller.
  */
 
 import { mkdtempSync } from "node:fs";
@@ -25,7 +25,7 @@ const hows: Readonly<Record<string, Parameters<typeof Pages.of>[1]>> = {
   phone: { viewport: { width: 390, height: 800 }, colorScheme: "light", deviceScaleFactor: 2 },
 };
 
-const manual = { viewport: { width: 1120, height: 500 }, deviceScaleFactor: 2 };
+const manual = { viewport: { width: 1120, height: 640 }, deviceScaleFactor: 2 };
 
 const longKey = `telemetry/eu/${"device-7f3a9c1e5b2d4f60/".repeat(3)}temperature-of-the-second-circuit`;
 
@@ -133,13 +133,12 @@ async function pictureOfShards(scope: Scope, browser: Browser, path: string): Pr
   await outcomeAt(scope, cluster, "import --keyspace shop --columns key,value", {
     input: rows.join(""),
   });
-  const look = { ...manual, viewport: { width: 1120, height: 640 } };
-  const page = await openConsole(scope, await Pages.of(browser, look), {
+  const page = await openConsole(scope, await Pages.of(browser, manual), {
     node,
     view: "#keyspaces",
   });
   await page.getByRole("row", { name: /^shop 5 ready [\d,]+ keys/ }).waitFor();
-  await page.screenshot({ path: join(path, "shards.png") });
+  await page.screenshot({ path: join(path, "console.png") });
   await node.ask("PUT", "/v1/members/6/drain");
   await cluster.node(3).kill();
   await page
@@ -173,7 +172,6 @@ await run(async (scope) => {
       return { how, cluster: await open(people, "#cluster"), other: await open(people, "#keys") };
     }),
   );
-  const inManual = await open(await Pages.of(browser, manual), "#cluster");
   const save = async (page: Page, how: string, name: string): Promise<void> => {
     // The shade behind a dialog covers the window only.
     const fullPage = name !== "many-shards" && (await page.getByRole("dialog").count()) === 0;
@@ -204,9 +202,8 @@ await run(async (scope) => {
   };
   await Promise.all([pauseFor(loadMs), ...pages.map(({ how, other }) => take(how, other))]);
   for (const { how, cluster: page } of pages) await save(page, how, "cluster");
-  await inManual.screenshot({ path: join(directory, "console.png") });
   loading.abort();
   await loaded;
   await pictureOfShards(scope, browser, directory);
-  console.log(`${pages.length * (pictures.length + 1) + 3} pictures are in ${directory}`);
+  console.log(`${pages.length * (pictures.length + 1) + 2} pictures are in ${directory}`);
 });
