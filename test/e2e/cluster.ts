@@ -73,6 +73,8 @@ export class ClusterNode {
   /** Where it listens for them: the same unless a proxy stands in between. */
   readonly raftListenPort: number;
   form: ProgramForm;
+  /** Runs in place of `form`: a service, which takes the flags of a node. */
+  program: readonly string[] | null = null;
   /** Of every process from now on. */
   environment: Record<string, string> = {};
   /** What every process from now on is started under: a program that becomes the node's own. */
@@ -122,7 +124,12 @@ export class ClusterNode {
   get command(): string[] {
     const own = ["--nodeid", String(this.id), "--data-dir", this.#cluster.dataDirectory];
     const common = ["--cluster", this.spec ?? this.#cluster.spec, ...this.#cluster.flags];
-    const command = [...commandLineOf(this.form), ...own, ...common, ...this.flags];
+    const command = [
+      ...(this.program ?? commandLineOf(this.form)),
+      ...own,
+      ...common,
+      ...this.flags,
+    ];
     if (this.raftListenPort === this.raftPort) return command;
     return [...command, "--raft", `127.0.0.1:${this.raftListenPort}`];
   }
