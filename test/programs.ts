@@ -43,6 +43,10 @@ const bench: Record<string, Program> = {
     summary: "the time to create a keyspace, and puts to one and to three with syncs of 1 ms",
     command: ["node", "test/bench/keyspaces.ts"],
   },
+  shards: {
+    summary: "CPU time and disk of the busiest of 3, 6 and 9 nodes; fails above the targets",
+    command: ["bun", "test/bench/shards/compare.ts"],
+  },
   latency: {
     summary: "one client's put beside the bare syncs and messages that it needs",
     command: ["bun", "test/bench/put-latency.ts"],
@@ -135,6 +139,11 @@ const soak: Record<string, Program> = {
   growth: {
     summary: "from 3 to 9 nodes and back under load, and the loss of one of three zones",
     command: ["node", "test/soak/growth/growth.ts"],
+  },
+  counter: {
+    summary: "the partitioned counter on six processes that are killed while replicas move",
+    command: ["node", "test/soak/partitioned-counter.ts"],
+    environment: { KV_FAULTS: "long" },
   },
   restarts: {
     summary: "ten rolling restarts under load; no request may fail",
