@@ -68,8 +68,7 @@ async function measure(round: number): Promise<Map<string, number[]>> {
     kv.close();
     cluster.end();
   }
-  const timesOf = (name: string) =>
-    sides.map(({ timesUs }) => typicalUs(timesUs.get(name) ?? []));
+  const timesOf = (name: string) => sides.map(({ timesUs }) => typicalUs(timesUs.get(name) ?? []));
   return new Map(Object.keys(cases).map((name) => [name, timesOf(name)]));
 }
 
