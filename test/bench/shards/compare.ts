@@ -2,12 +2,14 @@
  * `npm run bench -- shards [--rounds N] [--keys N] [--megabytes N] [--puts N]`: the share of the work that is left for the
  * busiest node, in clusters of 3, 6 and 9 nodes with as many shards. All nodes share this machine, so it reports no rates.
  *
- * Each cluster gets the same puts in the same order:
+ *   1. Each cluster gets `--keys` small values, and `--megabytes` of large ones. With little data, the fixed sizes of logs
+ *      would decide the disk.
+ *   2. One long round is not counted, because the runtime compiles during it.
+ *   3. The clusters take turns in the rounds. In a round, `--puts` small values for each node are overwritten at the leaders of
+ *      their shards, and a sixth as many at any node and by the client library.
  *
- *   1. `--keys` small values, and `--megabytes` of large ones. With little data, the fixed sizes of logs would decide the disk
- *   2. a round that is not counted, because the runtime compiles during it
- *   3. the rounds, in which the clusters take turns. In a round, `--puts` small values are overwritten at the leaders of their
- *      shards, and a quarter as many at any node and by the client library
+ * The puts are counted for each node, because a runtime optimizes a function after a number of calls. With equal totals, the
+ * nodes of a large cluster would run less optimized code. So a large cluster has the same data, but a longer history.
  *
  * It fails if a median misses its target, or if 1 % of the library's requests are relayed.
  */
@@ -22,7 +24,7 @@ const { rounds, keys, megabytes, puts } = numbers({
   rounds: 5,
   keys: 60_000,
   megabytes: 120,
-  puts: 9_000,
+  puts: 3_000,
 });
 const value = "x".repeat(100);
 const largeValue = "x".repeat(10_000);
@@ -38,11 +40,12 @@ const keyAt = (at: number, folder = "user"): string => `${folder}/${String(at).p
 const keysOf = (folder: string, length: number): string[] =>
   Array.from({ length }, (_, at) => keyAt(at, folder));
 
-async function playRound(cluster: ShardedCluster, seed: number, count: number) {
+async function playRound(cluster: ShardedCluster, seed: number, ofNode: number) {
+  const count = ofNode * cluster.size;
   const random = new Random(seed);
   const drawn = (length: number) => Array.from({ length }, () => keyAt(random.below(keys)));
-  const library = await cluster.putByLibrary(drawn(count / 4), value);
-  const anyNode = await cluster.putAtAnyNode(drawn(count / 4), value);
+  const library = await cluster.putByLibrary(drawn(count / 6), value);
+  const anyNode = await cluster.putAtAnyNode(drawn(count / 6), value);
   // A node flushes writes to SQLite later. So the load that decides comes last, and inherits unflushed writes as it leaves some.
   const leaders = await cluster.putAtLeaders(drawn(count), value);
   return { leaders, anyNode, library, diskBytes: cluster.diskBytes };
@@ -72,7 +75,7 @@ await run(async (scope) => {
     const cluster = await ShardedCluster.start(scope, target.size);
     await cluster.putByLibrary(keysOf("user", keys), value);
     await cluster.putByLibrary(keysOf("file", (megabytes * 1e6) / largeValue.length), largeValue);
-    await playRound(cluster, 0, 2 * puts);
+    await playRound(cluster, 0, 4 * puts);
     console.log(`${target.size} nodes are warm after ${secondsSince(startMs)}`);
     subjects.push({ ...target, cluster, played: [] as Round[] });
   }
