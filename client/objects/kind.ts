@@ -3,6 +3,8 @@
  * `object-calls.ts`.
  */
 
+import type { StandardSchema } from "../values/codec.ts";
+
 /** The arguments of a method are JSON. */
 export type ObjectMethod<S> = (self: Self<S>, ...args: never[]) => unknown;
 
@@ -31,6 +33,10 @@ export interface Kind<S = unknown, M = unknown> {
   readonly name: string;
   readonly initial: S;
   readonly methods: M;
+  /** By method: one schema for each argument. */
+  readonly args?: Readonly<Record<string, readonly StandardSchema[]>>;
+  /** The other kinds to which methods send messages, and the queues to which they add jobs. */
+  readonly sendsTo?: readonly string[];
 }
 
 /** The first argument of a method. */

@@ -32,7 +32,7 @@ import type { AnyKind } from "../../client/objects/object-run.ts";
 import type { Kind, Stub } from "../../client/objects/kind.ts";
 import { keyspaceData, localData } from "./local-data.ts";
 
-export { object, Refusal } from "./object.ts";
+export { object, Refusal } from "../../client/objects/object.ts";
 export type { Kind, ObjectMethod, ObjectMethods, ObjectRows } from "../../client/objects/kind.ts";
 export type { RowsOptions, Self, Stub } from "../../client/objects/kind.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";

@@ -1,7 +1,7 @@
 /** Simulates a service with a mistake, and prints the seed that finds it with the hash of its run. */
 
 import { runStory } from "../../lab/story-run.ts";
-import { object } from "../../node/service/object.ts";
+import { object } from "../../client/objects/object.ts";
 
 /** What a method keeps outside of its state is known to one process only. */
 let visits = 0;

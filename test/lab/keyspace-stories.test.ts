@@ -10,7 +10,7 @@ import {
   type Story,
 } from "../../lab/simulate.ts";
 import { runStory } from "../../lab/story-run.ts";
-import { object } from "../../node/service/object.ts";
+import { object } from "../../client/objects/object.ts";
 import { must } from "../../server/raft/assert.ts";
 import { rejection } from "./relayed-client.ts";
 

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { KvError } from "../../client/client.ts";
 import { simulate, StoryFailure, type Story } from "../../lab/simulate.ts";
 import { runStory } from "../../lab/story-run.ts";
-import { object, Refusal } from "../../node/service/object.ts";
+import { object, Refusal } from "../../client/objects/object.ts";
 
 const counter = object(
   "counter",

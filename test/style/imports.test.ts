@@ -96,6 +96,7 @@ const table: readonly Rule[] = [
     from: "lab/",
     may: [
       ...["lab/", "server/", "storage/", "client/", "node:", "node/local-fetch.ts"],
+      "node/service/runner/",
       ...["local-data", "object-port", "object-registry"].map((name) => `node/service/${name}.ts`),
     ],
   },
@@ -107,7 +108,7 @@ const table: readonly Rule[] = [
       ...["node:", "bun:ffi", "console/page.js", "package.json"],
     ],
   },
-  { from: "examples/", may: ["kv/"] },
+  { from: "examples/", may: ["kv/", "zod"] },
   // The page runs in browsers. It shares the small parts that need nothing else.
   { from: "console/", may: ["console/", "client/"] },
   { from: "test/", may: [""] },

@@ -7,7 +7,7 @@ import { copyOf } from "../../../client/objects/argument-copy.ts";
 import type { AnyKind } from "../../../client/objects/object-run.ts";
 import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import { simulate } from "../../../lab/simulate.ts";
-import { object } from "../../../node/service/object.ts";
+import { object } from "../../../client/objects/object.ts";
 
 class Price {
   readonly #cents = 7;

@@ -7,7 +7,7 @@ import type { AnyKind } from "../../../client/objects/object-run.ts";
 import { systemClock } from "../../../node/process/system.ts";
 import type { LocalReader } from "../../../node/running/group-keeper.ts";
 import { localData } from "../../../node/service/local-data.ts";
-import { object } from "../../../node/service/object.ts";
+import { object } from "../../../client/objects/object.ts";
 import { ObjectRegistry } from "../../../node/service/object-registry.ts";
 
 test("a call is not executed if its token is revoked while it waits", async () => {

@@ -8,7 +8,7 @@ import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
 import { changesOf } from "../../../node/service/changes.ts";
 import { localData } from "../../../node/service/local-data.ts";
-import { object } from "../../../node/service/object.ts";
+import { object } from "../../../client/objects/object.ts";
 
 const shelf = object(
   "shelf",

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { RowsOptions } from "../../../client/objects/kind.ts";
 import { simulate } from "../../../lab/simulate.ts";
-import { object } from "../../../node/service/object.ts";
+import { object } from "../../../client/objects/object.ts";
 import { kvErrorOf } from "../../client/errors.ts";
 
 const book = object(

@@ -6,7 +6,7 @@ import { KvError } from "../../../client/client.ts";
 import { shardOfRevision } from "../../../client/values/shard-key.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
 import { changesOf, type ObjectChange } from "../../../node/service/changes.ts";
-import { object } from "../../../node/service/object.ts";
+import { object } from "../../../client/objects/object.ts";
 import { must } from "../../../server/raft/assert.ts";
 
 const diary = object(

@@ -9,7 +9,7 @@
 import type { Client } from "../../../../client/client.ts";
 import { textOf } from "../../../../client/values/bytes.ts";
 import { claim } from "../../../../lab/world/trace.ts";
-import { object } from "../../../../node/service/object.ts";
+import { object } from "../../../../client/objects/object.ts";
 import type { Program, ClientScene } from "../scene.ts";
 
 export const tagList = object(

@@ -10,9 +10,9 @@
  * and any library. It has to return at once: it cannot wait for the network or a file.
  */
 
-import { copyOf } from "../../client/objects/argument-copy.ts";
-import type { AtOnce, Kind, ObjectMethods } from "../../client/objects/kind.ts";
-import { NoJson, storedJson } from "../../client/objects/stored-json.ts";
+import { copyOf } from "./argument-copy.ts";
+import type { AtOnce, Kind, ObjectMethods } from "./kind.ts";
+import { NoJson, storedJson } from "./stored-json.ts";
 
 const kindForm = /^[a-z][a-z0-9-]{0,62}$/;
 const methodForm = /^[A-Za-z]\w{0,62}$/;
@@ -78,4 +78,4 @@ function refuseDates(
 }
 
 export { defineObject as object };
-export { Refusal } from "../../client/objects/refusal.ts";
+export { Refusal } from "./refusal.ts";

@@ -1,0 +1,219 @@
+/**
+ * The keys of *pending calls*: the alarms, messages and deletions of an object that have not run yet.
+ *
+ * They have the form of jobs: a record, and a key that is sorted by time. But a queue has one shard key, and these keys have
+ * that of their object, so a method writes them in its own transaction. They need no lease, because the call and its removal
+ * are one transaction too.
+ *
+ * No id is empty, so `KIND///` is free. O stands for `{KIND/ID}`, and TIME for 14 digits:
+ *
+ *   KIND///O/TYPE/NAME                  the *record*, a `StoredCall`
+ *   KIND///O/delay/TYPE/NAME            the *delay key*, which expires when the delay of the call has passed
+ *   KIND///due.call.TIMEO/TYPE/NAME     the *index key* of an alarm, a message or a deletion
+ *   KIND///due.send.TIMEO/TYPE/NAME     the index key of an outgoing call. A shard that is down then delays no alarm
+ *   KIND///failed.TIMEO/TYPE/NAME       the index key of a call that has failed for good
+ *
+ * TIME is on the wall clock, which may be wrong. Keys never expire early, whatever the clocks say. So a call is due when its
+ * time has come and its delay key does not exist.
+ *
+ * The record is the truth. An index key that does not match its record can be deleted.
+ */
+
+import type { Condition, Operation } from "../keys/transaction.ts";
+import { objectIn } from "../values/error.ts";
+
+/** A `message` has reached its receiver. An `outgoing` message or job is still stored with its sender. */
+export type CallType = (typeof callTypes)[number];
+const callTypes = ["alarm", "message", "outgoing", "deletion"] as const;
+
+export type CallLane = "due.call" | "due.send" | "failed";
+
+export interface CallPlace {
+  readonly kind: string;
+  readonly id: string;
+  readonly type: CallType;
+  /** The name of an alarm, or the random id of a message. Empty for a deletion. */
+  readonly name: string;
+}
+
+export type CallTarget =
+  | { readonly kind: string; readonly id: string }
+  | {
+      readonly queue: string;
+      /** JSON. */
+      readonly value: string;
+      readonly delayMs: number;
+      readonly retryMs?: readonly number[];
+    };
+
+export interface StoredCall {
+  /** Milliseconds since 1970: the time of the next try, or of the failure. */
+  readonly at: number;
+  /** Empty for a deletion and a job. */
+  readonly method: string;
+  readonly args: readonly unknown[];
+  /** Whether a delay key was written with the record. */
+  readonly hasDelay?: true;
+  /** The number of tries that have failed. */
+  readonly attempt?: number;
+  /** The error of the last try. */
+  readonly error?: string;
+  readonly isFailed?: true;
+  /** The receiver of an outgoing call. */
+  readonly to?: CallTarget;
+  /** Whether the receiver has stored an outgoing call. */
+  readonly isDelivered?: true;
+}
+
+/** `revision` is that of the record. */
+export type PendingCall = CallPlace & StoredCall & { readonly revision: number };
+
+/** The conditions and operations of a transaction. They are also valid as `if` and `then` of `/v1/txn`. */
+export interface CallPlan {
+  readonly when: readonly Condition<string>[];
+  readonly do: readonly Operation<string>[];
+}
+
+/** The end of a try to run or to deliver a pending call. An outage is no such end: the promise rejects. */
+export type Fired =
+  | { readonly is: "done" }
+  /** The record does not exist, has failed, or has a later time. */
+  | { readonly is: "gone" }
+  /** The time has come, but the delay key exists. */
+  | { readonly is: "early"; readonly call: PendingCall }
+  /** The code of this process lacks the method, or the receiver in `sendsTo`. */
+  | { readonly is: "lacking"; readonly call: PendingCall }
+  | {
+      readonly is: "thrown";
+      readonly call: PendingCall;
+      readonly error: unknown;
+      /** Whether another try would fail too. */
+      readonly isFinal: boolean;
+    };
+
+/** The value of the state key while the rows of a deleted object are removed. No state is a JSON string. */
+export const tombstone = '"kv:deleting"';
+
+const contentType = "application/json";
+const timeDigits = 14;
+
+/** All keys of pending calls of a kind begin with it. */
+export const callsPrefix = (kind: string): string => `${kind}///`;
+
+const braced = (kind: string, id: string): string => `{${kind}/${id}}/`;
+
+/** The keys with the shard key of the object begin with it, except for the index keys. */
+export const recordPrefix = (kind: string, id: string, type?: CallType): string =>
+  callsPrefix(kind) + braced(kind, id) + (type === undefined ? "" : `${type}/`);
+
+export const recordKey = ({ kind, id, type, name }: CallPlace): string =>
+  recordPrefix(kind, id, type) + name;
+
+export const delayKey = ({ kind, id, type, name }: CallPlace): string =>
+  `${recordPrefix(kind, id)}delay/${type}/${name}`;
+
+export const indexPrefix = (kind: string, lane: CallLane): string => `${callsPrefix(kind)}${lane}.`;
+
+export function indexKey({ kind, id, type, name }: CallPlace, call: StoredCall): string {
+  const lane = call.isFailed ? "failed" : type === "outgoing" ? "due.send" : "due.call";
+  const time = String(call.at).padStart(timeDigits, "0");
+  return `${indexPrefix(kind, lane)}${time}${braced(kind, id)}${type}/${name}`;
+}
+
+// An id may contain braces on a keyspace without shards, but no slash.
+const keyForm =
+  /^([^/]+)\/\/\/(?:(?:due\.call|due\.send|failed)\.(\d{14}))?\{\1\/([^/]+)\}\/([a-z]+)\/(.*)$/s;
+
+function partsOfKey(key: string): { place: CallPlace; time: string | undefined } | null {
+  const [, kind = "", time, id = "", written, name = ""] = keyForm.exec(key) ?? [];
+  const type = callTypes.find((each) => each === written);
+  return type === undefined ? null : { place: { kind, id, type, name }, time };
+}
+
+/** Null if the key is not that of a record. */
+export function placeOfRecordKey(key: string): CallPlace | null {
+  const parts = partsOfKey(key);
+  return parts === null || parts.time !== undefined ? null : parts.place;
+}
+
+/** Null if the key is not an index key. */
+export function placeOfIndexKey(key: string): (CallPlace & { readonly at: number }) | null {
+  const parts = partsOfKey(key);
+  return parts?.time === undefined ? null : { ...parts.place, at: Number(parts.time) };
+}
+
+/** Null if the value is not a record. */
+export function storedCallIn(json: string): StoredCall | null {
+  const fields = objectIn(json);
+  const { at, method, args } = fields;
+  const isTime = Number.isInteger(at) && Number(at) >= 0 && Number(at) < 10 ** timeDigits;
+  if (!isTime || typeof method !== "string" || !Array.isArray(args)) return null;
+  return fields as unknown as StoredCall;
+}
+
+/** A `PendingCall` is a `StoredCall` too, but its place and revision are not stored. */
+function recordJson(call: StoredCall): string {
+  const { at, method, args, hasDelay, attempt, error, isFailed, to, isDelivered } = call;
+  return JSON.stringify({ at, method, args, hasDelay, attempt, error, isFailed, to, isDelivered });
+}
+
+export interface CallChange {
+  /** Null if the record does not exist. */
+  readonly before: StoredCall | null;
+  /** Null removes the call. With `hasDelay`, it keeps the delay key of `before`. */
+  readonly after: StoredCall | null;
+  /** If it is more than 0, `after` gets a new delay key with this time to live. */
+  readonly delayMs?: number;
+}
+
+/** The writes that change a pending call: at most four. No other code writes these keys. */
+export function callWrites(place: CallPlace, change: CallChange): Operation<string>[] {
+  const { before, delayMs = 0 } = change;
+  const isDelayed = change.after !== null && delayMs > 0;
+  const after = isDelayed ? ({ ...change.after, hasDelay: true } as const) : change.after;
+  const writes: Operation<string>[] = [];
+  const put = (key: string, value: string, life: { ttl?: number } = {}): void =>
+    void writes.push({ op: "put", key, value, contentType, ...life });
+  const remove = (key: string): void => void writes.push({ op: "delete", key });
+
+  if (after === null) remove(recordKey(place));
+  else put(recordKey(place), recordJson(after));
+  const [from, to] = [before && indexKey(place, before), after && indexKey(place, after)];
+  if (from !== null && from !== to) remove(from);
+  if (to !== null) put(to, "{}");
+  if (isDelayed) put(delayKey(place), "{}", { ttl: delayMs });
+  else if (before?.hasDelay && !after?.hasDelay) remove(delayKey(place));
+  return writes;
+}
+
+/** Replaces a call, or removes it if `after` is null, unless it has changed since it was read. */
+export const replacingCall = (call: PendingCall, after: StoredCall | null): CallPlan => ({
+  when: [{ key: recordKey(call), revision: call.revision }],
+  do: callWrites(call, { before: call, after }),
+});
+
+export const deletionPlace = (kind: string, id: string): CallPlace => ({
+  kind,
+  id,
+  type: "deletion",
+  name: "",
+});
+
+/**
+ * Deletes an object: writes the tombstone, and a deletion that is due at `nowMs` and removes the other keys. `expiry` is the
+ * deletion that the object has, or null.
+ */
+export function objectDeletionOf(
+  place: CallPlace,
+  expiry: PendingCall | null,
+  nowMs: number,
+): CallPlan {
+  const after = { at: Math.floor(nowMs), method: "", args: [] };
+  return {
+    when: [{ key: recordKey(place), revision: expiry?.revision ?? 0 }],
+    do: [
+      { op: "put", key: `${place.kind}/${place.id}`, value: tombstone, contentType },
+      ...callWrites(place, { before: expiry, after }),
+    ],
+  };
+}
