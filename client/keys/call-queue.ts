@@ -2,7 +2,8 @@
  * Collects calls that can share a request.
  *
  *   1. A call waits until the runtime has handled the events that came in with it. If the last call was alone and has
- *      ended, the call waits only for the running code, because a turn of the event loop would slow a lone call.
+ *      ended, the call waits only for the running code, because a turn of the event loop would slow a lone call. With
+ *      `sendsAtOnce`, that call does not wait at all.
  *   2. All waiting calls go into one request. A call that is alone becomes a plain request. The request is sent in the
  *      asynchronous context of its first call.
  *   3. While four requests have no answer, further calls wait for the next answer. So requests grow with the load.
@@ -44,6 +45,8 @@ export interface Sender<T, R> {
    * share of the calls that were sent. Default: 0.
    */
   readonly restShareMax?: number;
+  /** Whether the call skips the queue if it is likely to be alone. */
+  readonly sendsAtOnce?: (item: T) => boolean;
   /** Finds out whether the nodes take these calls in one request. Null if that is known. */
   readonly prepare?: (items: readonly T[]) => Promise<void> | null;
   /** Resolves to the results in the order of the calls, or to null if each call needs a request of its own. */
@@ -98,6 +101,7 @@ export class CallQueue<T, R> {
   }
 
   call(item: T, signal: AbortSignal | undefined, lane: string | null = null): Promise<R> {
+    const isAtOnce = this.#isLikelyAlone() && !this.#isDue && this.#sender.sendsAtOnce?.(item);
     return new Promise((resolve, reject) => {
       const call: Waiting<T, R> = {
         item,
@@ -106,7 +110,7 @@ export class CallQueue<T, R> {
         sinceMs: performance.now(),
         resolve,
         reject,
-        inContext: thisContext(),
+        inContext: isAtOnce === true ? runNow : thisContext(),
         state: "waiting",
         isApart: false,
         next: null,
@@ -120,9 +124,15 @@ export class CallQueue<T, R> {
         return;
       }
       if (lane !== null) this.#lanes.set(lane, { first: call, last: call });
+      if (isAtOnce === true) return this.#start([call]);
       this.#ready.push(call);
       this.#flushSoon();
     });
+  }
+
+  /** If this is true and no flush is due, the queue is empty. */
+  #isLikelyAlone(): boolean {
+    return this.#wasAlone && this.#requests === 0;
   }
 
   /** Makes the call reject when the signal aborts. If it still waits, it is not sent. */
@@ -143,7 +153,7 @@ export class CallQueue<T, R> {
   #flushSoon(): void {
     if (this.#isDue || this.#requests >= requestsMax || this.#ready.length === 0) return;
     this.#isDue = true;
-    const wait = this.#wasAlone && this.#requests === 0 ? afterRunningCode : soon;
+    const wait = this.#isLikelyAlone() ? afterRunningCode : soon;
     wait(() => {
       const { restShareMax = 0 } = this.#sender;
       for (
@@ -204,9 +214,9 @@ export class CallQueue<T, R> {
     this.#requests++;
     first.inContext(() => {
       const sending = calls.length === 1 ? this.#sendAlone(first) : this.#send(calls);
-      void sending.finally(() => {
+      void sending.then(() => {
         this.#requests--;
-        this.#flushSoon();
+        return this.#flushSoon();
       });
     });
   }
@@ -297,6 +307,8 @@ export class CallQueue<T, R> {
     }
   }
 }
+
+const runNow = (run: () => void): void => run();
 
 /** Whether the call at this position has the lane of the call before it. */
 function isBehind<T, R>(calls: readonly Waiting<T, R>[], at: number): boolean {

@@ -37,11 +37,15 @@ function send(
   json: TransactionJson,
   options: RequestOptions,
 ): Promise<unknown> {
-  const [body, readsOnly] = [JSON.stringify(json), hasOnlyReads(json)];
+  const body = JSON.stringify(json);
+  const readsOnly = hasOnlyReads(json);
   const shardHint = firstNameIn(json);
   const through = async (sender: Pick<RequestPort, "request">): Promise<unknown> => {
-    const request = { method: "POST", path: "/v1/txn", headers: jsonHeaders, body } as const;
-    const answer = jsonOf(await sender.request({ ...request, readsOnly, shardHint }, options));
+    const reply = await sender.request(
+      { method: "POST", path: "/v1/txn", headers: jsonHeaders, body, readsOnly, shardHint },
+      options,
+    );
+    const answer = jsonOf(reply);
     if (!Array.isArray(answer["results"])) throw notOfNode("unknown");
     return answer;
   };
@@ -67,11 +71,11 @@ const withValues: ReadonlySet<unknown> = new Set<Operation["op"]>(["get", "touch
 const returnsValues = ({ then, else: otherwise }: TransactionJson): boolean =>
   [...then, ...otherwise].some((operation) => "op" in operation && withValues.has(operation.op));
 
+const isRead = ({ op }: Part): boolean => op === "get" || op === "range";
+
 /** Whether a node answers the transaction like a read, without an entry in the log. */
 const hasOnlyReads = ({ then, else: otherwise }: TransactionJson): boolean =>
-  [...then, ...otherwise].every(
-    (operation) => "op" in operation && (operation.op === "get" || operation.op === "range"),
-  );
+  then.every(isRead) && otherwise.every(isRead);
 
 /** The parts of an operation or a condition that decide the order of calls. */
 interface Part extends Selection, Pick<IncrementOptions, "min" | "max"> {
@@ -83,11 +87,11 @@ interface Part extends Selection, Pick<IncrementOptions, "min" | "max"> {
 /** How a transaction uses its keys. */
 export function claimsOf({ if: conditions, then, else: otherwise }: TransactionJson): Claim[] {
   const uses = new Map<string, Use>();
-  const ranges: Claim[] = [];
-  for (const part of [...conditions, ...then, ...otherwise] as readonly Part[]) {
+  const claims: Claim[] = [];
+  for (const part of conditions.concat(then, otherwise) as readonly Part[]) {
     const { op = "get", key, by = 1 } = part;
     if (op === "range" || op === "deleteRange") {
-      ranges.push({ keys: part, use: op === "range" ? "look" : "write" });
+      claims.push({ keys: part, use: op === "range" ? "look" : "write" });
     } else if (typeof key === "string") {
       const isAddition = op === "incr" && conditions.length === 0;
       const use = op === "get" ? "read" : isAddition ? additionUse(by, part) : "write";
@@ -95,5 +99,6 @@ export function claimsOf({ if: conditions, then, else: otherwise }: TransactionJ
       uses.set(key, other === "read" || other === use ? use : use === "read" ? other : "write");
     }
   }
-  return [...ranges, ...Array.from(uses, ([keys, use]) => ({ keys, use }))];
+  uses.forEach((use, keys) => claims.push({ keys, use }));
+  return claims;
 }

@@ -104,7 +104,7 @@ export function sharedGetAndDelete(
 
 /** Whether a batch may have the transaction. `text` is `json` as text. */
 export function isSmallTransaction(json: TransactionJson, text: string): boolean {
-  const operations = [...json.then, ...json.else];
+  const operations = json.then.concat(json.else);
   const hasRange = operations.some(
     (operation) =>
       "op" in operation && (operation.op === "range" || operation.op === "deleteRange"),

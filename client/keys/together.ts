@@ -90,6 +90,7 @@ export class Together {
       shardOf: shardOfWrite,
       isWrite: true,
       timeoutMs: port.timeoutMs,
+      sendsAtOnce: ({ write }) => !isPlainWrite(write),
       newRequest: () => roomForWrites(this.#sharesCalls()),
       prepare: (queued) => this.#prepare(queued),
       together: (queued, shard) =>
@@ -105,6 +106,7 @@ export class Together {
       shardOf: shardOfWrite,
       isWrite: false,
       timeoutMs: port.timeoutMs,
+      sendsAtOnce: () => true,
       newRequest: () => roomForWrites(false),
       together: (queued, shard) =>
         this.#query(

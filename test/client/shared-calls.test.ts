@@ -178,7 +178,8 @@ test("a watcher sees each increment of a counter that shares a request", () =>
   withPaths(async ({ kv, paths }) => {
     const { revision: since } = await kv.delete("n");
     await Promise.all(times(64, () => kv.incr("n")));
-    assert.is(paths.length, 3);
+    // The first increment follows a lone call, so it is sent at once.
+    assert.is(paths.length, 4);
     const seen: unknown[] = [];
     for await (const change of kv.watch({ key: "n", since })) {
       if (seen.push(change.type === "put" && change.text()) === 64) break;
@@ -435,6 +436,13 @@ test("transactions that only read share requests without a write, also for large
       Array(6).fill(1 << 20),
     );
     assert.equal([paths.slice(1), store.writes], [Array(2).fill("/v1/batch/queries"), writes]);
+  }));
+
+test("after a lone transaction that only reads, the first of many is sent at once", () =>
+  withPaths(async ({ kv, paths }) => {
+    await read(kv, "k");
+    for (const _ of [1, 2]) await Promise.all(times(6, () => read(kv, "k")));
+    assert.equal(paths, ["/v1/txn", "/v1/txn", "/v1/batch/queries", "/v1/batch/queries"]);
   }));
 
 test("a transaction that only reads fails alone, and its error has an outcome", () =>
