@@ -24,6 +24,9 @@ interface BenchStatus {
   readonly firstLogIndex: number;
 }
 
+/** The system may offer a port again until a node listens on it. */
+const givenPorts = new Set<number>();
+
 export async function freePort(): Promise<number> {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -31,6 +34,8 @@ export async function freePort(): Promise<number> {
   server.close();
   await once(server, "close");
   if (address === null || typeof address === "string") throw new Error("no port was given");
+  if (givenPorts.has(address.port)) return freePort();
+  givenPorts.add(address.port);
   return address.port;
 }
 
