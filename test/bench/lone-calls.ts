@@ -2,8 +2,8 @@
  * `npm run bench -- lone CHECKOUT`: the time of a call that is alone, beside that in another checkout with its `kv` built.
  *
  * Each side has three nodes and the client library of its own checkout. The sides take turns call by call, so both meet the
- * same noise. Each round has new processes. Prints the median of the rounds, and fails if a call takes over 3 % longer, or
- * `--percent N`.
+ * same noise, and each call is compared with its twin on the other side. Each round has new processes. Prints the median of the
+ * rounds, and fails if a call takes over 3 % longer, or `--percent N`.
  */
 
 import { resolve } from "node:path";
@@ -16,8 +16,8 @@ import { summarize } from "./table.ts";
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    rounds: { type: "string", default: "6" },
-    calls: { type: "string", default: "300" },
+    rounds: { type: "string", default: "8" },
+    calls: { type: "string", default: "200" },
     percent: { type: "string", default: "3" },
   },
 });
@@ -42,15 +42,15 @@ async function startSide(checkout: string) {
   return { cluster, kv, timesUs };
 }
 
-/** The side that goes second is faster or slower than the first, so the median of all its times would lie in a gap. */
-function typicalUs(timesUs: readonly number[]): number {
+/** The side that goes second is faster or slower than the first, so the median of all its values would lie in a gap. */
+function typical(values: readonly number[]): number {
   const [even = 0, odd = 0] = [0, 1].map(
-    (rest) => summarize(timesUs.filter((_, at) => at % 2 === rest)).median,
+    (rest) => summarize(values.filter((_, at) => at % 2 === rest)).median,
   );
-  return (even + odd) / 2;
+  return Math.sqrt(even * odd);
 }
 
-/** The typical microseconds of each case: in this checkout, and in the other one. */
+/** For each case: the typical microseconds in this checkout and in the other one, and the typical ratio of two twins. */
 async function measure(round: number): Promise<Map<string, number[]>> {
   const sides = await Promise.all(checkouts.map(startSide));
   const calls = Number(flags.calls);
@@ -68,19 +68,22 @@ async function measure(round: number): Promise<Map<string, number[]>> {
     kv.close();
     cluster.end();
   }
-  const timesOf = (name: string) => sides.map(({ timesUs }) => typicalUs(timesUs.get(name) ?? []));
-  return new Map(Object.keys(cases).map((name) => [name, timesOf(name)]));
+  const figuresOf = (name: string): number[] => {
+    const [own = [], others = []] = sides.map(({ timesUs }) => timesUs.get(name));
+    return [own, others, own.map((us, at) => us / (others[at] ?? us))].map(typical);
+  };
+  return new Map(Object.keys(cases).map((name) => [name, figuresOf(name)]));
 }
 
 const rounds: Map<string, number[]>[] = [];
 while (rounds.length < Number(flags.rounds)) rounds.push(await measure(rounds.length));
 
 for (const name of Object.keys(cases)) {
-  const pairs = rounds.map((round) => round.get(name) ?? []);
+  const figures = rounds.map((round) => round.get(name) ?? []);
   const [own, others] = [0, 1].map((at) =>
-    summarize(pairs.map((pair) => pair[at] ?? 0)).median.toFixed(0),
+    summarize(figures.map((each) => each[at] ?? 0)).median.toFixed(0),
   );
-  const { median, least, most } = summarize(pairs.map(([a = 0, b = 0]) => a / b));
+  const { median, least, most } = summarize(figures.map((each) => each[2] ?? 0));
   const ratio = `ratio ${median.toFixed(3)} (${least.toFixed(3)} to ${most.toFixed(3)})`;
   console.log(`${name.padEnd(12)}${own} µs, the other checkout ${others} µs; ${ratio}`);
   if (median > 1 + Number(flags.percent) / 100) process.exitCode = 1;
