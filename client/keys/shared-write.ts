@@ -20,7 +20,7 @@ const partsMax = 16;
 
 export interface SharedWrite {
   readonly op: "put" | "delete" | "incr" | "txn" | "getdel";
-  /** Of a transaction: the name that decides its shard. */
+  /** The key, or the name that decides the shard of a transaction. */
   readonly key: string;
   /** The value of a put, otherwise empty. */
   readonly value: Value;

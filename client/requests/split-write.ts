@@ -12,7 +12,7 @@ import { jsonOf, revisionOf } from "./reply.ts";
 export interface WholeWrite {
   /** The number of deleted keys or series. */
   readonly deleted: number;
-  /** Of a split write: the greatest revision of its parts. */
+  /** The greatest revision of the parts, if the write was split. */
   readonly revision: number;
 }
 

@@ -1,4 +1,4 @@
-/** What the tests of a standby of real processes share: its start, commands, and waits for it. */
+/** A standby of real processes for tests: its start, commands, and waits for it. */
 
 import * as assert from "uvu/assert";
 import type { StandbyInfo } from "../../server/store/standby.ts";

@@ -26,7 +26,7 @@ export interface StandbyOptions {
   readonly node: () => { readonly node: FollowingNode; readonly log: LogReader } | null;
   /** The state of this node differs from that of the source. */
   readonly differs: (detail: string) => void;
-  /** The limit that all streams of the node share. The source limits only each of them. Default: there is none. */
+  /** The limit that all streams of the node share. The source limits only each of them. Default: no limit. */
   readonly pace?: () => SendRate | null;
   /** Minimum time between two requests for the newest entry of the source. Default: 0. */
   readonly questionPauseMs?: () => number;

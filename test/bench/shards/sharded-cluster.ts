@@ -22,7 +22,7 @@ export interface PutCost {
   /** Processor time for a put. */
   readonly busiestUs: number;
   readonly allUs: number;
-  /** Of one replica's log. */
+  /** The puts that share a sync of one replica's log. */
   readonly putsInSync: number;
   /** The requests that a node has relayed. */
   readonly relayed: number;
@@ -146,7 +146,7 @@ export class ShardedCluster {
     };
   }
 
-  /** Of all nodes since their start. */
+  /** The sum over all nodes since their start. */
   async #counts(): Promise<{ readonly syncs: number; readonly relayed: number }> {
     const answers = await Promise.all(this.#nodes.map((node) => node.ask("GET", "/metrics")));
     const lines = answers.flatMap(({ text }) => text.split("\n"));
