@@ -241,7 +241,7 @@ export class TypedStore<T> {
     );
   }
 
-  /** A transaction on the keys of this store. `append` takes the bytes as they are stored. */
+  /** A transaction on the keys of this store. `append` takes the bytes as they are stored. `addJob` uses neither the prefix nor the codec. */
   txn(): Transaction<[], [], false, T, TypedEntry<T>> {
     return this.#client.txn({
       condition: (condition) => {
@@ -251,6 +251,7 @@ export class TypedStore<T> {
         return { ...placed, value: encodedBy(this.#codec, placed.value) };
       },
       operation: (operation) => {
+        if (operation.op === "addJob") return operation;
         if (!("key" in operation)) {
           return { ...operation, ...this.#within(operation) };
         }

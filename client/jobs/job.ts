@@ -1,14 +1,14 @@
 /** A job that this client has taken. The client renews its lease until the job is finished or given back. */
 
 import { Lease } from "../locks/lease.ts";
-import { jsonPost } from "../requests/request-parts.ts";
+import { jsonPost, pauseJson } from "../requests/request-parts.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import type { WaitPart } from "../requests/long-wait.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { decoded, KvError } from "../values/error.ts";
-import { pauseMsOf, type Duration, type Moment } from "../values/time.ts";
+import type { Duration, Moment } from "../values/time.ts";
 
 export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
 
@@ -144,10 +144,4 @@ export async function renewedToken(
     if (!KvError.is(error, "conflict")) throw error;
     throw new KvError("not_found", error.message, { cause: error });
   }
-}
-
-/** A delay or a pause for a request. Nodes of older versions accept zero only without a unit. */
-export function pauseJson(pause: Duration, field: string): string | 0 {
-  const ms = pauseMsOf(pause, field, "not_applied");
-  return ms === 0 ? 0 : `${ms}ms`;
 }

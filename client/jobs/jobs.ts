@@ -15,7 +15,6 @@
  *   job-batches.ts   calls that share a request
  */
 
-import { jsonOfValue } from "../locks/lock.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { escaped } from "../requests/request-parts.ts";
@@ -23,19 +22,10 @@ import type { Value } from "../values/bytes.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { millisecondsOf, pauseMsOf, type Duration } from "../values/time.ts";
 import type { JobBatches } from "./job-batches.ts";
-import { Job, pauseJson, type JobPort } from "./job.ts";
+import { Job, type JobPort } from "./job.ts";
+import { newJobJson, type AddOptions } from "../requests/new-job.ts";
 import { takeJob } from "./taking.ts";
 import { JobWorker } from "./worker.ts";
-
-export interface AddOptions {
-  /** The job can be taken after this time, which is at most 3650d. If it is 0 or negative, at once. */
-  readonly delay?: Duration;
-  /** The pauses between the tries. Default: 100 ms, 1 s, 5 s, 30 s and 1 min, so there are six tries. */
-  readonly retry?: readonly Duration[];
-  /** Keys that get the value if the job fails. They begin with the name of the queue and a slash. */
-  readonly keysIfFailed?: readonly string[];
-  readonly contentType?: string;
-}
 
 export interface TakeOptions {
   /** If the client dies, another one gets the job after this time. Default: 30 s. */
@@ -80,17 +70,7 @@ export class Jobs {
     options: AddOptions = {},
   ): Promise<{ readonly revision: number; readonly cancel: () => Promise<void> }> {
     checkOptions("jobs.add", options, this.#port.warn);
-    const { delay, retry, keysIfFailed, contentType } = options;
-    if (!Array.isArray(retry ?? [])) {
-      const detail = '`retry` is a list of pauses, such as ["1s", "1m"], or [] for a single try';
-      throw badArgument(detail, "retry", { outcome: "not_applied" });
-    }
-    const { token, revision } = await this.#add({
-      ...jsonOfValue(value),
-      ...{ contentType, keysIfFailed },
-      ...(delay === undefined ? {} : { delay: pauseJson(delay, "delay") }),
-      retry: retry?.map((each: Duration) => pauseJson(each, "retry")),
-    });
+    const { token, revision } = await this.#add(newJobJson(value, options));
     const cancel = async (): Promise<void> => {
       await this.#port.write({ method: "DELETE", path: `${this.#path}/${token}` });
     };

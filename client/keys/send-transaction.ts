@@ -59,10 +59,11 @@ function send(
   return port.together.write(shared, options, alone);
 }
 
-/** All keys, locks and ranges of a transaction have one shard key, so the first name tells the shard. */
+/** All keys, locks, queues and ranges of a transaction have one shard key, so the first name tells the shard. */
 function firstNameIn(json: TransactionJson): string {
   const part = (json.if[0] ?? json.then[0] ?? json.else[0] ?? {}) as Record<string, unknown>;
-  const { key, lock, election, prefix, start } = part;
+  const { key, lock, election, prefix, start, queue } = part;
+  if (typeof queue === "string") return `${queue}/`;
   return textOfKey(key ?? lock ?? election ?? start ?? prefix);
 }
 

@@ -102,15 +102,16 @@ export function sharedGetAndDelete(
   return { op: "getdel", key, value: "", json: JSON.stringify({ then }) };
 }
 
+const neverShared: ReadonlySet<unknown> = new Set(["range", "deleteRange", "addJob"]);
+
 /** Whether a batch may have the transaction. `text` is `json` as text. */
 export function isSmallTransaction(json: TransactionJson, text: string): boolean {
   const operations = json.then.concat(json.else);
-  const hasRange = operations.some(
-    (operation) =>
-      "op" in operation && (operation.op === "range" || operation.op === "deleteRange"),
+  const isAlone = operations.some(
+    (operation) => "op" in operation && neverShared.has(operation.op),
   );
   const parts = json.if.length + operations.length;
-  return text.length <= sharedBytesMax && parts <= partsMax && !hasRange;
+  return text.length <= sharedBytesMax && parts <= partsMax && !isAlone;
 }
 
 export const sharedTransaction = (json: string, key: string): SharedWrite => ({

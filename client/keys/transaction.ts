@@ -19,6 +19,7 @@
  * pages. `key-calls.ts` has the calls about one key.
  */
 
+import { newJobJson, type AddOptions } from "../requests/new-job.ts";
 import { base64Of, type Value } from "../values/bytes.ts";
 import { badArgument } from "../values/error.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
@@ -63,11 +64,13 @@ export type Operation<V = Value> =
     }
   | { readonly op: "touch"; readonly key: string; readonly ttl: Duration }
   | { readonly op: "max" | "min"; readonly key: string; readonly value: Integer }
-  | { readonly op: "append"; readonly key: string; readonly value: Value };
+  | { readonly op: "append"; readonly key: string; readonly value: Value }
+  /** Adds a job as `kv.jobs(queue).add(value, options)` does. It counts as two operations. */
+  | ({ readonly op: "addJob"; readonly queue: string; readonly value: Value } & AddOptions);
 
 /** The result of the operation at the same place in the list. */
 export type OperationResult<E = Entry> =
-  | { readonly op: "put"; readonly revision: number }
+  | { readonly op: "put" | "addJob"; readonly revision: number }
   | { readonly op: "get" | "touch"; readonly entry: E | undefined }
   | { readonly op: "delete" | "deleteRange"; readonly deleted: number }
   | { readonly op: "range"; readonly entries: readonly E[]; readonly more: boolean }
@@ -216,12 +219,14 @@ function checkPart(this: "when" | "do" | "otherwise", part: unknown): void {
   throw badArgument(detail, this, { outcome: "not_applied" });
 }
 
-/** A condition or an operation as it is now. The program may change or reuse its object and its bytes. */
+/** A condition or an operation as it is now. The program may change or reuse its object, its lists and its bytes. */
 function copyOf<Part extends object>(part: Part): Part {
-  const { value } = part as { value?: unknown };
-  return ArrayBuffer.isView(value)
-    ? { ...part, value: valueCopyOf(value as Uint8Array) }
-    : { ...part };
+  const { value, retry, keysIfFailed } = part as AddOptions & { value?: unknown };
+  const copy = { ...part };
+  if (ArrayBuffer.isView(value)) Object.assign(copy, { value: valueCopyOf(value as Uint8Array) });
+  if (Array.isArray(retry)) Object.assign(copy, { retry: retry.slice() });
+  if (Array.isArray(keysIfFailed)) Object.assign(copy, { keysIfFailed: keysIfFailed.slice() });
+  return copy;
 }
 
 function withBytes(part: object): object {
@@ -244,6 +249,9 @@ function operationJson(operation: Operation): object {
     case "max":
     case "min":
       return { op, key: operation.key, value: operation.value.toString() };
+    case "addJob":
+      // The node rejects the fields that it does not know.
+      return { ...operation, value: undefined, ...newJobJson(operation.value, operation) };
     default:
       return withBytes(operation);
   }
@@ -256,6 +264,7 @@ function resultOf(op: Operation["op"], json: unknown): OperationResult {
   const fields = (json ?? {}) as Readonly<Record<string, unknown>>;
   switch (op) {
     case "put":
+    case "addJob":
       return { op, revision: Number(fields["revision"]) };
     case "get":
     case "touch":

@@ -22,12 +22,11 @@
 
 import type { Call, Reply } from "../requests/call.ts";
 import type { ClusterPin } from "../requests/cluster-pin.ts";
-import { base64Of, textOf, type Value } from "../values/bytes.ts";
-import { valueBytesOf } from "../values/value-bytes.ts";
+import { textOf, type Value } from "../values/bytes.ts";
 import { bytesOfJson } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import type { Lease } from "./lease.ts";
-import { escaped, jsonHeaders } from "../requests/request-parts.ts";
+import { escaped, jsonHeaders, jsonOfValue } from "../requests/request-parts.ts";
 import type { Duration } from "../values/time.ts";
 
 export interface LockOptions {
@@ -136,9 +135,6 @@ export function lockPath(kind: LockKind, name: string, outcome?: "not_applied"):
   }
   return `/v1/${kind === "lock" ? "locks" : "elections"}/${escaped(name, "name", outcome)}`;
 }
-
-export const jsonOfValue = (value: Value): object =>
-  typeof value === "string" ? { value } : { valueBase64: base64Of(valueBytesOf(value)) };
 
 /** Undefined if the election has no leader. */
 export function leaderIn(json: Readonly<Record<string, unknown>>): Leader | undefined {

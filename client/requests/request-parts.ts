@@ -2,8 +2,9 @@
 
 import type { RawRequest, Timing } from "./call.ts";
 import { badArgument, clusterHeader, type Outcome } from "../values/error.ts";
-import { millisecondsOf, type Duration } from "../values/time.ts";
-import { valueCopyOf } from "../values/value-bytes.ts";
+import { millisecondsOf, pauseMsOf, type Duration } from "../values/time.ts";
+import { base64Of, type Value } from "../values/bytes.ts";
+import { valueBytesOf, valueCopyOf } from "../values/value-bytes.ts";
 import type { Selection } from "../values/selection.ts";
 import type { DeleteOptions, GetOptions, RecencyOptions } from "./options.ts";
 import type { PlainRequest } from "../sockets/request.ts";
@@ -186,3 +187,12 @@ export function checkRequest({ path, headers = {} }: RawRequest, outcome?: Outco
     throw badArgument(detail, name, { outcome });
   }
 }
+
+/** A delay or a pause for a request. Nodes of older versions accept zero only without a unit. */
+export function pauseJson(pause: Duration, field: string): string | 0 {
+  const ms = pauseMsOf(pause, field, "not_applied");
+  return ms === 0 ? 0 : `${ms}ms`;
+}
+
+export const jsonOfValue = (value: Value): object =>
+  typeof value === "string" ? { value } : { valueBase64: base64Of(valueBytesOf(value)) };

@@ -6,7 +6,7 @@ import type { Failure } from "../../server/store/failure.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { valueBytesMax } from "../../server/state/commands/row.ts";
 import { parseJson } from "../../server/store/format/json-fields.ts";
-import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
+import { requestedTransactionOf } from "../../server/api/operations/requested-transaction.ts";
 import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
 import { parseWords, withTransaction, type Parsed } from "../../repl/parse/parser.ts";
@@ -101,7 +101,7 @@ async function transactionCommand(
   const json = parseJson(bytes);
   const wrong = ({ detail }: Failure) => new UsageError(detail.replace("the body", shown));
   if (!json.ok) throw wrong(json);
-  const read = transactionOfJson(json.value);
+  const read = requestedTransactionOf(json.value);
   if (!read.ok) throw wrong(read);
   return questionIn(withTransaction(parsed, read.value));
 }

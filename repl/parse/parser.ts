@@ -12,8 +12,10 @@
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { modes, type Mode } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
-import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
-import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
+import {
+  requestedTransactionOf,
+  type RequestedTransaction,
+} from "../../server/api/operations/requested-transaction.ts";
 import { parseDeclared, type DeclaredQuestion } from "./declared-words.ts";
 import { nearestCommand } from "./misspellings.ts";
 import { slipProblem, slipWarning } from "./slips.ts";
@@ -88,7 +90,7 @@ const withAtMost = (words: WordArguments, count: number, command: ReplCommand): 
   words.tooMany(count) ?? { ok: true, command };
 
 /** Adds the transaction to the command `txn`. */
-export function withTransaction(parsed: Parsed, transaction: TransactionCommand): Parsed {
+export function withTransaction(parsed: Parsed, transaction: RequestedTransaction): Parsed {
   if (!parsed.ok || parsed.command?.name !== "declared") return parsed;
   const values = { ...parsed.command.values, transaction };
   return { ok: true, command: { ...parsed.command, values } };
@@ -107,7 +109,7 @@ function parseTransaction(line: string, text: string): Parsed {
     const detail = renderLine(error instanceof Error ? error.message : String(error));
     return problemAt(line, at, [`this is not JSON: ${detail}`, transactionExample]);
   }
-  const read = transactionOfJson(json);
+  const read = requestedTransactionOf(json);
   if (!read.ok) return problemAt(line, at, [renderLine(read.detail), "nothing was changed"]);
   const words = wordsBehind(line, at + length);
   return words instanceof WordArguments ? withTransaction(parseCommand(words), read.value) : words;

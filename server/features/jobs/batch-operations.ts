@@ -5,6 +5,7 @@ import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { listField } from "../../api/operations/common-fields.ts";
 import { objectValues } from "../../api/operations/input.ts";
+import { newJobFields, newJobOf } from "../../api/operations/new-jobs.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
@@ -18,7 +19,7 @@ import {
   withTraits,
 } from "../../store/field.ts";
 import type { NewJob } from "../../store/jobs.ts";
-import { jobLease, newJobFields, newJobOf, ofQueue, takenJob, takenJobJson } from "./fields.ts";
+import { jobLease, ofQueue, takenJob, takenJobJson } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
 
 const { jobBatchMax, jobBatchBytesMax } = defaultLimits;

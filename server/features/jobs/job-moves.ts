@@ -3,6 +3,7 @@
  * only one moves it. The transaction of a batch requires that of all its jobs.
  */
 
+import { putsOfJob } from "../../api/operations/new-jobs.ts";
 import {
   dueKey,
   failedQueue,
@@ -11,7 +12,6 @@ import {
   jobToken,
   jobValueKey,
   partsOfToken,
-  rowsOfJob,
   tokenOfDueKey,
   type JobState,
 } from "../../state/commands/job-rows.ts";
@@ -89,11 +89,7 @@ export function additionOf(
   jobs: readonly NewJob[],
   tokens: readonly string[],
 ): TransactionCommand {
-  const rows = jobs.flatMap(({ value, contentType, retryMs, keysIfFailed }, at) => {
-    const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
-    return rowsOfJob(queue, tokens[at] ?? "", { state, value, contentType });
-  });
-  const puts = rows.map((row) => ({ op: "put", ...row }) as const);
+  const puts = jobs.flatMap((job, at) => putsOfJob(queue, tokens[at] ?? "", job));
   const then = [...puts, ...firstRow(queue, tokens)];
   return { op: "transaction", conditions: [], then, otherwise: [] };
 }

@@ -17,7 +17,7 @@
 import { scopedTo } from "../../api/access/key-scope.ts";
 import type { Reach } from "../../api/operations/operation.ts";
 import type { JobSurroundings } from "../../api/operations/http-options.ts";
-import { Buffer } from "node:buffer";
+import { jobIdsOf, recentLogTime, type JobIds } from "../../api/operations/new-jobs.ts";
 import {
   dueKey,
   duePrefix,
@@ -29,7 +29,6 @@ import {
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
-import type { Random } from "../../ports.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import type {
   AddedAnswer,
@@ -54,22 +53,6 @@ import {
 import { dueMsOf, freeJobs, isUsedUp, jobStateIn } from "./job-state.ts";
 import { untilDue } from "./until-due.ts";
 
-/** Makes ids. Jobs that one node adds in the same millisecond are taken in the order of their ids. */
-export class JobIds {
-  /** Different for each start of a node, so that ids are unique. */
-  readonly #run: string;
-  #count = 0;
-
-  constructor(random: Pick<Random, "bytes">) {
-    this.#run = Buffer.from(random.bytes(runBytes)).toString("hex");
-  }
-
-  next(): string {
-    this.#count++;
-    return this.#count.toString(16).padStart(countDigits, "0") + this.#run;
-  }
-}
-
 type Waiting = Pick<Taking, "waitMs" | "gone">;
 
 interface GivingBack {
@@ -87,8 +70,6 @@ const seenMax = 64;
 const againMs = 1_000;
 /** Takers that wake up in so many turns of the loop share a listing. */
 const sharedTurns = 8;
-const runBytes = 6;
-const countDigits = 8;
 
 const lost: Failure = {
   ok: false,
@@ -99,14 +80,14 @@ const lost: Failure = {
   outcome: "not_applied",
 };
 
-/** The ids of a node, and its queues for each view of the store. Each token has its own view. */
-const ofNodes = new WeakMap<JobSurroundings, { ids: JobIds; queues: WeakMap<Store, JobQueues> }>();
+/** The queues of a node for each view of the store. Each token has its own view. */
+const ofNodes = new WeakMap<JobSurroundings, WeakMap<Store, JobQueues>>();
 
 export function jobsOf({ port: { store }, node: { jobs } }: Reach): JobQueues {
-  const known = ofNodes.get(jobs) ?? { ids: new JobIds(jobs.random), queues: new WeakMap() };
+  const known = ofNodes.get(jobs) ?? new WeakMap<Store, JobQueues>();
   ofNodes.set(jobs, known);
-  const queues = known.queues.get(store) ?? new JobQueues(store, known.ids, jobs);
-  known.queues.set(store, queues);
+  const queues = known.get(store) ?? new JobQueues(store, jobIdsOf(jobs), jobs);
+  known.set(store, queues);
   return queues;
 }
 
@@ -151,17 +132,8 @@ export class JobQueues {
     return { ok: true, tokens: tokensFrom(added.token ?? first, jobs), revision: added.revision };
   }
 
-  /**
-   * The time of the log, or why it is unknown. After a start or a pause, this node may be behind the others. Then it writes
-   * an entry without operations, because the leader stamps every entry with the time.
-   */
-  async #now(): Promise<number | Failure> {
-    if (!this.#options.time().isRecent) {
-      const nothing = { conditions: [], then: [], otherwise: [] };
-      const answer = await this.#store.transact({ op: "transaction", ...nothing });
-      if (!answer.ok) return notApplied(answer);
-    }
-    return this.#options.time().ms;
+  #now(): Promise<number | Failure> {
+    return recentLogTime(this.#store, this.#options);
   }
 
   /** Resolves to null if no job is due within `waitMs`. */

@@ -11,10 +11,11 @@ import {
   pauseField,
   timeParameter,
 } from "../../api/operations/common-fields.ts";
+import { newJobFields, newJobOf, queueWithoutShardKey } from "../../api/operations/new-jobs.ts";
 import type { HttpOperation, PathPrefix } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
-import { badRequest, shownValue } from "../../store/failure.ts";
+import { badRequest } from "../../store/failure.ts";
 import {
   documented,
   namedObject,
@@ -28,7 +29,7 @@ import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
 import { jobCounts } from "../../store/jobs.ts";
 import { jobBatchOperations } from "./batch-operations.ts";
-import { jobLease, newJobFields, newJobOf, ofQueue, takenJob, takenJobJson } from "./fields.ts";
+import { jobLease, ofQueue, takenJob, takenJobJson } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
 
 const tokenOfJob = withTraits(
@@ -255,8 +256,7 @@ const onShardOfQueue = (declared: HttpOperation): HttpOperation => ({
   unfitForShards({ queue }, { depth }) {
     if (shardKeyOfPrefix(`${String(queue)}/`, depth) !== null) return null;
     const segments = counted(depth, "segment", "segments");
-    const detail = `this keyspace has shards, so the name of a queue needs a whole shard key, and ${shownValue(queue)} has none; use ${segments}, or a name in braces such as {mail}`;
-    return badRequest(detail, "queue");
+    return badRequest(queueWithoutShardKey(String(queue), segments), "queue");
   },
 });
 

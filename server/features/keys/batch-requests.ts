@@ -15,6 +15,7 @@
 import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
 import { runOperation, targetValues } from "../../api/operations/input.ts";
 import type { Admitted, Arrived, HttpOperation } from "../../api/operations/operation.ts";
+import { addsNoJob } from "../../api/operations/requested-transaction.ts";
 import type { ShardConcern } from "../../api/operations/shard-concern.ts";
 import { assert } from "../../raft/assert.ts";
 import { batchPartsMax, fitsInBatch } from "../../state/commands/batch.ts";
@@ -75,7 +76,7 @@ function requestOf(
   }
   const request = { operation, head: { method, headers }, target, body: nextBody(bytes) };
   if (operation !== transactOperation || isSmallTransaction(request)) return request;
-  const problem = `returns values, or has a range or more than ${batchPartsMax} conditions and operations`;
+  const problem = `returns values, adds a job, or has a range or more than ${batchPartsMax} conditions and operations`;
   return badRequest(`\`${name}\` ${problem}; send it to /v1/txn`, name);
 }
 
@@ -107,6 +108,7 @@ function operationOf(method: string, target: string): HttpOperation | null {
 function isSmallTransaction({ head, body }: BatchedRequest): boolean {
   const read = transactionIn(head, body);
   if (!read.ok) return true;
+  if (!addsNoJob(read.value)) return false;
   const { then, otherwise } = read.value;
   return (
     fitsInBatch(read.value) && [...then, ...otherwise].every(({ op }) => withoutValues.has(op))

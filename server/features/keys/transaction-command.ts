@@ -3,10 +3,11 @@
 import * as v from "valibot";
 import { onceField, onceFlag } from "../../api/operations/common-fields.ts";
 import {
-  readsOnly,
-  type TransactionCommand,
-  type TransactionOperation,
-} from "../../state/commands/transaction.ts";
+  addsNoJob,
+  type RequestedOperation,
+  type RequestedTransaction,
+} from "../../api/operations/requested-transaction.ts";
+import { readsOnly } from "../../state/commands/transaction.ts";
 import { contentTypeOf } from "../../store/format/content-type.ts";
 import { rowOfJson, valueOfJson, type JsonRow } from "../../store/format/json-row.ts";
 import { reply } from "../../store/format/reply-forms.ts";
@@ -26,7 +27,7 @@ export const txnCommand = keyCommand({
     help: "Run a transaction: JSON, a file, or standard input (-)",
     example: "kv txn transaction.json",
   },
-  fields: { transaction: v.custom<TransactionCommand>(() => true), ...onceField },
+  fields: { transaction: v.custom<RequestedTransaction>(() => true), ...onceField },
   flags: onceFlag,
   extraWord: () => ["only flags can follow the JSON of a transaction", "usage: txn JSON"],
   isWrite: true,
@@ -37,7 +38,11 @@ export const txnCommand = keyCommand({
       then: typed(then),
       otherwise: typed(otherwise),
     });
-    const options = { idempotencyKey, signal, readsOnly: readsOnly(transaction) };
+    const options = {
+      idempotencyKey,
+      signal,
+      readsOnly: addsNoJob(transaction) && readsOnly(transaction),
+    };
     const sent = await sendTransaction(store, json, options);
     if (!sent.ok) return sent;
     const { succeeded, results, revision } = sent.answer;
@@ -51,7 +56,7 @@ export const txnCommand = keyCommand({
 });
 
 /** Adds the default content type to each `put` that has none. */
-const typed = (operations: readonly TransactionOperation[]): TransactionOperation[] =>
+const typed = (operations: readonly RequestedOperation[]): RequestedOperation[] =>
   operations.map((operation) =>
     operation.op === "put"
       ? { ...operation, contentType: operation.contentType ?? contentTypeOf(operation.value) }
@@ -61,6 +66,7 @@ const typed = (operations: readonly TransactionOperation[]): TransactionOperatio
 function renderResult(op: string, result: Readonly<Record<string, unknown>> | null): string {
   if (result === null) return "not found";
   if (op === "put") return "put";
+  if (op === "addJob") return "added";
   if (op === "delete" || op === "deleteRange") return `deleted ${String(result["deleted"])}`;
   if (op === "incr" || op === "max" || op === "min") return String(result["value"]);
   if (op !== "range") return renderValue(valueOfJson(result));

@@ -4,16 +4,16 @@
  */
 
 import { Buffer } from "node:buffer";
+import type {
+  RequestedOperation,
+  RequestedTransaction,
+} from "../../api/operations/requested-transaction.ts";
 import { AssertionError, unreachable } from "../../raft/assert.ts";
 import { afterEveryKey } from "../../state/commands/key-range.ts";
-import type {
-  TransactionCommand,
-  TransactionCondition,
-  TransactionOperation,
-} from "../../state/commands/transaction.ts";
+import type { TransactionCondition } from "../../state/commands/transaction.ts";
 
-/** The JSON that `transactionOfJson` reads. */
-export function transactionJson({ conditions, then, otherwise }: TransactionCommand): object {
+/** The JSON that `requestedTransactionOf` reads. */
+export function transactionJson({ conditions, then, otherwise }: RequestedTransaction): object {
   return {
     if: conditions.map(conditionJson),
     then: then.map(operationJson),
@@ -45,7 +45,7 @@ function conditionJson(condition: TransactionCondition): object {
 const ttlJson = ({ ttlMs }: { readonly ttlMs?: number }): { ttl?: string } =>
   ttlMs === undefined ? {} : { ttl: `${ttlMs}ms` };
 
-export function operationJson(operation: TransactionOperation): object {
+export function operationJson(operation: RequestedOperation): object {
   const { op } = operation;
   switch (op) {
     case "put": {
@@ -54,6 +54,12 @@ export function operationJson(operation: TransactionOperation): object {
       const { lease } = operation;
       const lasts = { ...ttlJson(operation), lease };
       return { op, key, valueBase64: inBase64(value), contentType: type, ...lasts };
+    }
+    case "addJob": {
+      const { queue, value, contentType, delayMs, retryMs, keysIfFailed } = operation;
+      const job = { valueBase64: inBase64(value), contentType: contentType ?? undefined };
+      const times = { delay: `${delayMs}ms`, retry: retryMs.map((ms) => `${ms}ms`) };
+      return { op, queue, ...job, ...times, keysIfFailed };
     }
     case "append":
       return { op, key: operation.key, valueBase64: inBase64(operation.value) };

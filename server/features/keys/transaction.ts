@@ -11,23 +11,24 @@ import {
   valueProperties,
 } from "../../api/operations/common-fields.ts";
 import { jsonOfBody } from "../../api/operations/input.ts";
+import { newJobFields } from "../../api/operations/new-jobs.ts";
+import {
+  addsNoJob,
+  requestedTransactionOf,
+  type RequestedTransaction,
+} from "../../api/operations/requested-transaction.ts";
 import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import { byKeyInBody } from "../../api/operations/shard-concern.ts";
 import { defaultLimits } from "../../limits.ts";
-import {
-  conditionsMax,
-  operationsMax,
-  rangeRowsMax,
-  type TransactionCommand,
-} from "../../state/commands/transaction.ts";
+import { conditionsMax, operationsMax, rangeRowsMax } from "../../state/commands/transaction.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../store/command-store.ts";
 import type { Failure } from "../../store/failure.ts";
 import { component, countField, documented, namedObject, natural } from "../../store/field.ts";
-import { resultJson, transactionOfJson } from "../../store/format/transaction-json.ts";
-import { firstKeyOf } from "../../store/transaction-keys.ts";
+import { resultJson } from "../../store/format/transaction-json.ts";
 import { integerField as integer, keyLeaseField } from "./fields.ts";
+import { firstKeyWithJobs, operationNumber, transactWithJobs } from "./transaction-jobs.ts";
 
-// These schemas only describe the JSON. `transactionOfJson` reads it, and its errors name the place in the JSON.
+// These schemas only describe the JSON. `requestedTransactionOf` reads it, and its errors name the place in the JSON.
 
 const textOrBase64 = (name: string) => ({
   [name]: v.string(),
@@ -56,6 +57,11 @@ const stepsByOp = {
   max: { ...key, value: integer },
   min: { ...key, value: integer },
   append: { ...key, ...valueProperties },
+  addJob: {
+    queue: documented(v.string(), "The name of the queue. A job counts as two operations."),
+    ...newJobFields,
+    ...valueProperties,
+  },
 };
 
 const steps = Object.entries(stepsByOp).map(([op, fields]) =>
@@ -104,7 +110,7 @@ const result = namedObject("TransactionResult", {
 
 export function transactionIn(head: RequestHead, body: Uint8Array) {
   const json = jsonOfBody(head, body);
-  return json.ok ? transactionOfJson(json.value) : json;
+  return json.ok ? requestedTransactionOf(json.value) : json;
 }
 
 export const transactOperation = operation({
@@ -124,13 +130,16 @@ export const transactOperation = operation({
   bodyBytesMax: defaultLimits.transactionBytesMax,
   shardBy: byKeyInBody((body, { head }) => {
     const read = transactionIn(head, body);
-    return read.ok ? firstKeyOf(read.value) : undefined;
+    return read.ok ? firstKeyWithJobs(read.value) : undefined;
   }),
-  async run({ store }, _, { head, body, once }) {
+  async run({ store }, _, { head, body, once, node }) {
     const read = transactionIn(head, body);
     if (!read.ok) return read;
-    const done = await store.transact(read.value, once);
-    if (!done.ok) return problemAnswer(done, { write: true, fields: pathIn(done, read.value) });
+    const sent = read.value;
+    const done = await (addsNoJob(sent)
+      ? store.transact(sent, once)
+      : transactWithJobs(sent, { store, once, jobs: node.jobs }));
+    if (!done.ok) return problemAnswer(done, { write: true, fields: pathIn(done, sent) });
     return { ...done, results: done.results.map(resultJson) as (Record<string, unknown> | null)[] };
   },
 });
@@ -147,8 +156,8 @@ export function sendTransaction(
  * The path to the operation that failed, such as `then[2].by`. The store reports only the number of the
  * operation. If both sides have an operation with that number, the path is unknown.
  */
-export function pathIn(failure: Failure, sent: TransactionCommand): { readonly field?: string } {
-  const number = /^operation (\d+): /.exec(failure.detail)?.[1];
+export function pathIn(failure: Failure, sent: RequestedTransaction): { readonly field?: string } {
+  const number = operationNumber.exec(failure.detail)?.[1];
   if (number === undefined) return {};
   const at = Number(number) - 1;
   const mayBeThen = at < sent.then.length;

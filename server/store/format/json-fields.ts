@@ -39,6 +39,11 @@ export function reading<T>(read: () => T): Result<{ readonly value: T }> {
   }
 }
 
+/** Ends a `reading` with a mistake that another reader has found. */
+export function endReading(failure: Failure): never {
+  throw new WrongField(failure);
+}
+
 const contentTypeForm = /^[ -~]+$/;
 const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 /** Drops a byte order mark, which some editors put before the JSON (RFC 8259 §8.1). */

@@ -30,25 +30,32 @@ const rangeRowsDefault = 1_000;
 
 // ------------------------------------------------------------------ requests
 
-/** `path` leads to the transaction within the body. */
-export function transactionOfJson(
+/** A transaction whose operations may be others than those of a log entry. */
+export interface TransactionWith<Operation> extends Pick<TransactionCommand, "op" | "conditions"> {
+  readonly then: readonly Operation[];
+  readonly otherwise: readonly Operation[];
+}
+
+/** Reads a transaction that adds no job. `path` leads to it within the body. */
+export const transactionOfJson = (
   json: unknown,
   path = "",
-): Result<{ readonly value: TransactionCommand }> {
-  return reading(() => {
-    const fields = new Fields(json, path);
-    const side = (name: string): TransactionOperation[] =>
-      fields
-        .list(name, operationsMax)
-        .map((part, at) => readOperation(new Fields(part, fields.path(`${name}[${at}]`))));
-    const conditions = fields
-      .list("if", conditionsMax)
-      .map((part, at) => readCondition(new Fields(part, fields.path(`if[${at}]`))));
-    const then = side("then");
-    const otherwise = side("else");
-    fields.end();
-    return { op: "transaction", conditions, then, otherwise };
-  });
+): Result<{ readonly value: TransactionCommand }> =>
+  reading(() => readTransactionWith(new Fields(json, path), readTransactionOperation));
+
+export function readTransactionWith<Operation>(
+  fields: Fields,
+  read: (json: unknown, path: string) => Operation,
+): TransactionWith<Operation> {
+  const side = (name: string): Operation[] =>
+    fields.list(name, operationsMax).map((part, at) => read(part, fields.path(`${name}[${at}]`)));
+  const conditions = fields
+    .list("if", conditionsMax)
+    .map((part, at) => readCondition(new Fields(part, fields.path(`if[${at}]`))));
+  const then = side("then");
+  const otherwise = side("else");
+  fields.end();
+  return { op: "transaction", conditions, then, otherwise };
 }
 
 const conditionKinds = ["revision", "createRevision", "exists", "value"] as const;
@@ -109,9 +116,11 @@ function readComparison(
   }
 }
 
-const operationNames = "put, get, delete, deleteRange, range, incr, max, min, append, touch";
+const operationNames =
+  "put, get, delete, deleteRange, range, incr, max, min, append, touch, addJob";
 
-function readOperation(fields: Fields): TransactionOperation {
+export function readTransactionOperation(json: unknown, path: string): TransactionOperation {
+  const fields = new Fields(json, path);
   const operation = operationIn(fields);
   fields.end();
   return operation;
@@ -149,6 +158,8 @@ function operationIn(fields: Fields): TransactionOperation {
       return { op, key: fields.key(), value: fields.integer("value") };
     case "append":
       return { op, key: fields.key(), value: fields.value() };
+    case "addJob":
+      return fields.fail("op", "adds a job; send this transaction to /v1/txn");
     default:
       return fields.wrong("op", `one of ${operationNames}`);
   }

@@ -3,7 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { valueBytesMax } from "../../../../server/state/commands/row.ts";
-import { JobIds, JobQueues } from "../../../../server/features/jobs/job-queues.ts";
+import { JobIds } from "../../../../server/api/operations/new-jobs.ts";
+import { JobQueues } from "../../../../server/features/jobs/job-queues.ts";
 import { bodyBytesMax } from "../../../../server/app/app.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { JobScene, type JobJson } from "./job-scene.ts";
