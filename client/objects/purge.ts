@@ -1,0 +1,90 @@
+/**
+ * Removes the keys of a deleted object. The deletion itself is one transaction, which writes the tombstone in place of the
+ * state (`call-rows.ts`). No method runs while it is there. Then any number of processes may take steps:
+ *
+ *   1. Read the tombstone and some alarms.
+ *   2. Delete these alarms and some rows.
+ *   3. If nothing is left, delete the tombstone and the pending deletion.
+ *
+ * Each write requires the revision of the tombstone. So a slow process deletes nothing of a later object with this id.
+ * Messages, receipts and remembered results stay, because other objects and callers rely on them.
+ */
+
+import type { Transaction } from "../keys/transaction.ts";
+import type { Entry } from "../values/entry.ts";
+import {
+  deletionPlace,
+  placeOfRecordKey,
+  recordKey,
+  recordPrefix,
+  replacingCall,
+  storedCallIn,
+  tombstone,
+  type CallPlan,
+  type PendingCall,
+} from "./call-rows.ts";
+
+const stepRowsMax = 1_000;
+/** An alarm has three keys, and a transaction at most 128 operations. */
+const stepAlarmsMax = 40;
+
+/** Resolves to true if the object has no tombstone any more. */
+export async function purgeStep(
+  kv: { txn(): Transaction },
+  kind: string,
+  id: string,
+): Promise<boolean> {
+  const key = `${kind}/${id}`;
+  const deletionKey = recordKey(deletionPlace(kind, id));
+  const read = await kv
+    .txn()
+    .do(
+      { op: "get", key },
+      { op: "get", key: deletionKey },
+      { op: "range", prefix: recordPrefix(kind, id, "alarm"), limit: stepAlarmsMax },
+    )
+    .commit();
+  const [state, deletion] = read.results.map((each) =>
+    each.op === "get" ? each.entry : undefined,
+  );
+  const alarms = read.results.find((each) => each.op === "range") ?? { entries: [], more: false };
+  if (state?.text() !== tombstone) return true;
+
+  const removing = (records: readonly Entry[]) => {
+    const plans = records.map(removalOf);
+    const when = plans.flatMap((plan) => plan.when);
+    return kv
+      .txn()
+      .when({ key, revision: state.revision }, ...when)
+      .do(...plans.flatMap((plan) => plan.do));
+  };
+  const step = await removing(alarms.entries)
+    .do({ op: "deleteRange", prefix: `${key}/`, limit: stepRowsMax })
+    .commit();
+  const rows = step.results.at(-1);
+  if (rows?.op !== "deleteRange" || rows.deleted === stepRowsMax || alarms.more) return false;
+  const end = removing(deletion === undefined ? [] : [deletion]).do({ op: "delete", key });
+  return (await end.commit()).succeeded;
+}
+
+function removalOf(record: Entry): CallPlan {
+  const call = pendingCallOf(record);
+  return call === null
+    ? { when: [], do: [{ op: "delete", key: record.key }] }
+    : replacingCall(call, null);
+}
+
+/** Null if the key is not that of a record. A value that is no record gives a failed call, so that it can be removed. */
+export function pendingCallOf(record: Entry): PendingCall | null {
+  const place = placeOfRecordKey(record.key);
+  const call = storedCallIn(record.text()) ?? unreadable;
+  return place && { ...call, ...place, revision: record.revision };
+}
+
+const unreadable = {
+  at: 0,
+  method: "",
+  args: [],
+  error: "the record cannot be read",
+  isFailed: true,
+} as const;
