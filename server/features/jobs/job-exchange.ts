@@ -29,7 +29,7 @@ import type { JobWrite, MovedAnswer, TakenJob, Taking } from "../../store/jobs.t
 import type { ReadOptions } from "../../store/options.ts";
 import type { Store, TransactionAnswer } from "../../store/store.ts";
 import { exchangeOf, removalOf, tokenInResults, valueKeyOfJob, type JobMove } from "./job-moves.ts";
-import { dueMsOf, freeJobs, isUsedUp, jobStateIn } from "./job-state.ts";
+import { dueMsOf, freeJobs, isUsedUp, jobStateIn, takenState } from "./job-state.ts";
 
 /** The parts of `JobQueues` that a batch shares with the takers of single jobs. */
 export interface JobExchangePort {
@@ -168,8 +168,7 @@ export class JobExchange {
       else if (isUsedUp(state)) endings.push(fail(queue, from, state));
       else {
         values.set(value.row.key, value.row);
-        const taken = { ...state, attempt: state.attempt + 1 };
-        claims.push({ from, to: tokenAt(from, endMs), state: taken });
+        claims.push({ from, to: tokenAt(from, endMs), state: takenState(state) });
       }
     }
     const ended = await Promise.all(endings);

@@ -50,7 +50,15 @@ import {
   tokenInResults,
   valueKeyOfJob,
 } from "./job-moves.ts";
-import { dueMsOf, freeJobs, isUsedUp, jobStateIn } from "./job-state.ts";
+import {
+  dueMsOf,
+  freeJobs,
+  isUsedUp,
+  jobStateIn,
+  takenState,
+  triedState,
+  untriedState,
+} from "./job-state.ts";
 import { untilDue } from "./until-due.ts";
 
 type Waiting = Pick<Taking, "waitMs" | "gone">;
@@ -220,8 +228,7 @@ export class JobQueues {
         return failed.ok || failed.code === "conflict" ? null : failed;
       }
       const to = this.#tokenAfter(from, leaseMs);
-      const attempt = before.attempt + 1;
-      const state = { ...before, attempt };
+      const state = takenState(before);
       const answer = await this.#store.transact(claimOf(queue, { from, to, state }));
       if (!answer.ok) return answer;
       if (!answer.succeeded) return null;
@@ -232,7 +239,8 @@ export class JobQueues {
         await this.#store.transact(finishOf(queue, to));
         return null;
       }
-      if (!gone.aborted) return { ok: true, job: { token: to, attempt, value: row } };
+      if (!gone.aborted)
+        return { ok: true, job: { token: to, attempt: state.attempt, value: row } };
       // The client does not learn that it has the job, so the job gets its place again.
       await this.#store.transact(moveOf(queue, { from: to, to: from, state: before }));
       return { ok: true, job: null };
@@ -269,12 +277,16 @@ export class JobQueues {
     if (!wasTried) {
       const to = delayMs ? this.#tokenAfter(token, delayMs) : await this.#firstToken(queue, token);
       if (typeof to !== "string") return to;
-      return this.#moved(queue, moveOf(queue, { from: token, to, state: untried(state) }), once);
+      return this.#moved(
+        queue,
+        moveOf(queue, { from: token, to, state: untriedState(state) }),
+        once,
+      );
     }
     if (isUsedUp(state)) return this.#fail(queue, token, state, once);
     const pauseMs = delayMs ?? state.retryMs?.[state.attempt - 1] ?? pauseMsDefault;
     const to = this.#tokenAfter(token, pauseMs);
-    return this.#moved(queue, moveOf(queue, { from: token, to, state }), once);
+    return this.#moved(queue, moveOf(queue, { from: token, to, state: triedState(state) }), once);
   }
 
   /**
@@ -291,7 +303,11 @@ export class JobQueues {
     const giveBack = async (from: string, at: number): Promise<MovedAnswer> => {
       const state = await this.#stateOf(queue, from);
       if ("ok" in state) return state;
-      const move = { from, to: tokenAt(from, firstMs - tokens.length + at), state: untried(state) };
+      const move = {
+        from,
+        to: tokenAt(from, firstMs - tokens.length + at),
+        state: untriedState(state),
+      };
       return this.#moved(queue, moveOf(queue, move), scopedTo(`job ${at}`, once));
     };
     const answers = await Promise.all(tokens.map(giveBack));
@@ -364,12 +380,6 @@ export class JobQueues {
     return { ok: true, due: due.count, later: later.count, timeMs, revision: due.revision };
   }
 }
-
-/** The state of a job before it was taken. */
-const untried = (state: JobState): JobState => ({
-  ...state,
-  attempt: Math.max(0, state.attempt - 1),
-});
 
 /**
  * The tokens of jobs that are added together. They follow from the token of the first job, so the stored result of the

@@ -23,10 +23,27 @@ export function jobStateIn(bytes: Uint8Array): JobState {
   const keysIfFailed = listOf(fields["keysIfFailed"], isKey);
   return {
     attempt: isCount(fields["attempt"]) ? fields["attempt"] : 0,
+    ...(fields["isTaken"] === true ? { isTaken: true } : {}),
     ...(retryMs === undefined ? {} : { retryMs }),
     ...(keysIfFailed === undefined ? {} : { keysIfFailed }),
   };
 }
+
+/** The state of a job that a taker gets. */
+export const takenState = (state: JobState): JobState => ({
+  ...state,
+  attempt: state.attempt + 1,
+  isTaken: true,
+});
+
+/** The state of a job that its taker has tried and gives back. */
+export const triedState = (state: JobState): JobState => ({ ...state, isTaken: undefined });
+
+/** The state of a job before it was taken. */
+export const untriedState = (state: JobState): JobState => ({
+  ...triedState(state),
+  attempt: Math.max(0, state.attempt - 1),
+});
 
 /** Whether the job has failed for good if its taker does not finish it. */
 export const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>

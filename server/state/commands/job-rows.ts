@@ -16,6 +16,11 @@ import type { Row } from "./row.ts";
 export interface JobState {
   /** Number of times that the job was taken. */
   readonly attempt: number;
+  /**
+   * The time in the key is the end of a lease, not of a pause. It only informs operators: older versions do not set it, and
+   * it stays after the lease has ended.
+   */
+  readonly isTaken?: true | undefined;
   /** Pauses after a failed try, in milliseconds. After the last one, the job fails for good. Without them, it never does. */
   readonly retryMs?: readonly number[];
   /**

@@ -1,5 +1,6 @@
 /** Jobs over HTTP: who gets them and when, and what becomes of a job that nobody finishes. */
 
+import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { valueBytesMax } from "../../../../server/state/commands/row.ts";
@@ -26,6 +27,32 @@ test("jobs are taken once, in the order in which they were added, and are gone w
     assert.equal([status, json["finished"]], [200, true]);
   }
   assert.is(scene.store.rows.size, 0);
+});
+
+test("the row of a job tells whether a taker has it", async () => {
+  const scene = new JobScene();
+  const isTaken = (): boolean =>
+    [...scene.store.rows.values()].some(({ value }) =>
+      Buffer.from(value).includes('"isTaken":true'),
+    );
+  const move = async (token: string, action: string, body: object): Promise<string> =>
+    tokenOf((await scene.ask("POST", `mail/${token}/${action}`, body)).json);
+  const takeNext = async (): Promise<string> =>
+    tokenOf(
+      ((await scene.ask("POST", "mail/next", { take: 1 })).json["jobs"] as JobJson[])[0] ?? null,
+    );
+  await scene.add("mail", "hello");
+  assert.not(isTaken());
+  const renewed = await move(tokenOf(await scene.take("mail")), "renew", {});
+  assert.ok(isTaken());
+  await move(renewed, "back", { delay: 0 });
+  assert.not(isTaken());
+  const next = await takeNext();
+  assert.ok(isTaken());
+  await move(next, "back", { tried: false });
+  assert.not(isTaken());
+  await scene.ask("POST", "mail/back", { tokens: [await takeNext()] });
+  assert.not(isTaken());
 });
 
 test("a pause that is neither a text nor a number is refused", async () => {
