@@ -4,6 +4,7 @@ import type { Client } from "../client.ts";
 import { json } from "../values/codec.ts";
 import { millisecondsOf, ttlWithin, type Duration } from "../values/time.ts";
 import { unexpired } from "./unexpired.ts";
+import { deletedKeysMax } from "../values/selection.ts";
 
 /** The part of `express-session` that the store uses. The caller passes it, so this library has no dependency. */
 export interface SessionLibrary<Store> {
@@ -27,9 +28,6 @@ interface SessionData {
 }
 
 type Done<Result> = (error?: unknown, result?: Result) => void;
-
-/** The maximum number of keys that one request deletes. */
-const clearRowsMax = 10_000;
 
 /** Errors of the callbacks are `KvError`s. A session lives as long as its cookie. */
 export function sessionStore<Store>(
@@ -111,8 +109,8 @@ export function sessionStore<Store>(
 
   async function clear(): Promise<void> {
     for (;;) {
-      const { deleted } = await sessions.deleteRange({}, { limit: clearRowsMax });
-      if (deleted < clearRowsMax) return;
+      const { deleted } = await sessions.deleteRange({}, { limit: deletedKeysMax });
+      if (deleted < deletedKeysMax) return;
     }
   }
 

@@ -32,9 +32,7 @@ import type { Entry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import { ttlWithin } from "../values/time.ts";
 import { unexpired } from "./unexpired.ts";
-
-/** The maximum number of keys that one request deletes. */
-const clearRowsMax = 10_000;
+import { deletedKeysMax } from "../values/selection.ts";
 
 const anyJson = json<unknown>();
 const jsonType = anyJson.contentType;
@@ -135,8 +133,8 @@ export class KeyvStore {
     this.#checkNamespace("clear");
     const prefix = this.#prefixOf(this.namespace);
     for (;;) {
-      const { deleted } = await this.#kv.deleteRange({ prefix }, { limit: clearRowsMax });
-      if (deleted < clearRowsMax) return;
+      const { deleted } = await this.#kv.deleteRange({ prefix }, { limit: deletedKeysMax });
+      if (deleted < deletedKeysMax) return;
     }
   }
 

@@ -13,11 +13,8 @@ import {
   type WholeWrite,
 } from "../requests/split-write.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
-import type { Selection } from "../values/selection.ts";
+import { deletedKeysMax, type Selection } from "../values/selection.ts";
 import { shardOfKey } from "../values/shard-key.ts";
-
-/** The limit of the nodes. */
-const rowsMax = 10_000;
 
 function deletionOf(selection: Selection, limit: number | undefined): RawRequest {
   const parameters = { ...selectionParameters(selection), limit: limit?.toString() };
@@ -36,8 +33,8 @@ export async function deleteSelected(
     return await writeWhole(port, request, options);
   } catch (error) {
     const split = new SplitWrite(shardsAfter(error, port));
-    if (!Number.isInteger(limit) || limit < 1 || limit > rowsMax) {
-      const detail = `\`limit\` is a whole number from 1 to ${rowsMax}`;
+    if (!Number.isInteger(limit) || limit < 1 || limit > deletedKeysMax) {
+      const detail = `\`limit\` is a whole number from 1 to ${deletedKeysMax}`;
       throw badArgument(detail, "limit", { outcome: "not_applied" });
     }
     const asked = { ...options, ...selectionParameters(selection) };

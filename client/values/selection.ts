@@ -19,3 +19,6 @@ export function isSelected(key: string, { prefix = "", start, end }: Selection):
   const isAfterStart = typeof start !== "string" || compareAsNodes(key, start) >= 0;
   return isAfterStart && (typeof end !== "string" || compareAsNodes(key, end) < 0);
 }
+
+/** The maximum number of keys that the nodes delete in one request. */
+export const deletedKeysMax = 10_000;
