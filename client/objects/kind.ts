@@ -3,7 +3,10 @@
  * `object-calls.ts`.
  */
 
+import type { AddOptions } from "../requests/new-job.ts";
 import type { StandardSchema } from "../values/codec.ts";
+import type { Duration } from "../values/time.ts";
+import type { JsonArguments } from "./json-types.ts";
 
 /** The arguments of a method are JSON. */
 export type ObjectMethod<S> = (self: Self<S>, ...args: never[]) => unknown;
@@ -50,7 +53,57 @@ export interface Self<S> {
   readonly now: number;
   /** Writes an ordinary key together with the object. The value is stored as JSON. */
   also(key: string, value: unknown): void;
+  /** Later calls of this object. They are stored together with the changes of the method. */
+  readonly alarms: ObjectAlarms;
+  /**
+   * Returns the methods of another object, or of this one. Each call is stored together with the changes of this method, runs
+   * later, and counts once. Messages have no order. Another kind must be named in `sendsTo`.
+   */
+  readonly send: <K extends Kind>(
+    kind: K | string,
+    id: string,
+    options?: { readonly delay?: Duration },
+  ) => Sending<K["methods"]>;
+  /** Adds a job together with the changes of the method. The value is stored as JSON. The queue must be named in `sendsTo`. */
+  readonly addJob: (
+    queue: string,
+    value: unknown,
+    options?: Pick<AddOptions, "delay" | "retry">,
+  ) => void;
+  /** Deletes the state, the rows and the alarms when the method returns. Its messages, jobs and other keys are kept. */
+  readonly delete: () => void;
+  /** Deletes the object after `delay`. It replaces the last expiry, and null cancels that. */
+  readonly expire: (delay: Duration | null) => void;
 }
+
+/** A `delay` never ends early, whatever the clocks say. `at` is on the clock of `self.now`. Both reach at most 3650d ahead. */
+export type AlarmTime = { readonly delay: Duration } | { readonly at: number };
+
+export interface ObjectAlarms {
+  /**
+   * Calls `method` of this object at `time`, and returns that time. Replaces the alarm with this name, also a failed one. The
+   * method is text, because the type of a kind cannot name itself. It is checked now, with the arguments, which are JSON.
+   */
+  set(name: string, time: AlarmTime, method: string, ...args: unknown[]): number;
+  /** `at` is the time of the next try. Undefined while the alarm runs, and after it has failed for good. */
+  get(name: string): PendingAlarm | undefined;
+  delete(name: string): void;
+}
+
+export interface PendingAlarm {
+  readonly at: number;
+  readonly method: string;
+  readonly args: unknown[];
+}
+
+/** An object as the receiver of messages: its methods without `self` and results. A kind that is only a name has any. */
+export type Sending<M> = unknown extends M
+  ? Readonly<Record<string, (...args: unknown[]) => void>>
+  : {
+      readonly [N in keyof M]: M[N] extends (self: never, ...args: infer A) => unknown
+        ? (...args: JsonArguments<A>) => void
+        : never;
+    };
 
 export interface ObjectRows {
   // The caller names the type, as with `JSON.parse`.

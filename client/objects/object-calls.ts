@@ -2,7 +2,7 @@
  * The calls of one object in this process, which is a node or a client. Calls that are there together share one entry of
  * the log:
  *
- *   1. The calls that wait run one after the other on the data of the object (`object-run.ts`). A node has it. A client
+ *   1. The calls that wait run one after the other on the data of the object (`object-batch.ts`). A node has it. A client
  *      reads it first (`fetched-data.ts`).
  *   2. What they have changed becomes one transaction. Its condition is that the object still has the revision that the
  *      methods have seen.
@@ -12,27 +12,22 @@
  *      idempotency key. The nodes execute it once.
  *   5. If nothing has changed, a linearizable read confirms that the methods have seen the newest state.
  *
- * A call with an idempotency key also writes its result, into a row that expires with the key: after a day, unless
- * the key states a short life. If that row exists, the call does not run again.
+ * A deleted object has a tombstone in the place of its state until its rows are removed (`purge.ts`). Calls that find the
+ * tombstone remove the rows first, and then see a new object.
  */
 
-import type { Transaction } from "../keys/transaction.ts";
 import { KvError } from "../values/error.ts";
 import type { ShardLayout } from "../values/shard-key.ts";
 import { callError } from "./call-error.ts";
+import type { CallPlace, Fired } from "./call-rows.ts";
+import type { KeyRevision } from "./noted-reads.ts";
+import { ObjectBatch, type QueuedObjectCall } from "./object-batch.ts";
 import type { ObjectData } from "./object-data.ts";
-import { keyOfObject, ObjectRun, type AnyKind, type Called } from "./object-run.ts";
+import { keyOfObject, type AnyKind } from "./object-run.ts";
 import { ObjectTurn, type TurnOptions } from "./object-turn.ts";
-import { Refusal } from "./refusal.ts";
+import { purgeStep } from "./purge.ts";
 import { shardFitProblem } from "./shard-fit.ts";
 
-/** A transaction has at most 128 operations, and 128 conditions. */
-const callsMax = 100;
-const writesMax = 120;
-/** A batch ends before it has more characters of JSON, unless a single call has. */
-const batchCharactersMax = 1 << 20;
-/** No further call begins in a batch after this time, because the node does nothing else meanwhile. */
-const batchMsMax = 50;
 /** Maximum calls of one object that wait on this node. */
 const waitingMax = 10_000;
 /** Maximum time in which other nodes may be faster. */
@@ -41,20 +36,20 @@ const triesMs = 10_000;
 const callerStepsMax = 20;
 /** After this many tries, the node waits for its turn. */
 const freeTriesMax = 2;
-/** Maximum characters of a refusal that are remembered. */
-const refusalMax = 10_000;
-const accessLost = "the call has lost its access while it waited; send it again with a valid token";
+/** A call that deletes its object removes rows in this many steps before it answers. A runner removes the rest. */
+const purgeStepsMax = 10;
 
 /** The node or the client that runs the methods. */
 export interface ObjectHost extends Pick<TurnOptions, "clock"> {
   readonly kv: TurnOptions["kv"] & {
     get(key: string): Promise<{ readonly revision: number } | undefined>;
-    txn(): Transaction;
-  };
+  } & Parameters<typeof purgeStep>[0];
   /** The data for the next methods of the object with this key. Rejects with a `KvError` if there is none. */
   readonly data: (key: string) => ObjectData | Promise<ObjectData>;
   /** Known when data has been read. Null, or left out, for a keyspace without shards. */
   readonly layout?: () => ShardLayout | null;
+  /** The source of the names of messages. Default: `crypto.getRandomValues`. */
+  readonly randomBytes?: (count: number) => Uint8Array;
   /** Called after each method, with the time that it took. */
   readonly ran?: (kind: string, method: string, ms: number) => void;
   readonly warn: (text: string) => void;
@@ -85,41 +80,12 @@ export interface CallAnswer {
   readonly revision: number;
 }
 
-interface Waiting {
-  readonly call: MethodCall;
-  readonly settled: PromiseWithResolvers<CallAnswer>;
-}
-
-/** What a call will be told when the changes are in the log. */
-type Settling = (revision: number) => void;
-
-interface Batch {
-  readonly run: ObjectRun;
-  readonly data: ObjectData;
-  readonly settlings: readonly Settling[];
-  /** The rows with the results of calls that are executed once, by key. */
-  readonly results: ReadonlyMap<string, ResultRow>;
-}
-
-interface ResultRow {
-  /** A `StoredResult` as JSON. */
-  readonly value: string;
-  readonly ttl: number;
-}
-
-/** A stored result. `refused` has the message of a refusal. */
-interface StoredResult {
-  readonly request: string;
-  readonly result?: string | undefined;
-  readonly refused?: string;
-}
-
 export class ObjectCalls {
   readonly kind: AnyKind;
   readonly #id: string;
   readonly #host: ObjectHost;
   readonly #idle: () => void;
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: QueuedObjectCall[] = [];
   readonly #turn: ObjectTurn;
   #isWorking = false;
   /** Number of the next calls that get a transaction of their own. */
@@ -136,14 +102,24 @@ export class ObjectCalls {
   }
 
   call(call: MethodCall): Promise<CallAnswer> {
+    const settled = Promise.withResolvers<CallAnswer>();
+    this.#add({ call, settled });
+    return settled.promise;
+  }
+
+  fire(place: CallPlace): Promise<Fired> {
+    const settled = Promise.withResolvers<Fired>();
+    this.#add({ place, settled, ran: null });
+    return settled.promise;
+  }
+
+  #add(waiting: QueuedObjectCall): void {
     if (this.#waiting.length >= waitingMax) {
       const detail = `${waitingMax} calls of ${this.#label} wait in this process; try again later`;
-      return Promise.reject(callError("overloaded", detail));
+      return waiting.settled.reject(callError("overloaded", detail));
     }
-    const settled = Promise.withResolvers<CallAnswer>();
-    this.#waiting.push({ call, settled });
+    this.#waiting.push(waiting);
     if (!this.#isWorking) void this.#work();
-    return settled.promise;
   }
 
   /** Whether this object has calls, or other nodes have changed it a moment ago. */
@@ -188,13 +164,18 @@ export class ObjectCalls {
         if (tries > (this.#turn.isBusy ? 1 : freeTriesMax)) {
           await this.#turnBegins(endMs - clock.monotonicMs());
         }
-        const batch = await this.#run(count);
+        let batch = await this.#run(count);
+        while (batch.run.hasTombstone) {
+          await this.#purgeUntil(endMs);
+          batch = await this.#run(count);
+        }
         const problem = shardFitProblem(this.#id, this.#host.layout?.() ?? null);
         if (problem !== null) return this.#reject(Infinity, callError("bad_request", problem));
         count = batch.settlings.length;
         const revision = await this.#commit(batch, batch.data.isConfirmed ?? tries > 1);
         if (revision === null) continue;
         this.#waiting.splice(0, count);
+        if (batch.run.isDeleted) await this.#purgeSome();
         for (const settle of batch.settlings) settle(revision);
         this.#alone = Math.max(0, this.#alone - 1);
         return;
@@ -208,12 +189,20 @@ export class ObjectCalls {
         return;
       }
       this.#alone = isCause ? Math.max(0, this.#alone - 1) : 0;
-      this.#reject(count, isCause ? this.#impossible(error) : error);
+      if (isCause) this.#failFirst(this.#impossible(error));
+      else this.#reject(count, error);
     }
   }
 
   #reject(count: number, reason: unknown): void {
     for (const { settled } of this.#waiting.splice(0, count)) settled.reject(reason);
+  }
+
+  #failFirst(error: KvError): void {
+    const first = this.#waiting.shift();
+    if (first !== undefined && "place" in first && first.ran !== null) {
+      first.settled.resolve({ is: "thrown", call: first.ran, error, isFinal: false });
+    } else first?.settled.reject(error);
   }
 
   #impossible({ code, status, message }: KvError): KvError {
@@ -237,16 +226,42 @@ export class ObjectCalls {
     );
   }
 
+  // ------------------------------------------------------------------ deleted objects
+
+  async #purgeUntil(endMs: number): Promise<void> {
+    const { kv, clock } = this.#host;
+    do {
+      if (clock.monotonicMs() >= endMs) {
+        const detail = `${this.#label} was deleted, and its rows are still being removed; try again`;
+        throw callError("overloaded", detail);
+      }
+    } while (!(await purgeStep(kv, this.kind.name, this.#id)));
+    // The pending deletion had only this task, and the last step has removed it.
+    for (const each of this.#waiting) {
+      if ("place" in each && each.place.type === "deletion") each.settled.resolve({ is: "done" });
+    }
+  }
+
+  async #purgeSome(): Promise<void> {
+    try {
+      for (let step = 0; step < purgeStepsMax; step++) {
+        if (await purgeStep(this.#host.kv, this.kind.name, this.#id)) return;
+      }
+    } catch {
+      // The object is deleted already, so its caller must not get an error. A runner or the next call continues.
+    }
+  }
+
   // ------------------------------------------------------------------ running methods
 
   /** Runs at most the first `count` calls. */
-  async #run(count: number): Promise<Batch> {
+  async #run(count: number): Promise<ObjectBatch> {
     const given = this.#host.data(this.#label);
     const data = given instanceof Promise ? await given : given;
     const { fetchMissing } = data;
     if (fetchMissing === undefined) return this.#runOn(data, count);
     for (;;) {
-      let batch: Batch | null = null;
+      let batch: ObjectBatch | null = null;
       let failure: unknown;
       try {
         batch = this.#runOn(data, count);
@@ -260,80 +275,9 @@ export class ObjectCalls {
     }
   }
 
-  #runOn(data: ObjectData, count: number): Batch {
-    const run = new ObjectRun(this.kind, this.#id, { data, warn: this.#host.warn });
-    const settlings: Settling[] = [];
-    const results = new Map<string, ResultRow>();
-    let rowCharacters = 0;
-    const { clock } = this.#host;
-    const endMs = clock.monotonicMs() + batchMsMax;
-    for (const { call, settled } of this.#waiting.slice(0, Math.min(count, callsMax))) {
-      if (settlings.length > 0 && clock.monotonicMs() >= endMs) break;
-      if (call.ended?.aborted === true) {
-        settlings.push(() => settled.reject(callError("unauthorized", accessLost)));
-        continue;
-      }
-      const stored = this.#storedResult(call, results, data);
-      if (stored !== null) {
-        settlings.push((revision) => settleAgain(settled, call, { stored, revision }));
-        continue;
-      }
-      const ended = this.#call(run, call);
-      const { remembered } = ended;
-      const called = "called" in ended ? ended.called : unchanged;
-      rowCharacters += charactersOf(called.rows) + (remembered?.length ?? 0);
-      const writes = run.writes.size + called.rows.size + results.size + 2;
-      const isFull = writes > writesMax || rowCharacters + called.state.length > batchCharactersMax;
-      // The call runs again in the next batch.
-      if (isFull && settlings.length > 0) break;
-      if ("called" in ended) {
-        run.keep(called);
-        settlings.push((revision) => settled.resolve({ result: called.result, revision }));
-      } else settlings.push(() => settled.reject(ended.error));
-      if (call.once !== undefined && remembered !== undefined) {
-        const ttl = Math.min(call.once.lifeMs, data.resultTtlMsMax ?? Infinity);
-        results.set(this.#resultKey(call.once), { value: remembered, ttl });
-      }
-    }
-    return { run, data, settlings, results };
-  }
-
-  #call(run: ObjectRun, { method, args, once }: MethodCall): Ended {
-    const { clock, ran } = this.#host;
-    const startMs = clock.monotonicMs();
-    const request = once?.fingerprint;
-    const remember = (said: Omit<StoredResult, "request">): string | undefined =>
-      request === undefined ? undefined : JSON.stringify({ request, ...said });
-    try {
-      const called = run.call(method, args);
-      const remembered = remember({ result: called.result });
-      if (remembered !== undefined) run.checkResult(method, remembered);
-      return { called, remembered };
-    } catch (error) {
-      // Other errors are not remembered, because the same call may succeed later.
-      if (!(error instanceof Refusal)) return { error };
-      return { error, remembered: remember({ refused: error.message.slice(0, refusalMax) }) };
-    } finally {
-      ran?.(this.kind.name, method, clock.monotonicMs() - startMs);
-    }
-  }
-
-  // ------------------------------------------------------------------ calls that are executed once
-
-  /** No object has an empty id, so the results lie beside the objects of their kind. */
-  #resultKey({ key }: OnceCall): string {
-    return `${this.kind.name}//${this.#id}/${key}`;
-  }
-
-  #storedResult(
-    { once }: MethodCall,
-    results: ReadonlyMap<string, ResultRow>,
-    data: ObjectData,
-  ): StoredResult | null {
-    if (once === undefined) return null;
-    const key = this.#resultKey(once);
-    const json = results.get(key)?.value ?? data.get(key)?.json;
-    return json === undefined ? null : (JSON.parse(json) as StoredResult);
+  #runOn(data: ObjectData, count: number): ObjectBatch {
+    const batch = new ObjectBatch(this.kind, this.#id, { host: this.#host, data });
+    return batch.fill(this.#waiting, count);
   }
 
   // ------------------------------------------------------------------ the log
@@ -342,43 +286,33 @@ export class ObjectCalls {
    * Returns the revision of the object. Null if another node has changed it before. This node then has the newest state,
    * which needs no confirmation for the calls of this batch.
    */
-  async #commit({ run, results }: Batch, isNewest: boolean): Promise<number | null> {
-    const { kv } = this.#host;
-    const { key, revision, writes } = run;
-    if (writes.size + results.size === 0) {
-      if (isNewest) return revision;
-      const entry = await kv.get(key);
-      return (entry?.revision ?? 0) === revision ? revision : null;
+  async #commit(batch: ObjectBatch, isNewest: boolean): Promise<number | null> {
+    const { run, conditions, operations } = batch;
+    const { key, revision } = run;
+    if (operations.length === 0) {
+      return isNewest || (await this.#isCurrent({ key, revision }, conditions)) ? revision : null;
     }
-    const absent = [...results.keys()].map((result) => ({ key: result, exists: false }));
-    const changes = [...writes].map(([changed, value]) =>
-      value === null
-        ? ({ op: "delete", key: changed } as const)
-        : ({ op: "put", key: changed, value, contentType } as const),
-    );
-    const remembered = [...results].map(
-      ([result, { value, ttl }]) => ({ op: "put", key: result, value, contentType, ttl }) as const,
-    );
-    const committed = await kv
+    const committed = await this.#host.kv
       .txn()
-      .when({ key, revision }, this.#turn.condition, ...absent)
-      .do(...changes, ...remembered)
+      .when({ key, revision }, this.#turn.condition, ...conditions)
+      .do(...operations)
       .commit();
     if (!committed.succeeded) return null;
-    return writes.size === 0 ? revision : committed.revision;
+    if (run.isDeleted) return 0;
+    return run.isChanged ? committed.revision : revision;
+  }
+
+  /** A transaction without writes is a read too: it has no entry in the log. */
+  async #isCurrent(state: KeyRevision, others: readonly KeyRevision[]): Promise<boolean> {
+    const { kv } = this.#host;
+    if (others.length === 0) return ((await kv.get(state.key))?.revision ?? 0) === state.revision;
+    const { succeeded } = await kv
+      .txn()
+      .when(state, ...others)
+      .commit();
+    return succeeded;
   }
 }
-
-/** `remembered`: the stored result of a call with an idempotency key, as JSON. */
-type Ended = { readonly remembered?: string | undefined } & (
-  | { readonly called: Called }
-  | { readonly error: unknown }
-);
-
-/** The changes of a call that has failed: none. */
-const unchanged: Called = { result: undefined, state: "", rows: new Map() };
-
-const contentType = "application/json";
 
 /** Whether the nodes would refuse this transaction every time. */
 const isImpossible = (error: unknown): error is KvError =>
@@ -392,21 +326,3 @@ const impossible: ReadonlySet<string> = new Set([
   "key_too_long",
   "too_large",
 ]);
-
-function charactersOf(rows: Called["rows"]): number {
-  let characters = 0;
-  for (const value of rows.values()) characters += value?.length ?? 0;
-  return characters;
-}
-
-function settleAgain(
-  settled: PromiseWithResolvers<CallAnswer>,
-  { once }: MethodCall,
-  { stored, revision }: { readonly stored: StoredResult; readonly revision: number },
-): void {
-  if (stored.request !== once?.fingerprint) {
-    const detail = "another call had this idempotency key; use a new key for each call";
-    settled.reject(callError("idempotency_mismatch", detail));
-  } else if (stored.refused !== undefined) settled.reject(new Refusal(stored.refused));
-  else settled.resolve({ result: stored.result, revision });
-}

@@ -5,26 +5,35 @@
  *   2. `call` runs a method on copies of the state and of the arguments. If the method throws, nothing is left of its
  *      changes.
  *   3. `keep` adds the changes of a call to those of the calls before it.
- *   4. `writes` has all changes, as JSON by key. `object-calls.ts` sends them to the log.
+ *   4. `operations` has all changes. `object-calls.ts` sends them to the log.
  *
- * The state is the value of the key `KIND/ID`, and its rows are the keys below it.
+ * The state is the value of the key `KIND/ID`, and its rows are the keys below it. Alarms, messages, jobs and deletions are in
+ * `method-effects.ts`.
  */
 
-import { checkOptions } from "../requests/option-names.ts";
-import { bytesOf } from "../values/bytes.ts";
+import type { Operation } from "../keys/transaction.ts";
+import { checkOptions, warnOnce } from "../requests/option-names.ts";
+import type { KvError } from "../values/error.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callError } from "./call-error.ts";
+import { callWrites, recordKey, tombstone, type CallPlace, type PendingCall } from "./call-rows.ts";
+import { checkedArguments } from "./checked-arguments.ts";
 import type { Kind, ObjectMethods, ObjectRows, RowsOptions, Self } from "./kind.ts";
+import { effectMembers, MethodEffects, type CallEffect } from "./method-effects.ts";
+import { NotedReads } from "./noted-reads.ts";
+import type { ObjectHost } from "./object-calls.ts";
 import type { ObjectData } from "./object-data.ts";
 import { listRows } from "./row-listing.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
+import { bytesBeyond, fitsInKey } from "./stored-size.ts";
 
-/** A transaction has room for this many rows, the state and the results of calls. */
-export const rowsPerCallMax = 100;
+/** A transaction has room for this many writes of a call, the state and the results of calls. */
+const writesPerCallMax = 100;
 /** The nodes refuse larger keys and values. */
 const keyBytesMax = 2_048;
 const valueBytesMax = 1_048_576;
 
+const contentType = "application/json";
 const keysAdvice = "keys of objects are written only by their methods";
 
 /** The kinds of a service. Their methods are called with what a client sends. */
@@ -39,6 +48,20 @@ export interface Called {
   readonly result: string | undefined;
   readonly state: string;
   readonly rows: ReadonlyMap<string, string | null>;
+  readonly effects: MethodEffects | null;
+  /** The most operations that the call adds to a transaction, without the state. */
+  readonly operationCount: number;
+  /** The size of the values that the call writes, without the state. */
+  readonly characters: number;
+}
+
+/** One run of a method. */
+interface Running {
+  readonly method: string;
+  readonly rows: Writes;
+  /** Null until the method has an effect. */
+  effects: MethodEffects | null;
+  hasEnded: boolean;
 }
 
 export const keyOfObject = (kind: string, id: string): string => `${kind}/${id}`;
@@ -47,56 +70,115 @@ export class ObjectRun {
   readonly key: string;
   /** 0 if the object does not exist. */
   readonly revision: number;
+  /** Whether the stored state is the tombstone. No method can run then. */
+  readonly hasTombstone: boolean;
+  readonly nowMs: number;
+  readonly reads: NotedReads;
   readonly #kind: AnyKind;
   readonly #id: string;
-  readonly #data: ObjectData;
-  readonly #warn: (text: string) => void;
+  readonly #host: ObjectHost;
   /** The rows and other keys that the calls have written. */
   readonly #written: Writes = new Map();
+  /** The pending calls that the calls have changed, by the key of the record. */
+  readonly #calls = new Map<string, CallEffect>();
+  readonly #jobs: Operation<string>[] = [];
+  #effectOperations = 0;
+  #hasEffects = false;
+  /** The error of each method if the stored state cannot be read. A deletion is still possible. */
+  #unreadable: KvError | null = null;
   /** The state before the first call, with the fields that `initial` has and the stored state lacks. */
   readonly #before: string;
   /** The state after the last call. */
   #state: string;
 
-  constructor(
-    kind: AnyKind,
-    id: string,
-    { data, warn }: { data: ObjectData; warn: (text: string) => void },
-  ) {
+  constructor(kind: AnyKind, id: string, { host, data }: { host: ObjectHost; data: ObjectData }) {
     this.key = keyOfObject(kind.name, id);
     this.#kind = kind;
     this.#id = id;
-    this.#data = data;
-    this.#warn = warn;
+    this.#host = host;
     const row = data.get(this.key);
     this.revision = row?.revision ?? 0;
-    const stored = row === null ? {} : this.#parsed(this.key, row.json);
-    if (typeOf(stored) !== "object") {
-      const detail = `the value of ${this.key} is ${withArticle(typeOf(stored))}, not the state of an object`;
-      throw callError("undecodable", `${detail}; ${keysAdvice}`);
-    }
-    this.#before = JSON.stringify({ ...kind.initial, ...(stored as object) });
+    this.hasTombstone = row?.json === tombstone;
+    this.nowMs = data.nowMs;
+    this.reads = new NotedReads(data, this.revision);
+    this.#before = this.hasTombstone ? tombstone : this.#stateOf(row?.json ?? "{}");
     this.#state = this.#before;
   }
 
-  keep({ state, rows }: Called): void {
+  #stateOf(json: string): string {
+    try {
+      const stored = this.#parsed(this.key, json);
+      if (typeOf(stored) === "object") {
+        return JSON.stringify({ ...this.#kind.initial, ...(stored as object) });
+      }
+      const detail = `the value of ${this.key} is ${withArticle(typeOf(stored))}, not the state of an object`;
+      this.#unreadable = callError("undecodable", `${detail}; ${keysAdvice}`);
+    } catch (error) {
+      this.#unreadable = error as KvError;
+    }
+    return "{}";
+  }
+
+  keep({ state, rows, effects }: Called): void {
     for (const [key, value] of rows) this.#written.set(key, value);
     this.#state = state;
+    if (effects === null) return;
+    for (const [key, effect] of effects.calls) this.#calls.set(key, effect);
+    this.#jobs.push(...effects.jobs);
+    this.#effectOperations += effects.operationCount;
+    this.#hasEffects ||= effects.changesObject;
   }
 
-  /** The keys that the kept calls have written. Empty if they have changed nothing. */
-  get writes(): ReadonlyMap<string, string | null> {
-    const isChanged = this.#written.size > 0 || this.#state !== this.#before;
-    // The state is written with every change, because its revision tells other nodes that the object has changed.
-    return isChanged ? new Map([[this.key, this.#state], ...this.#written]) : this.#written;
+  /** Whether the object was deleted, before the run or by a kept call. */
+  get isDeleted(): boolean {
+    return this.#state === tombstone;
   }
 
-  call(name: string, args: readonly unknown[]): Called {
+  /** The state is written with every change, because its revision tells other nodes that the object has changed. */
+  get isChanged(): boolean {
+    return this.#written.size > 0 || this.#hasEffects || this.#state !== this.#before;
+  }
+
+  hasChanged(place: CallPlace): boolean {
+    return this.#calls.has(recordKey(place));
+  }
+
+  /** The most operations that the kept calls need, without the state. */
+  get operationCount(): number {
+    return this.#written.size + this.#effectOperations;
+  }
+
+  /** The writes of the kept calls. Empty if they have changed nothing. */
+  get operations(): Operation<string>[] {
+    const operations: Operation<string>[] = [];
+    if (this.isChanged) {
+      operations.push({ op: "put", key: this.key, value: this.#state, contentType });
+    }
+    for (const [key, value] of this.#written) {
+      operations.push(
+        value === null ? { op: "delete", key } : { op: "put", key, value, contentType },
+      );
+    }
+    for (const effect of this.#calls.values()) operations.push(...callWrites(effect.place, effect));
+    operations.push(...this.#jobs);
+    return operations;
+  }
+
+  /** `due` is the pending call that this call is. The call removes it. */
+  call(name: string, args: readonly unknown[], due?: PendingCall): Called {
+    if (this.#unreadable !== null) throw this.#unreadable;
     const method = this.#kind.methods[name];
     if (method === undefined) throw new Error(`${this.#kind.name} has no method ${name}`);
-    const own: Writes = new Map();
-    const self = this.#self(name, own);
-    const returned: unknown = method(self, ...(copyOfArguments(args) as never[]));
+    const checked = checkedArguments(this.#kind, name, args);
+    const running: Running = { method: name, rows: new Map(), effects: null, hasEnded: false };
+    if (due !== undefined) this.#effectsOf(running).takeDue(due);
+    const self = this.#self(running);
+    let returned: unknown;
+    try {
+      returned = method(self, ...(copyOfArguments(checked) as never[]));
+    } finally {
+      running.hasEnded = true;
+    }
     if (isThenable(returned)) {
       // Nothing else handles the promise if it rejects.
       returned.then(undefined, () => {});
@@ -105,57 +187,91 @@ export class ObjectRun {
       throw callError("internal", `${label} is async. ${advice}`);
     }
     const result = this.#json(returned, `the result of ${this.#labelOf(name)}`);
-    const state = this.#checkedState(name, self.state);
-    this.#checkRows(name, own);
-    return { result, state, rows: own };
+    const state = running.effects?.isDeleting ? tombstone : this.#checkedState(name, self.state);
+    this.#checkWrites(running);
+    return calledOf(running, state, result);
+  }
+
+  /** The call that deletes an object that has expired. */
+  deletion(): Called {
+    const running: Running = { method: "", rows: new Map(), effects: null, hasEnded: true };
+    this.#effectsOf(running).delete();
+    return calledOf(running, tombstone, undefined);
   }
 
   // ------------------------------------------------------------------ what a method sees
 
-  #self(name: string, own: Writes): Self<object> {
-    const check = (key: string): void => {
-      if (key === this.key) throw new Error("the state of an object is changed with `self.state`");
-      const isText = key !== "" && key.isWellFormed() && !key.includes("\0");
-      if (isText && bytesBeyond(key, keyBytesMax) === null) return;
-      const form = `a key has 1 to ${keyBytesMax} bytes of UTF-8 without NUL`;
-      throw callError("key_too_long", `${this.#labelOf(name)} writes an invalid key; ${form}`);
-    };
-    const write = (key: string, value: unknown): void => {
-      check(key);
-      const json = value === null ? "null" : this.#json(value, `the value of ${key}`);
-      if (json === undefined) throw callError("internal", `the value of ${key} is undefined`);
-      this.#checkSize(json, `the value of ${key}`);
-      own.set(key, json);
-    };
+  #self(running: Running): Self<object> {
+    const {
+      alarms,
+      send,
+      addJob,
+      delete: remove,
+      expire,
+    } = effectMembers((member) => {
+      if (running.hasEnded) throw new Error(this.#tooLate(running, member));
+      return this.#effectsOf(running);
+    });
     return {
       id: this.#id,
       state: JSON.parse(this.#state) as object,
-      rows: this.#rows(own, write, (key) => {
-        check(key);
-        own.set(key, null);
-      }),
-      now: this.#data.nowMs,
-      also: write,
+      rows: this.#rows(running),
+      now: this.nowMs,
+      also: (key, value) => this.#write(this.#rowsOf(running, "also"), key, value),
+      alarms,
+      send,
+      addJob,
+      delete: remove,
+      expire,
     };
   }
 
-  #rows(
-    own: Writes,
-    write: (key: string, value: unknown) => void,
-    remove: (key: string) => void,
-  ): ObjectRows {
+  #effectsOf(running: Running): MethodEffects {
+    const { layout, randomBytes = cryptoBytes } = this.#host;
+    return (running.effects ??= new MethodEffects(
+      {
+        ...{ kind: this.#kind, id: this.#id, nowMs: this.nowMs, layout: layout?.() ?? null },
+        ...{ reads: this.reads, kept: this.#calls, randomBytes },
+      },
+      this.#labelOf(running.method),
+    ));
+  }
+
+  /** A late use of rows only warns. Released programs may do it in a timer, where an error would end their node. */
+  #rowsOf(running: Running, member: string): Running {
+    if (running.hasEnded) warnOnce(this.#host.warn, this.#tooLate(running, member));
+    return running;
+  }
+
+  #tooLate({ method }: Running, member: string): string {
+    const detail = `\`self.${member}\` was used after ${this.#labelOf(method)} had returned`;
+    return `${detail}, so nothing is stored; use \`self\` only while its method runs`;
+  }
+
+  #write(running: Running, key: string, value: unknown): void {
+    this.#checkKey(running, key);
+    const json = value === null ? "null" : this.#json(value, `the value of ${key}`);
+    if (json === undefined) throw callError("internal", `the value of ${key} is undefined`);
+    this.#checkSize(json, `the value of ${key}`);
+    running.rows.set(key, json);
+  }
+
+  #rows(running: Running): ObjectRows {
     const prefix = `${this.key}/`;
     return {
       get: (key) => {
-        const json = this.#valueOf(prefix + key, own);
+        const json = this.#valueOf(prefix + key, this.#rowsOf(running, "rows").rows);
         return json === null ? undefined : (this.#parsed(prefix + key, json) as never);
       },
-      set: (key, value) => write(prefix + key, value),
-      delete: (key) => remove(prefix + key),
+      set: (key, value) => this.#write(this.#rowsOf(running, "rows"), prefix + key, value),
+      delete: (key) => {
+        this.#checkKey(running, prefix + key);
+        this.#rowsOf(running, "rows").rows.set(prefix + key, null);
+      },
       list: <T>(options: RowsOptions = {}): [string, T][] => {
-        checkOptions("rows.list", options, this.#warn);
-        const rows = { base: prefix, data: this.#data, changes: [...this.#written, ...own] };
-        return listRows(rows, options).map(([key, json]) => [
+        checkOptions("rows.list", options, this.#host.warn);
+        const changes = [...this.#written, ...this.#rowsOf(running, "rows").rows];
+        return listRows({ base: prefix, data: this.reads, changes }, options).map(([key, json]) => [
           key.slice(prefix.length),
           this.#parsed(key, json) as T,
         ]);
@@ -166,7 +282,7 @@ export class ObjectRun {
   #valueOf(key: string, own: Writes): string | null {
     const written = own.get(key) ?? (own.has(key) ? null : this.#written.get(key));
     if (written !== undefined) return written;
-    return this.#data.get(key)?.json ?? null;
+    return this.reads.get(key)?.json ?? null;
   }
 
   #parsed(key: string, json: string): unknown {
@@ -206,10 +322,26 @@ export class ObjectRun {
     return json;
   }
 
-  #checkRows(name: string, own: Writes): void {
-    if (own.size <= rowsPerCallMax) return;
-    const detail = `${this.#labelOf(name)} writes ${own.size} rows of ${this.key}`;
-    throw callError("too_large", `${detail}; the maximum is ${rowsPerCallMax}`);
+  #checkKey({ method }: Running, key: string): void {
+    if (key === this.key) throw new Error("the state of an object is changed with `self.state`");
+    if (fitsInKey(key, keyBytesMax)) return;
+    const form = `a key has 1 to ${keyBytesMax} bytes of UTF-8 without NUL`;
+    throw callError("key_too_long", `${this.#labelOf(method)} writes an invalid key; ${form}`);
+  }
+
+  #checkWrites({ method, rows, effects }: Running): void {
+    const count = rows.size + (effects?.writeCount ?? 0);
+    if (count <= writesPerCallMax) return;
+    const weights =
+      "an alarm, an expiry or a deletion counts 4, a job 2, a message 2 or with a delay 3";
+    const what =
+      count === rows.size
+        ? `writes ${count} rows of ${this.key}`
+        : `has ${count} writes (${weights})`;
+    throw callError(
+      "too_large",
+      `${this.#labelOf(method)} ${what}; the maximum is ${writesPerCallMax}`,
+    );
   }
 
   #checkSize(json: string, what: string): void {
@@ -242,13 +374,14 @@ export class ObjectRun {
   }
 }
 
-/** The size of `text` in UTF-8 if it is larger than `bytesMax`, otherwise null. */
-export function bytesBeyond(text: string, bytesMax: number): number | null {
-  // A UTF-16 code unit takes at most three bytes.
-  if (text.length * 3 <= bytesMax) return null;
-  const bytes = bytesOf(text).length;
-  return bytes > bytesMax ? bytes : null;
+function calledOf({ rows, effects }: Running, state: string, result: string | undefined): Called {
+  let characters = effects?.characters ?? 0;
+  for (const value of rows.values()) characters += value?.length ?? 0;
+  const operationCount = rows.size + (effects?.operationCount ?? 0);
+  return { result, state, rows, effects, operationCount, characters };
 }
+
+const cryptoBytes = (count: number): Uint8Array => crypto.getRandomValues(new Uint8Array(count));
 
 const isThenable = (value: unknown): value is PromiseLike<unknown> =>
   typeof value === "object" &&

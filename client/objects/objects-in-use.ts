@@ -6,10 +6,11 @@
 import { warnOnce } from "../requests/option-names.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callError } from "./call-error.ts";
+import type { CallPlace, Fired } from "./call-rows.ts";
 import { ObjectCalls, type CallAnswer, type MethodCall, type ObjectHost } from "./object-calls.ts";
-import { bytesBeyond, keyOfObject, type AnyKind } from "./object-run.ts";
+import { idProblem } from "./object-id.ts";
+import { keyOfObject, type AnyKind } from "./object-run.ts";
 
-const idBytesMax = 512;
 /** Time between two searches for objects that are no longer needed. */
 const sweepMs = 1_000;
 
@@ -26,17 +27,31 @@ export class ObjectsInUse {
 
   /** Rejects with a `KvError`, a `Refusal`, or what the method has thrown. */
   async call(kind: AnyKind, id: string, call: MethodCall): Promise<CallAnswer> {
-    if (!isId(id)) {
-      const form = `an id has 1 to ${idBytesMax} bytes, without \`/\``;
-      throw callError("bad_request", `${JSON.stringify(id)} is not an id; ${form}`);
-    }
+    checkId(id);
     if (!Object.hasOwn(kind.methods, call.method)) {
       const names = Object.keys(kind.methods).join(", ");
       throw callError("not_found", `${kind.name} has no method ${call.method}; it has ${names}`);
     }
+    return this.#object(kind, id).call(call);
+  }
+
+  /**
+   * Runs an alarm, a message or a deletion if it is due, and removes it in the same transaction. It waits behind the other calls of
+   * its object. Rejects only if the outcome does not depend on the call, as in an outage.
+   */
+  async fire(kind: AnyKind, place: CallPlace): Promise<Fired> {
+    if (place.kind !== kind.name || place.type === "outgoing") {
+      throw new Error(
+        `${kind.name} cannot run a call of ${place.kind} with the type ${place.type}`,
+      );
+    }
+    return this.#object(kind, place.id).fire(place);
+  }
+
+  #object(kind: AnyKind, id: string): ObjectCalls {
     const key = keyOfObject(kind.name, id);
     const known = this.#objects.get(key);
-    if (known?.kind === kind) return known.call(call);
+    if (known?.kind === kind) return known;
     this.#sweep();
     const object: ObjectCalls = new ObjectCalls(kind, id, {
       host: this.#host,
@@ -45,7 +60,7 @@ export class ObjectsInUse {
       },
     });
     this.#objects.set(key, object);
-    return object.call(call);
+    return object;
   }
 
   #sweep(): void {
@@ -77,7 +92,7 @@ export class ObjectsInUse {
   }
 }
 
-function isId(id: unknown): boolean {
-  if (typeof id !== "string" || id === "" || !id.isWellFormed()) return false;
-  return !id.includes("/") && !id.includes("\0") && bytesBeyond(id, idBytesMax) === null;
+function checkId(id: unknown): void {
+  const problem = idProblem(id);
+  if (problem !== null) throw callError("bad_request", problem);
 }

@@ -10,7 +10,7 @@ const listRowsMax = 10_000;
 interface Rows {
   /** The beginning of the keys of all rows of the object. */
   readonly base: string;
-  readonly data: ObjectData;
+  readonly data: Pick<ObjectData, "list">;
   /** JSON by key. Null if the row is deleted. Of two changes of a key, the later one counts. */
   readonly changes: readonly (readonly [string, string | null])[];
 }

@@ -25,9 +25,9 @@ export const text: Codec<string> = {
 
 type Validated<T> =
   | { readonly value: T; readonly issues?: undefined }
-  | { readonly issues: readonly Issue[] };
+  | { readonly issues: readonly SchemaIssue[] };
 
-interface Issue {
+export interface SchemaIssue {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
@@ -64,12 +64,10 @@ export function json<T>(given: StandardSchema<T> | Check<T> = (value) => value a
   };
 }
 
-function checkOf<T>({ "~standard": { validate } }: StandardSchema<T>): Check<T> {
+function checkOf<T>(schema: StandardSchema<T>): Check<T> {
   return (value) => {
-    const result = validate(value);
-    if (result instanceof Promise) {
-      // Without this handler, the runtime would report a rejection of the promise as unhandled.
-      result.catch(() => {});
+    const result = validatedBy(schema, value);
+    if (result === null) {
       throw new TypeError("the schema validates asynchronously; use one that does not");
     }
     if (result.issues === undefined) return result.value;
@@ -77,9 +75,21 @@ function checkOf<T>({ "~standard": { validate } }: StandardSchema<T>): Check<T> 
   };
 }
 
-function issueText({ message, path = [] }: Issue): string {
-  const names = path.map((part) => String(typeof part === "object" ? part.key : part));
-  return names.length === 0 ? message : `${names.join(".")}: ${message}`;
+/** Null if the schema validates asynchronously. */
+export function validatedBy<T>(schema: StandardSchema<T>, value: unknown): Validated<T> | null {
+  const result = schema["~standard"].validate(value);
+  if (!("then" in result)) return result;
+  // Without this handler, the runtime would report a rejection of the promise as unhandled.
+  result.then(undefined, () => {});
+  return null;
+}
+
+export const namesInPath = ({ path = [] }: SchemaIssue): string[] =>
+  path.map((part) => String(typeof part === "object" ? part.key : part));
+
+function issueText(issue: SchemaIssue): string {
+  const names = namesInPath(issue);
+  return names.length === 0 ? issue.message : `${names.join(".")}: ${issue.message}`;
 }
 
 /** Encodes the value of a write. Throws `bad_request` if the codec cannot encode it. */

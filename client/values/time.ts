@@ -56,7 +56,7 @@ const isBare = (duration: Duration): boolean =>
   typeof duration === "string" && form.test(`${duration}s`);
 
 /** The longest time to live that the nodes accept: 3,650 days. */
-const livesMsMax = 3_650 * 86_400_000;
+export const livesMsMax: number = 3_650 * 86_400_000;
 
 /** The time to live of a key that a program of another library keeps for `ms`. Some say the year 9999 for "always". */
 export const ttlWithin = (ms: number): number => Math.min(ms, livesMsMax);

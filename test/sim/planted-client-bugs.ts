@@ -60,8 +60,8 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a method that runs again gets the argument of its last run",
     file: "client/objects/object-run.ts",
-    find: "copyOfArguments(args)",
-    replace: "args",
+    find: "copyOfArguments(checked)",
+    replace: "checked",
   },
   {
     name: "a method gets arguments that were changed after the call",

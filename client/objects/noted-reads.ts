@@ -1,0 +1,62 @@
+/**
+ * The reads of a run that the revision of the state does not vouch for. Each becomes a condition of the run:
+ *
+ * - The record of a pending call. Runners and operators change it without the state.
+ * - The first row of an object that had no state. The object may have been made and deleted since, so its revision is 0
+ *   again. One row is enough, because a deletion removes all of them.
+ */
+
+import { recordKey, storedCallIn, type CallPlace, type PendingCall } from "./call-rows.ts";
+import type { ObjectData, RowRange, StoredRow } from "./object-data.ts";
+
+export interface KeyRevision {
+  readonly key: string;
+  readonly revision: number;
+}
+
+/** Takes the place of a record that cannot be read, so that the record can be replaced. */
+export const unreadableCall = { at: 0, method: "", args: [], error: "unreadable record" } as const;
+
+export class NotedReads {
+  /** In the order of the reads, and each key once. */
+  readonly conditions: KeyRevision[] = [];
+  readonly #data: ObjectData;
+  #needsRow: boolean;
+
+  /** `revision` is that of the state. */
+  constructor(data: ObjectData, revision: number) {
+    this.#data = data;
+    this.#needsRow = revision === 0;
+  }
+
+  get(key: string): StoredRow | null {
+    const row = this.#data.get(key);
+    if (row !== null) this.#noteRow(row);
+    return row;
+  }
+
+  list(range: RowRange): readonly StoredRow[] {
+    const rows = this.#data.list(range);
+    if (rows[0] !== undefined) this.#noteRow(rows[0]);
+    return rows;
+  }
+
+  /** A missing alarm or deletion needs no condition, because the state is written with a new one. */
+  call(place: CallPlace): PendingCall | null {
+    const row = this.#data.get(recordKey(place));
+    if (row === null) return null;
+    this.note(row);
+    const { kind, id, type, name } = place;
+    const stored = storedCallIn(row.json) ?? unreadableCall;
+    return { ...stored, kind, id, type, name, revision: row.revision };
+  }
+
+  note({ key, revision }: KeyRevision): void {
+    if (!this.conditions.some((each) => each.key === key)) this.conditions.push({ key, revision });
+  }
+
+  #noteRow(row: StoredRow): void {
+    if (this.#needsRow) this.note(row);
+    this.#needsRow = false;
+  }
+}

@@ -1,0 +1,63 @@
+/** A script that calls objects and runs their pending calls by hand. The nodes have no code, so they run none of them. */
+
+import { KvError, type Client } from "../../../client/client.ts";
+import { placeOfRecordKey, type CallPlace } from "../../../client/objects/call-rows.ts";
+import { fetchedObjects } from "../../../client/objects/fetched-data.ts";
+import type { Kind, Self } from "../../../client/objects/kind.ts";
+import type { AnyKind } from "../../../client/objects/object-run.ts";
+import { object, Refusal } from "../../../client/objects/object.ts";
+
+export type Desk = Self<{ count: number }>;
+
+/** Arguments are JSON, so `does` gets the number of its function. */
+const actions: ((self: Desk) => unknown)[] = [];
+
+const methodsOfDesk = object(
+  "desk",
+  { count: 0 },
+  {
+    does: (self, action: number) => actions[action]?.(self),
+    add: ({ state }, by: number = 1) => (state.count += by),
+    count: ({ state }) => state.count,
+    refuse() {
+      throw new Refusal("no");
+    },
+  },
+);
+export const desk = { ...methodsOfDesk, sendsTo: ["other", "mail", "{mail}"] };
+
+/** Returns the argument with which `does` runs `action`. */
+export const numberOf = (action: (self: Desk) => unknown): number => actions.push(action) - 1;
+
+export const alarmOf = (name: string, id = "one"): CallPlace => ({
+  ...{ kind: "desk", id, type: "alarm", name },
+});
+
+export function scriptOn(kv: Client, kind: Kind = desk) {
+  const warnings: string[] = [];
+  const objects = fetchedObjects(kv, (text) => warnings.push(text));
+  const call = async (method: string, args: unknown[], id: string): Promise<unknown> =>
+    objects.stub(kind as AnyKind, id)[method]?.(...args);
+  return {
+    warnings,
+    /** Runs `action` as a method. */
+    run: (action: (self: Desk) => unknown, id = "one") => call("does", [numberOf(action)], id),
+    count: (id = "one") => call("count", [], id),
+    fire: (place: CallPlace) => objects.fire(kind as AnyKind, place),
+  };
+}
+
+export async function keysOn(kv: Client, prefix = "desk/"): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const { key } of kv.list({ prefix })) keys.push(key);
+  return keys;
+}
+
+export const placesOn = async (kv: Client, prefix = "desk/"): Promise<CallPlace[]> =>
+  (await keysOn(kv, prefix)).flatMap((key) => placeOfRecordKey(key) ?? []);
+
+export const failureLine = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => "no failure",
+    (error: Error) => (KvError.is(error) ? `${error.code}: ${error.message}` : error.message),
+  );
