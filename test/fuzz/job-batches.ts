@@ -1,4 +1,4 @@
-/** Batches of jobs with any fields: each is executed, or rejected without a change. No job loses one of its two rows. */
+/** Batches of jobs and transactions with jobs, with any fields: each is executed, or rejected without a change. No job loses one of its two rows. */
 
 import * as assert from "uvu/assert";
 import { JobScene } from "../server/features/jobs/job-scene.ts";
@@ -15,16 +15,26 @@ export async function checkJobBatches(tape: Tape): Promise<void> {
   const listOf = (draw: () => unknown): unknown =>
     mostly(Array.from({ length: tape.below(tape.once(16) ? 70 : 4) }, () => mostly(draw())));
   const job = () => ({ value: "v", ...(tape.once(6) && { [tape.pick(jobFields)]: anything() }) });
+  const addition = () => ({ op: "addJob", queue: tape.once(12) ? anything() : "q", ...job() });
   const tokens = () => listOf(() => tape.pick(known));
   const bodies = {
     add: () => ({ jobs: listOf(job) }),
     next: () => ({ finish: tokens(), take: mostly(tape.below(4)), ttl: mostly("1s") }),
     back: () => ({ tokens: tokens() }),
+    txn: () => ({
+      if: [{ key: "a", exists: tape.once(2) }],
+      then: listOf(addition),
+      else: listOf(addition),
+    }),
   };
   for (let step = 0; step < 8; step++) {
-    const path = tape.pick(["add", "next", "back"] as const);
+    const path = tape.pick(["add", "next", "back", "txn"] as const);
     const { writes } = scene.store;
-    const { status, json } = await scene.ask("POST", `q/${path}`, bodies[path]());
+    const { status, json } = await scene.ask(
+      "POST",
+      path === "txn" ? "/v1/txn" : `q/${path}`,
+      bodies[path](),
+    );
     if (status >= 300) {
       assert.ok(status === 400 || status === 413, JSON.stringify(json));
       assert.equal([typeof json["field"], scene.store.writes], ["string", writes]);

@@ -6,6 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client, type Job } from "../../client/client.ts";
 import { automaticFeatures } from "../../server/state/keys/known-features.ts";
+import { kvErrorOf } from "../client/errors.ts";
 import { commandLineOf, releases, root } from "../e2e/executable.ts";
 import { KvProcess } from "../e2e/process.ts";
 import { type Scope, scenario, shared } from "../e2e/scope.ts";
@@ -69,6 +70,20 @@ for (const release of releases) {
   });
 
   if (!isOutdated) {
+    stage("its nodes reject `addJob`, and serve the job of a newer node", async ({ cluster }) => {
+      using newer = connect(`127.0.0.1:${cluster.node(1).httpPort}`, { discover: false });
+      using older = connect(`127.0.0.1:${cluster.node(2).httpPort}`, { discover: false });
+      const add = (kv: Client) =>
+        kv.txn().do({ op: "addJob", queue: "mixed", value: "one" }).commit();
+      const { code, outcome } = await kvErrorOf(add(older));
+      assert.equal([code, outcome], ["bad_request", "not_applied"]);
+      const waiting = older.jobs("mixed").take({ wait: "10s" });
+      await add(newer);
+      await (await waiting)?.giveBack({ delay: 0 });
+      const job = await newer.jobs("mixed").take({ wait: "10s" });
+      assert.equal([job?.text(), job?.attempt], ["one", 2]);
+      await job?.finish();
+    });
     stage("calls go alone while the cluster has its nodes", async ({ cluster }) => {
       assert.equal(await batchStatusesAt(cluster.node(1), "new node"), [501]);
       assert.equal(await batchStatusesAt(cluster.node(2), "old node"), [404]);

@@ -8,6 +8,8 @@ import { JobIds } from "../../../../server/api/operations/new-jobs.ts";
 import { JobQueues } from "../../../../server/features/jobs/job-queues.ts";
 import { bodyBytesMax } from "../../../../server/app/app.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
+import { MapStore } from "../../map-store.ts";
+import { appOf } from "../../raw-http.ts";
 import { JobScene, type JobJson } from "./job-scene.ts";
 
 const valueOf = (job: JobJson | null): unknown => job?.["value"];
@@ -53,6 +55,30 @@ test("the row of a job tells whether a taker has it", async () => {
   assert.not(isTaken());
   await scene.ask("POST", "mail/back", { tokens: [await takeNext()] });
   assert.not(isTaken());
+});
+
+test("a batch rejects a transaction with a job, and names the route for it", async () => {
+  const store = new MapStore();
+  const json = JSON.stringify({ then: [{ op: "addJob", queue: "mail", value: "x" }] });
+  const request = [
+    "POST",
+    "/v1/txn",
+    json.length,
+    { "Idempotency-Key": "a", "Content-Type": "application/json" },
+  ];
+  const bodies = {
+    calls: `[["txn",${json}]]\n`,
+    queries: `[["txn",${json}]]\n`,
+    requests: `${JSON.stringify([request])}\n${json}`,
+  };
+  for (const [path, body] of Object.entries(bodies)) {
+    const answer = await appOf(store).request(`http://localhost/v1/batch/${path}`, {
+      method: "POST",
+      body,
+    });
+    assert.match(await answer.text(), /adds a job.*\/v1\/txn/);
+    assert.equal([answer.status, store.writes], [400, 0]);
+  }
 });
 
 test("a pause that is neither a text nor a number is refused", async () => {

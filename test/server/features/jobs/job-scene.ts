@@ -18,10 +18,14 @@ export class JobScene {
     this.store.beginWatches(this.#time.clock());
   }
 
+  /** A `path` without a leading slash is below `/v1/jobs/`. */
   async ask(method: string, path: string, body?: object, more: JobJson = {}) {
     const headers = { "content-type": "application/json", ...more };
     const init = body === undefined ? { method } : { method, headers, body: JSON.stringify(body) };
-    const response = await this.#app.request(`http://localhost/v1/jobs/${path}`, init);
+    const response = await this.#app.request(
+      `http://localhost${path.startsWith("/") ? "" : "/v1/jobs/"}${path}`,
+      init,
+    );
     return { status: response.status, json: (await response.json()) as JobJson };
   }
 
