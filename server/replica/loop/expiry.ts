@@ -52,6 +52,8 @@ export class Expiry {
   #roundBeganMs = 0;
   /** Every entry of the round that is applied has removed as many rows as it may. So more are due. */
   #isFull = false;
+  /** The earliest deadline at the last tick. */
+  #deadlineMs = Infinity;
 
   constructor(options: ExpiryOptions) {
     this.#options = options;
@@ -66,10 +68,19 @@ export class Expiry {
     if (this.#underWay === 0) this.#isFull = false;
   }
 
+  /** The time until this node has to remove a key. Infinity unless it leads. It reads no data, so it cannot fail. */
+  get idleMs(): number {
+    const { raft, logTime } = this.#options;
+    const { role } = raft;
+    if (role.kind !== "leader") return Infinity;
+    return this.#deadlineMs + 1 - logTime.nowMs(role.logTimeMs);
+  }
+
   #isDue(): boolean {
     const { machine, raft, logTime } = this.#options;
     const { nextDeadlineMs } = machine;
     const { role } = raft;
+    this.#deadlineMs = nextDeadlineMs ?? Infinity;
     const sweepMs = isActive(machine.applied.configuration, "lasting-requests")
       ? nextRequestEndMs(machine.requests) + sweepDelayMs
       : Infinity;

@@ -417,7 +417,9 @@ export class Node {
       !this.#barriers.isEmpty ||
       this.#lease.isWanted ||
       this.#promise.isHolding;
-    return isNeeded || !this.#maintenance.isAtRest ? 1 : this.#raft.restTicks;
+    if (isNeeded || !this.#maintenance.isAtRest) return 1;
+    const untilExpiry = Math.ceil(this.#expiry.idleMs / this.#options.limits.tickMs);
+    return Math.max(1, Math.min(untilExpiry, this.#raft.restTicks));
   }
 
   #tick(count: number): void {
