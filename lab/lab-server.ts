@@ -6,6 +6,13 @@ import { localFetch, localOrigin } from "../node/local-fetch.ts";
 import { keyspaceData, localData } from "../node/service/local-data.ts";
 import { objectPort } from "../node/service/object-port.ts";
 import { ObjectRegistry } from "../node/service/object-registry.ts";
+import {
+  defaultShard,
+  keyspaceShards,
+  ReplicaView,
+  type RunnerShard,
+} from "../node/service/runner/runner-shard.ts";
+import { Runner } from "../node/service/runner/runner.ts";
 import type { ClientPort, OperationsPort } from "../server/api/access/client-port.ts";
 import { Gate } from "../server/api/access/gate.ts";
 import type { HttpOptions } from "../server/api/operations/http-options.ts";
@@ -17,6 +24,7 @@ import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
 import type { Clock } from "../server/ports.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import type { Node } from "../server/replica/loop/node.ts";
+import type { Watches } from "../server/replica/watch/watches.ts";
 import { limitedDeadlinesOf } from "../server/state/keys/limited-deadlines.ts";
 import { noKeyspaces } from "../server/store/keyspaces.ts";
 import { noObjects, type ObjectPort } from "../server/store/objects.ts";
@@ -34,12 +42,13 @@ export interface ServerSetting {
   readonly onBug?: (error: unknown) => void;
 }
 
-/** A running process. `node` and `store` are those of group 0. */
+/** A running process. `node`, `watches` and `store` are those of group 0. */
 export interface ServedProcess {
   readonly id: NodeId;
   readonly clusterId: string;
   readonly clock: Clock;
   readonly node: Node;
+  readonly watches: Watches;
   readonly store: NodeStore;
   /** Runs an event when the process is free. */
   readonly enter: (run: () => void) => void;
@@ -60,6 +69,7 @@ export const refusedBy = (id: number): TypeError =>
 export class LabServer {
   readonly process: ServedProcess;
   readonly registry: ObjectRegistry;
+  readonly runner: Runner;
   readonly routes: HttpOptions;
   /** Null if the cluster has only `default`. */
   readonly keyspaces: KeyspaceRequests | null;
@@ -75,8 +85,14 @@ export class LabServer {
     this.#setting = setting;
     this.process = process;
     this.#kv = connect(localOrigin, { discover: false, fetch: this.fetch });
-    this.registry = new ObjectRegistry({ ...setting, host: this.#objectHost(), warn: () => {} });
-    const objects = objectPort(this.registry, (text) => console.warn(text));
+    const host = { ...this.#objectHost(), randomBytes: this.#randomBytes };
+    const logError = (text: string): void => console.warn(text);
+    this.registry = new ObjectRegistry({ ...setting, host, warn: () => {} });
+    this.runner = new Runner({
+      ...{ ...host, kinds: setting.kinds, objects: this.registry.objects, logError },
+      shards: () => this.#runnerShards(host.kv),
+    });
+    const objects = objectPort(this.registry, logError);
     const port: ClientPort = {
       ...{ store, operations, objects: shards === null ? objects : noObjects },
       keyspaces: shards?.process.keyspaces ?? noKeyspaces,
@@ -93,6 +109,8 @@ export class LabServer {
     this.routes = { ...node, ...(this.keyspaces && { keyspaces: this.keyspaces.port(true) }) };
     const app = createApp(this.routes);
     this.#ask = localFetch(() => app);
+    // The process is complete after this event.
+    if (setting.kinds.length > 0) clock.soon(() => this.runner.start());
   }
 
   /** Takes URLs that begin with `localOrigin`. */
@@ -122,39 +140,56 @@ export class LabServer {
   died(): void {
     const open = this.#open ?? [];
     this.#open = null;
+    this.runner.stop();
     for (const reject of open) reject(new TypeError("the connection was closed"));
   }
 
   /** An open request, also one that is being relayed, would keep the whole cluster in memory. */
   close(): void {
+    this.runner.stop();
     this.#kv.close();
     this.keyspaces?.relay.close();
   }
 
+  readonly #randomBytes = (length: number): Uint8Array =>
+    Uint8Array.from({ length }, () => this.#setting.random.below(256));
+
   #objectHost() {
     const { clock, node, shards } = this.process;
-    const readerOf = ({ machine }: Node) => ({
-      lookup: (query: Parameters<typeof machine.lookup>[0]) => machine.lookup(query),
-      limitedDeadlines: () => limitedDeadlinesOf(machine),
-      appliedTimeMs: machine.applied.appliedTimeMs,
-      wallMs: clock.wallMs(),
-    });
     if (shards === null)
-      return { kv: this.#kv, clock, data: localData(this.#kv, () => readerOf(node)) };
+      return { kv: this.#kv, clock, data: localData(this.#kv, () => this.#readerOf(node)) };
     const { catalog, replicas } = shards.process;
     const kv = this.#kv.keyspace(shards.keyspace);
     const find = () => catalog.table.find(shards.keyspace);
     const stored = keyspaceData(kv, find, (shard) => {
       const replica = replicas.preferred(shard);
-      return replica ? readerOf(replica.node) : null;
+      return replica ? this.#readerOf(replica.node) : null;
     });
     return { kv, clock, ...stored };
   }
 
+  #readerOf({ machine, logTime }: Node) {
+    return {
+      lookup: (query: Parameters<typeof machine.lookup>[0]) => machine.lookup(query),
+      limitedDeadlines: () => limitedDeadlinesOf(machine),
+      logTimeMs: logTime.ms,
+      wallMs: this.process.clock.wallMs(),
+    };
+  }
+
+  #runnerShards(kv: Client): RunnerShard[] {
+    const { id, shards } = this.process;
+    const viewOf = (group: Pick<ServedProcess, "node" | "watches"> | null) =>
+      group && new ReplicaView(id, group, this.#readerOf(group.node));
+    if (shards === null) return [defaultShard(() => viewOf(this.process))];
+    const { catalog, replicas } = shards.process;
+    const find = () => catalog.table.find(shards.keyspace);
+    return keyspaceShards(kv, find, (shard) => viewOf(replicas.preferred(shard)));
+  }
+
   #nodeOptions(port: ClientPort): HttpOptions {
     const { id, clock, clusterId, store } = this.process;
-    const { onBug, random } = this.#setting;
-    const bytes = (length: number) => Uint8Array.from({ length }, () => random.below(256));
+    const { onBug } = this.#setting;
     return {
       gate: { admit: () => ({ ok: true, port, hasToken: true }), isOpen: true },
       ...{ nodeId: id, version: "", hosts: new Set(["localhost"]), origins: new Set() },
@@ -163,7 +198,7 @@ export class LabServer {
       clusterId: () => clusterId,
       live: () => true,
       notReady: () => store.notReady,
-      jobs: { time: () => store.logTime, random: { bytes } },
+      jobs: { time: () => store.logTime, random: { bytes: this.#randomBytes } },
     };
   }
 }

@@ -30,7 +30,10 @@ export class PlainCluster implements StoryCluster {
       server: () => this.serverOf(process),
       isRunning: () => process.life !== null,
       kill: () => process.kill(true),
-      start: () => process.start(),
+      start: () => {
+        process.start();
+        this.#startRunner(process);
+      },
       pause: (ms) => process.pause(ms),
       slowDisk: (syncMs) => cluster.slowDisk(process, syncMs),
       fullDisk: () => cluster.fullDisk(process),
@@ -43,9 +46,17 @@ export class PlainCluster implements StoryCluster {
     if (life === null) return null;
     const known = this.#servers.get(life);
     if (known !== undefined) return known;
-    const { store, clock } = watchingIn(life);
+    const { store, clock, watches } = watchingIn(life);
     const server = new LabServer(this.#setting, {
-      ...{ id, store, clock, node: life.node, clusterId: this.cluster.clusterId, shards: null },
+      ...{
+        id,
+        store,
+        clock,
+        watches,
+        node: life.node,
+        clusterId: this.cluster.clusterId,
+        shards: null,
+      },
       enter: (run) => process.enter(life, run),
     });
     this.#servers.set(life, server);
@@ -62,6 +73,12 @@ export class PlainCluster implements StoryCluster {
 
   start(): void {
     this.cluster.start();
+    for (const process of this.cluster.processes) this.#startRunner(process);
+  }
+
+  /** A server is made for the first request, but alarms need none. */
+  #startRunner(process: SimProcess): void {
+    if (this.#setting.kinds.length > 0) this.serverOf(process);
   }
 
   step(endMs: number): boolean {

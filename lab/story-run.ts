@@ -130,13 +130,15 @@ class StoryRun {
       const mayContinue = waits.isBusy || waits.hasAbandoned || this.#nodesUsePromises;
       this.#step(endMs, "the story has not ended after a simulated day");
       // Waiting costs more than most events.
-      if (mayContinue || waits.events !== events) await this.#settled();
+      if (mayContinue || waits.events !== events || this.#nodesUsePromises) await this.#settled();
     }
   }
 
-  /** Nodes with replicas change the catalog by themselves, so any event may continue a promise. */
+  /** Nodes with replicas change the catalog by themselves, and runners try due calls. Then any event may continue a promise. */
   get #nodesUsePromises(): boolean {
-    return this.#options.keyspace !== undefined;
+    const { keyspace, kinds } = this.#options;
+    if (keyspace !== undefined) return true;
+    return kinds.length > 0 && this.#cluster.nodes.some((node) => node.server()?.runner.isBusy);
   }
 
   #step(endMs: number, late: string): void {

@@ -92,7 +92,7 @@ export interface HttpServiceOptions {
   /** The part of the metrics that comes from the running node. */
   readonly figures: () => Pick<
     NodeFigures,
-    "methods" | "node" | "pendingWrites" | "logBytes" | "history" | "counters"
+    "objects" | "node" | "pendingWrites" | "logBytes" | "history" | "counters"
   >;
   /** The reports of the other members. Undefined before the cluster has formed. */
   readonly reports: () => Promise<ReadonlyMap<NodeId, ReceivedReport>> | undefined;

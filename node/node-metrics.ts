@@ -27,8 +27,8 @@ export interface NodeFigures {
   readonly status: Status;
   /** Null before the cluster has formed. */
   readonly node: Pick<Node, "measures" | "machine" | "info" | "logTime"> | null;
-  /** Times of the methods of replicated objects. Null if this node has none. */
-  readonly methods: readonly Sample[] | null;
+  /** The metrics of replicated objects. Empty on a plain node. */
+  readonly objects: readonly Metric[];
   readonly requests: RequestCounts;
   /** Null without an HTTP port. */
   readonly listener: Pick<Listener, "openRequests" | "bodyBytes"> | null;
@@ -97,7 +97,7 @@ export function nodeMetrics(figures: NodeFigures): string {
     // A standby has no connections to members.
     ...(figures.standby === null ? peerMetrics(figures) : standbyMetrics(figures.standby)),
     ...followerMetrics(figures.followers.list, figures.followers.sentBytes),
-    ...(figures.methods === null ? [] : methodMetrics(figures.methods)),
+    ...figures.objects,
     ...figures.shards,
     ...answered,
     ...admissionMetrics(admission),
@@ -109,15 +109,6 @@ export function nodeMetrics(figures: NodeFigures): string {
     ...(figures.certificates === null ? [] : certificateMetrics(figures.certificates)),
   ]);
 }
-
-const methodMetrics = (samples: readonly Sample[]): Metric[] => [
-  {
-    name: "kv_object_call_seconds",
-    type: "histogram",
-    help: "Time that the methods of objects ran, while the node did nothing else.",
-    samples,
-  },
-];
 
 const certificateMetrics = ({
   remainingMs,

@@ -46,6 +46,7 @@ import { portError } from "./start-errors.ts";
 import { finishRelayed, finishRequests, untilTrue } from "./running/last-requests.ts";
 import { NodeKeeper } from "./node-keeper.ts";
 import type { LocalReader } from "./running/group-keeper.ts";
+import type { RunningNode } from "./running/running-node.ts";
 import { NodeShards } from "./shards/node-shards.ts";
 import type { NodeObjects, NodeServerOptions } from "./server-options.ts";
 import { PromptStore } from "./running/prompt-store.ts";
@@ -82,7 +83,7 @@ export class NodeServer {
   readonly #backups: Backups;
   readonly #wholeBackups: NodeBackups;
   readonly #keeper: NodeKeeper;
-  #objects: NodeObjects = { keyspace: defaultKeyspace, port: noObjects, durations: () => null };
+  #objects: NodeObjects = { keyspace: defaultKeyspace, port: noObjects, metrics: () => [] };
   /** The shutdown has begun, or an error has ended the node. */
   #isOver = false;
 
@@ -234,7 +235,7 @@ export class NodeServer {
       othersAskForTokens: () => this.#peers.othersAskForTokens(),
       node: () => this.#keeper.node,
       figures: () => ({
-        methods: this.#objects.durations(),
+        objects: this.#objects.metrics(),
         node: this.#keeper.node,
         pendingWrites: this.#keeper.node?.pendingWriteCount ?? 0,
         history: this.#keeper.running?.watches.stored ?? null,
@@ -349,6 +350,11 @@ export class NodeServer {
   /** Reads the data of this node at this moment. Null if this node has no data that it can vouch for. */
   reader(): LocalReader | null {
     return this.#isOver ? null : this.#keeper.reader();
+  }
+
+  /** Group 0 on this node. Null before the cluster has formed. */
+  get running(): RunningNode | null {
+    return this.#keeper.running;
   }
 
   /** The role of this node. `forming` before the cluster has formed. */

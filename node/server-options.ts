@@ -2,7 +2,7 @@
 
 import type { NodeConfig } from "./config/node-config.ts";
 import type { Clock, LogStore, Network } from "../server/ports.ts";
-import type { Sample } from "../server/api/metrics/metrics.ts";
+import type { Metric } from "../server/api/metrics/metrics.ts";
 import type { ObjectPort } from "../server/store/objects.ts";
 import type { NodeObserver } from "../server/replica/trace/observer.ts";
 
@@ -40,6 +40,5 @@ export interface NodeObjects {
   /** The keyspace that stores them. */
   readonly keyspace: string;
   readonly port: ObjectPort;
-  /** Times of the methods. Null without methods. */
-  readonly durations: () => readonly Sample[] | null;
+  readonly metrics: () => readonly Metric[];
 }

@@ -18,6 +18,7 @@ import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
 import { reportOfReplicas } from "../../server/replica/shards/replica-report.ts";
 import { Replicas, type ReplicaWiring } from "../../server/replica/shards/replicas.ts";
 import { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
+import type { Watches } from "../../server/replica/watch/watches.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import { createGroup, openGroup } from "../../storage/directory/group-files.ts";
@@ -66,6 +67,7 @@ interface GroupPlace {
 
 export interface SimReplica extends ServedReplica {
   readonly node: Node;
+  readonly watches: Watches;
   /** The node, as standbys see it. Null after `abandon`. */
   readonly offered: OfferedNode | null;
 }
@@ -328,7 +330,7 @@ export class GroupProcess {
       shared.leave(sharer);
     };
     return {
-      ...{ node, store, abandon, backups: { make: unsimulated }, repairs: () => false },
+      ...{ node, watches, store, abandon, backups: { make: unsimulated }, repairs: () => false },
       get offered() {
         if (isAbandoned) return null;
         const directory = `${ofSnapshots.directory}/standbys`;

@@ -18,8 +18,8 @@ import type { RunningNode } from "./running-node.ts";
 export interface LocalReader {
   /** Throws if the data is damaged. */
   readonly lookup: (query: Query) => QueryResult;
-  /** Log time of the newest entry that this node has applied. */
-  readonly appliedTimeMs: number;
+  /** The time by which keys expire. It is at least that of the newest entry that this node has applied. */
+  readonly logTimeMs: number;
   readonly wallMs: number;
   /** The number of rows that count against `deadlinesMax`. Throws if the data is damaged. */
   readonly limitedDeadlines: () => number;
@@ -71,7 +71,7 @@ export abstract class GroupKeeper {
     return {
       lookup: (query) => this.#reporting(() => node.machine.lookup(query)),
       limitedDeadlines: () => this.#reporting(() => limitedDeadlinesOf(node.machine)),
-      appliedTimeMs: node.machine.applied.appliedTimeMs,
+      logTimeMs: node.logTime.ms,
       wallMs: this.#options.clock.wallMs(),
     };
   }

@@ -13,6 +13,7 @@ import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { LocalReader } from "../running/group-keeper.ts";
+import { nowMsOf } from "./runner/runner-shard.ts";
 
 const listBytesMax = 32 << 20;
 const minuteMs = 60_000;
@@ -62,7 +63,7 @@ class LocalData implements ObjectData {
   readonly #reader: LocalReader;
 
   constructor(reader: LocalReader) {
-    this.nowMs = Math.max(reader.wallMs, reader.appliedTimeMs);
+    this.nowMs = nowMsOf(reader);
     this.#reader = reader;
   }
 

@@ -1,6 +1,6 @@
 /** The kinds of objects that this node serves, and the times that their methods take. */
 
-import { histogramSamples, type Sample } from "../../server/api/metrics/metrics.ts";
+import { histogramSamples, type Metric } from "../../server/api/metrics/metrics.ts";
 import { Histogram } from "../../server/histogram.ts";
 import type { ObjectHost } from "../../client/objects/object-calls.ts";
 import type { AnyKind } from "../../client/objects/object-run.ts";
@@ -33,9 +33,14 @@ export class ObjectRegistry {
     throw new TypeError(`two kinds have the same name; the names are ${names}`);
   }
 
-  /** Times of the methods, for `/metrics`. */
-  get durations(): readonly Sample[] {
-    return [...this.#durations].flatMap(([method, each]) => histogramSamples(each, { method }));
+  /** Times of the methods. */
+  get metric(): Metric {
+    return {
+      name: "kv_object_call_seconds",
+      type: "histogram",
+      help: "Time that the methods of objects ran, while the node did nothing else.",
+      samples: [...this.#durations].flatMap(([method, each]) => histogramSamples(each, { method })),
+    };
   }
 
   kind(name: string): AnyKind | undefined {

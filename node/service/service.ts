@@ -31,6 +31,8 @@ import { ObjectRegistry } from "./object-registry.ts";
 import type { AnyKind } from "../../client/objects/object-run.ts";
 import type { Kind, Stub } from "../../client/objects/kind.ts";
 import { keyspaceData, localData } from "./local-data.ts";
+import { Runner } from "./runner/runner.ts";
+import { servedShards } from "./served-shards.ts";
 
 export { object, Refusal } from "../../client/objects/object.ts";
 export type { Kind, ObjectMethod, ObjectMethods, ObjectRows } from "../../client/objects/kind.ts";
@@ -81,20 +83,30 @@ export async function serve(
     ? { data: localData(kv, () => server.reader()) }
     : keyspaceData(kv, find, (shard) => replicas.preferred(shard)?.reader() ?? null);
   const warn = (text: string): void => server.log.warn(text);
-  const registry = new ObjectRegistry({
-    kinds: kinds as readonly AnyKind[],
-    host: { kv, ...stored, clock: server.clock },
-    warn,
+  const host = { kv, ...stored, clock: server.clock };
+  const registry = new ObjectRegistry({ kinds: kinds as readonly AnyKind[], host, warn });
+  const logError = (text: string): void => server.log.error(text);
+  const runner = new Runner({
+    ...{ ...host, kinds: kinds as readonly AnyKind[], objects: registry.objects, logError },
+    shards: () => servedShards(server, { keyspace, kv }),
   });
-  const port = objectPort(registry, (text) => server.log.error(text));
-  server.host({ keyspace, port, durations: () => registry.durations });
+  const port = objectPort(registry, logError);
+  server.host({ keyspace, port, metrics: () => [registry.metric, ...runner.metrics] });
   await start();
+  runner.start();
+  node.failed.catch(() => runner.stop());
+  const stop = async (): Promise<void> => {
+    runner.stop();
+    await node.stop();
+  };
   if (ofNode === undefined) void endWithNode(node);
   const { ready, ...served } = node;
   await ready();
   if (!isOfDefault && find() === null) warn(awaitedKeyspace(keyspace));
   return {
     ...served,
+    stop,
+    [Symbol.asyncDispose]: stop,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
     changes(kind, asked = {}) {
       checkOptions("changes", asked, warn);

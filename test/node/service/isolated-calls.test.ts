@@ -97,7 +97,7 @@ test("while the number of keys that expire is limited, results leave room for ot
     const keptMinutes = async (count: number, lifeMs: number): Promise<number> => {
       const data = localData(lab.kv, () => ({
         lookup: () => ({ type: "get", row: null }),
-        ...{ appliedTimeMs: 0, wallMs: 0, limitedDeadlines: () => count },
+        ...{ logTimeMs: 0, wallMs: 0, limitedDeadlines: () => count },
       }));
       const clock = { monotonicMs: () => lab.now };
       const objects = new ObjectsInUse({ warn: assert.unreachable, kv: lab.kv, clock, data });

@@ -1,0 +1,57 @@
+/** Counts the pending calls that this process has tried, for `/metrics`. */
+
+import { counter, histogramSamples, type Metric } from "../../../server/api/metrics/metrics.ts";
+import { Histogram } from "../../../server/histogram.ts";
+import { must } from "../../../server/raft/assert.ts";
+
+interface Counted {
+  readonly late: Histogram;
+  retried: number;
+  failed: number;
+}
+
+export class CallCounts {
+  readonly #byKind: ReadonlyMap<string, Counted>;
+
+  constructor(kinds: readonly string[]) {
+    this.#byKind = new Map(
+      kinds.map((kind) => [kind, { late: new Histogram(), retried: 0, failed: 0 }]),
+    );
+  }
+
+  ran(kind: string, lateMs: number): void {
+    this.#of(kind).late.add(lateMs);
+  }
+
+  threw(kind: string, isFinal: boolean): void {
+    this.#of(kind)[isFinal ? "failed" : "retried"]++;
+  }
+
+  get metrics(): Metric[] {
+    const all = [...this.#byKind];
+    const each = (name: "retried" | "failed") =>
+      all.map(([kind, counted]) => ({ labels: { kind }, value: counted[name] }));
+    return [
+      {
+        name: "kv_pending_call_late_seconds",
+        type: "histogram",
+        help: "Time from the due time of an alarm, a message or a deletion to its commit.",
+        samples: all.flatMap(([kind, { late }]) => histogramSamples(late, { kind })),
+      },
+      counter(
+        "kv_pending_call_retries_total",
+        "Tries of pending calls that threw an error and are repeated.",
+        each("retried"),
+      ),
+      counter(
+        "kv_pending_call_failures_total",
+        "Pending calls that have failed for good.",
+        each("failed"),
+      ),
+    ];
+  }
+
+  #of(kind: string): Counted {
+    return must(this.#byKind.get(kind), "each lane has a kind of the service");
+  }
+}

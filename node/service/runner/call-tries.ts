@@ -1,0 +1,183 @@
+/** Tries a due call, and stores what follows from the try: a later time, a further try, or the failure. */
+
+import { inspect } from "node:util";
+import { KvError, type Client } from "../../../client/client.ts";
+import {
+  delayKey,
+  indexKey,
+  recordKey,
+  replacingCall,
+  type CallPlace,
+  type CallPlan,
+  type Fired,
+  type PendingCall,
+} from "../../../client/objects/call-rows.ts";
+import type { ObjectHost } from "../../../client/objects/object-calls.ts";
+import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
+import { pendingCallOf } from "../../../client/objects/purge.ts";
+import type { Clock } from "../../../server/ports.ts";
+import { unreachable } from "../../../server/raft/assert.ts";
+import { retryMsDefault } from "../../../server/state/commands/job-rows.ts";
+import type { CallCounts } from "./call-counts.ts";
+import { Deliveries } from "./deliveries.ts";
+import type { RunnerShard } from "./runner-shard.ts";
+
+/** A call waits this long for a node that has its method, such as during an upgrade. */
+const lackingMsMax = 3_600_000;
+const errorCharactersMax = 300;
+/** A call that is early moves by at least this time. */
+const moveMsMin = 100;
+/** Minimum time between two lines of the log about errors of the runner itself. */
+const reportEveryMs = 10_000;
+
+export interface TriesOptions extends Pick<ObjectHost, "layout"> {
+  readonly kv: Pick<Client, "get" | "txn">;
+  readonly objects: Pick<ObjectsInUse, "fire">;
+  readonly clock: Clock;
+  readonly counts: CallCounts;
+  readonly logError: (text: string) => void;
+}
+
+export interface DueCall {
+  /** Its index key. */
+  readonly key: string;
+  readonly place: CallPlace & { readonly at: number };
+}
+
+/**
+ * - `ended`: the index key is removed, or this node can do nothing for the call.
+ * - `lost`: another node has run the call, or a method has cancelled it.
+ * - `postponed`: the call is as it was, and may run in a moment. It has used none of its tries.
+ */
+export type Tried = "ended" | "lost" | "postponed";
+
+export class CallTries {
+  readonly #options: TriesOptions;
+  readonly #deliveries: Deliveries;
+  #reportedMs = -Infinity;
+
+  constructor(options: TriesOptions) {
+    this.#options = options;
+    this.#deliveries = new Deliveries(options.kv, options.layout ?? (() => null));
+  }
+
+  /** Never rejects. */
+  async run(kind: AnyKind, due: DueCall, shard: RunnerShard): Promise<Tried> {
+    const { at: _at, ...place } = due.place;
+    try {
+      const fired = await (place.type === "outgoing"
+        ? this.#deliveries.run(kind, place)
+        : this.#fire(kind, place));
+      return fired === null ? "postponed" : await this.#settle(fired, due, shard);
+    } catch (error) {
+      this.report(kind, error);
+      return "postponed";
+    }
+  }
+
+  /** Logs an error that has kept calls from running. The node itself reports outages. */
+  report({ name }: AnyKind, error: unknown): void {
+    const { clock, logError } = this.#options;
+    if (KvError.is(error) || clock.monotonicMs() < this.#reportedMs + reportEveryMs) return;
+    this.#reportedMs = clock.monotonicMs();
+    logError(`the pending calls of ${name} wait because of an error: ${stackOf(error)}`);
+  }
+
+  async #fire(kind: AnyKind, place: CallPlace): Promise<Fired> {
+    try {
+      return await this.#options.objects.fire(kind, place);
+    } catch (error) {
+      // No method of this object can run, such as if a program has overwritten its state. That is no outage.
+      if (!KvError.is(error, "undecodable", "bad_request")) throw error;
+      const call = await this.#callAt(place);
+      return call === null || call.isFailed
+        ? { is: "gone" }
+        : { is: "thrown", call, error, isFinal: false };
+    }
+  }
+
+  async #callAt(place: CallPlace): Promise<PendingCall | null> {
+    const record = await this.#options.kv.get(recordKey(place));
+    return record === undefined ? null : pendingCallOf(record);
+  }
+
+  async #settle(fired: Fired, due: DueCall, shard: RunnerShard): Promise<Tried> {
+    const { clock, counts, kv } = this.#options;
+    const replica = shard.replica();
+    const nowMs = Math.floor(replica?.nowMs ?? clock.wallMs());
+    switch (fired.is) {
+      case "done":
+        counts.ran(due.place.kind, Math.max(0, nowMs - due.place.at));
+        return "ended";
+      case "gone":
+        return this.#checkIndex(due);
+      case "early": {
+        const key = delayKey(fired.call);
+        const leftMs = replica === null ? (await kv.get(key))?.ttlMs : replica.remainingMs(key);
+        const at = nowMs + Math.max(moveMsMin, leftMs ?? 0);
+        return this.#commit(replacingCall(fired.call, { ...fired.call, at }));
+      }
+      case "lacking":
+        if (nowMs - fired.call.at < lackingMsMax) return "ended";
+        return this.#fail(fired.call, { error: lackOf(fired.call), isFinal: true }, nowMs);
+      case "thrown":
+        return this.#fail(fired.call, fired, nowMs);
+      default:
+        return unreachable(fired);
+    }
+  }
+
+  async #fail(
+    call: PendingCall,
+    { error, isFinal }: { readonly error: unknown; readonly isFinal: boolean },
+    nowMs: number,
+  ): Promise<Tried> {
+    const { counts, logError } = this.#options;
+    const attempt = (call.attempt ?? 0) + 1;
+    const pauseMs = isFinal ? undefined : retryMsDefault[attempt - 1];
+    const next =
+      pauseMs === undefined ? { at: nowMs, isFailed: true as const } : { at: nowMs + pauseMs };
+    const plan = replacingCall(call, { ...call, ...next, attempt, error: firstLineOf(error) });
+    if ((await this.#commit(plan)) === "lost") return "lost";
+    counts.threw(call.kind, pauseMs === undefined);
+    const then =
+      pauseMs === undefined ? "it is kept as failed" : `the next try is in ${pauseMs} ms`;
+    logError(`try ${attempt} of ${labelOf(call)} has failed, and ${then}: ${stackOf(error)}`);
+    return "ended";
+  }
+
+  /** The try has found no due call. Deletes the index key if it does not match its record. */
+  async #checkIndex({ key, place }: DueCall): Promise<Tried> {
+    if ((await this.#options.kv.get(key)) === undefined) return "lost";
+    const call = await this.#callAt(place);
+    if (call !== null && indexKey(place, call) === key) return "postponed";
+    const when = [{ key: recordKey(place), revision: call?.revision ?? 0 }];
+    const tried = await this.#commit({ when, do: [{ op: "delete", key }] });
+    return tried === "lost" ? "postponed" : tried;
+  }
+
+  async #commit(plan: CallPlan): Promise<Tried> {
+    const transaction = this.#options.kv.txn().when(...plan.when);
+    return (await transaction.do(...plan.do).commit()).succeeded ? "ended" : "lost";
+  }
+}
+
+const labelOf = ({ kind, id, type, name }: CallPlace): string =>
+  `the ${type} ${JSON.stringify(name)} of ${JSON.stringify(`${kind}/${id}`)}`;
+
+function lackOf({ kind, method, to }: PendingCall): string {
+  if (to === undefined) return `${kind} has no method ${method}`;
+  return `${"queue" in to ? to.queue : to.kind} is not in the sendsTo of ${kind}`;
+}
+
+/** A method may throw any value. */
+const textOf = (error: unknown): string => (typeof error === "string" ? error : inspect(error));
+
+const stackOf = (error: unknown): string =>
+  error instanceof Error ? (error.stack ?? error.message) : textOf(error);
+
+function firstLineOf(error: unknown): string {
+  const [line = ""] = textOf(error instanceof Error ? error.message : error).split("\n", 1);
+  return line.slice(0, errorCharactersMax).toWellFormed();
+}

@@ -1,0 +1,96 @@
+/** A shard as the runner sees it. The keyspace `default` counts as one shard. */
+
+import type { Client } from "../../../client/client.ts";
+import { voters } from "../../../server/raft/configuration.ts";
+import type { NodeId } from "../../../server/raft/entry.ts";
+import type { Node } from "../../../server/replica/loop/node.ts";
+import type { Watches } from "../../../server/replica/watch/watches.ts";
+import type { FoundKeyspace } from "../../../server/state/catalog/catalog-table.ts";
+import type { Shard } from "../../../server/state/catalog/catalog.ts";
+import { rangeOf } from "../../../server/store/options.ts";
+import type { LocalReader } from "../../running/group-keeper.ts";
+
+export interface IndexPage {
+  readonly prefix: string;
+  /** The first key that the page may have. */
+  readonly start: string;
+  readonly limit: number;
+}
+
+export interface RunnerShard {
+  readonly group: number;
+  /** Null unless this node has a replica that is in good order. */
+  readonly replica: () => ReplicaView | null;
+  /** Reads keys on another node. Null for `default`, because every node has a replica of it. */
+  readonly fetchKeys: ((page: IndexPage) => Promise<string[]>) | null;
+}
+
+export interface RunningGroup {
+  readonly node: Pick<Node, "leadership" | "configuration">;
+  readonly watches: Watches;
+}
+
+/** The time that methods get as `self.now`, and by which their alarms are due. */
+export const nowMsOf = ({ wallMs, logTimeMs }: LocalReader): number => Math.max(wallMs, logTimeMs);
+
+/** The replica on this node at one moment. Its reads throw if the data is damaged. */
+export class ReplicaView {
+  readonly nowMs: number;
+  readonly isLeader: boolean;
+  readonly leaderId: NodeId | null;
+  /** The place of this node among the voters, from 0. A learner comes after them. */
+  readonly rank: number;
+  readonly watches: Watches;
+  readonly #reader: LocalReader;
+
+  constructor(self: NodeId, { node, watches }: RunningGroup, reader: LocalReader) {
+    const ids = voters(node.configuration);
+    this.nowMs = nowMsOf(reader);
+    this.isLeader = node.leadership.role === "leader";
+    this.leaderId = node.leadership.leaderId;
+    this.rank = ids.includes(self) ? ids.indexOf(self) : ids.length;
+    this.watches = watches;
+    this.#reader = reader;
+  }
+
+  keys({ prefix, start, limit }: IndexPage): string[] {
+    const page = this.#reader.lookup({
+      ...{ type: "list", range: rangeOf({ prefix, start }), after: null, reverse: false, limit },
+      ...{ keysOnly: true, bytesMax: Infinity, groups: null },
+    });
+    return page.type === "list" ? page.rows.map(({ key }) => key) : [];
+  }
+
+  /** The time until a key expires. It is negative while the leader has yet to remove the key. Null without such a key. */
+  remainingMs(key: string): number | null {
+    const found = this.#reader.lookup({ type: "get", key });
+    const expiresMs = found.type === "get" ? found.row?.expiresMs : undefined;
+    return expiresMs === undefined ? null : expiresMs - this.#reader.logTimeMs;
+  }
+}
+
+export const defaultShard = (replica: () => ReplicaView | null): RunnerShard => ({
+  group: 0,
+  replica,
+  fetchKeys: null,
+});
+
+/** `kv` is a client of the keyspace, and `find` looks it up in the catalog of this node. */
+export const keyspaceShards = (
+  kv: Pick<Client, "shards">,
+  find: () => FoundKeyspace | null,
+  replicaOf: (shard: Shard) => ReplicaView | null,
+): RunnerShard[] =>
+  (find()?.shards ?? []).map(({ group, number }) => ({
+    group,
+    replica() {
+      // The nodes of a shard change.
+      const shard = find()?.shards[number];
+      return shard?.group === group ? replicaOf(shard) : null;
+    },
+    async fetchKeys(page) {
+      const keys: string[] = [];
+      for await (const key of (await kv.shards())[number]?.keys(page) ?? []) keys.push(key);
+      return keys;
+    },
+  }));
