@@ -6,7 +6,7 @@
 import type { AddOptions } from "../requests/new-job.ts";
 import type { StandardSchema } from "../values/codec.ts";
 import type { Duration } from "../values/time.ts";
-import type { JsonArguments } from "./json-types.ts";
+import type { JsonArguments, JsonOf } from "./json-types.ts";
 
 /** The arguments of a method are JSON. */
 export type ObjectMethod<S> = (self: Self<S>, ...args: never[]) => unknown;
@@ -41,6 +41,51 @@ export interface Kind<S = unknown, M = unknown> {
   /** The other kinds to which methods send messages, and the queues to which they add jobs. */
   readonly sendsTo?: readonly string[];
 }
+
+/** The last argument of `object()`. */
+export interface KindOptions<Schemas> {
+  /**
+   * By method: one Standard Schema for each argument. The schema gets the JSON form of the argument, and the method gets the
+   * output of the schema.
+   */
+  readonly args?: Schemas;
+  /** The other kinds to which methods send messages, and the queues to which they add jobs. */
+  readonly sendsTo?: readonly string[];
+}
+
+/**
+ * Schemas whose outputs fit the parameters of the methods. The compiler first checks a call of `object()` before it knows
+ * the methods, and any schemas must pass then.
+ */
+export type MethodSchemas<M, Names extends PropertyKey> = string extends keyof M
+  ? NonNullable<Kind["args"]>
+  : { readonly [N in Names]: N extends keyof M ? SchemasOf<M[N]> : "there is no such method" };
+
+type SchemasOf<Method> = Method extends (self: never, ...args: infer A) => unknown
+  ? { readonly [At in keyof A]-?: StandardSchema<A[At]> }
+  : never;
+
+/** The methods as callers see them: an argument with a schema has the type of the schema's input. */
+export type CheckedMethods<M, Schemas> = [keyof Schemas] extends [never]
+  ? M
+  : { [N in keyof M]: N extends keyof Schemas ? CheckedMethod<M[N], Schemas[N]> : M[N] };
+
+type CheckedMethod<Method, Schemas> = Method extends (self: infer S, ...args: infer A) => infer R
+  ? (self: S, ...args: JsonArguments<InputsOf<A, Schemas>>) => R
+  : never;
+
+type InputsOf<A extends unknown[], Schemas> = {
+  [At in keyof A]: InputOf<At extends keyof Schemas ? Schemas[At] : unknown, A[At]>;
+};
+
+/** A schema that converts any value says nothing about its input. The parameter does. */
+type InputOf<Schema, Parameter> = Schema extends {
+  readonly "~standard": { readonly types?: { readonly input: infer Input } | undefined };
+}
+  ? unknown extends Input
+    ? JsonOf<Parameter>
+    : Input
+  : JsonOf<Parameter>;
 
 /** The first argument of a method. */
 export interface Self<S> {
@@ -129,9 +174,9 @@ export interface RowsOptions {
   readonly reverse?: boolean;
 }
 
-/** An object as a program calls it: its methods without `self`. Each call resolves to what the method returns. */
+/** An object as a program calls it: its methods without `self`. Each call resolves to the JSON form of the result. */
 export type Stub<M> = {
   readonly [N in keyof M]: M[N] extends (self: never, ...args: infer A) => infer R
-    ? (...args: A) => Promise<R>
+    ? (...args: A) => Promise<JsonOf<R>>
     : never;
 };

@@ -10,14 +10,14 @@
  */
 
 import type { Operation } from "../keys/transaction.ts";
-import { KvError } from "../values/error.ts";
+import { KvError, type RefusalJson } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import { delayKey, recordKey, type CallPlace, type Fired, type PendingCall } from "./call-rows.ts";
 import { unreadableCall, type KeyRevision } from "./noted-reads.ts";
 import type { CallAnswer, MethodCall, ObjectHost, OnceCall } from "./object-calls.ts";
 import type { ObjectData } from "./object-data.ts";
 import { ObjectRun, type AnyKind, type Called } from "./object-run.ts";
-import { Refusal } from "./refusal.ts";
+import { Refusal, refusalJson } from "./refusal.ts";
 
 const callsMax = 100;
 /** A transaction has at most 128 operations, and 128 conditions. A single call always fits. */
@@ -53,6 +53,7 @@ interface StoredResult {
   readonly request: string;
   readonly result?: string | undefined;
   readonly refused?: string;
+  readonly refusal?: RefusalJson | undefined;
 }
 
 interface ResultRow {
@@ -172,7 +173,10 @@ export class ObjectBatch {
       // Other errors are not remembered, because the same call may succeed later.
       if (once === undefined || !(error instanceof Refusal)) return { settle };
       const refused = error.message.slice(0, refusalMax);
-      return { settle, remembered: this.#resultRow(once, { refused }) };
+      return {
+        settle,
+        remembered: this.#resultRow(once, { refused, refusal: refusalJson(error) }),
+      };
     }
   }
 
@@ -239,6 +243,7 @@ function settleAgain(
   if (stored.request !== once?.fingerprint) {
     const detail = "another call had this idempotency key; use a new key for each call";
     settled.reject(callError("idempotency_mismatch", detail));
-  } else if (stored.refused !== undefined) settled.reject(new Refusal(stored.refused));
+  } else if (stored.refused !== undefined)
+    settled.reject(new Refusal(stored.refused, stored.refusal));
   else settled.resolve({ result: stored.result, revision });
 }

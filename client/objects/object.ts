@@ -10,8 +10,16 @@
  * and any library. It has to return at once: it cannot wait for the network or a file.
  */
 
+import type { StandardSchema } from "../values/codec.ts";
 import { copyOf } from "./argument-copy.ts";
-import type { AtOnce, Kind, ObjectMethods } from "./kind.ts";
+import type {
+  AtOnce,
+  CheckedMethods,
+  Kind,
+  KindOptions,
+  MethodSchemas,
+  ObjectMethods,
+} from "./kind.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
 
 const kindForm = /^[a-z][a-z0-9-]{0,62}$/;
@@ -21,11 +29,12 @@ const methodForm = /^[A-Za-z]\w{0,62}$/;
  * Defines a kind of objects. An object that does not exist yet has the state `initial`. Throws a `TypeError` if the
  * definition cannot work.
  */
-function defineObject<S extends object, M extends ObjectMethods<S>>(
+function defineObject<S extends object, M extends ObjectMethods<S>, const Schemas = unknown>(
   name: string,
   initial: S,
   methods: M & AtOnce<M>,
-): Kind<S, M> {
+  options: KindOptions<Schemas & NoInfer<MethodSchemas<M, keyof Schemas>>> = {},
+): Kind<S, CheckedMethods<M, Schemas>> {
   if (!kindForm.test(name)) {
     const form = "lower-case letters, digits and hyphens, such as shopping-cart";
     throw new TypeError(`"${name}" cannot be the name of a kind; use ${form}`);
@@ -39,8 +48,65 @@ function defineObject<S extends object, M extends ObjectMethods<S>>(
     if (typeof run === "function" && methodForm.test(method) && method !== "then") continue;
     throw new TypeError(`${name}.${method} cannot be a method; use a function with another name`);
   }
-  return { name, initial: copyOf(initial), methods };
+  return {
+    name,
+    initial: copyOf(initial),
+    methods: methods as never,
+    ...checkedOptions(name, methods, options),
+  };
 }
+
+/** A misspelled name would leave a method without its check. */
+function checkedOptions(
+  name: string,
+  methods: object,
+  options: unknown,
+): Pick<Kind, "args" | "sendsTo"> {
+  if (!isRecord(options)) {
+    throw new TypeError(`the options of ${name} are not an object; use { args, sendsTo }`);
+  }
+  const { args, sendsTo, ...others } = options;
+  const [other] = Object.keys(others);
+  if (other !== undefined) {
+    throw new TypeError(
+      `there is no option \`${other}\` of ${name}; the options are args, sendsTo`,
+    );
+  }
+  if (sendsTo !== undefined && !isListOf(sendsTo, isName)) {
+    const form = 'use a list of kinds and queues by name, such as ["account", "mail"]';
+    throw new TypeError(`\`sendsTo\` of ${name} is invalid; ${form}`);
+  }
+  return {
+    ...(args === undefined ? {} : { args: checkedSchemas(name, methods, args) }),
+    ...(sendsTo === undefined ? {} : { sendsTo: [...sendsTo] }),
+  };
+}
+
+function checkedSchemas(name: string, methods: object, args: unknown): NonNullable<Kind["args"]> {
+  const form = "use one Standard Schema for each argument, such as { add: [z.number()] }";
+  if (!isRecord(args)) throw new TypeError(`\`args\` of ${name} is not an object; ${form}`);
+  const checked = Object.entries(args).map(([method, schemas]) => {
+    if (!Object.hasOwn(methods, method)) {
+      const names = Object.keys(methods).join(", ");
+      throw new TypeError(`\`args\` names ${name}.${method}, which is not a method; use ${names}`);
+    }
+    if (isListOf(schemas, isSchema)) return [method, [...schemas]] as const;
+    throw new TypeError(`\`args\` of ${name}.${method} is not a list of schemas; ${form}`);
+  });
+  return Object.fromEntries(checked);
+}
+
+const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+const isListOf = <T>(value: unknown, isItem: (item: unknown) => item is T): value is readonly T[] =>
+  Array.isArray(value) && Array.from(value).every(isItem);
+
+const isName = (value: unknown): value is string => typeof value === "string" && value !== "";
+
+const isSchema = (value: unknown): value is StandardSchema =>
+  typeof (value as Partial<StandardSchema> | null | undefined)?.["~standard"]?.validate ===
+  "function";
 
 /** The first state is stored as JSON, like every later one. */
 function checkInitial(name: string, initial: object): void {
@@ -78,4 +144,7 @@ function refuseDates(
 }
 
 export { defineObject as object };
-export { Refusal } from "./refusal.ts";
+export { Refusal, type RefusalOptions } from "./refusal.ts";
+export type { JsonOf } from "./json-types.ts";
+export type { Kind, KindOptions, ObjectMethod, ObjectMethods, ObjectRows } from "./kind.ts";
+export type { AlarmTime, ObjectAlarms, RowsOptions, Self, Sending, Stub } from "./kind.ts";

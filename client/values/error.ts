@@ -61,6 +61,12 @@ export interface ShardPart {
   readonly error?: KvError;
 }
 
+/** The code and the data with which a method of an object has refused a call. */
+export interface RefusalJson {
+  readonly code?: string;
+  readonly data?: unknown;
+}
+
 export interface KvErrorFields {
   /** The HTTP status. Null if no node answered. */
   readonly status?: number | null;
@@ -86,6 +92,8 @@ export interface KvErrorFields {
   readonly retryAfterSeconds?: number | undefined;
   /** For a write that the client has split: the result of each shard. */
   readonly parts?: readonly ShardPart[] | undefined;
+  /** With `refused`, if the refusal has a code or data. */
+  readonly refusal?: RefusalJson | undefined;
   readonly cause?: unknown;
 }
 
@@ -111,6 +119,7 @@ export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   declare readonly leader: number | undefined;
   declare readonly retryAfterSeconds: number | undefined;
   declare readonly parts: readonly ShardPart[] | undefined;
+  declare readonly refusal: RefusalJson | undefined;
 
   constructor(code: Code, message: string, { status = null, ...fields }: KvErrorFields = {}) {
     const { cause, ...own } = fields;
@@ -162,6 +171,7 @@ export function errorWith<Code extends KvErrorCode>(
     leader: error.leader,
     retryAfterSeconds: error.retryAfterSeconds,
     parts: error.parts,
+    refusal: error.refusal,
     ...(error.cause === undefined ? {} : { cause: error.cause }),
     ...changes,
   });
@@ -219,7 +229,7 @@ export interface ErrorAnswer {
 export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean): KvError {
   const fields = objectIn(body);
   const { code, detail, outcome, field, revision, succeeded, oldestRevision, leader } = fields;
-  const { keys, shard } = fields;
+  const { keys, shard, refusal } = fields;
   const retryAfterSeconds = Number(headers.get("retry-after"));
   // A proxy that answers with 5xx may have passed the request on. With 4xx it has rejected the request.
   const refused = status >= 400 && status < 500;
@@ -246,6 +256,7 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
       oldestRevision: typeof oldestRevision === "number" ? oldestRevision : undefined,
       leader: typeof leader === "number" ? leader : undefined,
       retryAfterSeconds: retryAfterSeconds > 0 ? retryAfterSeconds : undefined,
+      refusal: typeof refusal === "object" && refusal !== null ? refusal : undefined,
     },
   );
 }

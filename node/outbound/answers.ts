@@ -27,8 +27,10 @@ export async function answered<T extends object>(ask: () => Promise<T>): Promise
 export function failureOf(error: KvError): Failure {
   const { outcome, field, revision, succeeded, oldestRevision, leader, retryAfterSeconds } = error;
   const more = { outcome, field, revision, succeeded, oldestRevision, leader, retryAfterSeconds };
-  const { keys, shard } = error;
-  const given = Object.entries({ ...more, keys, shard }).filter(([, value]) => value !== undefined);
+  const { keys, shard, refusal } = error;
+  const given = Object.entries({ ...more, keys, shard, refusal }).filter(
+    ([, value]) => value !== undefined,
+  );
   // The node knows only programs that send headers.
   const detail = error.message.replace("send `Authorization: Bearer TOKEN`", tokenAdvice);
   return { ok: false, code: codeOf(error), detail, ...Object.fromEntries(given) };

@@ -8,7 +8,7 @@ import { noSuchKind, type AskedCall, type ObjectPort } from "../../server/store/
 import { requestKeptMs, shortRequestKeptMs } from "../../server/state/keys/stored-requests.ts";
 import { hasShortLife } from "../../server/store/options.ts";
 import type { OnceCall } from "../../client/objects/object-calls.ts";
-import { Refusal } from "../../client/objects/refusal.ts";
+import { Refusal, refusalJson } from "../../client/objects/refusal.ts";
 import type { ObjectRegistry } from "./object-registry.ts";
 
 /** `report` gets the errors that a client does not see. */
@@ -37,8 +37,16 @@ function onceOf(asked: AskedCall): OnceCall | undefined {
 
 function failureFor(error: unknown, label: string, report: (text: string) => void): Failure {
   const outcome = "not_applied";
-  if (error instanceof Refusal)
-    return { ok: false, code: "refused", detail: error.message, outcome };
+  if (error instanceof Refusal) {
+    const refusal = refusalJson(error);
+    return {
+      ok: false,
+      code: "refused",
+      detail: error.message,
+      outcome,
+      ...(refusal && { refusal }),
+    };
+  }
   if (KvError.is(error)) return failureOf(error);
   const said = error instanceof Error ? (error.stack ?? error.message) : String(error);
   report(`${label} has thrown an error: ${said}`);

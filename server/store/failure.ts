@@ -70,6 +70,8 @@ export interface Failure {
   readonly keys?: readonly [string, string];
   /** In a keyspace with several shards: the one that cannot serve. */
   readonly shard?: number;
+  /** With `refused`: the code and the data that the method has given. */
+  readonly refusal?: { readonly code?: string; readonly data?: unknown };
 }
 
 export type Result<T> = ({ readonly ok: true } & T) | Failure;

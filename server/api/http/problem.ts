@@ -57,6 +57,7 @@ export function problemAnswer(failure: Failure, options: ProblemOptions = {}): H
     leader: failure.leader,
     keys: failure.keys?.map(withoutTokens),
     shard: failure.shard,
+    refusal: failure.refusal,
     ...options.fields,
   });
   return { status, headers, body, failure: outcome ? { ...failure, outcome } : failure };

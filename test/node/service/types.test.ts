@@ -2,8 +2,17 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import * as v from "valibot";
+import { z } from "zod";
+import type { JsonArguments, JsonOf } from "../../../client/objects/json-types.ts";
 import type { Client } from "../../../client/client.ts";
-import { object, Refusal, type Kind, type Service } from "../../../node/service/service.ts";
+import {
+  object,
+  Refusal,
+  type Kind,
+  type Service,
+  type Stub,
+} from "../../../node/service/service.ts";
 
 const cart = object(
   "cart",
@@ -60,13 +69,120 @@ const wrong = object(
   },
 );
 
+type IsEqual<A, B> =
+  (<T>(probe: T) => T extends A ? 1 : 2) extends <T>(probe: T) => T extends B ? 1 : 2
+    ? true
+    : false;
+type IsKept<T> = IsEqual<JsonOf<T>, T>;
+type All<Checks extends readonly true[]> = Checks;
+
+interface Tree {
+  readonly name?: string;
+  readonly children: readonly Tree[];
+}
+interface Visit {
+  at: Date;
+  later: Visit[];
+}
+type Nested = string | Nested[] | { [name: string]: Nested };
+type Chain = [Tree, Chain | null];
+declare const brand: unique symbol;
+
+export type JsonChecks = All<
+  [
+    IsKept<unknown>,
+    IsKept<any>, // oxlint-disable-line typescript/no-explicit-any
+    IsKept<void>,
+    IsKept<never>,
+    IsKept<object>,
+    IsKept<unknown[]>,
+    IsKept<Record<string, unknown>>,
+    IsKept<Tree | undefined>,
+    IsKept<Nested>,
+    IsKept<Chain>,
+    IsKept<[key: string, value: Tree, more?: number][]>,
+    IsKept<[Tree, ...number[]]>,
+    IsKept<string & { readonly [brand]: true }>,
+    IsKept<Tree & { readonly [brand]: symbol }>,
+    IsKept<{ readonly note: string | undefined; readonly any: unknown }>,
+    IsEqual<JsonOf<Date | null>, string | null>,
+    IsEqual<JsonOf<Visit>["later"][number]["at"], string>,
+    IsEqual<JsonOf<[Date, number]>, [string, number]>,
+    IsEqual<JsonOf<(Tree | undefined)[]>[number] & (null | undefined), null>,
+    IsEqual<JsonOf<Map<string, number>>, never>,
+    IsEqual<JsonOf<{ count: bigint }>["count"], never>,
+    IsEqual<JsonArguments<[Tree, (Date | string)?]>[1], string | undefined>,
+  ]
+>;
+
+/** A function that defines a kind for any type compiled before results had the types of JSON. */
+async function generic<T>(
+  service: Service,
+  first: T,
+  other: Stub<{ get(self: never): T }>,
+): Promise<[T, T[], { value: T }]> {
+  const register = object(
+    "register",
+    { value: first },
+    {
+      all: ({ state }) => [state.value],
+      swap: ({ state }, value: T) => ({ value: (state.value = value) }),
+    },
+  );
+  const stub = service.get(register, "one");
+  return [await other.get(), await stub.all(), await stub.swap(first)];
+}
+
+const diary = object(
+  "diary",
+  { count: 0 },
+  {
+    note: (_self, at: Date, text: string, count: number = 1) => ({ at, text, count }),
+    rate: (_self, stars: number) => stars,
+    since: (_self, at: Date) => at,
+  },
+  {
+    args: {
+      note: [
+        z.iso.datetime().transform((at) => new Date(at)),
+        v.picklist(["a", "b"]),
+        z.int().optional(),
+      ],
+      rate: [z.coerce.number()],
+    },
+  },
+);
+
+async function checkedCalls(service: Service): Promise<void> {
+  const ada = service.get(diary, "ada");
+  const at: string = (await ada.note("2030-01-01T00:00:00Z", "a")).at;
+  // @ts-expect-error The schema takes text.
+  await ada.note(new Date(at), "a");
+  // @ts-expect-error The schema takes two words.
+  await ada.note(at, "c");
+  // @ts-expect-error The parameter is a number.
+  await ada.rate("5");
+  // @ts-expect-error JSON has made text of the date.
+  void (await ada.since(new Date())).getTime;
+}
+
+const add = (_self: unknown, by: number, note?: string): string => `${by}${note}`;
+const wrongSchemas = (): unknown => [
+  // @ts-expect-error The output of the schema is not a number.
+  object("wrong", {}, { add }, { args: { add: [z.string(), z.string()] } }),
+  // @ts-expect-error The second schema is missing.
+  object("wrong", {}, { add }, { args: { add: [z.number()] } }),
+  // @ts-expect-error There is no such method.
+  object("wrong", {}, { add }, { args: { sum: [z.number()] } }),
+];
+
 test("a stub has the methods of its kind", () => {
   const kinds: readonly Kind[] = [cart, wrong];
   assert.equal(
     kinds.map(({ name }) => name),
     ["cart", "wrong"],
   );
-  assert.is(typeof calls, "function");
+  for (const each of [calls, generic, checkedCalls, wrongSchemas]) assert.type(each, "function");
 });
 
 test.run();
