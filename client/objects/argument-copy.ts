@@ -5,18 +5,23 @@
  * `structuredClone` does not fit: it rejects functions and proxies, and objects of a class would lose their methods.
  */
 
+/** Is called with the name of the class of each object that is neither an array nor a plain object. */
+type OnClass = (className: string, isShared: boolean) => void;
+
 /**
  * Copies arrays, plain objects, maps, sets, dates and bytes, at any depth. An object of another class may have private
- * fields, so it cannot be copied: it is shared, and `onShared` gets the name of its class.
+ * fields, so it cannot be copied: it is shared.
  */
-export function copyOf<T>(value: T, onShared: (className: string) => void = () => {}): T {
+export function copyOf<T>(value: T, onClass?: OnClass): T {
   /** By original, so that cycles end. */
   const copies = new Map<object, object>();
   const copied = (original: unknown): unknown => {
     if (!isObject(original)) return original;
     const copy = copies.get(original) ?? shallowCopyOf(original);
-    if (copy === null) onShared(classNameOf(original));
-    else copies.set(original, copy);
+    if (onClass !== undefined && !Array.isArray(original) && classNameOf(original) !== "Object") {
+      onClass(classNameOf(original), copy === null);
+    }
+    if (copy !== null) copies.set(original, copy);
     return copy ?? original;
   };
   const result = copied(value) as T;
@@ -37,10 +42,8 @@ export function copyOf<T>(value: T, onShared: (className: string) => void = () =
 }
 
 /** Most calls have only text and numbers. */
-export const copyOfArguments = (
-  args: readonly unknown[],
-  onShared?: (className: string) => void,
-): readonly unknown[] => (args.some(isObject) ? copyOf(args, onShared) : args);
+export const copyOfArguments = (args: readonly unknown[], onClass?: OnClass): readonly unknown[] =>
+  args.some(isObject) ? copyOf(args, onClass) : args;
 
 const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
 

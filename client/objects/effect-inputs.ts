@@ -8,7 +8,7 @@ import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
 import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
 import { callError } from "./call-error.ts";
 import { argumentsJson, checkedArguments } from "./checked-arguments.ts";
-import { idProblem } from "./object-id.ts";
+import { idProblem, kindForm, methodForm } from "./object-id.ts";
 import type { AnyKind } from "./object-run.ts";
 import { shardFitProblem } from "./shard-fit.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
@@ -22,8 +22,6 @@ const jobValueBytesMax = 262_144;
 const queueBytesMax = 1_024;
 const jobPausesMax = 64;
 
-const kindName = /^[a-z][a-z0-9-]{0,62}$/;
-const methodName = /^[A-Za-z]\w{0,62}$/;
 const timeForm = 'use { delay: "10m" } or { at: self.now + 600_000 }';
 
 /** A call is due when `at` has come and `delayMs` have passed. */
@@ -82,7 +80,7 @@ export class EffectInputs {
   /** A kind that is only known by its name stays a name. */
   receiverKind(given: unknown, sender: AnyKind): AnyKind | string {
     const name = isRecord(given) && isRecord(given["methods"]) ? given["name"] : given;
-    if (typeof name !== "string" || !kindName.test(name)) {
+    if (typeof name !== "string" || !kindForm.test(name)) {
       throw this.#bad('the receiver is a kind or the name of one, such as "account"');
     }
     if (name === sender.name) return sender;
@@ -99,7 +97,7 @@ export class EffectInputs {
   /** Returns the arguments as they are now, in their JSON form. */
   callArguments(kind: AnyKind | string, method: unknown, args: readonly unknown[]): unknown[] {
     const name = typeof kind === "string" ? kind : kind.name;
-    if (typeof method !== "string" || !methodName.test(method)) {
+    if (typeof method !== "string" || !methodForm.test(method)) {
       throw this.#bad('the method is the name of one, such as "release"');
     }
     if (typeof kind !== "string" && !Object.hasOwn(kind.methods, method)) {

@@ -13,10 +13,12 @@ import type { Operation } from "../keys/transaction.ts";
 import { KvError, type RefusalJson } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import { delayKey, recordKey, type CallPlace, type Fired, type PendingCall } from "./call-rows.ts";
+import type { Called } from "./method-run.ts";
 import { unreadableCall, type KeyRevision } from "./noted-reads.ts";
 import type { CallAnswer, MethodCall, ObjectHost, OnceCall } from "./object-calls.ts";
 import type { ObjectData } from "./object-data.ts";
-import { ObjectRun, type AnyKind, type Called } from "./object-run.ts";
+import { ObjectRun, type AnyKind } from "./object-run.ts";
+import { checkRememberedResult } from "./object-values.ts";
 import { Refusal, refusalJson } from "./refusal.ts";
 
 const callsMax = 100;
@@ -166,7 +168,9 @@ export class ObjectBatch {
       const called = this.#timed(method, () => this.run.call(method, args));
       const { result } = called;
       const remembered = once && this.#resultRow(once, { result });
-      if (remembered !== undefined) this.run.checkResult(method, remembered.value);
+      if (remembered !== undefined) {
+        checkRememberedResult(`${this.#kind.name}.${method}`, remembered.value);
+      }
       return { called, remembered, settle: (revision) => settled.resolve({ result, revision }) };
     } catch (error) {
       const settle = (): void => settled.reject(error);

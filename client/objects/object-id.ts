@@ -1,12 +1,14 @@
-/** The ids of objects. An id is a segment of the keys of its object. */
+/** The forms of ids, and of the names of kinds and methods. An id is a segment of the keys of its object. */
 
 import { fitsInKey } from "./stored-size.ts";
 
+export const kindForm: RegExp = /^[a-z][a-z0-9-]{0,62}$/;
+export const methodForm: RegExp = /^[A-Za-z]\w{0,62}$/;
 const idBytesMax = 512;
 
 /** Null if `id` is an id. A keyspace with shards has one more rule, in `shard-fit.ts`. */
 export function idProblem(id: unknown): string | null {
   if (fitsInKey(id, idBytesMax) && !id.includes("/")) return null;
-  const given = typeof id === "string" ? JSON.stringify(id) : String(id);
+  const given = typeof id === "bigint" ? id : JSON.stringify(id);
   return `${given} is not an id; an id has 1 to ${idBytesMax} bytes, without \`/\``;
 }

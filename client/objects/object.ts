@@ -20,10 +20,8 @@ import type {
   MethodSchemas,
   ObjectMethods,
 } from "./kind.ts";
+import { kindForm, methodForm } from "./object-id.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
-
-const kindForm = /^[a-z][a-z0-9-]{0,62}$/;
-const methodForm = /^[A-Za-z]\w{0,62}$/;
 
 /**
  * Defines a kind of objects. An object that does not exist yet has the state `initial`. Throws a `TypeError` if the
@@ -146,5 +144,12 @@ function refuseDates(
 export { defineObject as object };
 export { Refusal, type RefusalOptions } from "./refusal.ts";
 export type { JsonOf } from "./json-types.ts";
-export type { Kind, KindOptions, ObjectMethod, ObjectMethods, ObjectRows } from "./kind.ts";
+export type {
+  Kind,
+  KindOptions,
+  ObjectMethod,
+  ObjectMethods,
+  ObjectRows,
+  PendingAlarm,
+} from "./kind.ts";
 export type { AlarmTime, ObjectAlarms, RowsOptions, Self, Sending, Stub } from "./kind.ts";

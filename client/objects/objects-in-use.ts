@@ -74,7 +74,11 @@ export class ObjectsInUse {
   stub(kind: AnyKind, id: string): Readonly<Record<string, StubMethod>> {
     const methods = Object.keys(kind.methods).map((method) => {
       const call: StubMethod = async (...given) => {
-        const args = copyOfArguments(given, (name) => this.#shared(`${kind.name}.${method}`, name));
+        const args = copyOfArguments(given, (className, isShared) => {
+          // The schemas of a method get the JSON form of its arguments.
+          if (!Object.hasOwn(kind.args ?? {}, method))
+            this.#notJson(`${kind.name}.${method}`, className, isShared);
+        });
         const { result } = await this.call(kind, id, { method, args });
         return result === undefined ? undefined : (JSON.parse(result) as unknown);
       };
@@ -83,12 +87,12 @@ export class ObjectsInUse {
     return Object.fromEntries(methods);
   }
 
-  #shared(method: string, className: string): void {
-    const detail = `an argument of ${method} contains an object of the class ${className}, which is not copied`;
-    warnOnce(
-      this.#host.warn,
-      `${detail}; pass plain data, or change that object neither in the method nor during the call`,
-    );
+  #notJson(method: string, className: string, isShared: boolean): void {
+    const detail = `an argument of ${method} contains an object of the class ${className}`;
+    const problem = isShared
+      ? "which is not copied; pass plain data, or change that object neither in the method nor during the call"
+      : "which a call over HTTP, an alarm or a message cannot pass as it is; pass JSON";
+    warnOnce(this.#host.warn, `${detail}, ${problem}`);
   }
 }
 

@@ -4,6 +4,7 @@ import { runInNewContext } from "node:vm";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { copyOf } from "../../../client/objects/argument-copy.ts";
+import { fetchedObjects } from "../../../client/objects/fetched-data.ts";
 import type { AnyKind } from "../../../client/objects/object-run.ts";
 import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import { simulate } from "../../../lab/simulate.ts";
@@ -71,6 +72,17 @@ test("an object of a class keeps its methods, and there is one warning", () =>
     assert.match(String(warnings[0]), "post.cents contains an object of the class Price");
   }));
 
+test("an argument that JSON would change arrives whole, and there is one warning", () =>
+  simulate({ nodes: 1, seeds: 1 }, async (lab) => {
+    const warnings: string[] = [];
+    const clock = object("clock", {}, { ms: (_self, [date]: [Date]) => date.getTime() });
+    const objects = fetchedObjects(lab.kv, (text) => warnings.push(text));
+    const { ms } = objects.stub(clock, "one");
+    assert.equal([await ms?.([new Date(5)]), await ms?.([new Date(6)], {})], [5, 6]);
+    assert.is(warnings.length, 1);
+    assert.match(String(warnings[0]), "clock.ms contains an object of the class Date");
+  }));
+
 test("the first state of a kind counts as it was at its definition", () => {
   const initial = { tags: ["a"] };
   const kind = object("post", initial, {});
@@ -88,7 +100,7 @@ test("a copy has the classes of the original, and shares nothing with it", () =>
     run: parseInt,
   });
   const original = make();
-  const copy = copyOf(original, (name) => assert.unreachable(name));
+  const copy = copyOf(original, (name, isShared) => assert.not(isShared, name));
   original.date.setTime(6);
   original.map.get("a")?.pop();
   for (const list of original.set) list.pop();

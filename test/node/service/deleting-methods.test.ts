@@ -2,13 +2,13 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { deletionPlace, objectDeletionOf } from "../../../client/objects/call-rows.ts";
+import { deletionPlace, objectDeletionOf, tombstone } from "../../../client/objects/call-rows.ts";
 import { FetchedData } from "../../../client/objects/fetched-data.ts";
 import type { AnyKind } from "../../../client/objects/object-run.ts";
 import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
 import { alarmOf, desk, keysOn, numberOf, placesOn, scriptOn } from "./scripted-objects.ts";
-import type { Desk } from "./scripted-objects.ts";
+import { watchedScriptOn, type Desk } from "./scripted-objects.ts";
 
 const alone = { nodes: 1, seeds: 1 };
 const deletion = deletionPlace("desk", "one");
@@ -72,6 +72,17 @@ test("a call, an alarm or the deletion finishes what a dead process has begun", 
       await bury(lab);
       assert.equal([await finish(), await keysOn(lab.kv)], [expected, []]);
     }
+  }));
+
+test("a deletion succeeds although its rows cannot be removed yet", () =>
+  simulate(alone, async (lab) => {
+    const { run } = watchedScriptOn(lab.kv, (count) => {
+      if (count === 3) throw new Error("the nodes are down");
+    });
+    await run(fill);
+    await run((self) => self.delete());
+    assert.is((await lab.kv.get("desk/one"))?.text(), tombstone);
+    assert.equal([await run(contentOf), await keysOn(lab.kv)], [[0, 0, false], []]);
   }));
 
 test("an object expires after its last delay, unless that is cancelled", () =>

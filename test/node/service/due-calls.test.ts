@@ -134,7 +134,7 @@ story("other code leaves an alarm alone, or rejects its arguments", async ({ run
   await run(({ alarms }) => alarms.set("ring", now, "add", 1.5));
   assert.is((await scriptOn(lab.kv, object("desk", {}, {})).fire(ring)).is, "lacking");
   const methods = { add: (_self: unknown, by: number) => by };
-  const stricter = { ...object("desk", {}, methods), args: { add: [z.int()] } };
+  const stricter = object("desk", {}, methods, { args: { add: [z.int()] } });
   const fired = await scriptOn(lab.kv, stricter).fire(ring);
   assert.ok(fired.is === "thrown" && fired.isFinal);
 });

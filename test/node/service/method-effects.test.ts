@@ -13,7 +13,7 @@ import {
   placesOn,
   scriptOn,
 } from "./scripted-objects.ts";
-import type { Desk } from "./scripted-objects.ts";
+import { watchedScriptOn, type Desk } from "./scripted-objects.ts";
 
 const alone = { nodes: 1, seeds: 1 };
 const hour = { delay: "1h" };
@@ -108,7 +108,8 @@ test("a replica that lags does not show an alarm that was discarded", () =>
 
 test("calls with many effects are spread over transactions that fit", () =>
   simulate(alone, async (lab) => {
-    const { run } = scriptOn(lab.kv);
+    let transactions = 0;
+    const { run } = watchedScriptOn(lab.kv, (count) => (transactions = count));
     const setting = (call: number) =>
       run(({ alarms }) => {
         for (let at = 0; at < 5; at++) alarms.set(`${call}-${at}`, hour, "add");
@@ -119,6 +120,8 @@ test("calls with many effects are spread over transactions that fit", () =>
     const reading = (call: number) =>
       run(({ alarms }) => [0, 1, 2, 3, 4].every((at) => alarms.get(`${call}-${at}`)));
     assert.equal(new Set(await lab.times(30, reading)), new Set([true]));
+    // If the nodes had refused one, each call would have got its own.
+    assert.is(transactions, 6 + 6 + 2);
     await lab.times(100, () => run(({ addJob }) => addJob("mail", "x".repeat(60_000))));
     assert.is((await lab.kv.jobs("mail").count()).due, 100);
   }));

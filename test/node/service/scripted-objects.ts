@@ -12,7 +12,7 @@ export type Desk = Self<{ count: number }>;
 /** Arguments are JSON, so `does` gets the number of its function. */
 const actions: ((self: Desk) => unknown)[] = [];
 
-const methodsOfDesk = object(
+export const desk = object(
   "desk",
   { count: 0 },
   {
@@ -23,8 +23,8 @@ const methodsOfDesk = object(
       throw new Refusal("no");
     },
   },
+  { sendsTo: ["other", "mail", "{mail}"] },
 );
-export const desk = { ...methodsOfDesk, sendsTo: ["other", "mail", "{mail}"] };
 
 /** Returns the argument with which `does` runs `action`. */
 export const numberOf = (action: (self: Desk) => unknown): number => actions.push(action) - 1;
@@ -33,7 +33,9 @@ export const alarmOf = (name: string, id = "one"): CallPlace => ({
   ...{ kind: "desk", id, type: "alarm", name },
 });
 
-export function scriptOn(kv: Client, kind: Kind = desk) {
+type Source = Parameters<typeof fetchedObjects>[0];
+
+export function scriptOn(kv: Source, kind: Kind = desk) {
   const warnings: string[] = [];
   const objects = fetchedObjects(kv, (text) => warnings.push(text));
   const call = async (method: string, args: unknown[], id: string): Promise<unknown> =>
@@ -45,6 +47,16 @@ export function scriptOn(kv: Client, kind: Kind = desk) {
     count: (id = "one") => call("count", [], id),
     fire: (place: CallPlace) => objects.fire(kind as AnyKind, place),
   };
+}
+
+/** A script that calls `before` with the number of each of its transactions, from 1 on. */
+export function watchedScriptOn(kv: Client, before: (count: number) => void) {
+  let count = 0;
+  const source: Source = {
+    ...{ get: kv.get.bind(kv), list: kv.list.bind(kv), lock: kv.lock.bind(kv), layout: null },
+    txn: () => (before(++count), kv.txn()),
+  };
+  return scriptOn(source);
 }
 
 export async function keysOn(kv: Client, prefix = "desk/"): Promise<string[]> {

@@ -1,0 +1,189 @@
+/** One run of one method: its `self`, and the changes that it makes through it. Nothing outside of this run is changed. */
+
+import { checkOptions, warnOnce } from "../requests/option-names.ts";
+import { callError } from "./call-error.ts";
+import { tombstone, type PendingCall } from "./call-rows.ts";
+import type { ObjectMethod, ObjectRows, RowsOptions, Self } from "./kind.ts";
+import { effectMembers, MethodEffects, type EffectScope } from "./method-effects.ts";
+import { checkedJson, checkedState, checkedValue, parsedValue } from "./object-values.ts";
+import { listRows } from "./row-listing.ts";
+import { fitsInKey } from "./stored-size.ts";
+
+/** A transaction has room for this many writes of a call, the state and the results of calls. */
+const writesPerCallMax = 100;
+/** The nodes refuse longer keys. */
+const keyBytesMax = 2_048;
+const weights = "an alarm, expiry or deletion counts 4, a job 2, a message 2 or with a delay 3";
+
+/** The object as the earlier calls of the batch have left it. */
+export interface MethodScope extends EffectScope {
+  readonly key: string;
+  /** JSON by key. Null deletes the key. */
+  readonly written: ReadonlyMap<string, string | null>;
+  readonly warn: (text: string) => void;
+}
+
+/** The result and the changes of a method that has returned. */
+export interface Called {
+  /** JSON. Undefined if the method returned nothing. */
+  readonly result: string | undefined;
+  readonly state: string;
+  readonly rows: MethodScope["written"];
+  readonly effects: MethodEffects | null;
+  /** The most operations that the call adds to a transaction, without the state. */
+  readonly operationCount: number;
+  /** The size of the values that the call writes, without the state. */
+  readonly characters: number;
+}
+
+export class MethodRun {
+  readonly #scope: MethodScope;
+  /** Such as `cart.add`. */
+  readonly #label: string;
+  readonly #rows = new Map<string, string | null>();
+  /** Null until the method has an effect. */
+  #effects: MethodEffects | null = null;
+  #hasEnded = false;
+
+  /** `due` is the pending call that runs. The run removes it. */
+  constructor(scope: MethodScope, name: string, due?: PendingCall) {
+    this.#scope = scope;
+    this.#label = `${scope.kind.name}.${name}`;
+    if (due !== undefined) this.#ownEffects().takeDue(due);
+  }
+
+  /** `before` is the JSON of the state. */
+  call(method: ObjectMethod<object>, args: readonly unknown[], before: string): Called {
+    const label = this.#label;
+    const self = this.#self(before);
+    let returned: unknown;
+    try {
+      returned = method(self, ...(args as never[]));
+    } finally {
+      this.#hasEnded = true;
+    }
+    if (isThenable(returned)) {
+      // Nothing else handles the promise if it rejects.
+      returned.then(undefined, () => {});
+      const advice = 'Methods have to return at once; see "Effects outside" in the manual.';
+      throw callError("internal", `${label} is async. ${advice}`);
+    }
+    const result = checkedJson(returned, `the result of ${label}`);
+    const { key, kind } = this.#scope;
+    const state = this.#effects?.isDeleting
+      ? tombstone
+      : checkedState(self.state, { label, key, initial: kind.initial, before });
+    this.#checkWriteCount();
+    return this.#called(state, result);
+  }
+
+  /** Has the changes of a method that only calls `self.delete()`. */
+  deletion(): Called {
+    this.#ownEffects().delete();
+    return this.#called(tombstone, undefined);
+  }
+
+  #called(state: string, result: string | undefined): Called {
+    const [rows, effects] = [this.#rows, this.#effects];
+    let characters = effects?.characters ?? 0;
+    for (const value of rows.values()) characters += value?.length ?? 0;
+    const operationCount = rows.size + (effects?.operationCount ?? 0);
+    return { result, state, rows, effects, operationCount, characters };
+  }
+
+  #checkWriteCount(): void {
+    const count = this.#rows.size + (this.#effects?.writeCount ?? 0);
+    if (count <= writesPerCallMax) return;
+    const what =
+      count === this.#rows.size
+        ? `writes ${count} rows of ${this.#scope.key}`
+        : `has ${count} writes (${weights})`;
+    throw callError("too_large", `${this.#label} ${what}; the maximum is ${writesPerCallMax}`);
+  }
+
+  // ------------------------------------------------------------------ self
+
+  #self(state: string): Self<object> {
+    const members = effectMembers((member) => {
+      if (this.#hasEnded) throw new Error(this.#lateUse(member));
+      return this.#ownEffects();
+    });
+    return {
+      id: this.#scope.id,
+      state: JSON.parse(state) as object,
+      rows: this.#objectRows(),
+      now: this.#scope.nowMs,
+      also: (key, value) => this.#write("also", key, value),
+      alarms: members.alarms,
+      send: members.send,
+      addJob: members.addJob,
+      delete: members.delete,
+      expire: members.expire,
+    };
+  }
+
+  #ownEffects(): MethodEffects {
+    return (this.#effects ??= new MethodEffects(this.#scope, this.#label));
+  }
+
+  #objectRows(): ObjectRows {
+    const { key: stateKey, reads, written, warn } = this.#scope;
+    const prefix = `${stateKey}/`;
+    return {
+      get: (key) => {
+        this.#warnIfLate("rows");
+        const json = this.#valueOf(prefix + key);
+        return json === null ? undefined : (parsedValue(prefix + key, json) as never);
+      },
+      set: (key, value) => this.#write("rows", prefix + key, value),
+      delete: (key) => {
+        this.#checkWrite("rows", prefix + key);
+        this.#rows.set(prefix + key, null);
+      },
+      list: <T>(options: RowsOptions = {}): [string, T][] => {
+        this.#warnIfLate("rows");
+        checkOptions("rows.list", options, warn);
+        const rows = { base: prefix, data: reads, changes: [...written, ...this.#rows] };
+        return listRows(rows, options).map(([key, json]) => [
+          key.slice(prefix.length),
+          parsedValue(key, json) as T,
+        ]);
+      },
+    };
+  }
+
+  #valueOf(key: string): string | null {
+    const written = (this.#rows.has(key) ? this.#rows : this.#scope.written).get(key);
+    return written === undefined ? (this.#scope.reads.get(key)?.json ?? null) : written;
+  }
+
+  #write(member: string, key: string, value: unknown): void {
+    this.#checkWrite(member, key);
+    this.#rows.set(key, checkedValue(value, `the value of ${key}`));
+  }
+
+  #checkWrite(member: string, key: string): void {
+    this.#warnIfLate(member);
+    if (key === this.#scope.key) {
+      throw new Error("the state of an object is changed with `self.state`");
+    }
+    if (fitsInKey(key, keyBytesMax)) return;
+    const form = `a key has 1 to ${keyBytesMax} bytes of UTF-8 without NUL`;
+    throw callError("key_too_long", `${this.#label} writes an invalid key; ${form}`);
+  }
+
+  /** A late use of `rows` or `also` does not throw. A released program may have one in a timer, where an error ends the node. */
+  #warnIfLate(member: string): void {
+    if (this.#hasEnded) warnOnce(this.#scope.warn, this.#lateUse(member));
+  }
+
+  #lateUse(member: string): string {
+    const detail = `\`self.${member}\` was used after ${this.#label} had returned`;
+    return `${detail}, so nothing is stored; use \`self\` only while its method runs`;
+  }
+}
+
+const isThenable = (value: unknown): value is PromiseLike<unknown> =>
+  typeof value === "object" &&
+  value !== null &&
+  typeof (value as { then?: unknown }).then === "function";

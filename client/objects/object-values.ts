@@ -1,0 +1,88 @@
+/** The JSON of states, rows and results. Each function throws a `KvError` that says why a value cannot be read or stored. */
+
+import { callError } from "./call-error.ts";
+import { NoJson, storedJson } from "./stored-json.ts";
+import { bytesBeyond } from "./stored-size.ts";
+
+/** The nodes refuse larger values. */
+const valueBytesMax = 1_048_576;
+const keysAdvice = "keys of objects are written only by their methods";
+
+export function parsedValue(key: string, json: string): unknown {
+  try {
+    return JSON.parse(json) as unknown;
+  } catch (cause) {
+    throw callError("undecodable", `the value of ${key} is not JSON; ${keysAdvice}`, cause);
+  }
+}
+
+export function parsedState(key: string, json: string): object {
+  const stored = parsedValue(key, json);
+  if (typeOf(stored) === "object") return stored as object;
+  const detail = `the value of ${key} is ${withArticle(typeOf(stored))}, not the state of an object`;
+  throw callError("undecodable", `${detail}; ${keysAdvice}`);
+}
+
+/** Undefined if `value` is undefined. `what` names the value in an error. */
+export function checkedJson(value: unknown, what: string): string | undefined {
+  try {
+    return storedJson(value);
+  } catch (error) {
+    if (!(error instanceof NoJson)) throw error;
+    throw callError("internal", `${what} contains ${error.message}, which JSON cannot hold`);
+  }
+}
+
+/** The JSON of a state or a row. */
+export function checkedValue(value: unknown, what: string): string {
+  const json = checkedJson(value, what);
+  if (json === undefined) throw callError("internal", `${what} is undefined`);
+  const bytes = bytesBeyond(json, valueBytesMax);
+  if (bytes === null) return json;
+  const advice = `the maximum is ${valueBytesMax}; put data that grows into rows`;
+  throw callError("too_large", `${what} would have ${bytes} bytes; ${advice}`);
+}
+
+interface StateChange {
+  /** The method, such as `cart.add`. */
+  readonly label: string;
+  readonly key: string;
+  readonly initial: object;
+  /** The JSON of the state that the method got. */
+  readonly before: string;
+}
+
+/**
+ * Each field keeps the type that it has in `initial`, unless it is null or undefined there. So a wrong argument of a
+ * client that no compiler has checked cannot turn a number into text. If an older version of the service has stored
+ * another type, the field may keep that one.
+ */
+export function checkedState(state: object, { label, key, initial, before }: StateChange): string {
+  const what = `the state of ${key}`;
+  if (typeOf(state) !== "object") {
+    throw callError("internal", `${label} would replace ${what} by ${withArticle(typeOf(state))}`);
+  }
+  for (const [field, first] of Object.entries(initial)) {
+    const [from, to] = [typeOf(first), typeOf((state as Record<string, unknown>)[field])];
+    if (from === "null" || from === "undefined" || from === to) continue;
+    const stored = (JSON.parse(before) as Record<string, unknown>)[field];
+    if (stored !== undefined && typeOf(stored) === to) continue;
+    const change = `change \`${field}\` from ${withArticle(from)} to ${withArticle(to)}`;
+    throw callError("bad_request", `${label} would ${change}; check the arguments`);
+  }
+  return checkedValue(state, what);
+}
+
+/** A remembered result is a value of the store. `label` names the method. */
+export function checkRememberedResult(label: string, json: string): void {
+  const bytes = bytesBeyond(json, valueBytesMax);
+  if (bytes === null) return;
+  const advice = `the maximum for a call with an idempotency key is ${valueBytesMax}`;
+  throw callError("too_large", `the result of ${label} has ${bytes} bytes; ${advice}`);
+}
+
+const typeOf = (value: unknown): string =>
+  value === null ? "null" : Array.isArray(value) ? "array" : typeof value;
+
+const withArticle = (type: string): string =>
+  type === "null" || type === "undefined" ? type : `${/^[ao]/.test(type) ? "an" : "a"} ${type}`;
