@@ -91,6 +91,7 @@ import { acquire } from "./locks/turn.ts";
 import { Series } from "./series/series.ts";
 import { fetchedObjects } from "./objects/fetched-data.ts";
 import type { Kind, Stub } from "./objects/kind.ts";
+import { KindObjects } from "./objects/kind-objects.ts";
 import type { AnyKind } from "./objects/object-run.ts";
 import type { ObjectsInUse } from "./objects/objects-in-use.ts";
 import { TypedStore } from "./typed-store.ts";
@@ -118,6 +119,8 @@ export type { Integer } from "./values/integer.ts";
 export type { Job } from "./jobs/job.ts";
 export type { AddOptions } from "./requests/new-job.ts";
 export type { Jobs, TakeOptions, WorkOptions } from "./jobs/jobs.ts";
+export type { PendingCall } from "./objects/call-rows.ts";
+export type { KindObjects, ListedObject, ObjectListOptions } from "./objects/kind-objects.ts";
 export type { Lease } from "./locks/lease.ts";
 export type { Leader, Leadership, Lock, LockOptions } from "./locks/lock.ts";
 export type { Kind, Stub } from "./objects/kind.ts";
@@ -563,6 +566,11 @@ export class Client {
    */
   object<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M> {
     return this.#objects.stub(kind as unknown as AnyKind, id) as never;
+  }
+
+  /** Lists and deletes the objects of a kind, and shows their rows and pending calls. The name of the kind is enough. */
+  objects<S = Readonly<Record<string, unknown>>>(kind: Kind<S> | string): KindObjects<S> {
+    return new KindObjects(this, kind, this.#warn);
   }
 
   /** The keys under `prefix`, with values of one type. */

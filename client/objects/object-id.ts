@@ -6,6 +6,13 @@ export const kindForm: RegExp = /^[a-z][a-z0-9-]{0,62}$/;
 export const methodForm: RegExp = /^[A-Za-z]\w{0,62}$/;
 const idBytesMax = 512;
 
+/** Null if `name` can be the name of a kind. */
+export function kindNameProblem(name: unknown): string | null {
+  if (typeof name === "string" && kindForm.test(name)) return null;
+  const form = "lower-case letters, digits and hyphens, such as shopping-cart";
+  return `"${String(name)}" cannot be the name of a kind; use ${form}`;
+}
+
 /** Null if `id` is an id. A keyspace with shards has one more rule, in `shard-fit.ts`. */
 export function idProblem(id: unknown): string | null {
   if (fitsInKey(id, idBytesMax) && !id.includes("/")) return null;

@@ -20,7 +20,7 @@ import type {
   MethodSchemas,
   ObjectMethods,
 } from "./kind.ts";
-import { kindForm, methodForm } from "./object-id.ts";
+import { kindNameProblem, methodForm } from "./object-id.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
 
 /**
@@ -33,10 +33,8 @@ function defineObject<S extends object, M extends ObjectMethods<S>, const Schema
   methods: M & AtOnce<M>,
   options: KindOptions<Schemas & NoInfer<MethodSchemas<M, keyof Schemas>>> = {},
 ): Kind<S, CheckedMethods<M, Schemas>> {
-  if (!kindForm.test(name)) {
-    const form = "lower-case letters, digits and hyphens, such as shopping-cart";
-    throw new TypeError(`"${name}" cannot be the name of a kind; use ${form}`);
-  }
+  const nameProblem = kindNameProblem(name);
+  if (nameProblem !== null) throw new TypeError(nameProblem);
   if (typeof initial !== "object" || initial === null || Array.isArray(initial)) {
     throw new TypeError(`the state of ${name} is not an object; use one, such as { value: 0 }`);
   }

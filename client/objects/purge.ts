@@ -11,6 +11,7 @@
  */
 
 import type { Transaction } from "../keys/transaction.ts";
+import type { CallOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
 import {
   deletionPlace,
@@ -33,6 +34,7 @@ export async function purgeStep(
   kv: { txn(): Transaction },
   kind: string,
   id: string,
+  options: CallOptions = {},
 ): Promise<boolean> {
   const key = `${kind}/${id}`;
   const deletionKey = recordKey(deletionPlace(kind, id));
@@ -43,7 +45,7 @@ export async function purgeStep(
       { op: "get", key: deletionKey },
       { op: "range", prefix: recordPrefix(kind, id, "alarm"), limit: stepAlarmsMax },
     )
-    .commit();
+    .commit(options);
   const [state, deletion] = read.results.map((each) =>
     each.op === "get" ? each.entry : undefined,
   );
@@ -60,11 +62,11 @@ export async function purgeStep(
   };
   const step = await removing(alarms.entries)
     .do({ op: "deleteRange", prefix: `${key}/`, limit: stepRowsMax })
-    .commit();
+    .commit(options);
   const rows = step.results.at(-1);
   if (rows?.op !== "deleteRange" || rows.deleted === stepRowsMax || alarms.more) return false;
   const end = removing(deletion === undefined ? [] : [deletion]).do({ op: "delete", key });
-  return (await end.commit()).succeeded;
+  return (await end.commit(options)).succeeded;
 }
 
 function removalOf(record: Entry): CallPlan {

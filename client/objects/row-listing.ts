@@ -24,17 +24,11 @@ export function listRows({ base, data, changes }: Rows, options: RowsOptions): [
       `the \`limit\` of rows.list is ${limit}; use a number from 0 on`,
     );
   }
-  // Over HTTP, a missing argument may be null.
-  const keyOf = (key: string | null = null): string | undefined =>
-    key === null ? undefined : base + key;
-  const after = keyOf(options.after);
-  const prefix = keyOf(options.prefix) ?? base;
-  let [start = base, end] = [keyOf(options.start), keyOf(options.end)];
-  if (after !== undefined && reverse && isBefore(after, end)) end = after;
-  if (after !== undefined && !reverse && isBefore(start, after)) start = after;
+  const bounds = rowBounds(base, options);
+  if (limit < 1 || bounds === null) return [];
+  const { prefix, start, end, after } = bounds;
   const isListed = (key: string): boolean =>
     key.startsWith(prefix) && key !== after && !isBefore(key, start) && isBefore(key, end);
-  if (limit < 1 || !isBefore(start, end)) return [];
   const changed = new Map(changes.filter(([key]) => isListed(key)));
   // One more row than the maximum shows that there are too many.
   const count = Math.min(Math.floor(limit), listRowsMax + 1);
@@ -54,6 +48,28 @@ export function listRows({ base, data, changes }: Rows, options: RowsOptions): [
   if (Math.min(rows.length, count) <= listRowsMax) return rows.slice(0, count);
   const advice = `read them in pages, with a \`limit\` of at most ${listRowsMax} and \`after\``;
   throw callError("too_large", `more than ${listRowsMax} rows begin with ${prefix}; ${advice}`);
+}
+
+/** Whole keys. The range may include `after`, which is not to be listed. */
+interface RowBounds {
+  readonly prefix: string;
+  readonly start: string;
+  readonly end: string | undefined;
+  readonly after: string | undefined;
+}
+
+/** Null if no row can be selected. */
+export function rowBounds(base: string, options: RowsOptions): RowBounds | null {
+  const { reverse = false } = options;
+  // Over HTTP, a missing argument may be null.
+  const keyOf = (key: string | null = null): string | undefined =>
+    key === null ? undefined : base + key;
+  const after = keyOf(options.after);
+  const prefix = keyOf(options.prefix) ?? base;
+  let [start = base, end] = [keyOf(options.start), keyOf(options.end)];
+  if (after !== undefined && reverse && isBefore(after, end)) end = after;
+  if (after !== undefined && !reverse && isBefore(start, after)) start = after;
+  return isBefore(start, end) ? { prefix, start, end, after } : null;
 }
 
 /** Every key is before a bound that is missing. */

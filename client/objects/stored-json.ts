@@ -35,3 +35,15 @@ function isPlain(value: object | null): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === Object.prototype || prototype === null;
 }
+
+/** The state in the value of an object's key. Fields that it lacks are those of `initial`. Null for a tombstone, or any other value. */
+export function stateIn<S>(json: string, initial: S): S | null {
+  let stored: unknown;
+  try {
+    stored = JSON.parse(json);
+  } catch {
+    return null;
+  }
+  const isState = typeof stored === "object" && stored !== null && !Array.isArray(stored);
+  return isState ? { ...structuredClone(initial), ...(stored as Partial<S>) } : null;
+}

@@ -53,6 +53,9 @@ const ofOtherWrites = {
   "job.giveBack": ["delay"],
   "series.delete": write,
   "series.lengthen": write,
+  "objects.delete": call,
+  "objects.retry": call,
+  "objects.discard": call,
   "rows.list": [...range, "after", "limit", "reverse"],
 } as const;
 
@@ -73,6 +76,10 @@ export const optionNames = {
   "series.get": [...read, "from", "to", "points"],
   "series.list": read,
   "series.levels": read,
+  "objects.list": [...call, "after", "limit"],
+  "objects.rows": [...call, ...ofOtherWrites["rows.list"]],
+  "objects.pending": call,
+  "objects.failed": call,
   changes: [...call, "id", "since"],
 } as const;
 

@@ -3,11 +3,12 @@
 import { KvError, type Client } from "../../client/client.ts";
 import type { Kind } from "../../client/objects/kind.ts";
 import { keyOfObject } from "../../client/objects/object-run.ts";
+import { stateIn } from "../../client/objects/stored-json.ts";
 import { shardOfRevision } from "../../client/values/shard-key.ts";
 
 export interface ObjectChange<S> {
   readonly id: string;
-  /** An object that was deleted has its first state again. */
+  /** An object that was deleted has its first state again, as soon as its rows are removed. */
   readonly state: S;
   readonly revision: number;
   /** Only if the changes come from several shards: the `since` that misses no later change. */
@@ -42,13 +43,11 @@ export async function* changesOf<S extends object>(
     from[from.length === 1 ? 0 : shardOfRevision(revision)] ?? 0;
   const placed = (change: ObjectChange<S>): ObjectChange<S> =>
     from.length === 1 ? change : { ...change, revisions: [...from] };
-  /** Null if the key is that of a row, or if a program has written it without a method. */
+  /** Null for a row, a tombstone, and a value that a program has written without a method. */
   const changed = (at: string, text: string, revision: number): ObjectChange<S> | null => {
     const objectId = at.slice(prefix.length);
-    const stored = objectId.includes("/") ? null : storedState(text);
-    if (stored === null) return null;
-    const state = { ...structuredClone(initial), ...(stored as Partial<S>) };
-    return { id: objectId, state, revision };
+    const state = objectId.includes("/") ? null : stateIn(text, initial);
+    return state && { id: objectId, state, revision };
   };
   for (;;) {
     let oldest: number | undefined;
@@ -96,14 +95,4 @@ async function newestRevisions(
   const listing = kv.keys({ limit: 1, level: "local", ...ended });
   for await (const _key of listing) break;
   return listing.revisions;
-}
-
-/** Null if the value is no state of an object. */
-function storedState(text: string): object | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && !Array.isArray(value) ? value : null;
-  } catch {
-    return null;
-  }
 }

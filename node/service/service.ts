@@ -30,6 +30,7 @@ import { objectPort } from "./object-port.ts";
 import { ObjectRegistry } from "./object-registry.ts";
 import type { AnyKind } from "../../client/objects/object-run.ts";
 import type { Kind, Stub } from "../../client/objects/kind.ts";
+import type { KindObjects } from "../../client/objects/kind-objects.ts";
 import { keyspaceData, localData } from "./local-data.ts";
 import { Runner } from "./runner/runner.ts";
 import { servedShards } from "./served-shards.ts";
@@ -37,6 +38,12 @@ import { servedShards } from "./served-shards.ts";
 export { object, Refusal } from "../../client/objects/object.ts";
 export type { Kind, ObjectMethod, ObjectMethods, ObjectRows } from "../../client/objects/kind.ts";
 export type { RowsOptions, Self, Stub } from "../../client/objects/kind.ts";
+export type {
+  KindObjects,
+  ListedObject,
+  ObjectListOptions,
+  PendingCall,
+} from "../../client/client.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
 export type { EmbeddedNodeOptions } from "../options.ts";
 
@@ -55,6 +62,8 @@ export interface Service extends Omit<EmbeddedNode, "ready"> {
    * `KvError`.
    */
   get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
+  /** Lists and deletes the objects of a kind, and shows their rows and pending calls. */
+  objects<S extends object, M>(kind: Kind<S, M>): KindObjects<S>;
   /** Yields the state of each object of a kind whenever it changes, on any node. */
   changes<S extends object, M>(
     kind: Kind<S, M>,
@@ -108,6 +117,7 @@ export async function serve(
     stop,
     [Symbol.asyncDispose]: stop,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
+    objects: (kind) => kv.objects(kind),
     changes(kind, asked = {}) {
       checkOptions("changes", asked, warn);
       return changesOf(kv, kind, asked);

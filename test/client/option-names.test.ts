@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, type Client, type connect, type Job, type Jobs } from "../../client/client.ts";
-import type { Series, Transaction } from "../../client/client.ts";
+import type { KindObjects, Series, Transaction } from "../../client/client.ts";
 import type { ObjectRows } from "../../client/objects/kind.ts";
 import type { optionNames } from "../../client/requests/option-names.ts";
 import type { Service } from "../../node/service/service.ts";
@@ -18,7 +18,10 @@ type Methods = Omit<Client, "mirror"> &
   Pick<Transaction, "commit"> &
   Pick<Service, "changes"> & { [M in keyof Jobs as `jobs.${M}`]: Jobs[M] } & {
     [M in keyof Series as `series.${M}`]: Series[M];
-  } & { "job.giveBack": Job["giveBack"]; "rows.list": ObjectRows["list"] };
+  } & { [M in keyof KindObjects as `objects.${M}`]: KindObjects[M] } & {
+    "job.giveBack": Job["giveBack"];
+    "rows.list": ObjectRows["list"];
+  };
 type Missing = {
   [M in keyof Table & keyof Methods]: Exclude<keyof OptionsOf<Methods[M]>, Table[M][number]>;
 }[keyof Table & keyof Methods];
@@ -53,6 +56,9 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   "jobs.add": (kv, options) => kv.jobs("q").add("v", options),
   "jobs.take": (kv, options) => kv.jobs("q").take(options),
   "jobs.work": (kv, options) => kv.jobs("q").work(() => {}, options),
+  "objects.list": (kv, options) => kv.objects("k").list(options).next(),
+  "objects.rows": (kv, options) => kv.objects("k").rows("a", options).next(),
+  "objects.delete": (kv, options) => kv.objects("k").delete("a", options),
   "series.get": (kv, options) => kv.series.get("a", options),
   "series.list": (kv, options) => kv.series.list("", options).next(),
   "series.delete": (kv, options) => kv.series.delete("a", options),

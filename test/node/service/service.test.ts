@@ -307,6 +307,27 @@ scenario("every node sees the changes of all objects of a kind, without their ro
   assert.throws(() => service().changes(cart, { snice: 1 } as never), /no option `snice`/);
 });
 
+scenario("a deleted object is not listed, and its change is the first state, once", async () => {
+  const carts = service(1).objects(cart);
+  const isListed = async (): Promise<boolean> => {
+    for await (const { id } of carts.list()) if (id === "gone") return true;
+    return false;
+  };
+  await service().get(cart, "gone").add("apple", 5);
+  const { revision } = await service().kv.put("mark", "x");
+  assert.ok(await isListed());
+  await carts.delete("gone");
+  assert.not(await isListed());
+  await service(2).get(cart, "gone").add("pear", 2);
+  const seen: unknown[] = [];
+  for await (const { state } of service().changes(cart, { id: "gone", since: revision })) {
+    if (seen.push(state.cents) === 2) break;
+  }
+  assert.equal(seen, [0, 2]);
+  for await (const [key] of carts.rows("gone")) seen.push(key);
+  assert.equal(seen, [0, 2, "pear"]);
+});
+
 interface Answer {
   readonly status: number;
   readonly text: string;

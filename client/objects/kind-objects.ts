@@ -1,0 +1,247 @@
+/**
+ * All objects of one kind, seen from outside: their states, rows and pending calls, and their deletion.
+ *
+ *   const shows = kv.objects(show);
+ *   for await (const { id, state } of shows.list()) if (state.isOver) await shows.delete(id);
+ *
+ * It uses only keys and transactions, so the nodes need no code of the kind. No method runs.
+ */
+
+import { checkListLimit, type Listing } from "../keys/listing.ts";
+import type { Transaction } from "../keys/transaction.ts";
+import { checkOptions } from "../requests/option-names.ts";
+import { optionsAtCall, type CallOptions, type ListOptions } from "../requests/options.ts";
+import type { Entry } from "../values/entry.ts";
+import { badArgument, KvError } from "../values/error.ts";
+import { compareAsNodes } from "../values/key-order.ts";
+import {
+  deletionPlace,
+  indexKey,
+  indexPrefix,
+  objectDeletionOf,
+  placeOfIndexKey,
+  placeOfRecordKey,
+  recordKey,
+  recordPrefix,
+  replacingCall,
+  tombstone,
+  type CallPlan,
+  type PendingCall,
+} from "./call-rows.ts";
+import type { Kind, RowsOptions } from "./kind.ts";
+import { idProblem, kindNameProblem } from "./object-id.ts";
+import { pendingCallOf, purgeStep } from "./purge.ts";
+import { rowBounds } from "./row-listing.ts";
+import { stateIn } from "./stored-json.ts";
+
+export interface ListedObject<S> {
+  readonly id: string;
+  readonly state: S;
+  readonly revision: number;
+}
+
+export interface ObjectListOptions extends CallOptions {
+  /** Begin after the object with this id. */
+  readonly after?: string | undefined;
+  /** Maximum number of objects. Default: all. */
+  readonly limit?: number;
+}
+
+interface ObjectsClient {
+  get(key: string, options: CallOptions): Promise<Entry | undefined>;
+  getMany(keys: readonly string[], options: CallOptions): Promise<(Entry | undefined)[]>;
+  list(options: ListOptions): Listing<Entry>;
+  txn(): Transaction;
+}
+
+/** Maximum number of states and of groups of rows in one request. */
+const pageKeysMax = 1_000;
+/** The records of this many failed calls are read together. */
+const recordsTogetherMax = 64;
+
+export class KindObjects<S = Readonly<Record<string, unknown>>> {
+  readonly #kv: ObjectsClient;
+  readonly #name: string;
+  readonly #initial: unknown;
+  readonly #warn: (message: string) => void;
+
+  constructor(kv: ObjectsClient, kind: Kind<S> | string, warn: (message: string) => void) {
+    // A program without types may pass anything.
+    const name: unknown = typeof kind === "string" ? kind : (kind as Kind | undefined)?.name;
+    const problem = kindNameProblem(name);
+    if (problem !== null) throw badArgument(problem, "kind");
+    this.#kv = kv;
+    this.#name = String(name);
+    this.#initial = typeof kind === "string" ? {} : kind.initial;
+    this.#warn = warn;
+  }
+
+  /** Yields the objects that a method has changed, in the order of their ids. The pages are not of one instant. */
+  list(options: ObjectListOptions = {}): AsyncGenerator<ListedObject<S>, void> {
+    checkOptions("objects.list", options, this.#warn);
+    return this.#list(optionsAtCall(options));
+  }
+
+  async *#list(options: ObjectListOptions): AsyncGenerator<ListedObject<S>, void> {
+    const { after, limit = Infinity } = options;
+    checkListLimit(limit);
+    const prefix = `${this.#name}/`;
+    // Keys have no NUL, so no key lies between a key and the same key with this character.
+    let start = `${prefix}${after ?? ""}\u0001`;
+    for (let left = limit; left > 0;) {
+      // The nodes skip each group, so rows, results and alarms cost nothing. An object with rows has a key and a group.
+      const asked = { prefix, start, delimiter: "/", limit: Math.min(2 * left + 2, pageKeysMax) };
+      const page = this.#kv.list({ ...asked, ...signalOf(options) });
+      let count = 0;
+      for await (const entry of page) {
+        count++;
+        start = `${entry.key}\u0001`;
+        const state = stateIn(entry.text(), this.#initial as S);
+        if (state === null) continue;
+        yield { id: entry.key.slice(prefix.length), state, revision: entry.revision };
+        if (--left === 0) return;
+      }
+      if (count + page.prefixes.length < asked.limit) return;
+      // The character after the slash is the zero.
+      const afterGroup = page.prefixes.at(-1)?.replace(/\/$/, "0") ?? start;
+      if (compareAsNodes(start, afterGroup) < 0) start = afterGroup;
+    }
+  }
+
+  /** Yields any number of rows, with the options of `rows.list`. The pages are not of one instant. */
+  rows<T>(
+    id: string,
+    options: RowsOptions & CallOptions = {},
+  ): AsyncGenerator<[key: string, value: T], void> {
+    checkOptions("objects.rows", options, this.#warn);
+    return this.#rows(id, optionsAtCall(options));
+  }
+
+  async *#rows<T>(
+    id: string,
+    options: RowsOptions & CallOptions,
+  ): AsyncGenerator<[string, T], void> {
+    this.#checkId(id);
+    const key = `${this.#name}/${id}`;
+    const { limit = Infinity, reverse = false } = options;
+    checkListLimit(limit);
+    const base = `${key}/`;
+    const bounds = rowBounds(base, options);
+    if (bounds === null || limit === 0) return;
+    if ((await this.#kv.get(key, signalOf(options)))?.text() === tombstone) return;
+    const { after, ...range } = bounds;
+    let left = limit;
+    // The range may begin with the key `after` itself.
+    for await (const entry of this.#kv.list({
+      ...range,
+      reverse,
+      limit: limit + 1,
+      ...signalOf(options),
+    })) {
+      if (entry.key === after) continue;
+      yield [entry.key.slice(base.length), entry.json() as T];
+      if (--left === 0) return;
+    }
+  }
+
+  /**
+   * Deletes the state, the rows, the alarms and the expiry of an object, at one instant. Resolves when their keys are
+   * removed. If the call ends earlier, a service or the next call of the object removes the rest.
+   */
+  async delete(id: string, options: CallOptions = {}): Promise<void> {
+    checkOptions("objects.delete", options, this.#warn);
+    const call = signalOf(options);
+    this.#checkId(id);
+    const place = deletionPlace(this.#name, id);
+    for (let isDeleted = false; !isDeleted;) {
+      const record = await this.#kv.get(recordKey(place), call).catch(withOutcome("not_applied"));
+      const expiry = record === undefined ? null : pendingCallOf(record);
+      isDeleted = await this.#commit(objectDeletionOf(place, expiry, Date.now()), call);
+    }
+    // A step that fails has changed nothing, but the call has.
+    while (!(await purgeStep(this.#kv, this.#name, id, call).catch(withOutcome("unknown"))));
+  }
+
+  /** Yields the alarms, the messages and the expiry of an object that have not run yet, including the failed ones. */
+  pending(id: string, options: CallOptions = {}): AsyncGenerator<PendingCall, void> {
+    checkOptions("objects.pending", options, this.#warn);
+    return this.#pending(id, signalOf(options));
+  }
+
+  async *#pending(id: string, options: CallOptions): AsyncGenerator<PendingCall, void> {
+    this.#checkId(id);
+    for await (const entry of this.#kv.list({ prefix: recordPrefix(this.#name, id), ...options })) {
+      const call = pendingCallOf(entry);
+      if (call !== null) yield call;
+    }
+  }
+
+  /** Yields the calls of all objects that have failed for good, in the order of their failures. */
+  failed(options: CallOptions = {}): AsyncGenerator<PendingCall, void> {
+    checkOptions("objects.failed", options, this.#warn);
+    return this.#failed(signalOf(options));
+  }
+
+  async *#failed(options: CallOptions): AsyncGenerator<PendingCall, void> {
+    const keys: string[] = [];
+    const prefix = indexPrefix(this.#name, "failed");
+    for await (const { key } of this.#kv.list({ prefix, ...options })) {
+      if (keys.push(key) === recordsTogetherMax)
+        yield* await this.#callsAt(keys.splice(0), options);
+    }
+    yield* await this.#callsAt(keys, options);
+  }
+
+  /** Leaves out the index keys that do not match their records. */
+  async #callsAt(keys: readonly string[], options: CallOptions): Promise<PendingCall[]> {
+    const places = keys.flatMap((key) => placeOfIndexKey(key) ?? []);
+    const records = await this.#kv.getMany([...new Set(places.map(recordKey))], options);
+    const calls = records.flatMap((record) => (record && pendingCallOf(record)) ?? []);
+    return calls.filter((call) => keys.includes(indexKey(call, call)));
+  }
+
+  /** Gives a call all its tries again. One that has thrown is due at once. Resolves to false if the call has changed since it was read. */
+  async retry(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
+    checkOptions("objects.retry", options, this.#warn);
+    this.#checkCall(call);
+    const { attempt, error, isFailed, ...untried } = call;
+    const wasTried = attempt !== undefined || error !== undefined || isFailed === true;
+    const again = { ...untried, at: wasTried ? Date.now() : call.at };
+    return this.#commit(replacingCall(call, again), signalOf(options));
+  }
+
+  /** Removes a call, so that it never runs. Resolves to false if the call has changed since it was read. */
+  async discard(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
+    checkOptions("objects.discard", options, this.#warn);
+    this.#checkCall(call);
+    return this.#commit(replacingCall(call, null), signalOf(options));
+  }
+
+  #checkCall(call: PendingCall | undefined): void {
+    const isOwn = call?.kind === this.#name && placeOfRecordKey(recordKey(call)) !== null;
+    if (isOwn && call.revision > 0) return;
+    const detail = `this is not a pending call of ${this.#name}; use one that \`pending\` or \`failed\` has yielded`;
+    throw badArgument(detail, "call", { outcome: "not_applied" });
+  }
+
+  #checkId(id: string): void {
+    const problem = idProblem(id);
+    if (problem !== null) throw badArgument(problem, "id", { outcome: "not_applied" });
+  }
+
+  async #commit(plan: CallPlan, options: CallOptions): Promise<boolean> {
+    const transaction = this.#kv
+      .txn()
+      .when(...plan.when)
+      .do(...plan.do);
+    return (await transaction.commit(options)).succeeded;
+  }
+}
+
+const signalOf = ({ signal }: CallOptions): CallOptions => (signal === undefined ? {} : { signal });
+
+const withOutcome =
+  (outcome: "not_applied" | "unknown") =>
+  (error: unknown): never => {
+    throw KvError.is(error) ? error.withOutcome(outcome) : error;
+  };
