@@ -31,6 +31,7 @@
  *   jobs/jobs.ts               jobs that one program adds and another one does
  *   series/series.ts           values over time
  *   objects/object-calls.ts    methods of replicated objects, which run in this process
+ *   objects/remote-stub.ts     methods of replicated objects, which run on the nodes
  *   keyspaces/connections.ts   what the clients of several keyspaces share
  *   keyspaces/shard-map.ts     which node gets the requests of each shard
  *   cluster.ts                 status, members and backups, for operators
@@ -94,6 +95,7 @@ import type { Kind, Stub } from "./objects/kind.ts";
 import { KindObjects } from "./objects/kind-objects.ts";
 import type { AnyKind } from "./objects/object-run.ts";
 import type { ObjectsInUse } from "./objects/objects-in-use.ts";
+import { remoteStub, type RemoteStub } from "./objects/remote-stub.ts";
 import { TypedStore } from "./typed-store.ts";
 import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import type { EntryVersions } from "./keys/versions.ts";
@@ -124,6 +126,8 @@ export type { KindObjects, ListedObject, ObjectListOptions } from "./objects/kin
 export type { Lease } from "./locks/lease.ts";
 export type { Leader, Leadership, Lock, LockOptions } from "./locks/lock.ts";
 export type { Kind, Stub } from "./objects/kind.ts";
+export { Refusal } from "./objects/refusal.ts";
+export type { RemoteStub } from "./objects/remote-stub.ts";
 export type { LineReader } from "./watch/line-stream.ts";
 export type { Listing } from "./keys/listing.ts";
 export type { Mirror, MirrorOptions } from "./watch/mirror.ts";
@@ -562,10 +566,22 @@ export class Client {
   /**
    * An object whose methods run in this program, such as a script or a function in a cloud. The nodes do not need its
    * code. A call takes two or three requests, so a node that serves the object is faster. `kind` comes from `object()`
-   * of `kv/service`.
+   * of `kv/object`.
    */
   object<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M> {
     return this.#objects.stub(kind as unknown as AnyKind, id) as never;
+  }
+
+  /**
+   * An object whose methods run on the nodes of its service: `kv.remote<typeof show>("show", "hamlet")`. A call counts once,
+   * however often it is sent. It rejects with a `Refusal` or a `KvError`. The options apply to each call.
+   */
+  remote<K extends Kind>(
+    kind: K | string,
+    id: string,
+    options: RequestOptions = {},
+  ): RemoteStub<K["methods"]> {
+    return remoteStub(this.#port, { kind, id, options }) as never;
   }
 
   /** Lists and deletes the objects of a kind, and shows their rows and pending calls. The name of the kind is enough. */

@@ -19,3 +19,6 @@ export function idProblem(id: unknown): string | null {
   const given = typeof id === "bigint" ? id : JSON.stringify(id);
   return `${given} is not an id; an id has 1 to ${idBytesMax} bytes, without \`/\``;
 }
+
+/** A promise that resolves to an object calls its `then`. */
+export const isMethodName = (name: string): boolean => methodForm.test(name) && name !== "then";

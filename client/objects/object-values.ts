@@ -29,7 +29,8 @@ export function checkedJson(value: unknown, what: string): string | undefined {
     return storedJson(value);
   } catch (error) {
     if (!(error instanceof NoJson)) throw error;
-    throw callError("internal", `${what} contains ${error.message}, which JSON cannot hold`);
+    const detail = `${what} contains ${error.message}, which JSON cannot hold`;
+    throw callError("internal", detail, error);
   }
 }
 

@@ -8,6 +8,8 @@
  *
  * A method runs on one node, and what it has changed goes into the log. So a method may use the clock, random numbers
  * and any library. It has to return at once: it cannot wait for the network or a file.
+ *
+ * This file is `kv/object`. It imports nothing of the server, so a definition can be bundled for a browser.
  */
 
 import type { StandardSchema } from "../values/codec.ts";
@@ -20,7 +22,7 @@ import type {
   MethodSchemas,
   ObjectMethods,
 } from "./kind.ts";
-import { kindNameProblem, methodForm } from "./object-id.ts";
+import { isMethodName, kindNameProblem } from "./object-id.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
 
 /**
@@ -40,8 +42,7 @@ function defineObject<S extends object, M extends ObjectMethods<S>, const Schema
   }
   checkInitial(name, initial);
   for (const [method, run] of Object.entries(methods)) {
-    // A promise that resolves to an object calls its `then`.
-    if (typeof run === "function" && methodForm.test(method) && method !== "then") continue;
+    if (typeof run === "function" && isMethodName(method)) continue;
     throw new TypeError(`${name}.${method} cannot be a method; use a function with another name`);
   }
   return {

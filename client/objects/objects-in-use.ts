@@ -4,6 +4,7 @@
  */
 
 import { warnOnce } from "../requests/option-names.ts";
+import { errorWith } from "../values/error.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callError } from "./call-error.ts";
 import type { CallPlace, Fired } from "./call-rows.ts";
@@ -30,7 +31,8 @@ export class ObjectsInUse {
     checkId(id);
     if (!Object.hasOwn(kind.methods, call.method)) {
       const names = Object.keys(kind.methods).join(", ");
-      throw callError("not_found", `${kind.name} has no method ${call.method}; it has ${names}`);
+      const detail = `${kind.name} has no method ${call.method}; it has ${names}`;
+      throw errorWith(callError("not_found", detail), { field: "method" });
     }
     return this.#object(kind, id).call(call);
   }

@@ -19,6 +19,8 @@ export interface Call {
   readonly isExclusive?: boolean;
   /** The request has several calls, whose own errors are in its answer. So `not_found` says that a node is older. */
   readonly isBatch?: boolean;
+  /** The request calls a method of an object. So `not_found` says only that one node lacks the code. */
+  readonly needsMethod?: boolean;
   /** The path concerns the node, so it is the same for all keyspaces. */
   readonly isOfNode?: boolean;
   /** The request is for this shard of the keyspace alone. */

@@ -17,6 +17,8 @@ export interface Miss {
   readonly passing: boolean;
   /** The id of the keyspace, if the node has named one. */
   readonly keyspaceId?: string | null;
+  /** The node has no such kind of objects, or no such method. */
+  readonly lacksMethod?: boolean;
 }
 
 /**
@@ -49,6 +51,10 @@ export class Misses {
   #last: Miss | null = null;
   /** The reasons why no answer came, by origin. */
   readonly #silences = new Map<string, Silence>();
+  /** The answer of a node that lacks the method. One that has the kind says more than one that lacks it too. */
+  #lacking: KvError | null = null;
+  /** The nodes whose last try has not shown whether they have the method. */
+  #undecided: Set<string> | null = null;
 
   constructor(call: Call) {
     this.#call = call;
@@ -59,6 +65,12 @@ export class Misses {
     this.#perhapsDone ||= perhapsDone;
     this.keyspaceId ??= miss.keyspaceId ?? null;
     if (perhapsDone) this.#call.onDoubt?.();
+    if (miss.lacksMethod === true) {
+      this.#undecided?.delete(url);
+      if (this.#lacking?.field !== "method") this.#lacking = error;
+      return;
+    }
+    if (this.#call.needsMethod === true) (this.#undecided ??= new Set()).add(url);
     this.#last = miss;
     if (silence === null) this.#answered = error;
     else this.#silences.set(url, silence);
@@ -78,6 +90,11 @@ export class Misses {
     return this.#perhapsDone;
   }
 
+  /** Whether every node that was asked lacks the method of the call. */
+  get isMethodLacking(): boolean {
+    return this.#lacking !== null && (this.#undecided?.size ?? 0) === 0;
+  }
+
   /** Whether this node was sent the request and has not answered. */
   wasSilent(url: string): boolean {
     return this.#silences.get(url)?.sent === true;
@@ -94,7 +111,10 @@ export class Misses {
   refusal(error: KvError): KvError {
     const isOfOlderNode =
       this.#call.isBatch === true && KvError.is(error, "not_found", "method_not_allowed");
-    const isOpen = this.#perhapsDone && (isOfOlderNode || errorsOfOneNode.has(error.code));
+    // An object remembers only results and refusals, so an earlier try may still succeed after another error.
+    const isForgotten = this.#call.needsMethod === true && error.code !== "refused";
+    const isOpen =
+      this.#perhapsDone && (isOfOlderNode || isForgotten || errorsOfOneNode.has(error.code));
     return isOpen ? error.withOutcome("unknown") : error;
   }
 
@@ -104,7 +124,13 @@ export class Misses {
     // The last try was silent and has left the outcome open, and no other try follows.
     const isOpen = last !== null && last.silence !== null && last.perhapsDone;
     const isFinal = isOpen && (!last.passing || last.error.code === "timeout");
-    const error = limit.abortion ?? (isFinal ? null : this.#answered) ?? this.#silence();
+    const ofMethod = this.#lacking?.field === "method" ? this.#lacking : null;
+    const answered = this.isMethodLacking
+      ? this.#lacking
+      : isFinal
+        ? null
+        : (this.#answered ?? ofMethod);
+    const error = limit.abortion ?? answered ?? this.#silence();
     return error.withOutcome(this.#outcome);
   }
 

@@ -70,6 +70,7 @@ export const optionNames = {
   leader: call,
   shards: call,
   request: write,
+  remote: write,
   open: call,
   follow: call,
   "jobs.work": [...call, "ttl", "concurrency", "onError"],

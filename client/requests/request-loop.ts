@@ -160,6 +160,8 @@ export class RequestLoop {
         const reply = await this.#askEach(call, progress);
         if (reply !== null) return reply;
         if (gaps.isFinal) break;
+        // An absent node may come back with the code.
+        if (misses.isMethodLacking && this.#options.endpoints.absent().length === 0) break;
         if (eachNodeOnce || misses.isHopeless || misses.isTooLate(limit.leftMs)) break;
         await pauseAfter(round, limit.signal);
         if (limit.isOver) break;
@@ -277,6 +279,7 @@ export class RequestLoop {
           continue;
         }
         misses.add(got);
+        if (got.lacksMethod === true && !hasMore) await this.#options.discovery?.finish();
         if (got.passing) continue;
         if (got.silence !== null) throw misses.errorAfter(limit);
         await this.#giveUp(running, call, misses);

@@ -82,6 +82,18 @@ export class Verdicts {
     const leader = objectIn(answer.body)["leader"];
     if (typeof leader === "number") endpoints.hint(leader);
     const perhapsDone = call.write && error.outcome === "unknown";
+    // The node is healthy, and the next one may have the code.
+    if (call.needsMethod === true && error.code === "not_found") {
+      return {
+        url,
+        error,
+        silence: null,
+        perhapsDone,
+        passing: true,
+        keyspaceId,
+        lacksMethod: true,
+      };
+    }
     const isFinal = isInProcess && error.code === "wrong_host";
     const passing = !isFinal && isOfOneNode(error) && (!perhapsDone || call.repeatable);
     if (passing) {

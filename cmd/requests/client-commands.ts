@@ -225,7 +225,8 @@ function refusedIn(mode: Mode, failure: Failure): string {
   // The detail of `already_applied` describes the outcome itself.
   const isSaid = failure.outcome === undefined || failure.code === "already_applied";
   const outcome = isSaid ? "" : `; ${outcomes[failure.outcome]}`;
-  return `kv: ${renderLine(failure.detail)}${outcome}`;
+  const refusal = failure.refusal === undefined ? "" : ` ${jsonLine(failure.refusal)}`;
+  return `kv: ${renderLine(failure.detail)}${refusal}${outcome}`;
 }
 
 /** Prints the failure, and ends the process with its exit code. */

@@ -9,6 +9,7 @@ import { requestKeptMs, shortRequestKeptMs } from "../../server/state/keys/store
 import { hasShortLife } from "../../server/store/options.ts";
 import type { OnceCall } from "../../client/objects/object-calls.ts";
 import { Refusal, refusalJson } from "../../client/objects/refusal.ts";
+import { mistakeBehind } from "./caller-mistakes.ts";
 import type { ObjectRegistry } from "./object-registry.ts";
 
 /** `report` gets the errors that a client does not see. */
@@ -23,7 +24,10 @@ export const objectPort = (
       const answer = await registry.objects.call(kind, asked.id, { ...asked, once: onceOf(asked) });
       return { ok: true, result: answer.result ?? "null", revision: answer.revision };
     } catch (error) {
-      return failureFor(error, `${asked.kind}.${asked.method}`, report);
+      const failure = failureFor(error, `${asked.kind}.${asked.method}`, report);
+      // A thrown error is in the log in both cases, because the mistake is a guess.
+      const mistake = failure.code === "internal" ? mistakeBehind(error, kind, asked) : null;
+      return mistake === null ? failure : failureOf(mistake);
     }
   },
 });

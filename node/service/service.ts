@@ -44,6 +44,8 @@ export type {
   ObjectListOptions,
   PendingCall,
 } from "../../client/client.ts";
+export type { AlarmTime, JsonOf, KindOptions, ObjectAlarms } from "../../client/objects/object.ts";
+export type { RefusalOptions, Sending } from "../../client/objects/object.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
 export type { EmbeddedNodeOptions } from "../options.ts";
 

@@ -49,6 +49,7 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   campaign: (kv, options) => kv.campaign("l", "v", options),
   leader: (kv, options) => kv.leader("l", options),
   request: (kv, options) => kv.request({ method: "GET", path: "/" }, options),
+  remote: (kv, options) => kv.remote("counter", "visits", options)["add"]?.(),
   open: (kv, options) => kv.open({ method: "GET", path: "/" }, options),
   "cluster.members": (kv, options) => kv.cluster.members(options),
   "cluster.remove": (kv, options) => kv.cluster.remove(3, options),

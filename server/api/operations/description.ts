@@ -52,6 +52,10 @@ const problem = component(
       "With `cross_shard`: two keys that do not belong together.",
     ),
     shard: optionalField(natural, "In a keyspace with several shards: the one that cannot serve."),
+    refusal: optionalField(
+      v.looseObject({ code: v.optional(v.string()), data: v.optional(v.unknown()) }),
+      "With `refused`: the code and the data that the method has given.",
+    ),
   }),
 );
 

@@ -41,8 +41,9 @@ export const callObject = operation({
   },
   answer: writtenKind("What the method returned, or `null`.", v.unknown()),
   errors: {
+    400: "An argument is invalid. `field` names it, such as `args[0]`.",
     404: "This node has no objects of this kind, or they have no such method.",
-    409: "The method has refused the call.",
+    409: "The method has refused the call. `refusal` has its code and data, if it has given any.",
     413: "The object would be too large.",
     415: "The body is not `application/json`.",
   },

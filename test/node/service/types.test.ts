@@ -140,6 +140,7 @@ const diary = object(
     note: (_self, at: Date, text: string, count: number = 1) => ({ at, text, count }),
     rate: (_self, stars: number) => stars,
     since: (_self, at: Date) => at,
+    find: ({ rows }) => rows.get<number>("stars"),
   },
   {
     args: {
@@ -166,6 +167,20 @@ async function checkedCalls(service: Service): Promise<void> {
   void (await ada.since(new Date())).getTime;
 }
 
+async function remoteCalls(kv: Client): Promise<void> {
+  const ada = kv.remote<typeof cart>("cart", "ada");
+  const cents: number = await ada.add("plum", 30);
+  // @ts-expect-error The price is missing.
+  await ada.add("plum");
+  // @ts-expect-error There is no such method.
+  await ada.remove("plum");
+  const at: string = (await kv.remote(diary, "ada").note("2030-01-01T00:00:00Z", "a", cents)).at;
+  // @ts-expect-error The method would get text.
+  await kv.remote(diary, "ada").since(new Date(at));
+  const found: number | null = await kv.remote(diary, "ada").find();
+  await kv.remote("cart", "ada")["any"]?.(found);
+}
+
 const add = (_self: unknown, by: number, note?: string): string => `${by}${note}`;
 const wrongSchemas = (): unknown => [
   // @ts-expect-error The output of the schema is not a number.
@@ -182,7 +197,8 @@ test("a stub has the methods of its kind", () => {
     kinds.map(({ name }) => name),
     ["cart", "wrong"],
   );
-  for (const each of [calls, generic, checkedCalls, wrongSchemas]) assert.type(each, "function");
+  for (const each of [calls, generic, checkedCalls, remoteCalls, wrongSchemas])
+    assert.type(each, "function");
 });
 
 test.run();

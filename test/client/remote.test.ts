@@ -1,0 +1,104 @@
+/** `kv.remote` against nodes that lack the code, lose answers, or are no nodes. */
+
+import { inspect } from "node:util";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Refusal, type Client, type Kind } from "../../client/client.ts";
+import { kvErrorOf } from "./errors.ts";
+import { fakeClient, problem, type FakeRequest } from "./fake-server.ts";
+
+type Counter = Kind<object, { add(self: never, ...args: unknown[]): number }>;
+
+const visits = (kv: Client, id = "visits") => kv.remote<Counter>("counter", id);
+const result = (json: string): Response =>
+  new Response(json, { headers: { "X-KV-Revision": "7" } });
+const noKind = (): Response => problem(404, "not_found", { outcome: "not_applied" });
+const inDoubt = (): Response => problem(504, "timeout", { outcome: "unknown" });
+const isFirst = ({ origin }: FakeRequest): boolean => origin === "http://one:1";
+
+test("a node without the code is passed over, and the next one gets the same request", async () => {
+  const { kv, asked } = fakeClient((_, turn) => (turn === 1 ? noKind() : result("5")));
+  const list = [1];
+  const added = visits(kv, "a b?%").add(list, undefined);
+  list.push(2);
+  assert.is(await added, 5);
+  const [first, second] = asked.map(({ path, body, headers }) => [
+    path,
+    body,
+    headers.get("idempotency-key"),
+  ]);
+  assert.equal(first?.slice(0, 2), ["/v1/objects/counter/a%20b%3F%25/add", "[[1]]"]);
+  assert.match(String(first?.[2]), /^kv-10m-/);
+  assert.equal(second, first);
+});
+
+test("if no node has the method, each is asked once, and a node with the kind explains it", async () => {
+  const noMethod = { field: "method", detail: "it has get" };
+  const { kv, asked } = fakeClient((_, turn) =>
+    turn === 1 ? problem(404, "not_found", noMethod) : noKind(),
+  );
+  const { code, outcome, message } = await kvErrorOf(visits(kv).add());
+  assert.equal(
+    [code, outcome, message, asked.length],
+    ["not_found", "not_applied", "it has get", 2],
+  );
+});
+
+test("a call waits for the only node with the code, and says that it is unreachable", async () => {
+  const back = fakeClient((asked, turn) =>
+    isFirst(asked) ? noKind() : turn < 5 ? "refused" : result("1"),
+  );
+  assert.is(await visits(back.kv).add(), 1);
+  const away = fakeClient((asked) => (isFirst(asked) ? noKind() : "refused"), { timeout: 400 });
+  const { code, outcome } = await kvErrorOf(visits(away.kv).add());
+  assert.equal([code, outcome], ["unreachable", "not_applied"]);
+});
+
+test("after a try in doubt, only a refusal tells the outcome", async () => {
+  const after = (answer: () => Response) =>
+    visits(fakeClient((_, turn) => (turn === 1 ? inDoubt() : answer())).kv).add();
+  for (const answer of [noKind, () => problem(400, "bad_request", { outcome: "not_applied" })]) {
+    assert.is((await kvErrorOf(after(answer))).outcome, "unknown");
+  }
+  const refused = await after(() => problem(409, "refused")).catch((error: unknown) => error);
+  assert.instance(refused, Refusal);
+});
+
+test("an answer of another server is not a result", async () => {
+  for (const answer of [() => new Response("5"), () => result("<html>")]) {
+    const { code, outcome } = await kvErrorOf(visits(fakeClient(answer).kv).add());
+    assert.equal([code, outcome], ["protocol", "unknown"]);
+  }
+});
+
+test("a call that cannot be sent names its mistake", async () => {
+  const { kv, asked } = fakeClient(() => result("1"));
+  const calls = [
+    ["kind", () => kv.remote<Counter>("../kv", "a").add()],
+    ["kind", () => kv.remote<Counter>(null as never, "a").add()],
+    ...["", "a/b", "..", "\ud800", 7].map(
+      (id) => ["id", () => visits(kv, id as string).add()] as const,
+    ),
+    ["args[1]", () => visits(kv).add(1, new Map())],
+    ["args[0]", () => visits(kv).add(Number.NaN)],
+    ["args[0]", () => visits(kv).add(undefined, 1)],
+  ] as const;
+  for (const [name, call] of calls) {
+    const { code, field, outcome } = await kvErrorOf(call());
+    assert.equal([code, field, outcome], ["bad_request", name, "not_applied"]);
+  }
+  const aborted = kv.remote<Counter>("counter", "a", { signal: AbortSignal.abort() });
+  assert.is((await kvErrorOf(aborted.add())).code, "aborted");
+  assert.is(asked.length, 0);
+});
+
+test("a stub that is awaited or printed sends nothing", async () => {
+  const { kv, asked } = fakeClient(() => result("1"));
+  const stub: unknown = await Promise.resolve(visits(kv));
+  assert.equal([JSON.stringify(stub), String(stub)], ["{}", "[object Object]"]);
+  inspect(stub);
+  await visits(kv).add();
+  assert.is(asked.length, 1);
+});
+
+test.run();
