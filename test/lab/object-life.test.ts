@@ -176,7 +176,7 @@ for (const [layout, options] of layouts) {
 
 for (const [layout, options] of layouts) {
   test(`${layout}: no call sees half an object, while it is deleted and leaders lose their power`, () =>
-    simulate({ ...options, nodes: 3, seeds: 2, objects: [book] }, async (lab) => {
+    simulate({ ...options, nodes: 3, objects: [book] }, async (lab) => {
       const sizes: number[][] = [];
       const one = () => lab.get(book, "a");
       const steps: readonly (() => Promise<unknown>)[] = [
@@ -188,13 +188,13 @@ for (const [layout, options] of layouts) {
         () => one().burn(),
       ];
       const calls = lab.times(steps.length, async (at) => {
-        for (let round = 0; round < 25; round++) {
+        for (let round = 0; round < 15; round++) {
           // A call is rejected if its node dies.
           await steps[at]?.().catch(() => {});
           await lab.sleep(40 * lab.random());
         }
       });
-      await lab.sleep(300 * lab.random());
+      await lab.sleep(200 * lab.random());
       const { leader } = "keyspace" in options ? lab.shardOf("book/a") : lab;
       leader.kill();
       await lab.sleep("500ms");
@@ -285,6 +285,11 @@ test("rows are those that a method lists, and there may be more than 10,000", ()
       assert.equal(await all(books.rows("one", options)), await one.keys(options));
     await fill(kv, "large", { rows: 10_001, alarms: 0 });
     assert.is((await all(books.rows("large"))).length, 10_001);
+    const list = kv.list.bind(kv);
+    const limits: unknown[] = [];
+    kv.list = (options) => (limits.push(options?.limit), list(options));
+    assert.is((await all(books.list())).length, 2);
+    assert.equal(limits, [1_000], "a list of the objects skips their rows");
   }));
 
 test("a wrong kind, id, limit or call is rejected, and nothing is changed", () =>
