@@ -6,6 +6,7 @@
 import { askNode, setToken } from "./api.ts";
 import { h, replace, textField } from "./dom.ts";
 import { dayText } from "./format.ts";
+import { chosenKeyspace, grantedIn, readablePrefixes } from "./keyspace-choice.ts";
 import { errorNote, openDialog } from "./view.ts";
 
 /** Key prefixes for each action, or `true`. */
@@ -39,9 +40,29 @@ export const shortRights = ({ keyspaces = {}, ...plain }: TokenRights): string =
     ...Object.entries(keyspaces).flatMap(([name, own]) => rightTexts(own, ` in ${name}`)),
   ].join(", ");
 
+/** The rights that the node has told last. */
+let knownRights: TokenRights | undefined;
+
+/** Without tokens, everything is allowed. */
+export const rightsOfOwn = (token: OwnToken | null): TokenRights =>
+  token?.rights ?? { admin: true };
+
 /** Null if the cluster is open. Rejects if it asks for another token. */
-export const ownToken = async (): Promise<OwnToken | null> =>
-  (await askNode<{ token: OwnToken | null }>("/v1/tokens/self", {})).token;
+export async function ownToken(): Promise<OwnToken | null> {
+  const { token } = await askNode<{ token: OwnToken | null }>("/v1/tokens/self", {});
+  knownRights = rightsOfOwn(token);
+  return token;
+}
+
+const ownRights = async (): Promise<TokenRights> => knownRights ?? rightsOfOwn(await ownToken());
+
+/** The prefixes that cover all keys that begin with `begin` and that this tab may read, in the chosen keyspace. */
+export const readableBelow = async (begin: string): Promise<string[]> =>
+  readablePrefixes(grantedIn(await ownRights(), chosenKeyspace()).readable, begin);
+
+/** Whether this tab may write all keys that begin with `prefix`, in the chosen keyspace. */
+export const tabMayWrite = async (prefix: string): Promise<boolean> =>
+  grantedIn(await ownRights(), chosenKeyspace()).writable.some((own) => prefix.startsWith(own));
 
 /** Asks for a token until one is valid. The view below, and what was typed there, stay. */
 export function logIn(): Promise<OwnToken | null> {

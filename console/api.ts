@@ -59,6 +59,13 @@ export function listenToRequests(given: RequestListener): void {
 const tokenName = "token";
 const never = new AbortController().signal;
 
+/** The clock of the node minus that of the browser. It is up to two seconds too small, because `Date` has whole seconds. */
+let clockLeadMs = 0;
+
+/** The time on the clock of the node, which runs the alarms. A browser's clock counts if it agrees with that. */
+export const nodeTimeMs = (): number =>
+  Date.now() + (clockLeadMs > -2_000 && clockLeadMs <= 0 ? 0 : clockLeadMs);
+
 /** An empty text forgets the token. */
 export const setToken = (token: string): void => sessionStorage.setItem(tokenName, token);
 
@@ -87,6 +94,7 @@ async function* open(path: string, request: Request): AsyncGenerator<string> {
       cache: "no-store",
     });
     listener.contact(true);
+    clockLeadMs = Date.parse(response.headers.get("Date") ?? "") - Date.now() || 0;
     // Another request may have led to a new token meanwhile.
     const isCurrent = token === sessionStorage.getItem(tokenName);
     if (response.status === 401 && isCurrent) listener.refused();

@@ -4,13 +4,11 @@ import type { ChangeJson } from "../client/watch/watch-place.ts";
 import { h, row, searchField, setText, table } from "./dom.ts";
 import { followChanges, type FollowedKeys } from "./follow.ts";
 import { countText, keyText, timeText } from "./format.ts";
-import { textIn, valueIn } from "./value.ts";
+import { valueStart } from "./value.ts";
 import { viewAddress, go, whileVisible, type OpenView, type View } from "./view.ts";
 
 /** The page keeps this many changes. */
 const shownMax = 500;
-/** Characters of a value in the table. */
-const valueMax = 120;
 
 export function changesView({ query, signal, fail }: OpenView): View {
   const key = query.get("key");
@@ -72,8 +70,9 @@ export function changesView({ query, signal, fail }: OpenView): View {
 
 /** The beginning of the value of a change, if it has one. */
 export function valueCell(change: ChangeJson): HTMLElement {
-  const text = change.type === "put" ? (textIn(valueIn(change)) ?? "(bytes)") : "";
-  return h("div.cut", text.slice(0, valueMax));
+  if (change.type !== "put") return h("div");
+  const { text, isText } = valueStart(change);
+  return h(isText ? "div.cut" : "div.cut.quiet", text);
 }
 
 function changeRow(change: ChangeJson): HTMLElement {

@@ -143,11 +143,25 @@ export function table(label: string, columns: readonly string[], body: Element):
 /** A text of any length, in a cell that is never too wide. */
 export const nameCell = (text = ""): HTMLElement => h("span.name", keyText(text));
 
+export const nameLink = (href: string, text: string): HTMLElement =>
+  h("a.name", { href }, keyText(text));
+
+/** In a narrow window, the rows of the table wrap, and each cell shows the name of its column. Call it after rows were added. */
+export function stacked(frame: Element): void {
+  frame.classList.add("stacked");
+  const names = [...frame.querySelectorAll("thead tr > *")].map((head) => head.textContent);
+  for (const cell of frame.querySelectorAll<HTMLTableCellElement>("tbody td:not([data-name])")) {
+    setAttribute(cell, "data-name", names[cell.cellIndex] ?? "");
+  }
+}
+
 export const row = (...cells: readonly Child[]): HTMLElement =>
   h("tr", ...cells.map((cell) => h("td", cell)));
 
-/** Shows a list: for each item an id, and its cells. */
-type ShowRows = (items: readonly (readonly [id: string, ...cells: readonly Child[]])[]) => void;
+/** An item of a list: an id, and its cells. A cell that is a function is made once, when the id appears. */
+export type LiveRow = readonly [id: string, ...cells: readonly (Child | (() => Child))[]];
+
+type ShowRows = (items: readonly LiveRow[]) => void;
 
 /** A table that follows a list. */
 export function liveTable(
@@ -165,8 +179,12 @@ export function liveRows(body: Element): ShowRows {
     const before = rows;
     rows = new Map(
       items.map(([id, ...cells]) => {
-        const line = before.get(id) ?? row(...cells);
-        for (const [at, cell] of [...line.children].entries()) refresh(cell, cells[at]);
+        const line =
+          before.get(id) ?? row(...cells.map((cell) => typeof cell === "function" && cell()));
+        for (const [at, element] of [...line.children].entries()) {
+          const cell = cells[at];
+          if (typeof cell !== "function") refresh(element, cell);
+        }
         return [id, line];
       }),
     );

@@ -3,8 +3,8 @@
 export const countText = (count: number): string => count.toLocaleString();
 
 /** `1 key`, `2 keys` */
-export const amountText = (count: number, noun: string): string =>
-  `${countText(count)} ${noun}${count === 1 ? "" : "s"}`;
+export const amountText = (count: number, noun: string, plural = `${noun}s`): string =>
+  `${countText(count)} ${count === 1 ? noun : plural}`;
 
 /** A key with its invisible characters, such as a line end or a change of the writing direction, as `\u{202e}`. */
 export const keyText = (key: string): string =>
@@ -44,6 +44,10 @@ export const durationText = (ms: number): string => inUnits(ms, times);
 /** For a time that counts down in whole seconds. */
 export const leftText = (ms: number): string =>
   inUnits(1e3 * Math.max(1, Math.ceil(ms / 1e3)), times, 2);
+
+/** `in 5 min`, or `5 min ago` for a negative time. */
+export const relativeText = (ms: number): string =>
+  ms > 0 ? `in ${leftText(ms)}` : `${leftText(-ms)} ago`;
 
 export const dayText = (wallMs: number): string => new Date(wallMs).toLocaleDateString();
 

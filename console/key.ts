@@ -1,7 +1,7 @@
 /** One key: its value in a form that can be read, and what else is known about it. The view follows the key, unless it shows a revision. */
 
 import type { JsonEntry } from "../client/values/entry.ts";
-import { askNode, change, withQuery } from "./api.ts";
+import { askNode, withQuery } from "./api.ts";
 import { h, replace, setText, type Child } from "./dom.ts";
 import { editor, hasDraft, leftMs, type Seen, type SavedValue } from "./editor.ts";
 import { followChanges, type FollowedKeys } from "./follow.ts";
@@ -9,6 +9,7 @@ import { valueIn } from "./value.ts";
 import { bytesText, countText, keyText, leftText, timeText } from "./format.ts";
 import { crumbs, keyCrumbs, pastNote } from "./keys.ts";
 import { dataPath } from "./keyspace-choice.ts";
+import { committed, onlyKey } from "./listing.ts";
 import { valuePanel } from "./value-panel.ts";
 import {
   confirmed,
@@ -42,7 +43,7 @@ export function keyView(view: OpenView): View {
 /** Reads the key with a listing of this key alone: only that has the lease, and it takes every key. */
 function listingOfKey(key: string, { query, signal }: OpenView) {
   const when = { level: query.get("level"), revision: query.get("revision") };
-  const path = withQuery(dataPath("/v1/kv"), { start: key, end: `${key}\u0001`, ...when });
+  const path = withQuery(dataPath("/v1/kv"), { ...onlyKey(key), ...when });
   return askNode<{ rows: JsonEntry[]; revision: number }>(path, { signal });
 }
 
@@ -192,9 +193,10 @@ async function remove(
 ): Promise<void> {
   const text = h("code", keyText(key));
   if (!(await confirmed({ title: "Delete this key?", text, action: "Delete" }))) return;
-  const body = { if: [{ key, revision }], then: [{ op: "delete", key }] };
-  const request = { method: "POST", body, signal } as const;
-  const { succeeded } = await change<{ succeeded: boolean }>(dataPath("/v1/txn"), request);
+  const succeeded = await committed(
+    { when: [{ key, revision }], do: [{ op: "delete", key }] },
+    signal,
+  );
   if (succeeded) go("keys", { prefix: key.slice(0, key.lastIndexOf("/") + 1) });
   else replace(said, note("warn", "This key has changed meanwhile, so it was not deleted."));
 }

@@ -1,23 +1,24 @@
 /** Folders and keys, in the order of their bytes. The server groups them, and the page reads 100 at a time. */
 
-import { bytesOf } from "../client/values/bytes.ts";
-import { ownToken } from "./access.ts";
-import { askNode, change, codeOf, stream, withQuery, type QueryParameters } from "./api.ts";
-import { h, icon, replace, row, searchField, setText, table } from "./dom.ts";
+import type { JsonEntry } from "../client/values/entry.ts";
+import { compareAsNodes } from "../client/values/key-order.ts";
+import { readableBelow } from "./access.ts";
+import { askNode, change, codeOf, stream, withQuery } from "./api.ts";
+import { h, replace, searchField, setText } from "./dom.ts";
 import { amountText, countText, keyText } from "./format.ts";
-import { chosenKeyspace, dataPath, grantedIn } from "./keyspace-choice.ts";
-import { viewAddress, confirmed, tellIn, go, note, type OpenView, type View } from "./view.ts";
-
-interface KeyRow {
-  readonly key: string;
-  readonly revision: number;
-}
-
-interface Listing {
-  readonly rows: readonly KeyRow[];
-  readonly prefixes?: readonly string[];
-  readonly cursor?: string;
-}
+import { KeyTable } from "./key-table.ts";
+import { dataPath } from "./keyspace-choice.ts";
+import { keysFrom, onlyKey } from "./listing.ts";
+import {
+  viewAddress,
+  confirmed,
+  tellIn,
+  go,
+  note,
+  trail,
+  type OpenView,
+  type View,
+} from "./view.ts";
 
 const pageRows = 100;
 const findsMax = 500;
@@ -71,10 +72,10 @@ export function crumbs(folder: string, last?: string, revision?: string | null):
     });
   }
   const text = last ?? steps.pop()?.name;
-  const links = steps.map((step) =>
-    h("a", { href: viewAddress("keys", { prefix: step.prefix, revision }) }, step.name),
+  const links = steps.map(
+    (step) => [step.name, viewAddress("keys", { prefix: step.prefix, revision })] as const,
   );
-  return h("span", ...links, h("span", keyText(text ?? "")));
+  return trail(links, text ?? "");
 }
 
 export function keyCrumbs(key: string, revision?: string | null): HTMLElement {
@@ -87,7 +88,7 @@ function tools({ query, signal, fail }: OpenView, folder: string, text: string):
   const revision = query.get("revision");
   const open = async (key: string): Promise<void> => {
     if (key === "") return;
-    const { rows } = await keysFrom({ start: key, end: `${key}\u0001`, revision }, signal);
+    const { rows } = await keysFrom({ ...onlyKey(key), revision }, signal);
     if (rows.length > 0) go("key", { name: key, revision });
     else go("keys", { prefix: key, revision });
   };
@@ -112,45 +113,33 @@ function tools({ query, signal, fail }: OpenView, folder: string, text: string):
   );
 }
 
-const keysFrom = (selection: QueryParameters, signal: AbortSignal): Promise<Listing> =>
-  askNode<Listing>(withQuery(dataPath("/v1/kv"), { keys: "true", ...selection }), { signal });
-
 // ------------------------------------------------------------------ a folder
 
-/** One character for each byte. These texts have the order of the keys, which JavaScript's own order is not. */
-const inBytes = (key: string): string => String.fromCharCode(...bytesOf(key));
-
-function listing({ query, signal, fail }: OpenView, folder: string): HTMLElement {
-  const body = h("tbody");
+function listing(view: OpenView, folder: string): HTMLElement {
+  const { query, signal, fail } = view;
+  const list = new KeyTable(view, "Keys", folder);
   const more = h("button", { hidden: true, click: () => void next() }, "Show more");
   const status = h("p.quiet", { role: "status" }, "Reading…");
-  const level = query.get("level");
-  const at = query.get("revision");
+  const when = { level: query.get("level"), revision: query.get("revision") };
   let cursor: string | undefined;
   const next = async (): Promise<void> => {
+    const hadFocus = document.activeElement === more;
     more.disabled = true;
     try {
-      const asked = { prefix: folder, delimiter: "/", limit: String(pageRows), cursor, level };
-      const {
-        rows,
-        prefixes = [],
-        cursor: behind,
-      } = await keysFrom({ ...asked, revision: at }, signal);
+      const asked = { prefix: folder, delimiter: "/", limit: String(pageRows), cursor, ...when };
+      const { rows, prefixes = [], cursor: behind } = await keysFrom(asked, signal);
       const folders = prefixes.map((key) => ({ key, revision: null }));
-      const sorted = [...rows, ...folders].sort((a, b) =>
-        inBytes(a.key) < inBytes(b.key) ? -1 : 1,
-      );
-      const items = sorted.map((each) => item(folder, each, at));
-      const hadFocus = document.activeElement === more;
-      body.append(...items);
-      if (hadFocus) items[0]?.querySelector("a")?.focus();
+      const sorted = [...rows, ...folders].sort((a, b) => compareAsNodes(a.key, b.key));
+      const first = list.append(sorted, asked);
+      if (hadFocus) first?.querySelector("a")?.focus();
+      setText(status, cursor === undefined && first === undefined ? "There are no keys here." : "");
       cursor = behind;
       more.hidden = behind === undefined;
-      setText(status, body.children.length === 0 ? "There are no keys here." : "");
     } catch (error) {
       const code = codeOf(error);
-      const granted = code === "forbidden" && folder === "" ? await grantedFolders(at) : [];
-      if (granted.length > 0) body.append(...granted);
+      // The top of the tree for a token that may read some folders only.
+      const granted = code === "forbidden" && folder === "" ? await readableBelow("") : [];
+      if (granted.length > 0) list.append(granted.map((key) => ({ key, revision: null })));
       else fail(error);
       replace(status, code === "no_leader" && oldData(folder));
     } finally {
@@ -158,13 +147,7 @@ function listing({ query, signal, fail }: OpenView, folder: string): HTMLElement
     }
   };
   void next();
-  return h("div", table("Keys", columns, body), status, more);
-}
-
-/** The top of the tree for a token that may read some folders only. */
-async function grantedFolders(at: string | null): Promise<HTMLElement[]> {
-  const { readable } = grantedIn((await ownToken())?.rights ?? {}, chosenKeyspace());
-  return [...new Set(readable)].sort().map((key) => item("", { key, revision: null }, at));
+  return h("div", list.element, status, more);
 }
 
 const oldData = (folder: string): HTMLElement =>
@@ -174,29 +157,13 @@ const oldData = (folder: string): HTMLElement =>
     "Show the data of this node, which may be old",
   );
 
-const columns = ["Key", "Revision"];
-
-/** A line of the list: a folder if it has no revision. `at` is the revision that the view shows. */
-function item(
-  folder: string,
-  { key, revision }: { readonly key: string; readonly revision: number | null },
-  at: string | null,
-): HTMLElement {
-  const isFolder = revision === null;
-  const href = isFolder
-    ? viewAddress("keys", { prefix: key, revision: at })
-    : viewAddress("key", { name: key, revision: at });
-  const name = keyText(key.slice(folder.length));
-  const link = h("a.name", { href }, icon(isFolder ? "folder" : "key"), name);
-  return row(link, isFolder ? "" : countText(revision));
-}
-
 // ------------------------------------------------------------------ search
 
 /** Reads the names of all keys below `folder`, and shows those that contain `text`. Values are not searched. */
-function finds({ query, signal, fail }: OpenView, folder: string, text: string): HTMLElement {
+function finds(view: OpenView, folder: string, text: string): HTMLElement {
+  const { query, signal, fail } = view;
   const revision = query.get("revision");
-  const body = h("tbody");
+  const list = new KeyTable(view, "Found keys", folder);
   const status = h("span", { role: "status" });
   const stopping = new AbortController();
   const stop = h("button", { click: () => stopping.abort() }, "Stop");
@@ -209,13 +176,13 @@ function finds({ query, signal, fail }: OpenView, folder: string, text: string):
       setText(status, `Searched ${amountText(keys, "key")}${how}, found ${countText(found)}.`);
     try {
       const path = withQuery(dataPath("/v1/kv"), { keys: "true", prefix: folder, revision });
-      for await (const rows of stream<KeyRow>(path, either)) {
+      for await (const rows of stream<JsonEntry>(path, either)) {
         keys += rows.length;
         const some = rows.filter(({ key }) =>
           key.slice(folder.length).toLowerCase().includes(wanted),
         );
         const shown = some.slice(0, findsMax - found);
-        body.append(...shown.map((each) => item(folder, each, revision)));
+        list.append(shown);
         found += shown.length;
         if (found >= findsMax) break;
         tell(" so far");
@@ -229,7 +196,7 @@ function finds({ query, signal, fail }: OpenView, folder: string, text: string):
   };
   void read();
   const end = h("a", { href: viewAddress("keys", { prefix: folder, revision }) }, "Show all");
-  return h("div", h("p.quiet", status, " ", stop, " ", end), table("Found keys", columns, body));
+  return h("div", h("p.quiet", status, " ", stop, " ", end), list.element);
 }
 
 // ------------------------------------------------------------------ deleting

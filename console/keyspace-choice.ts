@@ -1,6 +1,7 @@
 /** The keyspace in which the views of data work. It is a part of the address: `#keys?keyspace=shop`. */
 
 import { nameOfDefault } from "../client/keyspaces/keyspace-name.ts";
+import { compareAsNodes } from "../client/values/key-order.ts";
 import type { PlainRights, TokenRights } from "./access.ts";
 
 let chosen = nameOfDefault;
@@ -20,12 +21,21 @@ export const dataPath = (path: string): string =>
 export function grantedIn(
   rights: TokenRights,
   keyspace: string,
-): { readonly readable: readonly string[]; readonly watchable: readonly string[] } {
+): Readonly<Record<"writable" | "readable" | "watchable", readonly string[]>> {
   const own: PlainRights =
     keyspace === nameOfDefault ? rights : (rights.keyspaces?.[keyspace] ?? {});
   const { write = [], read = [], watch = [] } = own;
   const readable = rights.admin ? [""] : [...write, ...read];
-  return { readable, watchable: [...readable, ...watch] };
+  return { writable: rights.admin ? [""] : write, readable, watchable: [...readable, ...watch] };
+}
+
+/** The keys of `granted` that begin with `begin`, as sorted prefixes of which none begins with another. */
+export function readablePrefixes(granted: readonly string[], begin: string): string[] {
+  if (granted.some((prefix) => begin.startsWith(prefix))) return [begin];
+  const below = [...new Set(granted)].filter((prefix) => prefix.startsWith(begin));
+  const isCovered = (own: string): boolean =>
+    below.some((other) => other !== own && own.startsWith(other));
+  return below.filter((prefix) => !isCovered(prefix)).sort(compareAsNodes);
 }
 
 /** The keyspaces in which a token can see data, `default` first. `listed` matters only for an admin. */

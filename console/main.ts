@@ -12,6 +12,10 @@
  *   locks.ts     locks, elections and leases                access.ts    the token of this tab
  *   tokens.ts    access tokens, for admins                  series.ts    charts of numbers over time
  *   keyspaces.ts replicas on nodes (`shard-grid.ts`)        keyspace-choice.ts  the keyspace of the views of data
+ *   objects.ts   kinds and their objects (`object.ts`)      calls.ts     their alarms and messages
+ *   queues.ts    queues and their jobs (`queue-jobs.ts`)    queue-search.ts  finds the queues among all keys
+ *   listing.ts   reads keys                                 preview.ts   the start of values in a list
+ *   paged-table.ts  pages of a list that follow its changes
  *   view.ts      what the views share                       dom.ts       elements, charts, tables
  *   api.ts       requests                                   format.ts    numbers and times
  *
@@ -19,7 +23,14 @@
  */
 
 import { keyspaceNameProblem, nameOfDefault } from "../client/keyspaces/keyspace-name.ts";
-import { logIn, ownToken, showToken, type OwnToken, type TokenRights } from "./access.ts";
+import {
+  logIn,
+  ownToken,
+  rightsOfOwn,
+  showToken,
+  type OwnToken,
+  type TokenRights,
+} from "./access.ts";
 import { askNode, listenToRequests, setToken } from "./api.ts";
 import { changesView } from "./changes.ts";
 import { clusterView, otherNodes } from "./cluster.ts";
@@ -31,6 +42,8 @@ import { chooseKeyspace, chosenKeyspace, grantedIn, keyspaceOfTabs } from "./key
 import { keyspacesView } from "./keyspaces.ts";
 import { keyspaceSelector } from "./keyspace-selector.ts";
 import { locksView } from "./locks.ts";
+import { objectsView } from "./objects.ts";
+import { queuesView } from "./queues.ts";
 import { seriesView } from "./series.ts";
 import { tokensView } from "./tokens.ts";
 import { versionsView } from "./versions.ts";
@@ -54,6 +67,8 @@ const views: Readonly<Record<ViewName, (place: OpenView) => View>> = {
   changes: changesView,
   series: seriesView,
   locks: locksView,
+  queues: queuesView,
+  objects: objectsView,
   tokens: tokensView,
 };
 
@@ -63,6 +78,8 @@ const tabs = (
     ["keyspaces", "Keyspaces", "p"],
     ["keys", "Keys", "k"],
     ["changes", "Changes", "h"],
+    ["objects", "Objects", "o"],
+    ["queues", "Queues", "q"],
     ["series", "Series", "s"],
     ["locks", "Locks", "l"],
     ["tokens", "Tokens", "t"],
@@ -218,9 +235,8 @@ async function refused(): Promise<void> {
   if (hasFailed) open();
 }
 
-/** Without tokens, everything is allowed. */
 function offer(token: OwnToken | null): void {
-  rights = token?.rights ?? { admin: true };
+  rights = rightsOfOwn(token);
   showTabs();
   replace(account, token && h("button.plain", { click: () => showToken(token) }, token.name));
   if (location.hash === "") tabs.find(({ link }) => !link.hidden)?.link.click();

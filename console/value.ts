@@ -2,6 +2,7 @@
 
 import { bytesOf, bytesOfBase64, strictTextOf } from "../client/values/bytes.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
+import { keyText } from "./format.ts";
 
 export type Form = "JSON" | "Text" | "Bytes";
 
@@ -21,6 +22,41 @@ export function textIn(value: Uint8Array): string | null {
     return null;
   }
 }
+
+/** The size in bytes of the value in an answer of a node. */
+export const valueSize = ({ value = "", valueBase64 }: Partial<JsonEntry>): number =>
+  valueBase64 === undefined
+    ? bytesOf(value).length
+    : (valueBase64.length / 4) * 3 - (/=*$/.exec(valueBase64.slice(-2))?.[0].length ?? 0);
+
+const startCharacters = 80;
+const startBytes = 12;
+
+/** The start of a value, in one line: its text, or its first bytes as hex digits. It takes no longer for a large value. */
+export function valueStart({ value = "", valueBase64 }: Partial<JsonEntry>): {
+  readonly text: string;
+  readonly isText: boolean;
+} {
+  // White space shrinks, and a character may have two units.
+  const head = value.slice(0, 10 * startCharacters);
+  if (valueBase64 !== undefined || controls.test(head)) {
+    const bytes =
+      valueBase64 === undefined
+        ? bytesOf(head)
+        : bytesOfBase64(valueBase64.slice(0, 4 * startBytes));
+    const rest = bytes.length > startBytes ? " …" : "";
+    return { text: hexOf(bytes.subarray(0, startBytes)) + rest, isText: false };
+  }
+  const characters = Array.from(head.replaceAll(/[\t\n\r ]+/g, " "));
+  const rest = characters.length > startCharacters || head !== value ? "…" : "";
+  return {
+    text: keyText(characters.slice(0, startCharacters).join("")) + rest,
+    isText: value !== "",
+  };
+}
+
+const hexOf = (bytes: Iterable<number>): string =>
+  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
 
 export const isValidJson = (text: string): boolean => {
   try {
@@ -88,7 +124,7 @@ export function dump(value: Uint8Array): string {
   const lines: string[] = [];
   for (let at = 0; at < value.length; at += width) {
     const bytes = [...value.subarray(at, at + width)];
-    const digits = bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
+    const digits = hexOf(bytes);
     const characters = bytes.map((byte) =>
       byte > 31 && byte < 127 ? String.fromCharCode(byte) : "·",
     );

@@ -3,6 +3,7 @@
 import { nameOfDefault } from "../client/keyspaces/keyspace-name.ts";
 import { sleep, withQuery, type QueryParameters } from "./api.ts";
 import { h, icon, labelled, refresh, textField, type Child } from "./dom.ts";
+import { keyText } from "./format.ts";
 import { chosenKeyspace } from "./keyspace-choice.ts";
 
 /** The part of the page that an address such as `#keys?prefix=user/` opens. */
@@ -31,6 +32,8 @@ export type ViewName =
   | "changes"
   | "series"
   | "locks"
+  | "queues"
+  | "objects"
   | "tokens";
 
 /** The address of a view. It keeps the chosen keyspace, unless the parameters name another. */
@@ -46,6 +49,13 @@ export function viewAddress(view: ViewName, parameters: QueryParameters = {}): s
 export const go = (view: ViewName, parameters?: QueryParameters): void => {
   location.hash = viewAddress(view, parameters);
 };
+
+/** A heading: links to the views above, and the name of this one. */
+export const trail = (
+  above: readonly (readonly [text: string, href: string])[],
+  name: string,
+): HTMLElement =>
+  h("span", ...above.map(([text, href]) => h("a", { href }, text)), h("span", keyText(name)));
 
 /** A sentence that a screen reader reads when it appears. `tone` also selects the icon. */
 export function note(tone: "good" | "bad" | "warn", ...text: readonly Child[]): HTMLElement {

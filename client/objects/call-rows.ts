@@ -192,6 +192,13 @@ export const replacingCall = (call: PendingCall, after: StoredCall | null): Call
   do: callWrites(call, { before: call, after }),
 });
 
+/** Gives a call all of its tries again. If it was tried, it is due at `nowMs`. Otherwise it keeps its time. */
+export function retryingCall(call: PendingCall, nowMs: number): CallPlan {
+  const { attempt, error, isFailed, ...untried } = call;
+  const wasTried = attempt !== undefined || error !== undefined || isFailed === true;
+  return replacingCall(call, { ...untried, at: wasTried ? nowMs : call.at });
+}
+
 export const deletionPlace = (kind: string, id: string): CallPlace => ({
   kind,
   id,

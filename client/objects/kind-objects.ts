@@ -24,6 +24,7 @@ import {
   recordKey,
   recordPrefix,
   replacingCall,
+  retryingCall,
   tombstone,
   type CallPlan,
   type PendingCall,
@@ -204,10 +205,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   async retry(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
     checkOptions("objects.retry", options, this.#warn);
     this.#checkCall(call);
-    const { attempt, error, isFailed, ...untried } = call;
-    const wasTried = attempt !== undefined || error !== undefined || isFailed === true;
-    const again = { ...untried, at: wasTried ? Date.now() : call.at };
-    return this.#commit(replacingCall(call, again), signalOf(options));
+    return this.#commit(retryingCall(call, Date.now()), signalOf(options));
   }
 
   /** Removes a call, so that it never runs. Resolves to false if the call has changed since it was read. */

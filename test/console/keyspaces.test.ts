@@ -7,6 +7,7 @@ import {
   dataPath,
   grantedIn,
   keyspaceOfTabs,
+  readablePrefixes,
   usableKeyspaces,
 } from "../../console/keyspace-choice.ts";
 import {
@@ -148,13 +149,25 @@ test("paths and addresses keep the chosen keyspace, and default has no prefix", 
 
 test("a token is offered the keyspaces in which it can see data", () => {
   const own = { keyspaces: { shop: { watch: ["w/"], write: ["cart/"] }, mail: { read: [""] } } };
-  assert.equal(grantedIn(own, "shop"), { readable: ["cart/"], watchable: ["cart/", "w/"] });
+  assert.equal(grantedIn(own, "shop"), {
+    writable: ["cart/"],
+    readable: ["cart/"],
+    watchable: ["cart/", "w/"],
+  });
   assert.equal(grantedIn(own, "constructor").watchable, []);
   assert.equal(usableKeyspaces(own, ["other"]), ["mail", "shop"]);
   assert.equal(usableKeyspaces({ monitor: true, read: ["a/"] }, ["other"]), ["default"]);
   assert.equal(usableKeyspaces({ admin: true }, ["other"]), ["default", "other"]);
   assert.equal([keyspaceOfTabs(own, "default"), keyspaceOfTabs(own, "shop")], ["mail", "shop"]);
   assert.is(keyspaceOfTabs({ admin: true }, "shop"), "shop");
+});
+
+test("a search covers each readable key once, and no other", () => {
+  const granted = ["show/", "mail/eu/", "mail/", "show/"];
+  assert.equal(readablePrefixes(granted, ""), ["mail/", "show/"]);
+  assert.equal(readablePrefixes(granted, "ma"), ["mail/"]);
+  assert.equal(readablePrefixes(granted, "mail/e"), ["mail/e"]);
+  assert.equal(readablePrefixes(granted, "other"), []);
 });
 
 test.run();

@@ -2,7 +2,15 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { dump, formatted, formsOf, lineEndOf, textIn } from "../../console/value.ts";
+import {
+  dump,
+  formatted,
+  formsOf,
+  lineEndOf,
+  textIn,
+  valueSize,
+  valueStart,
+} from "../../console/value.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const textOf = (json: string): string =>
@@ -72,6 +80,27 @@ test("bytes are shown as hex digits and characters", () => {
     "000000  3c 3d 3e 3f 40 41 42 43 44 45 46 47 48 49 4a 4b  <=>?@ABCDEFGHIJK",
     `000010  4c 4d${" ".repeat(44)}LM`,
   ]);
+});
+
+test("the start of a value is one short line, without invisible characters", () => {
+  const start = (value: string): string => valueStart({ value }).text;
+  assert.is(start('{\n  "a": 1\r\n}'), '{ "a": 1 }');
+  assert.is(start("x".repeat(80)), "x".repeat(80));
+  assert.is(start("\u{1f600}".repeat(1 << 18)), `${"\u{1f600}".repeat(80)}…`);
+  assert.is(start(`a${" ".repeat(1_000)}b`), "a …");
+  assert.is(start("a\u202eb"), "a\\u{202e}b");
+  assert.equal(valueStart({ value: "" }), { text: "(empty)", isText: false });
+});
+
+test("bytes start with hex digits, and every value has its size in bytes", () => {
+  assert.equal(valueStart({ valueBase64: "/wAB" }), { text: "ff 00 01", isText: false });
+  assert.is(valueStart({ value: "\0".repeat(1 << 20) }).text, `${"00 ".repeat(12)}…`);
+  for (const size of [1, 2, 3, 12, 13, 1 << 20]) {
+    const valueBase64 = Buffer.alloc(size, 255).toString("base64");
+    assert.is(valueSize({ valueBase64 }), size);
+    assert.is(valueStart({ valueBase64 }).text.endsWith("…"), size > 12);
+  }
+  assert.is(valueSize({ value: "ä€" }), 5);
 });
 
 test.run();

@@ -7,6 +7,7 @@ import { skipped } from "../harness/skipped.ts";
 import { Cluster, type ClusterNode, electionMs, formationMs } from "./cluster.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
 import { until } from "./wait.ts";
+import { addJobsAndObjects } from "./web-data.ts";
 import {
   browserPath,
   consoleOf,
@@ -41,6 +42,16 @@ const views = {
   "#changes": "Waiting for changes.",
   "#series?prefix=page/": "page/visits",
   "#series?prefix=none/": "There are no series here.",
+  "#objects": "show",
+  "#objects?kind=show": '{"sold":1}',
+  "#objects?kind=show&show=waiting": "release",
+  "#objects?kind=show&show=failed": "the printer is out of paper",
+  "#objects?kind=show&id=hamlet": "Outgoing messages and jobs",
+  "#objects?kind=show&id=nothing": "This object has no stored state.",
+  "#queues": "mail/eu",
+  "#queues?name=mail/eu": "to Ada",
+  "#queues?name=mail/eu&show=failed": "to <b>Dan</b>",
+  "#queues?name=nothing": "No job is due.",
   "#locks": "There are no elections now.",
   "#tokens": "This cluster is open.",
 };
@@ -517,6 +528,7 @@ function scenarios(path: string): void {
         headers: { "Content-Type": "text/plain" },
         body: "page/visits 5",
       });
+      if (colorScheme === "light") await addJobsAndObjects(scope, node);
       const page = await opened(scope, "", { look: { ...phone, colorScheme } });
       for (const [view, shown] of Object.entries(views)) {
         await page.goto(page.url().replace(/#.*/, "") + view);

@@ -253,7 +253,14 @@ function scenarios(path: string): void {
       await link(page, "bob").waitFor();
       assert.equal(await selector(page).getByRole("option").allInnerTexts(), ["shop"]);
       const tabs = page.getByRole("navigation").getByRole("link");
-      assert.equal(await tabs.allInnerTexts(), ["Keys", "Changes", "Series", "Locks"]);
+      assert.equal(await tabs.allInnerTexts(), [
+        "Keys",
+        "Changes",
+        "Objects",
+        "Queues",
+        "Series",
+        "Locks",
+      ]);
       await page.getByRole("heading").getByRole("link", { name: "Keys" }).click();
       await page.getByRole("cell", { name: "cart/" }).waitFor();
       await visit(page, "#keys");

@@ -7,6 +7,7 @@ import {
   type Browser,
   type BrowserContext,
   type BrowserContextOptions,
+  type Locator,
   type Page,
 } from "playwright-core";
 import * as assert from "uvu/assert";
@@ -121,6 +122,17 @@ export async function logInWith(page: Page, token: string): Promise<void> {
   await dialog.getByRole("button", { name: "Log in" }).click();
   await dialog.waitFor({ state: "detached" });
 }
+
+export const linkIn = (page: Page, name: string): Locator =>
+  page.getByRole("link", { name, exact: true });
+
+export const tableRow = (page: Page, name: RegExp): Locator => page.getByRole("row", { name });
+
+export const pressInRow = (page: Page, row: RegExp, name: string): Promise<void> =>
+  tableRow(page, row).getByRole("button", { name }).click();
+
+export const answerDialog = (page: Page, name: string): Promise<void> =>
+  page.getByRole("dialog").getByRole("button", { name }).click();
 
 /** Tells the page that its tab is hidden, or shown. */
 export const setHidden = (page: Page, isHidden: boolean): Promise<void> =>

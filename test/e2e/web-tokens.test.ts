@@ -87,7 +87,14 @@ function scenarios(path: string): void {
     await logInWith(page, token);
     await page.getByRole("link", { name: "a", exact: true }).click();
     const links = page.getByRole("navigation").getByRole("link");
-    assert.equal(await links.allInnerTexts(), ["Keys", "Changes", "Series", "Locks"]);
+    assert.equal(await links.allInnerTexts(), [
+      "Keys",
+      "Changes",
+      "Objects",
+      "Queues",
+      "Series",
+      "Locks",
+    ]);
     await page.getByRole("button", { name: "Edit" }).click();
     await page.getByRole("textbox", { name: "Value" }).fill("changed");
     await page.getByRole("button", { name: "Save" }).click();

@@ -12,6 +12,7 @@ import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { createKeyspaceAt, outcomeAt } from "../e2e/keyspaces.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { pauseFor } from "../e2e/wait.ts";
+import { addJobsAndObjects } from "../e2e/web-data.ts";
 import { browserPath, openConsole, Pages, showLayout, startBrowser } from "../e2e/web-page.ts";
 import { run } from "./run.ts";
 
@@ -54,6 +55,16 @@ const pictures: readonly (readonly [
   ["missing-key", "#key?name=nothing"],
   ["new-key", "#key?new=yes&name=shop/"],
   ["changes", "#changes"],
+  ["kinds", "#objects"],
+  ["objects", "#objects?kind=show"],
+  ["waiting-calls", "#objects?kind=show&show=waiting"],
+  ["failed-calls", "#objects?kind=show&show=failed"],
+  ["object", "#objects?kind=show&id=hamlet"],
+  ["delete-object", "#objects?kind=show&id=hamlet", press("Delete object…")],
+  ["queues", "#queues"],
+  ["due-jobs", "#queues?name=mail/eu"],
+  ["taken-jobs", "#queues?name=mail/eu&show=taken"],
+  ["failed-jobs", "#queues?name=mail/eu&show=failed"],
   ["series", "#series?from=-1d"],
   ["locks", "#locks"],
   ["revoke-lease", "#locks", press("Revoke…")],
@@ -154,6 +165,7 @@ await run(async (scope) => {
   const directory = mkdtempSync(join(tmpdir(), "kv-console-"));
   const [cluster, browser] = await Promise.all([Cluster.start(scope), startBrowser(scope, path)]);
   const node = cluster.node(1);
+  await addJobsAndObjects(scope, node);
   const token = await firstToken(cluster);
   await fill(node);
 

@@ -110,7 +110,7 @@ const table: readonly Rule[] = [
   },
   { from: "examples/", may: ["kv/", "zod"] },
   // The page runs in browsers. It shares the small parts that need nothing else.
-  { from: "console/", may: ["console/", "client/"] },
+  { from: "console/", may: ["console/", "client/", "server/state/commands/job-rows.ts"] },
   { from: "test/", may: [""] },
   { from: "scripts/", may: ["scripts/", "node:"] },
 ];

@@ -1,0 +1,71 @@
+/** Reads keys of the chosen keyspace, and changes them in transactions. */
+
+import {
+  plainView,
+  Transaction,
+  type Condition,
+  type Operation,
+} from "../client/keys/transaction.ts";
+import type { JsonEntry } from "../client/values/entry.ts";
+import { compareAsNodes } from "../client/values/key-order.ts";
+import { askNode, change, withQuery, type QueryParameters } from "./api.ts";
+import { dataPath } from "./keyspace-choice.ts";
+
+/** The answer to `GET /v1/kv`. With values, it has at most 4 MiB, and so perhaps fewer rows than its `limit`. */
+export interface ListedKeys {
+  readonly rows: readonly JsonEntry[];
+  readonly prefixes?: readonly string[];
+  readonly cursor?: string;
+}
+
+export const entriesFrom = (selection: QueryParameters, signal: AbortSignal): Promise<ListedKeys> =>
+  askNode<ListedKeys>(withQuery(dataPath("/v1/kv"), selection), { signal });
+
+/** The rows have no values. */
+export const keysFrom = (selection: QueryParameters, signal: AbortSignal): Promise<ListedKeys> =>
+  entriesFrom({ keys: "true", ...selection }, signal);
+
+/** The first text after all that begin with `prefix`, whose last character is ASCII. */
+export const pastPrefix = (prefix: string): string =>
+  prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
+
+/** The `start` of the page that follows. Undefined after the last page. */
+export function startAfterPage({ rows, prefixes = [], cursor }: ListedKeys): string | undefined {
+  if (cursor === undefined) return undefined;
+  const ends = [
+    ...rows.slice(-1).map(({ key }) => `${key}\u0001`),
+    ...prefixes.slice(-1).map(pastPrefix),
+  ];
+  return ends.sort(compareAsNodes).at(-1);
+}
+
+/** Selects one key. A listing takes every key, but a path cannot name `..`. */
+export const onlyKey = (key: string): QueryParameters => ({ start: key, end: `${key}\u0001` });
+
+export const entryFrom = async (key: string, signal: AbortSignal): Promise<JsonEntry | undefined> =>
+  (await entriesFrom(onlyKey(key), signal)).rows[0];
+
+export async function countBelow(prefix: string, signal: AbortSignal): Promise<number> {
+  const path = withQuery(dataPath("/v1/kv"), { prefix, count: "true" });
+  return (await askNode<{ count: number }>(path, { signal })).count;
+}
+
+export function pageTransaction(signal: AbortSignal): Transaction {
+  return new Transaction((body) => {
+    const isRead = body.then.every((each) => /^(?:get|range)$/.test((each as { op: string }).op));
+    return (isRead ? askNode : change)(dataPath("/v1/txn"), { method: "POST", body, signal });
+  }, plainView);
+}
+
+/** Resolves to false if a condition does not hold. */
+export async function committed(
+  plan: { readonly when: readonly Condition[]; readonly do: readonly Operation[] },
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (
+    await pageTransaction(signal)
+      .when(...plan.when)
+      .do(...plan.do)
+      .commit()
+  ).succeeded;
+}

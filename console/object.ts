@@ -1,0 +1,119 @@
+/** One object: its state, its rows and its pending calls. The view follows their changes. */
+
+import {
+  deletionPlace,
+  objectDeletionOf,
+  recordKey,
+  tombstone,
+} from "../client/objects/call-rows.ts";
+import { purgeStep } from "../client/objects/purge.ts";
+import type { JsonEntry } from "../client/values/entry.ts";
+import { tabMayWrite } from "./access.ts";
+import { nodeTimeMs } from "./api.ts";
+import { callColumns, callsOfObject, pendingCallIn } from "./calls.ts";
+import { h, nameLink, replace, searchField, setText, type LiveRow } from "./dom.ts";
+import { countText, keyText } from "./format.ts";
+import { committed, entryFrom, keysFrom, onlyKey, pageTransaction } from "./listing.ts";
+import { LiveParts, pageLines, type TablePage } from "./paged-table.ts";
+import { PreviewReader } from "./preview.ts";
+import { valuePanel } from "./value-panel.ts";
+import { valueIn } from "./value.ts";
+import { confirmed, go, trail, viewAddress, type OpenView, type View } from "./view.ts";
+
+const callTables = {
+  alarm: "Alarms",
+  message: "Received messages",
+  outgoing: "Outgoing messages and jobs",
+  deletion: "Expiry",
+} as const;
+
+export function objectView({ query, signal }: OpenView, kind: string, id: string): View {
+  const key = `${kind}/${id}`;
+  const parts = new LiveParts(signal);
+  const begin = query.get("begin") ?? "";
+  const values = new PreviewReader(signal);
+  const readRows = async (cursor: string | undefined, visible: AbortSignal): Promise<TablePage> => {
+    const page = await keysFrom(
+      { prefix: `${key}/${begin}`, limit: String(pageLines), cursor },
+      visible,
+    );
+    const lines = page.rows.map(({ key: name, revision }): LiveRow => [
+      `${name} ${revision}`,
+      nameLink(viewAddress("key", { name }), name.slice(key.length + 1)),
+      () => values.cell(name),
+      countText(revision),
+    ]);
+    return { lines, cursor: page.cursor };
+  };
+  const calls = (Object.keys(callTables) as (keyof typeof callTables)[]).map((type) =>
+    parts.table({
+      label: callTables[type],
+      columns: callColumns,
+      read: callsOfObject(parts, { kind, id, type }),
+    }),
+  );
+  const filter = (text: string): void => go("objects", { kind, id, begin: text });
+  const empty = begin === "" ? "This object has no rows." : "No row begins with this text.";
+  const above = [
+    ["Objects", viewAddress("objects")],
+    [kind, viewAddress("objects", { kind })],
+  ] as const;
+  return {
+    title: key,
+    heading: trail(above, id),
+    body: [
+      parts.said,
+      h("h2", "State"),
+      statePanel(parts, kind, id),
+      h("div.calls", ...calls),
+      h("h2", "Rows"),
+      h("div.tools", searchField("Only rows that begin with", begin, filter)),
+      parts.table({ label: "Rows", columns: ["Row", "Value", "Revision"], empty, read: readRows }),
+    ],
+  };
+}
+
+function statePanel(parts: LiveParts, kind: string, id: string): HTMLElement {
+  const key = `${kind}/${id}`;
+  const [panel, status] = [h("div"), h("div.status", "Reading…")];
+  const remove = parts.button("Delete object…", keyText(key), () =>
+    deleteObject(kind, id, parts.signal),
+  );
+  remove.classList.add("danger");
+  const actions = h("div.pager", { hidden: true }, remove);
+  let shown: JsonEntry | undefined;
+  const read = async (signal: AbortSignal) => {
+    // The state may be large, so it is read again only if it has changed.
+    const [listed] = (await keysFrom(onlyKey(key), signal)).rows;
+    const entry = listed?.revision === shown?.revision ? shown : await entryFrom(key, signal);
+    return { entry, isWritable: await tabMayWrite(`${kind}/`) };
+  };
+  const show = ({ entry, isWritable }: Awaited<ReturnType<typeof read>>): void => {
+    const isLiving = entry !== undefined && entry.value !== tombstone;
+    const tell = (said: HTMLElement): void => replace(parts.said, said);
+    if (entry !== shown) replace(panel, isLiving && valuePanel(key, valueIn(entry), tell));
+    shown = entry;
+    actions.hidden = !(isLiving && isWritable);
+    const absent =
+      entry === undefined
+        ? "This object has no stored state."
+        : "This object is deleted. Its rows and alarms are being removed.";
+    setText(status, isLiving ? "" : absent);
+  };
+  parts.follow(read, show, status);
+  return h("div", panel, status, actions);
+}
+
+async function deleteObject(kind: string, id: string, signal: AbortSignal) {
+  const name = keyText(`${kind}/${id}`);
+  const text = "Its state, its rows and its alarms are deleted. This cannot be undone.";
+  if (!(await confirmed({ title: `Delete ${name}?`, text, action: "Delete", word: keyText(id) })))
+    return null;
+  const place = deletionPlace(kind, id);
+  const record = await entryFrom(recordKey(place), signal);
+  const plan = objectDeletionOf(place, record ? pendingCallIn(record) : null, nodeTimeMs());
+  if (!(await committed(plan, signal))) return false;
+  // A service finishes this if the page is closed. But perhaps none is running.
+  while (!(await purgeStep({ txn: () => pageTransaction(signal) }, kind, id)));
+  return `Deleted ${name}.`;
+}

@@ -1,0 +1,179 @@
+/** The kinds of objects, and the objects and pending calls of one kind. They are read from their keys, so any node shows them. */
+
+import { indexPrefix, tombstone } from "../client/objects/call-rows.ts";
+import { idProblem, kindForm, kindNameProblem } from "../client/objects/object-id.ts";
+import { compareAsNodes } from "../client/values/key-order.ts";
+import { readableBelow } from "./access.ts";
+import { callColumns, callsOfKind } from "./calls.ts";
+import { h, nameLink, searchField, type LiveRow } from "./dom.ts";
+import { countText } from "./format.ts";
+import { countBelow, entryFrom, keysFrom, startAfterPage, type ListedKeys } from "./listing.ts";
+import { objectView } from "./object.ts";
+import {
+  choiceBar,
+  choiceIn,
+  countLink,
+  LiveParts,
+  pageLines,
+  type TablePage,
+} from "./paged-table.ts";
+import { PreviewReader } from "./preview.ts";
+import { errorNote, go, trail, viewAddress, type OpenView, type View } from "./view.ts";
+
+const sections = {
+  objects: "Objects",
+  waiting: "Waiting calls",
+  outgoing: "Outgoing",
+  failed: "Failed calls",
+} as const;
+
+const lanes = { waiting: "due.call", outgoing: "due.send", failed: "failed" } as const;
+const laneNames = Object.keys(lanes) as (keyof typeof lanes)[];
+
+/** The numbers of calls, in the order of `laneNames`. */
+const callCounts = (kind: string, signal: AbortSignal): Promise<number[]> =>
+  Promise.all(laneNames.map((name) => countBelow(indexPrefix(kind, lanes[name]), signal)));
+
+export function objectsView(view: OpenView): View {
+  const [kind, id] = [view.query.get("kind"), view.query.get("id")];
+  if (!kind) return allKinds(view);
+  const problem = kindNameProblem(kind) ?? (id && idProblem(id));
+  if (problem) return { title: "Invalid address", body: [errorNote(new Error(problem))] };
+  return id ? objectView(view, kind, id) : oneKind(view, kind);
+}
+
+// ------------------------------------------------------------------ all kinds
+
+/**
+ * No list of kinds exists. A top folder counts as one if it has pending calls or remembered results, or if its first key
+ * has a JSON object.
+ */
+async function isKind(name: string, signal: AbortSignal): Promise<boolean> {
+  const [own, first] = await Promise.all([
+    keysFrom({ prefix: `${name}//`, limit: "1" }, signal),
+    keysFrom({ prefix: `${name}/`, delimiter: "/", limit: "1" }, signal),
+  ]);
+  if (own.rows.length > 0) return true;
+  const { contentType, value = "" } =
+    (first.rows[0] && (await entryFrom(first.rows[0].key, signal))) ?? {};
+  return contentType === "application/json" && (value.startsWith("{") || value === tombstone);
+}
+
+/** A page of the top folders that have the name of a kind, and that the token may read. `start` is the first possible one. */
+async function foldersFrom(start: string, signal: AbortSignal) {
+  const names: string[] = [];
+  for (const prefix of await readableBelow("")) {
+    if (compareAsNodes(prefix, start) < 0 && !start.startsWith(prefix)) continue;
+    const selection = { prefix, start, delimiter: "/", limit: "1000" };
+    const page: ListedKeys = prefix.includes("/")
+      ? { rows: [], prefixes: [prefix] }
+      : await keysFrom(selection, signal);
+    const { prefixes = [] } = page;
+    for (const folder of prefixes.filter(
+      (each) => each.endsWith("/") && kindForm.test(each.slice(0, -1)),
+    )) {
+      if (names.length === pageLines) return { names, start: folder };
+      names.push(folder.slice(0, -1));
+    }
+    if (page.cursor !== undefined) return { names, start: startAfterPage(page) };
+  }
+  return { names, start: undefined };
+}
+
+function allKinds({ signal }: OpenView): View {
+  const verdicts = new Map<string, boolean>();
+  const linesOf = async (kind: string, visible: AbortSignal): Promise<LiveRow[]> => {
+    if (!verdicts.has(kind)) verdicts.set(kind, await isKind(kind, visible));
+    if (!verdicts.get(kind)) return [];
+    const counts = await callCounts(kind, visible);
+    const numbers = laneNames.map((show, at) =>
+      countLink(countText(counts[at] ?? 0), {
+        href: viewAddress("objects", { kind, show }),
+        show,
+        name: kind,
+      }),
+    );
+    return [[kind, nameLink(viewAddress("objects", { kind }), kind), ...numbers]];
+  };
+  const read = async (cursor: string | undefined, visible: AbortSignal): Promise<TablePage> => {
+    const { names, start } = await foldersFrom(cursor ?? "", visible);
+    const lines = await Promise.all(names.map((kind) => linesOf(kind, visible)));
+    return { lines: lines.flat(), cursor: start };
+  };
+  const open = (text: string): void => {
+    const [kind, id] = text.split(/\/(.*)/s);
+    go("objects", { kind, id });
+  };
+  const columns = ["Kind", ...laneNames.map((name) => sections[name])];
+  const empty = "There are no objects here.";
+  return {
+    title: "Objects",
+    body: [
+      h("div.tools", searchField("Go to a kind, or to kind/id", "", open)),
+      new LiveParts(signal).table({ label: "Kinds", columns, empty, read }),
+    ],
+  };
+}
+
+// ------------------------------------------------------------------ one kind
+
+const emptyTexts = {
+  waiting: "No alarm, message or deletion waits for its time.",
+  outgoing: "No message or job is on its way to another shard.",
+  failed: "No call has failed.",
+};
+
+function oneKind({ query, signal }: OpenView, kind: string): View {
+  const section = choiceIn(sections, query.get("show"));
+  const begin = query.get("begin") ?? "";
+  const [bar, showCount] = choiceBar(sections, section, (show) =>
+    viewAddress("objects", { kind, show }),
+  );
+  const [parts, states] = [new LiveParts(signal), new PreviewReader(signal)];
+  const showCounts = (counts: readonly number[]): void =>
+    laneNames.forEach((name, at) => showCount(name, countText(counts[at] ?? 0)));
+  // The table below reports the errors.
+  parts.follow((visible) => callCounts(kind, visible), showCounts, h("div"));
+
+  const readObjects = async (
+    start: string | undefined,
+    visible: AbortSignal,
+  ): Promise<TablePage> => {
+    // An object with rows has two entries: its state and its folder.
+    const limit = String(2 * pageLines + 2);
+    const selection = { prefix: `${kind}/${begin}`, delimiter: "/", start, limit };
+    const page = await keysFrom(selection, visible);
+    const { rows } = page;
+    const lines = rows.slice(0, pageLines).map(({ key, revision }): LiveRow => {
+      const id = key.slice(kind.length + 1);
+      const link = nameLink(viewAddress("objects", { kind, id }), id);
+      return [`${key} ${revision}`, link, () => states.cell(key), countText(revision)];
+    });
+    return { lines, cursor: rows[pageLines]?.key ?? startAfterPage(page) };
+  };
+  const filter = (text: string): void => go("objects", { kind, begin: text.replace(/\/.*/s, "") });
+  const content =
+    section === "objects"
+      ? [
+          h("div.tools", searchField("Only ids that begin with", begin, filter)),
+          parts.table({
+            label: "Objects",
+            columns: ["Id", "State", "Revision"],
+            empty: "There are no objects here.",
+            read: readObjects,
+          }),
+        ]
+      : [
+          parts.table({
+            label: sections[section],
+            columns: ["Object", ...callColumns],
+            empty: emptyTexts[section],
+            read: callsOfKind(parts, kind, lanes[section]),
+          }),
+        ];
+  return {
+    title: kind,
+    heading: trail([["Objects", viewAddress("objects")]], kind),
+    body: [bar, parts.said, ...content],
+  };
+}

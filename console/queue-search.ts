@@ -1,0 +1,92 @@
+/**
+ * Finds queues. No list of them exists: a queue is the keys of its jobs, and its name may have any number of slashes.
+ *
+ * The search lists keys with the delimiter `/due/0`, because the time in a token begins with 0. So all jobs of a queue are one
+ * entry. It jumps over the values of jobs. It also jumps over a folder that fills a whole page without a queue, and reports that.
+ */
+
+import { duePrefix, failedQueue, jobValueKey } from "../server/state/commands/job-rows.ts";
+import { compareAsNodes } from "../client/values/key-order.ts";
+import type { QueryParameters } from "./api.ts";
+import { pastPrefix, startAfterPage, type ListedKeys } from "./listing.ts";
+
+export interface FoundQueues {
+  readonly names: readonly string[];
+  /** Large folders. Only queues with the name of such a folder were looked for. */
+  readonly skipped: readonly string[];
+  /** The key at which the search continues. Undefined if it has ended. */
+  readonly start: string | undefined;
+}
+
+interface QueueSearch {
+  /** The search covers the keys that begin with one of these texts. They are sorted, and none begins with another. */
+  readonly prefixes: readonly string[];
+  readonly start: string | undefined;
+  readonly namesMax: number;
+}
+
+const delimiter = `${duePrefix("")}0`;
+const limit = "1000";
+/** After this many listings, the search pauses. */
+const listingsMax = 30;
+
+/** The deepest folder that has both keys. */
+function commonFolder(first: string, last: string): string {
+  let at = 0;
+  while (at < first.length && first[at] === last[at]) at++;
+  return first.slice(0, at).replace(/[^/]*$/, "");
+}
+
+/** The queue of a group or key of jobs. Null for another entry. Failed jobs belong to the queue that they come from. */
+function queueIn(entry: string): string | null {
+  const at = entry.indexOf(delimiter);
+  if (at < 1 || !/^(?:\d{13}-[\w-]+)?$/.test(entry.slice(at + delimiter.length))) return null;
+  const [name, suffix] = [entry.slice(0, at), failedQueue("")];
+  return (name.endsWith(suffix) && name.slice(0, -suffix.length)) || name;
+}
+
+/** `list` lists keys without their values. */
+export async function searchQueues(
+  list: (selection: QueryParameters) => Promise<ListedKeys>,
+  { prefixes, start: first = "", namesMax }: QueueSearch,
+): Promise<FoundQueues> {
+  const names = new Set<string>();
+  const skipped: string[] = [];
+  const found = (start?: string): FoundQueues => ({ names: [...names], skipped, start });
+  let listings = 0;
+
+  /** The key at which the search continues after a full page that lies in `folder` and has no jobs. */
+  const jumpOver = (folder: string, last: string): string => {
+    if (folder.endsWith(jobValueKey("", ""))) return pastPrefix(folder);
+    if (!skipped.includes(folder)) skipped.push(folder);
+    const queue = folder.slice(0, -1);
+    const own = [queue, failedQueue(queue)].map(duePrefix);
+    return own.find((jobs) => compareAsNodes(last, jobs) < 0) ?? pastPrefix(folder);
+  };
+
+  for (const prefix of prefixes) {
+    let start = compareAsNodes(first, prefix) > 0 ? first : prefix;
+    while (start.startsWith(prefix)) {
+      if (listings++ === listingsMax) return found(start);
+      const page = await list({ prefix, start, delimiter, limit });
+      const entries = [...page.rows.map(({ key }) => key), ...(page.prefixes ?? [])].sort(
+        compareAsNodes,
+      );
+      let jobs: string | null = null;
+      for (const entry of entries) {
+        const name = queueIn(entry);
+        if (name === null) continue;
+        if (!names.has(name) && names.size === namesMax) return found(entry);
+        names.add(name);
+        jobs = entry.slice(0, entry.indexOf(delimiter) + delimiter.length);
+      }
+      const next = startAfterPage(page);
+      if (next === undefined) break;
+      const last = entries.at(-1) ?? "";
+      const folder = commonFolder(entries[0] ?? "", last);
+      if (jobs !== null) start = pastPrefix(jobs);
+      else start = folder.length > prefix.length ? jumpOver(folder, last) : next;
+    }
+  }
+  return found();
+}

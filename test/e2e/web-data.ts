@@ -1,0 +1,95 @@
+/** Jobs and objects in every state, for the tests and pictures of the console. No service runs, so they stay as they are. */
+
+import { connect, type Client } from "../../client/client.ts";
+import { callWrites, type CallPlace, type StoredCall } from "../../client/objects/call-rows.ts";
+import type { ClusterNode } from "./cluster.ts";
+import type { Scope } from "./scope.ts";
+
+const contentType = "application/json";
+const minuteMs = 60_000;
+
+function clientAt(scope: Scope, node: ClusterNode, keyspace = "default"): Client {
+  const kv = connect([`127.0.0.1:${node.httpPort}`]);
+  scope.onEnd(() => kv.close());
+  return kv.keyspace(keyspace);
+}
+
+/** Adds a job that fails at its first try. */
+async function addFailedJob(kv: Client, queue: string, value: string | Uint8Array): Promise<void> {
+  await kv.jobs(queue).add(value, { retry: [], contentType: "text/x-mail" });
+  await (await kv.jobs(queue).take({ wait: "10s" }))?.giveBack();
+}
+
+async function addJobs(kv: Client, node: ClusterNode, keyspace: string): Promise<void> {
+  const mails = kv.jobs("mail/eu");
+  await addFailedJob(kv, mails.name, "to <b>Dan</b>");
+  await addFailedJob(kv, mails.name, Uint8Array.of(255, 0, 1));
+  await mails.add("to Cy");
+  // A client would renew the lease.
+  await node.ask("POST", `/keyspaces/${keyspace}/v1/jobs/mail%2Feu/take`, {
+    headers: { "Content-Type": contentType },
+    body: '{"ttl":"10m","wait":"10s"}',
+  });
+  await mails.add("to Ada");
+  await mails.add("to Bob", { delay: "1h" });
+  await kv.jobs("{resize}").add('{"picture":7}');
+}
+
+async function addObjects(kv: Client): Promise<void> {
+  const put = (key: string, value: object) => kv.put(key, JSON.stringify(value), { contentType });
+  const call = (place: Omit<CallPlace, "kind">, minutes: number, rest: Omit<StoredCall, "at">) => {
+    const after = { at: Date.now() + minutes * minuteMs, ...rest };
+    const writes = callWrites(
+      { kind: "show", ...place },
+      { before: null, after, delayMs: minutes * minuteMs },
+    );
+    return kv
+      .txn()
+      .do(...writes)
+      .commit();
+  };
+  const id = "hamlet";
+  const failure = {
+    isFailed: true,
+    attempt: 6,
+    error: "Error: the printer is out of paper",
+  } as const;
+  await Promise.all([
+    put("show/hamlet", { sold: 1 }),
+    put("show/<b>lear", { sold: 0 }),
+    put("account/ada", { cents: 4_150 }),
+    kv.put("notes/1", "not an object"),
+    ...Array.from({ length: 30 }, (_, at) =>
+      put(`show/hamlet/A${at + 10}`, { user: "ada", isSold: at === 0 }),
+    ),
+    call({ id, type: "alarm", name: "A11" }, 10, { method: "release", args: ["A11"] }),
+    call({ id, type: "alarm", name: "A10" }, -5, {
+      method: "print",
+      args: ["<b>A10</b>"],
+      ...failure,
+    }),
+    call({ id, type: "message", name: "5f2c".repeat(8) }, 1, {
+      method: "refund",
+      args: ["A12", 40],
+      attempt: 2,
+      error: "Error: no such payment",
+    }),
+    call({ id, type: "outgoing", name: "9d41".repeat(8) }, 2, {
+      method: "deposit",
+      args: [40],
+      to: { kind: "account", id: "ada" },
+    }),
+    call({ id, type: "deletion", name: "" }, 30 * 24 * 60, { method: "", args: [] }),
+  ]);
+}
+
+/** The queues `mail/eu` and `{resize}`, and the kinds `account` and `show`. */
+export async function addJobsAndObjects(
+  scope: Scope,
+  node: ClusterNode,
+  keyspace = "default",
+): Promise<Client> {
+  const kv = clientAt(scope, node, keyspace);
+  await Promise.all([addJobs(kv, node, keyspace), addObjects(kv)]);
+  return kv;
+}
