@@ -1,7 +1,4 @@
-/**
- * An order and its mail. A method cannot wait for a mail server, so it writes a key in the same step, and one elected
- * node sends a mail for each of these keys.
- */
+/** An order and its mail. A method cannot wait for a mail server, so it adds a job in the same commit, and any node does it. */
 
 import { object, serve } from "kv/service";
 
@@ -9,23 +6,17 @@ const order = object(
   "order",
   { status: "new" },
   {
-    place(self, address: string) {
-      if (self.state.status !== "new") return self.state.status;
-      self.also(`todo/mail/${self.id}`, { to: address, text: `Order ${self.id} is on its way.` });
-      return (self.state.status = "placed");
+    place({ id, state, addJob }, address: string) {
+      if (state.status !== "new") return state.status;
+      addJob("mail", { order: id, to: address, text: `Order ${id} is on its way.` });
+      return (state.status = "placed");
     },
   },
+  { sendsTo: ["mail"] },
 );
 
-const node = await serve([order]);
-for (;;) {
-  const duty = await node.kv.campaign("postman", `node ${node.id}`, { ttl: "3s" });
-  while (!duty.signal.aborted) {
-    for await (const mail of node.kv.list({ prefix: "todo/mail/" })) {
-      // Here is a `fetch` to the mail provider, with `mail.key` as its idempotency key.
-      console.log(`node ${node.id} sends ${mail.text()}`);
-      await node.kv.delete(mail.key);
-    }
-    await new Promise((later) => setTimeout(later, 200));
-  }
-}
+const service = await serve([order]);
+await service.kv.jobs("mail").work((job) => {
+  // Here is a `fetch` to the mail provider. A job may be done twice, so the order is its idempotency key.
+  console.log(`node ${service.id} sends ${job.text()}`);
+});

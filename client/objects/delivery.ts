@@ -33,6 +33,8 @@ import {
   type StoredCall,
 } from "./call-rows.ts";
 import type { Kind } from "./kind.ts";
+import { unreadableCall } from "./noted-reads.ts";
+import { idProblem } from "./object-id.ts";
 
 interface DeliveryClient {
   txn(): Transaction<[], [], false>;
@@ -104,7 +106,7 @@ async function recordAt(
     .commit();
   const [record, isDelayed] = [results[0].entry, results[1].entry !== undefined];
   if (record === undefined) return { call: null, isDelayed };
-  const stored = storedCallIn(record.text()) ?? { at: 0, method: "", args: [] };
+  const stored = storedCallIn(record.text()) ?? unreadableCall;
   const { kind, id, type, name } = place;
   return { call: { ...stored, kind, id, type, name, revision: record.revision }, isDelayed };
 }
@@ -151,5 +153,5 @@ function isTarget(to: unknown): to is CallTarget {
   if (typeof to !== "object" || to === null) return false;
   const { kind, id, queue, value } = to as Readonly<Record<string, unknown>>;
   if ("queue" in to) return typeof queue === "string" && typeof value === "string";
-  return typeof kind === "string" && typeof id === "string" && /^[^/]+$/.test(id);
+  return typeof kind === "string" && idProblem(id) === null;
 }

@@ -65,7 +65,8 @@ export class MethodRun {
     if (isThenable(returned)) {
       // Nothing else handles the promise if it rejects.
       returned.then(undefined, () => {});
-      const advice = 'Methods have to return at once; see "Effects outside" in the manual.';
+      const advice =
+        "Methods have to return at once; to do work later, add a job with `self.addJob`.";
       throw callError("internal", `${label} is async. ${advice}`);
     }
     const result = checkedJson(returned, `the result of ${label}`);

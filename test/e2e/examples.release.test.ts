@@ -122,8 +122,32 @@ scenario("mail", async (scope) => {
   assert.is(await call(members[2], "order/7/place", "ada@example.org"), "placed");
   await printed(
     members,
-    /^node \d sends \{"to":"ada@example\.org","text":"Order 7 is on its way\."\}$/m,
+    /^node \d sends \{"order":"7","to":"ada@example\.org","text":"Order 7 is on its way\."\}$/m,
   );
+});
+
+scenario("seats", async (scope) => {
+  const [first, second, third] = await start(scope, "seats");
+  await call(first, "show/hamlet/hold", "A1", "ada");
+  assert.match(String(await call(second, "show/hamlet/hold", "A1", "bob")), /^409 .*"taken"/);
+  assert.match(String(await call(second, "show/hamlet/hold", "A2", 7)), /^400 .*"args\[1\]"/);
+  await call(second, "show/hamlet/hold", "A2", "bob", 200);
+  await call(third, "show/hamlet/buy", "A1", "ada");
+  const seats = async () => JSON.stringify(await call(third, "show/hamlet/seats"));
+  await until("the hold has ended", formationMs, async () => !(await seats()).includes("bob"));
+  assert.is(await seats(), JSON.stringify([["A1", { user: "ada", isSold: true }]]));
+});
+
+scenario("transfers", async (scope) => {
+  const [first, second, third] = await start(scope, "transfers");
+  assert.is(await call(first, "account/ada/deposit", 100), 100);
+  assert.is(await call(second, "account/ada/transfer", "bob", 30), 70);
+  assert.match(String(await call(second, "account/ada/transfer", "bob", 71)), /^409 .*too_little/);
+  assert.match(String(await call(second, "account/ada/transfer", "a/b", 1)), /^400 /);
+  await until("the money has arrived", formationMs, async () => {
+    return (await call(third, "account/bob/balance")) === 30;
+  });
+  assert.is(await call(third, "account/ada/balance"), 70);
 });
 
 scenario("a service reads the variables of flags without a value", async (scope) => {
@@ -147,6 +171,14 @@ test("the manual begins with the counter", () => {
   ).split("*/\n\n");
   const lastLine = /```typescript\n(if \(import.*\n)```/.exec(page?.text ?? "")?.[1] ?? "";
   assert.is(partitioned, code.replace(/^if \(import.*\n/m, lastLine), "only the last line differs");
+});
+
+test("the page about messages shows the examples as they are", () => {
+  const page = manualPages().find(({ path }) => path === "docs/messages.md");
+  for (const name of ["transfers", "mail"]) {
+    const [, code] = readFileSync(join(root, `examples/${name}.ts`), "utf8").split("*/\n\n");
+    assert.ok(page?.text.includes(`\`\`\`typescript\n// ${name}.ts\n${code}\`\`\``), name);
+  }
 });
 
 test.run();
