@@ -230,6 +230,10 @@ const sim: Record<string, Program> = {
     summary: "the example services, with as many seeds as the argument says",
     command: ["node", "test/lab/run-stories.ts"],
   },
+  examples: {
+    summary: "seats and transfers under faults, with and without shards: --seeds A-B, or --seed N",
+    command: ["bun", "test/lab/examples/run.ts"],
+  },
   bugs: {
     summary: "plants known bugs in a copy of the source; the simulators have to find each",
     command: ["node", "test/sim/bite.ts"],

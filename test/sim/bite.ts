@@ -30,6 +30,7 @@ const simulators = {
   client: [join(root, installedBun), "test/lab/client/run.ts"],
   keyspaces: [join(root, installedBun), "test/sim/groups/run.ts"],
   shards: [join(root, installedBun), "test/lab/shards/run.ts"],
+  examples: [join(root, installedBun), "test/lab/examples/run.ts"],
 } as const;
 
 interface Found {
@@ -56,7 +57,7 @@ function plant(directory: string, bug: PlantedBug): void {
 function look(bug: PlantedBug): Found {
   const directory = mkdtempSync(join(tmpdir(), "kv-planted-"));
   try {
-    for (const part of [...packageSources, "test", "package.json"]) {
+    for (const part of [...packageSources, "examples", "test", "package.json"]) {
       cpSync(join(root, part), join(directory, part), { recursive: true });
     }
     symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
@@ -68,7 +69,11 @@ function look(bug: PlantedBug): Found {
       ["-c", search, ...simulators[bug.simulator ?? "nodes"]],
       {
         ...{ cwd: directory, encoding: "utf8", timeout: wallMsMax, maxBuffer: 64 << 20 },
-        env: { ...process.env, KV_SIM_LEASES: bug.simulator === "leases" ? "1" : "0" },
+        env: {
+          ...process.env,
+          KV_SIM_LEASES: bug.simulator === "leases" ? "1" : "0",
+          KV_STORY: bug.story ?? "",
+        },
       },
     );
     const seconds = (performance.now() - started) / 1_000;
@@ -135,7 +140,7 @@ if (write) {
     "",
     `Each is put into a copy of the source; the simulator looks for it from seed 1 on, for ${seedsMax} seeds`,
     `or ${cpuSecondsMax} seconds of processor time at the most. \`npm run sim -- bugs --write\` makes this table.`,
-    "Bugs whose names begin with `client:` are found by `npm run sim -- client`, those with `keyspaces:` by `npm run sim -- keyspaces`, those with `shards:` by `npm run sim -- shards`, bugs of the read lease by `npm run sim -- leases`, all others by `npm run sim -- nodes`.",
+    "Bugs whose names begin with `client:` are found by `npm run sim -- client`, those with `keyspaces:` by `npm run sim -- keyspaces`, those with `shards:` by `npm run sim -- shards`, those with `examples:` by `npm run sim -- examples`, bugs of the read lease by `npm run sim -- leases`, all others by `npm run sim -- nodes`.",
     "",
     "| bug | file | found by seed | seconds | what the simulator says |",
     "| --- | --- | --: | --: | --- |",

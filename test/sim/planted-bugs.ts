@@ -5,6 +5,7 @@
 
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
+import { plantedExampleBugs } from "./planted-example-bugs.ts";
 import { plantedHistoryBugs } from "./planted-history-bugs.ts";
 import { plantedKeyspaceBugs } from "./planted-keyspace-bugs.ts";
 import { plantedLeaseBugs } from "./planted-lease-bugs.ts";
@@ -26,7 +27,9 @@ export interface PlantedBug extends SourceChange {
   /** Where a second line of defence would hide it. */
   readonly also?: SourceChange;
   /** The simulator that has to find it. Default: that of the nodes. */
-  readonly simulator?: "client" | "keyspaces" | "leases" | "shards";
+  readonly simulator?: "client" | "examples" | "keyspaces" | "leases" | "shards";
+  /** With the simulator `examples`: the story that has to find it. */
+  readonly story?: string;
 }
 
 export const plantedBugs: readonly PlantedBug[] = [
@@ -382,4 +385,5 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...plantedClientBugs,
   ...plantedKeyspaceBugs,
   ...plantedShardBugs,
+  ...plantedExampleBugs,
 ];
