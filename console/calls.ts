@@ -3,6 +3,7 @@
 import {
   callsPrefix,
   indexPrefix,
+  pendingCallOf,
   placeOfIndexKey,
   recordKey,
   recordPrefix,
@@ -13,7 +14,6 @@ import {
   type CallType,
   type PendingCall,
 } from "../client/objects/call-rows.ts";
-import { pendingCallOf } from "../client/objects/purge.ts";
 import { entryOfJson, type JsonEntry } from "../client/values/entry.ts";
 import { tabMayWrite } from "./access.ts";
 import { nodeTimeMs } from "./api.ts";

@@ -6,6 +6,7 @@ import {
   type Condition,
   type Operation,
 } from "../client/keys/transaction.ts";
+import { commitPlan } from "../client/objects/call-rows.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
 import { compareAsNodes } from "../client/values/key-order.ts";
 import { askNode, change, withQuery, type QueryParameters } from "./api.ts";
@@ -62,10 +63,5 @@ export async function committed(
   plan: { readonly when: readonly Condition[]; readonly do: readonly Operation[] },
   signal: AbortSignal,
 ): Promise<boolean> {
-  return (
-    await pageTransaction(signal)
-      .when(...plan.when)
-      .do(...plan.do)
-      .commit()
-  ).succeeded;
+  return (await commitPlan({ txn: () => pageTransaction(signal) }, plan)) !== null;
 }

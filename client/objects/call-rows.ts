@@ -19,7 +19,9 @@
  * The record is the truth. An index key that does not match its record can be deleted.
  */
 
-import type { Condition, Operation } from "../keys/transaction.ts";
+import type { Condition, Operation, Transaction } from "../keys/transaction.ts";
+import type { CallOptions } from "../requests/options.ts";
+import type { Entry } from "../values/entry.ts";
 import { objectIn } from "../values/error.ts";
 
 /** A `message` has reached its receiver. An `outgoing` message or job is still stored with its sender. */
@@ -72,6 +74,21 @@ export type PendingCall = CallPlace & StoredCall & { readonly revision: number }
 export interface CallPlan {
   readonly when: readonly Condition<string>[];
   readonly do: readonly Operation<string>[];
+}
+
+export interface PlanClient {
+  txn(): Transaction;
+}
+
+/** Resolves to the revision of the writes, or to null if a condition has failed. */
+export async function commitPlan(
+  kv: PlanClient,
+  plan: { readonly when: readonly Condition[]; readonly do: readonly Operation[] },
+  options: CallOptions = {},
+): Promise<number | null> {
+  const transaction = kv.txn().when(...plan.when);
+  const { succeeded, revision } = await transaction.do(...plan.do).commit(options);
+  return succeeded ? revision : null;
 }
 
 /** The end of a try to run or to deliver a pending call. An outage is no such end: the promise rejects. */
@@ -149,6 +166,22 @@ export function storedCallIn(json: string): StoredCall | null {
   const isTime = Number.isInteger(at) && Number(at) >= 0 && Number(at) < 10 ** timeDigits;
   if (!isTime || typeof method !== "string" || !Array.isArray(args)) return null;
   return fields as unknown as StoredCall;
+}
+
+/** Takes the place of a value that is no record, so that it can be shown, failed, replaced and removed. */
+const unreadable = { at: 0, method: "", args: [], error: "the record cannot be read" } as const;
+
+export const isUnreadableCall = (call: StoredCall): boolean => call.args === unreadable.args;
+
+export function pendingCallAt(place: CallPlace, json: string, revision: number): PendingCall {
+  const { kind, id, type, name } = place;
+  return { ...(storedCallIn(json) ?? unreadable), kind, id, type, name, revision };
+}
+
+/** Null if the key is not that of a record. */
+export function pendingCallOf(record: Entry): PendingCall | null {
+  const place = placeOfRecordKey(record.key);
+  return place && pendingCallAt(place, record.text(), record.revision);
 }
 
 /** A `PendingCall` is a `StoredCall` too, but its place and revision are not stored. */

@@ -20,11 +20,12 @@ import type { Operation, Transaction } from "../keys/transaction.ts";
 import { KvError } from "../values/error.ts";
 import {
   callWrites,
+  commitPlan,
   delayKey,
+  pendingCallAt,
   recordKey,
   recordPrefix,
   replacingCall,
-  storedCallIn,
   type CallPlace,
   type CallPlan,
   type CallTarget,
@@ -33,7 +34,6 @@ import {
   type StoredCall,
 } from "./call-rows.ts";
 import type { Kind } from "./kind.ts";
-import { unreadableCall } from "./noted-reads.ts";
 import { idProblem } from "./object-id.ts";
 
 interface DeliveryClient {
@@ -85,13 +85,13 @@ async function deliver(kv: DeliveryClient, first: PendingCall, to: CallTarget): 
       when: [{ key, revision: receipt.revision }],
       do: [{ op: "put", key, value: done, contentType }, ...arrivalWrites(first, to)],
     };
-    if (!receipt.isDone && (await commit(kv, arrival)) === null) continue;
+    if (!receipt.isDone && (await commitPlan(kv, arrival)) === null) continue;
     const delivered: StoredCall = { ...call, isDelivered: true };
-    const revision: number | null = await commit(kv, replacingCall(call, delivered));
+    const revision: number | null = await commitPlan(kv, replacingCall(call, delivered));
     if (revision !== null) call = { ...call, ...delivered, revision };
   }
-  await commit(kv, { when: [], do: [{ op: "delete", key }] });
-  const isRemoved = call !== null && (await commit(kv, replacingCall(call, null))) !== null;
+  await commitPlan(kv, { when: [], do: [{ op: "delete", key }] });
+  const isRemoved = call !== null && (await commitPlan(kv, replacingCall(call, null))) !== null;
   return { is: isRemoved ? "done" : "gone" };
 }
 
@@ -106,9 +106,7 @@ async function recordAt(
     .commit();
   const [record, isDelayed] = [results[0].entry, results[1].entry !== undefined];
   if (record === undefined) return { call: null, isDelayed };
-  const stored = storedCallIn(record.text()) ?? unreadableCall;
-  const { kind, id, type, name } = place;
-  return { call: { ...stored, kind, id, type, name, revision: record.revision }, isDelayed };
+  return { call: pendingCallAt(place, record.text(), record.revision), isDelayed };
 }
 
 async function openReceipt(
@@ -124,16 +122,6 @@ async function openReceipt(
   if (opened.succeeded) return { revision: opened.results[0].revision, isDone: false };
   const { entry } = opened.results[0];
   return { revision: entry?.revision ?? -1, isDone: entry?.text() === done };
-}
-
-/** Resolves to the revision of the writes, or to null if a condition has failed. */
-async function commit(kv: DeliveryClient, plan: CallPlan): Promise<number | null> {
-  const { succeeded, revision } = await kv
-    .txn()
-    .when(...plan.when)
-    .do(...plan.do)
-    .commit();
-  return succeeded ? revision : null;
 }
 
 const receiptKey = (to: CallTarget, name: string): string =>

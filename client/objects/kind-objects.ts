@@ -15,10 +15,12 @@ import type { Entry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { compareAsNodes } from "../values/key-order.ts";
 import {
+  commitPlan,
   deletionPlace,
   indexKey,
   indexPrefix,
   objectDeletionOf,
+  pendingCallOf,
   placeOfIndexKey,
   placeOfRecordKey,
   recordKey,
@@ -31,7 +33,7 @@ import {
 } from "./call-rows.ts";
 import type { Kind, RowsOptions } from "./kind.ts";
 import { idProblem, kindNameProblem } from "./object-id.ts";
-import { pendingCallOf, purgeStep } from "./purge.ts";
+import { purgeStep } from "./purge.ts";
 import { rowBounds } from "./row-listing.ts";
 import { stateIn } from "./stored-json.ts";
 
@@ -228,11 +230,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   }
 
   async #commit(plan: CallPlan, options: CallOptions): Promise<boolean> {
-    const transaction = this.#kv
-      .txn()
-      .when(...plan.when)
-      .do(...plan.do);
-    return (await transaction.commit(options)).succeeded;
+    return (await commitPlan(this.#kv, plan, options)) !== null;
   }
 }
 

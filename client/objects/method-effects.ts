@@ -9,7 +9,7 @@
 import type { Operation } from "../keys/transaction.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
 import { callError } from "./call-error.ts";
-import { deletionPlace, recordKey } from "./call-rows.ts";
+import { deletionPlace, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallChange, CallPlace, PendingCall, StoredCall } from "./call-rows.ts";
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
 import type { PendingAlarm, Self } from "./kind.ts";
@@ -125,7 +125,7 @@ export class MethodEffects {
 
   alarm(name: unknown): PendingAlarm | undefined {
     const call = this.#current(this.#alarmPlace(this.#inputs("alarms.get").alarmName(name)));
-    if (call === null || call.isFailed) return undefined;
+    if (call === null || call.isFailed || isUnreadableCall(call)) return undefined;
     return { at: call.at, method: call.method, args: structuredClone(call.args) as unknown[] };
   }
 

@@ -6,16 +6,13 @@
  *   again. One row is enough, because a deletion removes all of them.
  */
 
-import { recordKey, storedCallIn, type CallPlace, type PendingCall } from "./call-rows.ts";
+import { pendingCallAt, recordKey, type CallPlace, type PendingCall } from "./call-rows.ts";
 import type { ObjectData, RowRange, StoredRow } from "./object-data.ts";
 
 export interface KeyRevision {
   readonly key: string;
   readonly revision: number;
 }
-
-/** Takes the place of a record that cannot be read, so that the record can be replaced. */
-export const unreadableCall = { at: 0, method: "", args: [], error: "unreadable record" } as const;
 
 export class NotedReads {
   /** In the order of the reads, and each key once. */
@@ -46,9 +43,7 @@ export class NotedReads {
     const row = this.#data.get(recordKey(place));
     if (row === null) return null;
     this.note(row);
-    const { kind, id, type, name } = place;
-    const stored = storedCallIn(row.json) ?? unreadableCall;
-    return { ...stored, kind, id, type, name, revision: row.revision };
+    return pendingCallAt(place, row.json, row.revision);
   }
 
   note({ key, revision }: KeyRevision): void {

@@ -12,9 +12,10 @@
 import type { Operation } from "../keys/transaction.ts";
 import { KvError, type RefusalJson } from "../values/error.ts";
 import { callError } from "./call-error.ts";
-import { delayKey, recordKey, type CallPlace, type Fired, type PendingCall } from "./call-rows.ts";
+import { delayKey, isUnreadableCall, recordKey } from "./call-rows.ts";
+import type { CallPlace, Fired, PendingCall } from "./call-rows.ts";
 import type { Called } from "./method-run.ts";
-import { unreadableCall, type KeyRevision } from "./noted-reads.ts";
+import type { KeyRevision } from "./noted-reads.ts";
 import type { CallAnswer, MethodCall, ObjectHost, OnceCall } from "./object-calls.ts";
 import type { ObjectData } from "./object-data.ts";
 import { ObjectRun, type AnyKind } from "./object-run.ts";
@@ -217,7 +218,7 @@ export class ObjectBatch {
     if (call.hasDelay && this.data.get(delayKey(place)) !== null) {
       return ending({ is: "early", call });
     }
-    if (call.args === unreadableCall.args) {
+    if (isUnreadableCall(call)) {
       const detail = `the value of ${recordKey(place)} is not a pending call; discard it`;
       return ending({ is: "thrown", call, error: callError("undecodable", detail), isFinal: true });
     }

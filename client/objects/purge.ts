@@ -10,19 +10,17 @@
  * Messages, receipts and remembered results stay, because other objects and callers rely on them.
  */
 
-import type { Transaction } from "../keys/transaction.ts";
 import type { CallOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
 import {
   deletionPlace,
-  placeOfRecordKey,
+  pendingCallOf,
   recordKey,
   recordPrefix,
   replacingCall,
-  storedCallIn,
   tombstone,
   type CallPlan,
-  type PendingCall,
+  type PlanClient,
 } from "./call-rows.ts";
 
 const stepRowsMax = 1_000;
@@ -31,7 +29,7 @@ const stepAlarmsMax = 40;
 
 /** Resolves to true if the object has no tombstone any more. */
 export async function purgeStep(
-  kv: { txn(): Transaction },
+  kv: PlanClient,
   kind: string,
   id: string,
   options: CallOptions = {},
@@ -75,18 +73,3 @@ function removalOf(record: Entry): CallPlan {
     ? { when: [], do: [{ op: "delete", key: record.key }] }
     : replacingCall(call, null);
 }
-
-/** Null if the key is not that of a record. A value that is no record gives a failed call, so that it can be removed. */
-export function pendingCallOf(record: Entry): PendingCall | null {
-  const place = placeOfRecordKey(record.key);
-  const call = storedCallIn(record.text()) ?? unreadable;
-  return place && { ...call, ...place, revision: record.revision };
-}
-
-const unreadable = {
-  at: 0,
-  method: "",
-  args: [],
-  error: "the record cannot be read",
-  isFailed: true,
-} as const;

@@ -3,8 +3,10 @@
 import { inspect } from "node:util";
 import { KvError, type Client } from "../../../client/client.ts";
 import {
+  commitPlan,
   delayKey,
   indexKey,
+  pendingCallOf,
   recordKey,
   replacingCall,
   type CallPlace,
@@ -15,7 +17,6 @@ import {
 import type { ObjectHost } from "../../../client/objects/object-calls.ts";
 import type { AnyKind } from "../../../client/objects/object-run.ts";
 import type { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
-import { pendingCallOf } from "../../../client/objects/purge.ts";
 import type { Clock } from "../../../server/ports.ts";
 import { unreachable } from "../../../server/raft/assert.ts";
 import { retryMsDefault } from "../../../server/state/commands/job-rows.ts";
@@ -158,8 +159,7 @@ export class CallTries {
   }
 
   async #commit(plan: CallPlan): Promise<Tried> {
-    const transaction = this.#options.kv.txn().when(...plan.when);
-    return (await transaction.do(...plan.do).commit()).succeeded ? "ended" : "lost";
+    return (await commitPlan(this.#options.kv, plan)) === null ? "lost" : "ended";
   }
 }
 
