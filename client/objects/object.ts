@@ -33,7 +33,7 @@ function defineObject<S extends object, M extends ObjectMethods<S>, const Schema
   name: string,
   initial: S,
   methods: M & AtOnce<M>,
-  options: KindOptions<Schemas & NoInfer<MethodSchemas<M, keyof Schemas>>> = {},
+  options: KindOptions<Schemas & MethodSchemas<M, keyof Schemas>> = {},
 ): Kind<S, CheckedMethods<M, Schemas>> {
   const nameProblem = kindNameProblem(name);
   if (nameProblem !== null) throw new TypeError(nameProblem);
