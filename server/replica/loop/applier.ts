@@ -81,9 +81,16 @@ export class Applier {
   #nowMs = 0;
   /** End of the last flush, by the monotonic clock. */
   #flushedMs = -Infinity;
+  #changedIndex: Index;
 
   constructor(options: ApplierOptions) {
     this.#options = options;
+    this.#changedIndex = options.machine.applied.appliedIndex;
+  }
+
+  /** The newest applied entry that is more than a time stamp. While any key has a TTL, the log gets such a stamp each second. */
+  get changedIndex(): Index {
+    return this.#changedIndex;
   }
 
   /** The disk is full, and so is the memory for applied entries. */
@@ -150,6 +157,7 @@ export class Applier {
       const result = machine.apply(entry);
       marks.note(machine);
       results.push(result);
+      if (result?.op !== "expired" || rowsOf(result) > 1) this.#changedIndex = entry.index;
       rows += result?.op === "series" ? result.deleted + valuesIn(entry) : rowsOf(result);
     }
     this.#isQuiet = false;

@@ -173,6 +173,7 @@ export class Node {
     });
     this.#maintenance = new Maintenance({
       ...parts,
+      changedIndex: () => this.#applier.changedIndex,
       wantCheckpoint: () => this.#applier.wantCheckpoint(),
       isCompared: (snapshot) => this.#comparison.isCompared(snapshot),
     });

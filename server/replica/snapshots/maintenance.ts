@@ -49,6 +49,8 @@ export interface MaintenanceOptions {
   readonly shared?: Partial<Pick<SharedResources, "snapshotTurns">>;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
   readonly answeredMs: (id: NodeId) => number | null;
+  /** The newest applied entry that is more than a time stamp. */
+  readonly changedIndex: () => Index;
   /** Requests a checkpoint soon. `synced` is called after it. */
   readonly wantCheckpoint: () => void;
   /** Whether a snapshot of this index was compared with the other members, and may be sent. */
@@ -76,7 +78,7 @@ export class Maintenance {
   readonly #receiver: SnapshotReceiver;
   readonly #turns: { readonly sending: SnapshotTurn; readonly receiving: SnapshotTurn };
   #syncedIndex = index(0);
-  /** The newest applied index, and the time when it was first seen. */
+  /** The newest `changedIndex`, and the time when it was first seen. */
   #idle = { index: index(0), sinceMs: 0 };
   /** The bounds at the last compaction. If they are unchanged, there is nothing new to drop. */
   #compacted: Pick<CompactionBounds, "syncedIndex" | "pinnedIndex" | "matchIndex"> & {
@@ -109,9 +111,11 @@ export class Maintenance {
     return this.#syncedIndex;
   }
 
-  /** Whether nothing is left to do: the state on disk includes the whole log, and no snapshot is under way. */
+  /** Whether nothing is left to do: the state on disk includes the whole log except for time stamps, and no snapshot is under way. */
   get isAtRest(): boolean {
-    if (this.#requests.length > 0 || this.#syncedIndex < this.#options.log.lastIndex) return false;
+    const { changedIndex, log, machine } = this.#options;
+    if (this.#requests.length > 0 || machine.applied.appliedIndex < log.lastIndex) return false;
+    if (this.#syncedIndex < changedIndex()) return false;
     return this.#sender.isIdle && this.#receiver.isIdle;
   }
 
@@ -215,12 +219,12 @@ export class Maintenance {
     return this.#options.clock.monotonicMs();
   }
 
-  /** Requests a checkpoint when nothing was applied for `checkpointIdleMs`, so that the last writes are not left out. */
+  /** Requests a checkpoint when nothing has changed for `checkpointIdleMs`, so that the last writes are not left out. */
   #checkpointIdle(nowMs: number): void {
-    const { limits, machine } = this.#options;
-    const { appliedIndex } = machine.applied;
-    if (appliedIndex !== this.#idle.index) this.#idle = { index: appliedIndex, sinceMs: nowMs };
-    if (appliedIndex === this.#syncedIndex) return;
+    const { limits } = this.#options;
+    const changed = this.#options.changedIndex();
+    if (changed !== this.#idle.index) this.#idle = { index: changed, sinceMs: nowMs };
+    if (changed <= this.#syncedIndex) return;
     if (nowMs - this.#idle.sinceMs >= limits.checkpointIdleMs) this.#options.wantCheckpoint();
   }
 

@@ -16,6 +16,7 @@ const limits = { ...defaultLimits, flushBytes: 100, checkpointBytes: 1_000 };
 function endless(syncSome: () => Index | "more", role = { kind: "follower" }) {
   let applied = 0;
   const machine = {
+    applied: { appliedIndex: 0 },
     unflushedBytes: 0,
     unsyncedBytes: 0,
     isFlushing: false,

@@ -35,6 +35,7 @@ class Scene {
       },
     };
     const machine = {
+      applied: { appliedIndex: 0 },
       apply: (_entry: LogEntry) => result,
       isFlushing: false,
       unflushedBytes: 0,
