@@ -104,8 +104,6 @@ export async function serve(
   const port = objectPort(registry, logError);
   server.host({ keyspace, port, metrics: () => [registry.metric, ...runner.metrics] });
   await start();
-  runner.start();
-  node.failed.catch(() => runner.stop());
   const stop = async (): Promise<void> => {
     runner.stop();
     await node.stop();
@@ -113,6 +111,8 @@ export async function serve(
   if (ofNode === undefined) void endWithNode(node);
   const { ready, ...served } = node;
   await ready();
+  runner.start();
+  node.failed.catch(() => runner.stop());
   if (!isOfDefault && find() === null) warn(awaitedKeyspace(keyspace));
   return {
     ...served,

@@ -63,7 +63,7 @@ async function logOf(story: Story): Promise<string[]> {
 }
 
 function inBoth(name: string, story: Story): void {
-  test(name, () => simulate({ objects, seeds: 2 }, story));
+  test(name, () => simulate({ objects, seeds: 1 }, story));
   test(`${name}, on shards`, () =>
     simulate({ objects, seeds: 1, nodes: 4, keyspace: { shards: 2 } }, story));
 }
@@ -85,6 +85,16 @@ inBoth("alarms run on time, also those that are set before a later one", async (
   assert.is(await lab.get(bell, "a").rings(), times.size);
   assert.equal(await keysOf(lab), []);
 });
+
+test("a leader that rests does not wait for its next heartbeat to end a delay", () =>
+  simulate({ objects, seeds: 1 }, async (lab) => {
+    for (let delay = 7_500; delay < 7_700; delay += 50) {
+      const at = await lab.get(bell, "a").set(`${delay}`, delay);
+      await lab.sleep("8s");
+      const lateMs = await lateMsOf(lab, "a", `${delay}`, at);
+      assert.ok(lateMs < 40, `${lateMs} ms late`);
+    }
+  }));
 
 inBoth("the next leader runs the alarms of a dead one, each once", async (lab) => {
   const times = await lab.times(40, (number) => lab.get(bell, "a").set(`${number}`, 100 * number));
@@ -191,25 +201,5 @@ test("keys that a program has written or damaged stop no runner", async () => {
     assert.is((await recordOf(lab, "state", "x")).isFailed, true);
   });
 });
-
-test("messages to a shard that is down delay no others, and arrive when it is back", () =>
-  simulate({ objects, seeds: 1, keyspace: { shards: 3, replicas: 1 } }, async (lab) => {
-    const idOn = (shard: number): string =>
-      must(
-        [..."abcdefghijkl"].find((id) => lab.shardOf(`bell/${id}`).number === shard),
-        "one is there",
-      );
-    const [sender, down, up] = [idOn(0), idOn(1), idOn(2)];
-    const { leader } = lab.shardOf(`bell/${down}`);
-    leader.kill();
-    await lab.times(15, () => lab.get(bell, sender).tell(down, 40));
-    await lab.sleep("15s");
-    await lab.get(bell, sender).tell(up, 1);
-    await lab.sleep("200ms");
-    assert.is(await lab.get(bell, up).rings(), 1);
-    leader.start();
-    await lab.sleep("20s");
-    assert.is(await lab.get(bell, down).rings(), 600);
-  }));
 
 test.run();

@@ -11,6 +11,8 @@ const rankStepMs = 1_000;
 /** A node without a replica waits longer than the voters of a shard usually do. */
 const remoteRank = 5;
 
+export type DutyView = Pick<ReplicaView, "isLeader" | "leaderId" | "rank">;
+
 export class Duty {
   #isStandIn = false;
   #leaderId: number | null = null;
@@ -22,7 +24,7 @@ export class Duty {
   }
 
   /** `key` is the first due key. `replica` is null if this node has none. */
-  has(key: string, replica: ReplicaView | null, monotonicMs: number): boolean {
+  has(key: string, replica: DutyView | null, monotonicMs: number): boolean {
     if (replica !== null && replica.leaderId !== this.#leaderId) {
       this.#leaderId = replica.leaderId;
       this.resign();

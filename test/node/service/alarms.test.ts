@@ -91,7 +91,7 @@ scenario("a standby runs alarms only after its promotion", async (scope) => {
   );
   await throughout(1_100, async () => {
     const { bytes } = await service.kv.request({ method: "GET", path: "/metrics" });
-    assert.not.match(new TextDecoder().decode(bytes), "bell.ring");
+    assert.match(new TextDecoder().decode(bytes), /^kv_watchers 0$/m, "the runner has no lane");
   });
   await source.service.stop();
   await service.kv.request({ method: "POST", path: "/v1/standby/promote?force" });

@@ -24,6 +24,10 @@ export const bell = object(
         alarms.set(name, { delay }, "ring", name);
       }
     },
+    /** Writes as many keys as `count` alarms with a delay have. */
+    setRows({ rows }, count: number) {
+      for (let row = 0; row < 3 * count; row++) rows.set(`row ${row}`, "x".repeat(50));
+    },
     /** Sends `count` messages that ring another bell. */
     tell({ send }, id: string, count: number): void {
       for (let sent = 0; sent < count; sent++) send(bell, id).ring("told");

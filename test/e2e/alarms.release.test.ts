@@ -1,0 +1,118 @@
+/** Alarms on real processes: failover, a restart of all nodes, a burst, and leaders without the code of the service. */
+
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect, type Client } from "../../client/client.ts";
+import { callsPrefix } from "../../client/objects/call-rows.ts";
+import { serve } from "../../node/service/service.ts";
+import { must } from "../../server/raft/assert.ts";
+import { startMembers } from "../node/embedded-nodes.ts";
+import { bell } from "../node/service/bell.ts";
+import { recordKeyspace, startedServer } from "../node/shards/keyspace-nodes.ts";
+import { Cluster, formationMs } from "./cluster.ts";
+import { root } from "./executable.ts";
+import { scenario, type Scope } from "./scope.ts";
+import { until } from "./wait.ts";
+
+const ids = Array.from({ length: 100 }, (_, id) => `${id}`);
+const bellOf = (kv: Client, id: string) => kv.remote<typeof bell>("bell", id);
+const allHaveRun = (kv: Client, withinMs: number): Promise<unknown> =>
+  until("all alarms have run", withinMs, () => hasNoCalls(kv));
+
+async function hasNoCalls(kv: Client): Promise<boolean> {
+  for await (const _key of kv.keys({ prefix: callsPrefix("bell"), limit: 1 })) return false;
+  return true;
+}
+
+async function start(scope: Scope): Promise<{ cluster: Cluster; kv: Client }> {
+  const cluster = await Cluster.prepare(scope);
+  for (const node of cluster.nodes) {
+    node.program = [join(root, "node_modules/.bin/bun"), join(root, "test/node/service/bell.ts")];
+  }
+  cluster.startAll();
+  await cluster.leader(formationMs);
+  const kv = connect(cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`));
+  scope.onEnd(() => kv.close());
+  return { cluster, kv };
+}
+
+scenario(
+  "alarms survive the death of the leader and of all nodes, and count once",
+  async (scope) => {
+    const { cluster, kv } = await start(scope);
+    const times = await Promise.all(ids.map((id) => bellOf(kv, id).set("x", 50 * Number(id))));
+    const hasRun = (id: string) =>
+      until(`alarm ${id} has run`, formationMs, () => bellOf(kv, id).rung("x"));
+    await hasRun("5");
+    await (await cluster.leader()).kill();
+    await hasRun("40");
+    await cluster.killAll();
+    cluster.startAll();
+    await allHaveRun(kv, 2 * formationMs);
+    for (const [number, at] of times.entries()) {
+      const rung = await bellOf(kv, `${number}`).rung("x");
+      assert.ok(rung?.count === 1 && rung.at >= at, `${JSON.stringify(rung)} for ${at}`);
+    }
+  },
+);
+
+scenario("10,000 alarms at once cause no election, and other calls go on", async (scope) => {
+  const { cluster, kv } = await start(scope);
+  const dueMs = Date.now() + 4_000;
+  const setting = ids.map(async (id) => {
+    for (let call = 0; call < 5; call++)
+      await bellOf(kv, id).setMany(20, Math.max(0, dueMs - Date.now()));
+  });
+  await Promise.all(setting);
+  const { term } = await (await cluster.leader()).status();
+  let slowestMs = 0;
+  await until("the last alarm has run", 60_000, async () => {
+    const startMs = performance.now();
+    await bellOf(kv, "other").setMany(0, 0);
+    slowestMs = Math.max(slowestMs, performance.now() - startMs);
+    return hasNoCalls(kv);
+  });
+  assert.is((await (await cluster.leader()).status()).term, term);
+  assert.ok(slowestMs < 2_000, `a call of another object took ${slowestMs} ms`);
+  const rings = await Promise.all(ids.map((id) => bellOf(kv, id).rings()));
+  assert.equal(new Set(rings), new Set([100]));
+});
+
+scenario("a service runs its alarms although a plain node leads", async (scope) => {
+  const cluster = await Cluster.prepare(scope);
+  for (const id of [1, 2]) cluster.node(id).start();
+  const { dataDirectory: dataDir, spec } = cluster;
+  const service = await serve([bell], { id: 3, cluster: spec, dataDir, log() {} });
+  scope.onEnd(() => service.stop());
+  await until("a plain node leads", formationMs, async () => {
+    await service.kv.cluster.transferLeadership(1);
+    return (await service.kv.status()).leaderId === 1;
+  });
+  const own = service.get(bell, "a");
+  await own.set("first", 0);
+  await allHaveRun(service.kv, formationMs);
+  const at = await own.set("second", 100);
+  const rung = await until("the second alarm has run", formationMs, () => own.rung("second"));
+  assert.ok(rung.at - at < 1_900, "only the first alarm waits for the leader");
+});
+
+scenario("a service without a replica runs the alarms of plain nodes", async (scope) => {
+  const { nodes } = await startMembers(scope, async (own) =>
+    own.id === 1
+      ? { ...(await serve([bell], { ...own, keyspace: "shop" })), server: null }
+      : startedServer(own),
+  );
+  const [service] = nodes;
+  assert.ok(service.server === null);
+  await recordKeyspace(must(nodes[2].server, "node 3 is plain"), { name: "shop", on: [[2], [3]] });
+  const bells = ids.slice(0, 30).map((id) => service.get(bell, id));
+  await until("the keyspace serves", formationMs, async () => (await bells[0]?.rings()) === 0);
+  await Promise.all(bells.map((each) => each.set("x", 100)));
+  await allHaveRun(service.kv.keyspace("shop"), 25_000);
+  for (const each of bells) assert.is(await each.rings(), 1);
+  await bells[0]?.set("y", 100);
+  await allHaveRun(service.kv.keyspace("shop"), 4_000);
+});
+
+test.run();
