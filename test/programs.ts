@@ -83,6 +83,11 @@ const bench: Record<string, Program> = {
     summary: "CPU time of a call on one hot counter, beside that of a put",
     command: ["bun", "--smol", "test/bench/objects.ts"],
   },
+  alarms: {
+    summary:
+      "idle CPU time and memory of 100,000 pending alarms, and their lateness; fails above the targets",
+    command: ["bun", "test/bench/alarms.ts"],
+  },
   standby: {
     summary: "what a standby needs, and what it costs its source",
     command: ["bun", "test/bench/standby.ts"],

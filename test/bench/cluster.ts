@@ -17,6 +17,9 @@ export interface Running {
   process: ChildProcess;
 }
 
+/** An executable, or the command of a service, which takes the flags of a node. */
+type Program = string | readonly [string, ...string[]];
+
 interface BenchStatus {
   readonly leaderId: number | null;
   readonly appliedIndex: number;
@@ -53,20 +56,20 @@ export class BenchCluster {
   readonly directory = mkdtempSync(join(process.cwd(), "kv-data-bench-"));
   readonly nodes: Running[] = [];
   readonly #flags: readonly string[];
-  readonly #executable: string;
+  readonly #program: Program;
   #spec = "";
 
-  private constructor(flags: readonly string[], executable: string) {
+  private constructor(flags: readonly string[], program: Program) {
     this.#flags = flags;
-    this.#executable = executable;
+    this.#program = program;
   }
 
   static async start(
     count: number,
     flags: readonly string[] = [],
-    executable: string = kvExecutable,
+    program: Program = kvExecutable,
   ): Promise<BenchCluster> {
-    const cluster = new BenchCluster(flags, executable);
+    const cluster = new BenchCluster(flags, program);
     const members: { id: number; raft: number; http: number }[] = [];
     for (let id = 1; id <= count; id++) {
       members.push({ id, raft: await freePort(), http: await freePort() });
@@ -144,7 +147,9 @@ export class BenchCluster {
   #spawn(id: number): ChildProcess {
     const words = ["--nodeid", String(id), "--no-repl", "--log-level", "warn"];
     const where = ["--data-dir", this.directory, "--cluster", this.#spec];
-    return spawn(this.#executable, [...words, ...where, ...this.#flags], {
+    const [executable, ...first] =
+      typeof this.#program === "string" ? [this.#program] : this.#program;
+    return spawn(executable, [...first, ...words, ...where, ...this.#flags], {
       stdio: ["ignore", "ignore", "inherit"],
     });
   }

@@ -23,6 +23,11 @@ export async function settled(cluster: BenchCluster): Promise<void> {
 /** Percent of one core that each node takes with all processes that it has started. */
 export async function idleShares(cluster: BenchCluster): Promise<number[]> {
   await settled(cluster);
+  return idleSharesAfterRest(cluster);
+}
+
+/** Like `idleShares`, but for nodes with keys that expire. Their logs get a time stamp each second, so they never settle. */
+export async function idleSharesAfterRest(cluster: BenchCluster): Promise<number[]> {
   await pause(restSeconds);
   const spent = (node: Running): number => cpuUs(familyOf(node.process.pid ?? 0));
   const before = cluster.nodes.map(spent);
