@@ -7,26 +7,25 @@ import {
   placeOfIndexKey,
   recordKey,
   recordPrefix,
-  replacingCall,
   retryingCall,
   type CallLane,
   type CallPlace,
   type CallType,
   type PendingCall,
 } from "../client/objects/call-rows.ts";
+import { discardCall } from "../client/objects/discard.ts";
 import { entryOfJson, type JsonEntry } from "../client/values/entry.ts";
 import { tabMayWrite } from "./access.ts";
 import { nodeTimeMs } from "./api.ts";
 import { h, icon, nameLink, type Child, type LiveRow } from "./dom.ts";
 import { amountText, keyText, momentText, relativeText } from "./format.ts";
-import { committed, entriesFrom, entryFrom, keysFrom } from "./listing.ts";
+import { committed, entriesFrom, entryFrom, keysFrom, pageTransaction } from "./listing.ts";
 import { pageLines, type LiveParts, type TablePage } from "./paged-table.ts";
 import { valueStart } from "./value.ts";
 import { confirmed, viewAddress } from "./view.ts";
 
 /** Null if the entry is not the record of a call. */
-export const pendingCallIn = (row: JsonEntry): PendingCall | null =>
-  pendingCallOf(entryOfJson(row));
+const pendingCallIn = (row: JsonEntry): PendingCall | null => pendingCallOf(entryOfJson(row));
 
 /** A call as a line of code, such as `release("A1")`. A program may have written anything into the record. */
 export function callText({ type, method, args, to }: PendingCall): string {
@@ -73,7 +72,8 @@ function buttons(call: PendingCall, parts: LiveParts): HTMLElement {
   const discard = async () => {
     const text = "It will not run. This cannot be undone.";
     if (!(await confirmed({ title: `Discard ${subject}?`, text, action: "Discard" }))) return null;
-    return (await committed(replacingCall(call, null), parts.signal)) && `Discarded ${subject}.`;
+    const kv = { txn: () => pageTransaction(parts.signal) };
+    return (await discardCall(kv, call)) && `Discarded ${subject}.`;
   };
   // A deletion removes the rows of its object, and an outgoing call that has not failed may have arrived already.
   const mayDiscard = type !== "deletion" && (type !== "outgoing" || call.isFailed);

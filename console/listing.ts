@@ -51,7 +51,7 @@ export async function countBelow(prefix: string, signal: AbortSignal): Promise<n
   return (await askNode<{ count: number }>(path, { signal })).count;
 }
 
-export function pageTransaction(signal: AbortSignal): Transaction {
+export function pageTransaction(signal: AbortSignal): Transaction<[], [], false> {
   return new Transaction((body) => {
     const isRead = body.then.every((each) => /^(?:get|range)$/.test((each as { op: string }).op));
     return (isRead ? askNode : change)(dataPath("/v1/txn"), { method: "POST", body, signal });

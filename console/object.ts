@@ -1,19 +1,14 @@
 /** One object: its state, its rows and its pending calls. The view follows their changes. */
 
-import {
-  deletionPlace,
-  objectDeletionOf,
-  recordKey,
-  tombstone,
-} from "../client/objects/call-rows.ts";
-import { purgeStep } from "../client/objects/purge.ts";
+import { tombstone } from "../client/objects/call-rows.ts";
+import { deleteObject } from "../client/objects/purge.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
 import { tabMayWrite } from "./access.ts";
 import { nodeTimeMs } from "./api.ts";
-import { callColumns, callsOfObject, pendingCallIn } from "./calls.ts";
+import { callColumns, callsOfObject } from "./calls.ts";
 import { h, nameLink, replace, searchField, setText, type LiveRow } from "./dom.ts";
 import { countText, keyText } from "./format.ts";
-import { committed, entryFrom, keysFrom, onlyKey, pageTransaction } from "./listing.ts";
+import { entryFrom, keysFrom, onlyKey, pageTransaction } from "./listing.ts";
 import { LiveParts, pageLines, type TablePage } from "./paged-table.ts";
 import { PreviewReader } from "./preview.ts";
 import { valuePanel } from "./value-panel.ts";
@@ -77,7 +72,7 @@ function statePanel(parts: LiveParts, kind: string, id: string): HTMLElement {
   const key = `${kind}/${id}`;
   const [panel, status] = [h("div"), h("div.status", "Reading…")];
   const remove = parts.button("Delete object…", keyText(key), () =>
-    deleteObject(kind, id, parts.signal),
+    askToDelete(kind, id, parts.signal),
   );
   remove.classList.add("danger");
   const actions = h("div.pager", { hidden: true }, remove);
@@ -104,16 +99,11 @@ function statePanel(parts: LiveParts, kind: string, id: string): HTMLElement {
   return h("div", panel, status, actions);
 }
 
-async function deleteObject(kind: string, id: string, signal: AbortSignal) {
+async function askToDelete(kind: string, id: string, signal: AbortSignal) {
   const name = keyText(`${kind}/${id}`);
   const text = "Its state, its rows and its alarms are deleted. This cannot be undone.";
   if (!(await confirmed({ title: `Delete ${name}?`, text, action: "Delete", word: keyText(id) })))
     return null;
-  const place = deletionPlace(kind, id);
-  const record = await entryFrom(recordKey(place), signal);
-  const plan = objectDeletionOf(place, record ? pendingCallIn(record) : null, nodeTimeMs());
-  if (!(await committed(plan, signal))) return false;
-  // A service finishes this if the page is closed. But perhaps none is running.
-  while (!(await purgeStep({ txn: () => pageTransaction(signal) }, kind, id)));
+  await deleteObject({ txn: () => pageTransaction(signal) }, { kind, id, nowMs: nodeTimeMs() });
   return `Deleted ${name}.`;
 }

@@ -4,3 +4,10 @@ import { KvError, type KvErrorCode } from "../values/error.ts";
 
 export const callError = (code: KvErrorCode, message: string, cause?: unknown): KvError =>
   new KvError(code, message, { outcome: "not_applied", ...(cause === undefined ? {} : { cause }) });
+
+/** For `catch`: gives the error of one step the outcome of the whole call. */
+export const withOutcome =
+  (outcome: "not_applied" | "unknown") =>
+  (error: unknown): never => {
+    throw KvError.is(error) ? error.withOutcome(outcome) : error;
+  };

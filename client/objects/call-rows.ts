@@ -77,7 +77,7 @@ export interface CallPlan {
 }
 
 export interface PlanClient {
-  txn(): Transaction;
+  txn(): Transaction<[], [], false>;
 }
 
 /** Resolves to the revision of the writes, or to null if a condition has failed. */
@@ -240,20 +240,14 @@ export const deletionPlace = (kind: string, id: string): CallPlace => ({
 });
 
 /**
- * Deletes an object: writes the tombstone, and a deletion that is due at `nowMs` and removes the other keys. `expiry` is the
- * deletion that the object has, or null.
+ * Deletes an object: writes the tombstone, and a deletion that is due at `nowMs` and removes the other keys. It replaces any
+ * expiry, but leaves the index key of that.
  */
-export function objectDeletionOf(
-  place: CallPlace,
-  expiry: PendingCall | null,
-  nowMs: number,
-): CallPlan {
+export function objectDeletionOf(place: CallPlace, nowMs: number): Operation<string>[] {
   const after = { at: Math.floor(nowMs), method: "", args: [] };
-  return {
-    when: [{ key: recordKey(place), revision: expiry?.revision ?? 0 }],
-    do: [
-      { op: "put", key: `${place.kind}/${place.id}`, value: tombstone, contentType },
-      ...callWrites(place, { before: expiry, after }),
-    ],
-  };
+  return [
+    { op: "put", key: `${place.kind}/${place.id}`, value: tombstone, contentType },
+    ...callWrites(place, { before: null, after }),
+    { op: "delete", key: delayKey(place) },
+  ];
 }

@@ -14,10 +14,14 @@
  * Step 3 succeeds at most once. "done" does not expire, and stays until the record is delivered or gone, which is final. A
  * deliverer that opens a receipt after that stops in step 2. A deliverer that has opened one earlier has a revision that never
  * returns. No clock is involved, so a deliverer that continues after a year adds nothing.
+ *
+ * A discard takes these steps too, and writes no message or job in step 3.
  */
 
-import type { Operation, Transaction } from "../keys/transaction.ts";
+import type { Operation } from "../keys/transaction.ts";
+import type { CallOptions } from "../requests/options.ts";
 import { KvError } from "../values/error.ts";
+import { withOutcome } from "./call-error.ts";
 import {
   callWrites,
   commitPlan,
@@ -31,23 +35,23 @@ import {
   type CallTarget,
   type Fired,
   type PendingCall,
+  type PlanClient,
   type StoredCall,
 } from "./call-rows.ts";
 import type { Kind } from "./kind.ts";
 import { idProblem } from "./object-id.ts";
 
-interface DeliveryClient {
-  txn(): Transaction<[], [], false>;
-}
-
 const [open, done] = ['"open"', '"done"'];
 const contentType = "application/json";
 /** Removes the receipt of a late deliverer that dies after step 1. Any time is safe. */
 const openTtl = "1h";
+/** The receiver's shard would reject the delivery every time. */
+const rejections = ["bad_request", "cross_shard", "key_too_long", "too_large"] as const;
+const nameForm = /^[0-9a-f]{32}$/;
 
 /** Rejects if a shard is not available. The call is not lost then, and a later try continues its delivery. */
 export async function deliverOutgoing(
-  kv: DeliveryClient,
+  kv: PlanClient,
   kind: Pick<Kind, "name" | "sendsTo">,
   place: CallPlace,
 ): Promise<Fired> {
@@ -65,60 +69,100 @@ export async function deliverOutgoing(
     return { is: "lacking", call };
   }
   try {
-    return await deliver(kv, call, to);
+    const { isRemoved } = await deliver(kv, call, { to, writes: arrivalWrites(call, to) });
+    return { is: isRemoved ? "done" : "gone" };
   } catch (error) {
-    if (!KvError.is(error, "bad_request", "cross_shard", "key_too_long", "too_large")) throw error;
+    if (!KvError.is(error, ...rejections)) throw error;
     // A node of an older version rejects `addJob`, so another try may succeed.
     return { is: "thrown", call, error, isFinal: error.code !== "bad_request" };
   }
 }
 
-async function deliver(kv: DeliveryClient, first: PendingCall, to: CallTarget): Promise<Fired> {
+/**
+ * Removes an outgoing call and its receipt. Resolves to true if the receiver has not got the call and never will. Resolves to
+ * null, and changes nothing, if no method can have written the record or no receipt can exist.
+ */
+export async function stopDelivery(
+  kv: PlanClient,
+  { revision, ...place }: PendingCall,
+  options: CallOptions,
+): Promise<boolean | null> {
+  const { call } = await recordAt(kv, place, options);
+  if (call?.revision !== revision) return false;
+  const { to } = call;
+  if (!isTarget(to) || !nameForm.test(call.name)) return null;
+  try {
+    return (await deliver(kv, call, { to, writes: [], options })).hasWritten;
+  } catch (error) {
+    if (KvError.is(error, ...rejections)) return null;
+    // An earlier step may have stopped the call.
+    return KvError.is(error, "forbidden") ? Promise.reject(error) : withOutcome("unknown")(error);
+  }
+}
+
+interface Delivery {
+  readonly to: CallTarget;
+  /** The writes of step 3 besides the receipt. */
+  readonly writes: readonly Operation<string>[];
+  readonly options?: CallOptions;
+}
+
+/** The result says whether this deliverer has done step 3, and step 6. */
+async function deliver(
+  kv: PlanClient,
+  first: PendingCall,
+  { to, writes, options = {} }: Delivery,
+): Promise<{ hasWritten: boolean; isRemoved: boolean }> {
+  const commit = (plan: CallPlan) => commitPlan(kv, plan, options);
+  let hasWritten = false;
   const key = receiptKey(to, first.name);
   let call: PendingCall | null = first;
   // The loop repeats only if the receipt or the record has changed meanwhile.
   while (call !== null && !call.isDelivered) {
-    const receipt = await openReceipt(kv, key);
-    ({ call } = await recordAt(kv, first));
+    const receipt = await openReceipt(kv, key, options);
+    ({ call } = await recordAt(kv, first, options));
     if (call === null || call.isDelivered) break;
     const arrival: CallPlan = {
       when: [{ key, revision: receipt.revision }],
-      do: [{ op: "put", key, value: done, contentType }, ...arrivalWrites(first, to)],
+      do: [{ op: "put", key, value: done, contentType }, ...writes],
     };
-    if (!receipt.isDone && (await commitPlan(kv, arrival)) === null) continue;
+    if (!receipt.isDone && (await commit(arrival)) === null) continue;
+    hasWritten ||= !receipt.isDone;
     const delivered: StoredCall = { ...call, isDelivered: true };
-    const revision: number | null = await commitPlan(kv, replacingCall(call, delivered));
+    const revision: number | null = await commit(replacingCall(call, delivered));
     if (revision !== null) call = { ...call, ...delivered, revision };
   }
-  await commitPlan(kv, { when: [], do: [{ op: "delete", key }] });
-  const isRemoved = call !== null && (await commitPlan(kv, replacingCall(call, null))) !== null;
-  return { is: isRemoved ? "done" : "gone" };
+  await commit({ when: [], do: [{ op: "delete", key }] });
+  const isRemoved = call !== null && (await commit(replacingCall(call, null))) !== null;
+  return { hasWritten, isRemoved };
 }
 
 /** A record that cannot be read counts as a call without a receiver. */
 async function recordAt(
-  kv: DeliveryClient,
+  kv: PlanClient,
   place: CallPlace,
+  options: CallOptions = {},
 ): Promise<{ call: PendingCall | null; isDelayed: boolean }> {
   const { results } = await kv
     .txn()
     .do({ op: "get", key: recordKey(place) }, { op: "get", key: delayKey(place) })
-    .commit();
+    .commit(options);
   const [record, isDelayed] = [results[0].entry, results[1].entry !== undefined];
   if (record === undefined) return { call: null, isDelayed };
   return { call: pendingCallAt(place, record.text(), record.revision), isDelayed };
 }
 
 async function openReceipt(
-  kv: DeliveryClient,
+  kv: PlanClient,
   key: string,
+  options: CallOptions,
 ): Promise<{ revision: number; isDone: boolean }> {
   const opened = await kv
     .txn()
     .when({ key, exists: false })
     .do({ op: "put", key, value: open, contentType, ttl: openTtl })
     .otherwise({ op: "get", key })
-    .commit();
+    .commit(options);
   if (opened.succeeded) return { revision: opened.results[0].revision, isDone: false };
   const { entry } = opened.results[0];
   return { revision: entry?.revision ?? -1, isDone: entry?.text() === done };

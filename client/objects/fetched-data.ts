@@ -1,7 +1,7 @@
 /**
  * The data of an object for methods that run without a node. A method cannot wait, so it runs several times:
  *
- *   1. It asks for data that is not here. `get` or `list` notes that, and throws.
+ *   1. It asks for data that is not here. `get` or `list` notes that, and throws. `peek` only notes it.
  *   2. `fetchMissing` reads the data from the nodes.
  *   3. The method runs again, until it finds everything.
  *
@@ -45,6 +45,7 @@ export class FetchedData implements ObjectData {
   /** By range, as JSON. */
   readonly #lists = new Map<string, readonly StoredRow[]>();
   #missing: (() => Promise<void>) | null = null;
+  readonly #peeked = new Set<string>();
   #reads = 0;
 
   constructor(source: RowSource) {
@@ -60,10 +61,12 @@ export class FetchedData implements ObjectData {
   }
 
   get(key: string): StoredRow | null {
-    return this.#found(this.#rows, key, async () => {
-      const entry = await this.#source.get(key);
-      return entry === undefined ? null : rowOf(entry);
-    });
+    return this.#found(this.#rows, key, () => this.#fetchRow(key));
+  }
+
+  peek(key: string): StoredRow | null {
+    if (!this.#rows.has(key)) this.#peeked.add(key);
+    return this.#rows.get(key) ?? null;
   }
 
   list(range: RowRange): readonly StoredRow[] {
@@ -75,13 +78,20 @@ export class FetchedData implements ObjectData {
   }
 
   readonly fetchMissing = async (): Promise<boolean> => {
-    const missing = this.#missing;
-    if (missing === null) return false;
+    const [missing, keys] = [this.#missing, [...this.#peeked]];
+    if (missing === null && keys.length === 0) return false;
     this.#missing = null;
+    this.#peeked.clear();
     this.#reads++;
-    await missing();
+    const rows = keys.map(async (key) => this.#rows.set(key, await this.#fetchRow(key)));
+    await Promise.all([missing?.(), ...rows]);
     return true;
   };
+
+  async #fetchRow(key: string): Promise<StoredRow | null> {
+    const entry = await this.#source.get(key);
+    return entry === undefined ? null : rowOf(entry);
+  }
 
   #found<T>(known: Map<string, T>, name: string, fetch: () => Promise<T>): T {
     const found = known.get(name);

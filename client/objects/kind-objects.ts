@@ -8,32 +8,29 @@
  */
 
 import { checkListLimit, type Listing } from "../keys/listing.ts";
-import type { Transaction } from "../keys/transaction.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import { optionsAtCall, type CallOptions, type ListOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
-import { badArgument, KvError } from "../values/error.ts";
+import { badArgument } from "../values/error.ts";
 import { compareAsNodes } from "../values/key-order.ts";
 import {
   commitPlan,
-  deletionPlace,
   indexKey,
   indexPrefix,
-  objectDeletionOf,
   pendingCallOf,
   placeOfIndexKey,
   placeOfRecordKey,
   recordKey,
   recordPrefix,
-  replacingCall,
   retryingCall,
   tombstone,
-  type CallPlan,
   type PendingCall,
+  type PlanClient,
 } from "./call-rows.ts";
+import { discardCall } from "./discard.ts";
 import type { Kind, RowsOptions } from "./kind.ts";
 import { idProblem, kindNameProblem } from "./object-id.ts";
-import { purgeStep } from "./purge.ts";
+import { deleteObject } from "./purge.ts";
 import { rowBounds } from "./row-listing.ts";
 import { stateIn } from "./stored-json.ts";
 
@@ -50,11 +47,10 @@ export interface ObjectListOptions extends CallOptions {
   readonly limit?: number;
 }
 
-interface ObjectsClient {
+interface ObjectsClient extends PlanClient {
   get(key: string, options: CallOptions): Promise<Entry | undefined>;
   getMany(keys: readonly string[], options: CallOptions): Promise<(Entry | undefined)[]>;
   list(options: ListOptions): Listing<Entry>;
-  txn(): Transaction;
 }
 
 /** Maximum number of states and of groups of rows in one request. */
@@ -153,16 +149,8 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
    */
   async delete(id: string, options: CallOptions = {}): Promise<void> {
     checkOptions("objects.delete", options, this.#warn);
-    const call = signalOf(options);
     this.#checkId(id);
-    const place = deletionPlace(this.#name, id);
-    for (let isDeleted = false; !isDeleted;) {
-      const record = await this.#kv.get(recordKey(place), call).catch(withOutcome("not_applied"));
-      const expiry = record === undefined ? null : pendingCallOf(record);
-      isDeleted = await this.#commit(objectDeletionOf(place, expiry, Date.now()), call);
-    }
-    // A step that fails has changed nothing, but the call has.
-    while (!(await purgeStep(this.#kv, this.#name, id, call).catch(withOutcome("unknown"))));
+    await deleteObject(this.#kv, { kind: this.#name, id, nowMs: Date.now() }, signalOf(options));
   }
 
   /** Yields the alarms, the messages and the expiry of an object that have not run yet, including the failed ones. */
@@ -207,14 +195,15 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   async retry(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
     checkOptions("objects.retry", options, this.#warn);
     this.#checkCall(call);
-    return this.#commit(retryingCall(call, Date.now()), signalOf(options));
+    const plan = retryingCall(call, Date.now());
+    return (await commitPlan(this.#kv, plan, signalOf(options))) !== null;
   }
 
-  /** Removes a call, so that it never runs. Resolves to false if the call has changed since it was read. */
+  /** Removes a call, so that it never runs. Resolves to false if the call has changed since it was read, or has reached its receiver. */
   async discard(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
     checkOptions("objects.discard", options, this.#warn);
     this.#checkCall(call);
-    return this.#commit(replacingCall(call, null), signalOf(options));
+    return discardCall(this.#kv, call, signalOf(options));
   }
 
   #checkCall(call: PendingCall | undefined): void {
@@ -228,16 +217,6 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const problem = idProblem(id);
     if (problem !== null) throw badArgument(problem, "id", { outcome: "not_applied" });
   }
-
-  async #commit(plan: CallPlan, options: CallOptions): Promise<boolean> {
-    return (await commitPlan(this.#kv, plan, options)) !== null;
-  }
 }
 
 const signalOf = ({ signal }: CallOptions): CallOptions => (signal === undefined ? {} : { signal });
-
-const withOutcome =
-  (outcome: "not_applied" | "unknown") =>
-  (error: unknown): never => {
-    throw KvError.is(error) ? error.withOutcome(outcome) : error;
-  };

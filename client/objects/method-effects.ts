@@ -223,18 +223,25 @@ export class MethodEffects {
 
   // ------------------------------------------------------------------ records
 
-  #current(place: CallPlace): StoredCall | null {
+  /** The last change of a pending call in this batch. */
+  #changeOf(place: CallPlace): CallEffect | undefined {
     const key = recordKey(place);
-    const changed = this.calls.get(key) ?? this.#scope.kept.get(key);
+    return this.calls.get(key) ?? this.#scope.kept.get(key);
+  }
+
+  #current(place: CallPlace): StoredCall | null {
+    const changed = this.#changeOf(place);
     return changed === undefined ? this.#scope.reads.call(place) : changed.after;
   }
 
   #remove(place: CallPlace): void {
-    if (this.#current(place) !== null) this.#replace(place, null, 0);
+    const changed = this.#changeOf(place);
+    const current = changed === undefined ? this.#scope.reads.replacedCall(place) : changed.after;
+    if (current !== null) this.#replace(place, null, 0);
   }
 
   #replace(place: CallPlace, after: StoredCall | null, delayMs: number): void {
-    this.#note({ place, before: this.#scope.reads.call(place), after, delayMs });
+    this.#note({ place, before: this.#scope.reads.replacedCall(place), after, delayMs });
   }
 
   #note(effect: CallEffect): void {

@@ -40,7 +40,16 @@ export class NotedReads {
 
   /** A missing alarm or deletion needs no condition, because the state is written with a new one. */
   call(place: CallPlace): PendingCall | null {
-    const row = this.#data.get(recordKey(place));
+    return this.#callIn(this.#data.get(recordKey(place)), place);
+  }
+
+  /** Like `call`, for a record that the method replaces without seeing it. */
+  replacedCall(place: CallPlace): PendingCall | null {
+    if (this.#data.peek === undefined) return this.call(place);
+    return this.#callIn(this.#data.peek(recordKey(place)), place);
+  }
+
+  #callIn(row: StoredRow | null, place: CallPlace): PendingCall | null {
     if (row === null) return null;
     this.note(row);
     return pendingCallAt(place, row.json, row.revision);

@@ -164,6 +164,7 @@ export class ObjectCalls {
         if (tries > (this.#turn.isBusy ? 1 : freeTriesMax)) {
           await this.#turnBegins(endMs - clock.monotonicMs());
         }
+        const earlyCount = this.#waiting.length;
         let batch = await this.#run(count);
         while (batch.run.hasTombstone) {
           await this.#purgeUntil(endMs);
@@ -172,7 +173,9 @@ export class ObjectCalls {
         const problem = shardFitProblem(this.#id, this.#host.layout?.() ?? null);
         if (problem !== null) return this.#reject(Infinity, callError("bad_request", problem));
         count = batch.settlings.length;
-        const revision = await this.#commit(batch, batch.data.isConfirmed ?? tries > 1);
+        // A read confirms nothing for a call that has begun after it.
+        const isNewest = count <= earlyCount && (batch.data.isConfirmed ?? tries > 1);
+        const revision = await this.#commit(batch, isNewest);
         if (revision === null) continue;
         this.#waiting.splice(0, count);
         if (batch.run.isDeleted) await this.#purgeSome();
@@ -185,7 +188,7 @@ export class ObjectCalls {
       const isCause = isImpossible(error);
       if (isCause && count > 1) {
         // One of the calls is the reason. It must not concern the others.
-        this.#alone = count;
+        this.#alone = Math.min(count, this.#waiting.length);
         return;
       }
       this.#alone = isCause ? Math.max(0, this.#alone - 1) : 0;

@@ -6,6 +6,11 @@ export interface ObjectData {
   /** Maximum time for which the result of a call with an idempotency key is kept. Default: no maximum. */
   readonly resultTtlMsMax?: number;
   get(key: string): StoredRow | null;
+  /**
+   * For data on other machines: like `get`, but returns null if the row is not here yet, and `fetchMissing` reads it. So the
+   * method goes on, and many rows are read together. The method must not see the result.
+   */
+  peek?(key: string): StoredRow | null;
   /** The first rows, in the order of their keys. */
   list(range: RowRange): readonly StoredRow[];
   /**

@@ -12,8 +12,12 @@
 
 import type { CallOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
+import { withOutcome } from "./call-error.ts";
 import {
+  commitPlan,
   deletionPlace,
+  indexKey,
+  objectDeletionOf,
   pendingCallOf,
   recordKey,
   recordPrefix,
@@ -26,6 +30,40 @@ import {
 const stepRowsMax = 1_000;
 /** An alarm has three keys, and a transaction at most 128 operations. */
 const stepAlarmsMax = 40;
+
+/** Deletes an object from outside, and removes its keys. `nowMs` is the time from which a service helps. */
+export async function deleteObject(
+  kv: PlanClient,
+  { kind, id, nowMs }: { readonly kind: string; readonly id: string; readonly nowMs: number },
+  options: CallOptions = {},
+): Promise<void> {
+  const place = deletionPlace(kind, id);
+  // A condition on the expiry would fail again and again while calls renew it.
+  const { results, revision } = await kv
+    .txn()
+    .do({ op: "get", key: recordKey(place) }, ...objectDeletionOf(place, nowMs))
+    .commit(options);
+  const [first] = results;
+  const expiry = first?.op === "get" && first.entry ? pendingCallOf(first.entry) : null;
+  // A step that fails has changed nothing, but the call has.
+  const failed = withOutcome("unknown");
+  if (expiry !== null) {
+    await removeOlder(kv, { key: indexKey(place, expiry), revision }, options).catch(failed);
+  }
+  while (!(await purgeStep(kv, kind, id, options).catch(failed)));
+}
+
+/** Deletes a key unless it was written at `revision` or later. */
+async function removeOlder(
+  kv: PlanClient,
+  { key, revision }: { readonly key: string; readonly revision: number },
+  options: CallOptions,
+): Promise<void> {
+  const [{ entry }] = (await kv.txn().do({ op: "get", key }).commit(options)).results;
+  if (entry === undefined || entry.revision >= revision) return;
+  const when = [{ key, revision: entry.revision }];
+  await commitPlan(kv, { when, do: [{ op: "delete", key }] }, options);
+}
 
 /** Resolves to true if the object has no tombstone any more. */
 export async function purgeStep(

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Client, Operation, Transaction } from "../../client/client.ts";
+import type { Client, Operation } from "../../client/client.ts";
 import {
   callWrites,
   deletionPlace,
@@ -82,7 +82,9 @@ function fill(
 async function entomb(kv: Client, id: string): Promise<void> {
   const pending = await all(kv.objects(book).pending(id));
   const expiry = pending.find(({ type }) => type === "deletion") ?? null;
-  await write(kv, objectDeletionOf(deletionPlace("book", id), expiry, Date.now()).do);
+  const place = deletionPlace("book", id);
+  await write(kv, callWrites(place, { before: expiry, after: null }));
+  await write(kv, objectDeletionOf(place, Date.now()));
 }
 
 for (const [layout, options] of layouts) {
@@ -234,7 +236,7 @@ test("a process that stalls at any step of a purge deletes nothing of the next o
       await fill(kv, id, { rows: 3, alarms: 0 });
       await entomb(kv, id);
       let [commits, keys] = [0, [] as string[]];
-      const txn = (): Transaction => {
+      const txn = () => {
         const transaction = kv.txn();
         const commit = transaction.commit.bind(transaction);
         const stalling = async () => {

@@ -26,10 +26,9 @@ const contentOf = ({ state, rows, alarms }: Desk) => [
 
 /** Leaves the tombstone, as a process does that dies after the deletion. */
 async function bury(lab: Lab): Promise<void> {
-  const plan = objectDeletionOf(deletion, null, Date.now());
   await lab.kv
     .txn()
-    .do(...plan.do)
+    .do(...objectDeletionOf(deletion, Date.now()))
     .commit();
 }
 
