@@ -33,18 +33,18 @@ export class CallCounts {
       all.map(([kind, counted]) => ({ labels: { kind }, value: counted[name] }));
     return [
       {
-        name: "kv_pending_call_late_seconds",
+        name: "kv_object_pending_late_seconds",
         type: "histogram",
         help: "Time from the due time of an alarm, a message or a deletion to its commit.",
         samples: all.flatMap(([kind, { late }]) => histogramSamples(late, { kind })),
       },
       counter(
-        "kv_pending_call_retries_total",
+        "kv_object_pending_retries_total",
         "Tries of pending calls that threw an error and are repeated.",
         each("retried"),
       ),
       counter(
-        "kv_pending_call_failures_total",
+        "kv_object_pending_failures_total",
         "Pending calls that have failed for good.",
         each("failed"),
       ),

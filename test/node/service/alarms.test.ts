@@ -20,7 +20,7 @@ async function start(scope: Scope, more: Partial<EmbeddedNodeOptions> = {}) {
 
 async function metricOf({ kv }: Service, name: string): Promise<number> {
   const { bytes } = await kv.request({ method: "GET", path: "/metrics" });
-  const line = new RegExp(`^kv_pending_call_${name}\\{kind="bell"\\} (\\d+)$`, "m");
+  const line = new RegExp(`^kv_object_pending_${name}\\{kind="bell"\\} (\\d+)$`, "m");
   return Number(line.exec(new TextDecoder().decode(bytes))?.[1]);
 }
 
