@@ -134,6 +134,12 @@ test("keys that will expire are reported, and an empty key gets no prefix", asyn
   }
 });
 
+test("pending calls of objects are reported, because their service must not run", async () => {
+  const key = "show///due.call.00000000000001{show/a}/alarm/x";
+  const { notes } = await readImport(JSON.stringify({ key, value: "{}" }));
+  assert.match(notes.join(), /^objects of show have alarms or messages; .* while it is stopped$/);
+});
+
 test("the time until a job is due is reported as left out if the key is no job", async () => {
   const { puts, notes } = await readImport("key,value,dueInMs\na,x,5\nb,y,soon");
   assert.equal(notes, ["not imported, because there is a value: dueInMs"]);
