@@ -6,6 +6,7 @@ import type { Client } from "../../../client/client.ts";
 import { callWrites, commitPlan, deletionPlace } from "../../../client/objects/call-rows.ts";
 import { deliverOutgoing } from "../../../client/objects/delivery.ts";
 import { simulate } from "../../../lab/simulate.ts";
+import { kvErrorOf } from "../../client/errors.ts";
 import { alarmOf, desk, failureLine, keysOn, placesOn, scriptOn } from "./scripted-objects.ts";
 import { numberOf, watchedScriptOn } from "./scripted-objects.ts";
 
@@ -107,6 +108,28 @@ test("a discard says whether it has stopped a message whose deliverer died, and 
       );
       assert.equal([await all(desks.pending("one")), await desks.discard(call)], [[], false]);
     }
+  }));
+
+test("of a discard and a delivery at the same time, exactly one succeeds", () =>
+  simulate(sharded, async (lab) => {
+    const { kv } = lab;
+    const desks = kv.objects(desk);
+    const answers = new Set<boolean>();
+    for (let leadMs = -6; leadMs <= 6; leadMs++) {
+      await scriptOn(kv).run(({ send }) => send(desk, `${leadMs}`).add());
+      const [call] = await all(desks.pending("one"));
+      assert.ok(call);
+      const aborted = await kvErrorOf(desks.discard(call, { signal: AbortSignal.abort() }));
+      assert.equal([aborted.code, aborted.outcome], ["aborted", "not_applied"]);
+      const [isStopped] = await Promise.all([
+        lab.sleep(Math.max(0, leadMs)).then(() => desks.discard(call)),
+        lab.sleep(Math.max(0, -leadMs)).then(() => deliverOutgoing(kv, desk, call)),
+      ]);
+      const keys = await keysOn(kv, `desk///{desk/${leadMs}}/`);
+      assert.equal([leadMs, keys.length], [leadMs, isStopped ? 0 : 1]);
+      answers.add(isStopped);
+    }
+    assert.is(answers.size, 2);
   }));
 
 for (const options of [alone, sharded]) {
