@@ -37,7 +37,8 @@ export function checkedJson(value: unknown, what: string): string | undefined {
 /** The JSON of a state or a row. */
 export function checkedValue(value: unknown, what: string): string {
   const json = checkedJson(value, what);
-  if (json === undefined) throw callError("internal", `${what} is undefined`);
+  if (json === undefined)
+    throw callError("internal", `${what} is undefined`, new NoJson("undefined"));
   const bytes = bytesBeyond(json, valueBytesMax);
   if (bytes === null) return json;
   const advice = `the maximum is ${valueBytesMax}; put data that grows into rows`;

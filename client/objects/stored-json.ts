@@ -9,7 +9,10 @@ export function storedJson(value: unknown): string | undefined {
     return JSON.stringify(value, refuseLosses);
   } catch (error) {
     if (error instanceof NoJson) throw error;
-    throw new NoJson("a cycle");
+    // A getter or `toJSON` may throw, and deep nesting overflows the stack. Their text may repeat stored data.
+    const { name = "error", message } = (error ?? {}) as Partial<Error>;
+    const isCycle = name === "TypeError" && /circular|cyclic/i.test(String(message));
+    throw new NoJson(isCycle ? "a cycle" : `a value that throws a ${name}`);
   }
 }
 
@@ -23,8 +26,10 @@ function refuseLosses(_key: string, value: unknown): unknown {
     case "symbol":
       throw new NoJson(`a ${typeof value}`);
     case "object":
-      if (!isPlain(value)) throw new NoJson(`a ${value?.constructor.name}`);
-      return value;
+      if (isPlain(value)) return value;
+      throw new NoJson(
+        value?.constructor?.name ? `a ${value.constructor.name}` : "an object of a class",
+      );
     default:
       return value;
   }
@@ -32,8 +37,10 @@ function refuseLosses(_key: string, value: unknown): unknown {
 
 function isPlain(value: object | null): boolean {
   if (value === null || Array.isArray(value)) return true;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype === Object.prototype || prototype === null) return true;
+  // A test runner may have its own `Object`, while `structuredClone` and `fetch` use that of the runtime.
+  return Object.getPrototypeOf(prototype) === null && prototype.constructor?.name === "Object";
 }
 
 /** The state in the value of an object's key. Fields that it lacks are those of `initial`. Null for a tombstone, or any other value. */

@@ -30,7 +30,7 @@ export function mistakeBehind(error: unknown, kind: AnyKind, asked: AskedCall): 
   return badArgument(`an argument of ${label}: ${problem}`, "args", { outcome: "not_applied" });
 }
 
-/** A missing argument becomes `NaN` in the data, or the method reads one of its fields. */
+/** A missing argument becomes `NaN` or `undefined` in the data, or the method reads one of its fields. */
 const comesFromUndefined = (error: unknown): boolean =>
   error instanceof TypeError || (KvError.is(error, "internal") && error.cause instanceof NoJson);
 

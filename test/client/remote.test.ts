@@ -1,6 +1,7 @@
 /** `kv.remote` against nodes that lack the code, lose answers, or are no nodes. */
 
 import { inspect } from "node:util";
+import { runInNewContext } from "node:vm";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Refusal, type Client, type Kind } from "../../client/client.ts";
@@ -90,6 +91,26 @@ test("a call that cannot be sent names its mistake", async () => {
   const aborted = kv.remote<Counter>("counter", "a", { signal: AbortSignal.abort() });
   assert.is((await kvErrorOf(aborted.add())).code, "aborted");
   assert.is(asked.length, 0);
+});
+
+test("a plain object of another realm is JSON, as in a test runner with its own globals", async () => {
+  const { kv, asked } = fakeClient(() => result("1"));
+  await visits(kv).add(runInNewContext("({ list: [{}] })"));
+  assert.is(asked[0]?.body, '[{"list":[{}]}]');
+});
+
+test("an argument that JSON cannot hold is named for what it is", async () => {
+  const { kv } = fakeClient(() => result("1"));
+  const cycle: unknown[] = [];
+  cycle.push(cycle);
+  const failing = { toJSON: () => new Date(Number.NaN).toISOString() };
+  for (const [value, text] of [
+    [cycle, "contains a cycle"],
+    [failing, "contains a value that throws a RangeError"],
+    [Object.create(Object.create(null) as object), "contains an object of a class"],
+  ] as const) {
+    assert.match((await kvErrorOf(visits(kv).add(value))).message, text);
+  }
 });
 
 test("a stub that is awaited or printed sends nothing", async () => {
