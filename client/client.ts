@@ -91,7 +91,7 @@ import type { TransactionView } from "./keys/transaction.ts";
 import { acquire } from "./locks/turn.ts";
 import { Series } from "./series/series.ts";
 import { fetchedObjects } from "./objects/fetched-data.ts";
-import type { Kind, Stub } from "./objects/kind.ts";
+import type { GivenKind, Kind, Stub } from "./objects/kind.ts";
 import { KindObjects } from "./objects/kind-objects.ts";
 import type { AnyKind } from "./objects/object-run.ts";
 import type { ObjectsInUse } from "./objects/objects-in-use.ts";
@@ -126,7 +126,7 @@ export type { KindObjects, ListedObject, ObjectListOptions } from "./objects/kin
 export type { Lease } from "./locks/lease.ts";
 export type { Leader, Leadership, Lock, LockOptions } from "./locks/lock.ts";
 export type { Kind, Stub } from "./objects/kind.ts";
-export { Refusal } from "./objects/refusal.ts";
+export { Refusal, type RefusalFields } from "./objects/refusal.ts";
 export type { RemoteStub } from "./objects/remote-stub.ts";
 export type { LineReader } from "./watch/line-stream.ts";
 export type { Listing } from "./keys/listing.ts";
@@ -568,7 +568,7 @@ export class Client {
    * code. A call takes two or three requests, so a node that serves the object is faster. `kind` comes from `object()`
    * of `kv/object`.
    */
-  object<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M> {
+  object<S extends object, M>(kind: GivenKind<S, M>, id: string): Stub<M> {
     return this.#objects.stub(kind as unknown as AnyKind, id) as never;
   }
 

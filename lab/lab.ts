@@ -1,7 +1,7 @@
 /** The interface of a simulation: a test uses the cluster, lets time pass and injects faults. */
 
 import type { Client, Duration } from "../client/client.ts";
-import type { Kind, Stub } from "../client/objects/kind.ts";
+import type { GivenKind, Stub } from "../client/objects/kind.ts";
 
 /** A function that uses a simulated cluster. It fails if it throws. */
 export type Story = (lab: Lab) => Promise<void>;
@@ -13,7 +13,7 @@ export interface LabNode {
   /** Asks only this node. */
   readonly kv: Client;
   /** An object on this node. The call is rejected if the node dies. */
-  get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
+  get<S extends object, M>(kind: GivenKind<S, M>, id: string): Stub<M>;
   /** Ends the process and the machine, as a power failure does: what was not synced to the disk is lost. */
   kill(): void;
   /** Starts the node again, on the files that are left. */
@@ -68,7 +68,7 @@ export interface Lab {
   /** The shard that has this key. The key of an object is `KIND/ID`. Throws without the option `keyspace`. */
   shardOf(key: string): LabShard;
   /** An object, called on a node that runs. The call is rejected if that node dies. */
-  get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
+  get<S extends object, M>(kind: GivenKind<S, M>, id: string): Stub<M>;
   /** A number from 0 to less than 1, which the seed determines. */
   random(): number;
   /** Lets simulated time pass: at least a millisecond, as with a timer. */

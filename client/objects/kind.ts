@@ -13,6 +13,23 @@ export type ObjectMethod<S> = (self: Self<S>, ...args: never[]) => unknown;
 
 export type ObjectMethods<S> = Readonly<Record<string, ObjectMethod<S>>>;
 
+/** A method as `object()` takes it. It may use all members of `self`. */
+export type FullMethod<S> = (self: FullSelf<S>, ...args: never[]) => unknown;
+
+export type FullMethods<S> = Readonly<Record<string, FullMethod<S>>>;
+
+/** The result of `object()`. A test of a released program may call one of its methods with a `Self` of its own. */
+export interface DefinedKind<S, M> extends Kind<S, M> {
+  readonly methods: M & {
+    readonly [N in keyof M]: M[N] extends (self: never, ...args: infer A) => infer R
+      ? (self: Self<S>, ...args: A) => R
+      : never;
+  };
+}
+
+/** With this union as a parameter, the compiler finds the `M` of a defined kind even if that is a type parameter. */
+export type GivenKind<S, M> = Kind<S, M> | DefinedKind<S, M>;
+
 /** Methods that return promises are type errors, because such a call always fails. */
 export type AtOnce<M> = {
   readonly [N in keyof M]: M[N] extends (...args: never[]) => infer R
@@ -87,7 +104,7 @@ type InputOf<Schema, Parameter> = Schema extends {
     : Input
   : JsonOf<Parameter>;
 
-/** The first argument of a method. */
+/** The data of an object, as its method gets it. Released programs build values of this type, so new members go into `FullSelf`. */
 export interface Self<S> {
   readonly id: string;
   /** JSON. What is changed in it, or put in its place, is kept when the method returns. */
@@ -98,6 +115,10 @@ export interface Self<S> {
   readonly now: number;
   /** Writes an ordinary key together with the object. The value is stored as JSON. */
   also(key: string, value: unknown): void;
+}
+
+/** The first argument of a method. */
+export interface FullSelf<S> extends Self<S> {
   /** Later calls of this object. They are stored together with the changes of the method. */
   readonly alarms: ObjectAlarms;
   /**

@@ -12,7 +12,7 @@ import { callError } from "./call-error.ts";
 import { deletionPlace, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallChange, CallPlace, PendingCall, StoredCall } from "./call-rows.ts";
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
-import type { PendingAlarm, Self } from "./kind.ts";
+import type { PendingAlarm, FullSelf } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
 import type { AnyKind } from "./object-run.ts";
 
@@ -40,7 +40,7 @@ export interface EffectScope {
   readonly randomBytes: (count: number) => Uint8Array;
 }
 
-type Members = Pick<Self<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;
+type Members = Pick<FullSelf<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;
 
 /** The members of `self` that have effects. `effects` is asked at each use, so a method that uses none costs little. */
 export const effectMembers = (effects: (member: string) => MethodEffects): Members => ({

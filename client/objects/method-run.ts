@@ -3,7 +3,7 @@
 import { checkOptions, warnOnce } from "../requests/option-names.ts";
 import { callError } from "./call-error.ts";
 import { tombstone, type PendingCall } from "./call-rows.ts";
-import type { ObjectMethod, ObjectRows, RowsOptions, Self } from "./kind.ts";
+import type { FullMethod, ObjectRows, RowsOptions, FullSelf } from "./kind.ts";
 import { effectMembers, MethodEffects, type EffectScope } from "./method-effects.ts";
 import { checkedJson, checkedState, checkedValue, parsedValue } from "./object-values.ts";
 import { listRows } from "./row-listing.ts";
@@ -53,7 +53,7 @@ export class MethodRun {
   }
 
   /** `before` is the JSON of the state. */
-  call(method: ObjectMethod<object>, args: readonly unknown[], before: string): Called {
+  call(method: FullMethod<object>, args: readonly unknown[], before: string): Called {
     const label = this.#label;
     const self = this.#self(before);
     let returned: unknown;
@@ -104,7 +104,7 @@ export class MethodRun {
 
   // ------------------------------------------------------------------ self
 
-  #self(state: string): Self<object> {
+  #self(state: string): FullSelf<object> {
     const members = effectMembers((member) => {
       if (this.#hasEnded) throw new Error(this.#lateUse(member));
       return this.#ownEffects();

@@ -15,7 +15,7 @@ import type { Operation } from "../keys/transaction.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callWrites, recordKey, tombstone, type CallPlace, type PendingCall } from "./call-rows.ts";
 import { checkedArguments } from "./checked-arguments.ts";
-import type { Kind, ObjectMethods } from "./kind.ts";
+import type { Kind, FullMethods } from "./kind.ts";
 import type { CallEffect } from "./method-effects.ts";
 import { MethodRun, type Called, type MethodScope } from "./method-run.ts";
 import { NotedReads } from "./noted-reads.ts";
@@ -26,7 +26,7 @@ import { parsedState } from "./object-values.ts";
 const contentType = "application/json";
 
 /** The kinds of a service. Their methods are called with what a client sends. */
-export type AnyKind = Kind<object, ObjectMethods<object>>;
+export type AnyKind = Kind<object, FullMethods<object>>;
 
 export const keyOfObject = (kind: string, id: string): string => `${kind}/${id}`;
 

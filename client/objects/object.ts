@@ -17,10 +17,11 @@ import { copyOf } from "./argument-copy.ts";
 import type {
   AtOnce,
   CheckedMethods,
+  DefinedKind,
+  FullMethods,
   Kind,
   KindOptions,
   MethodSchemas,
-  ObjectMethods,
 } from "./kind.ts";
 import { isMethodName, kindNameProblem } from "./object-id.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
@@ -29,12 +30,12 @@ import { NoJson, storedJson } from "./stored-json.ts";
  * Defines a kind of objects. An object that does not exist yet has the state `initial`. Throws a `TypeError` if the
  * definition cannot work.
  */
-function defineObject<S extends object, M extends ObjectMethods<S>, const Schemas = unknown>(
+function defineObject<S extends object, M extends FullMethods<S>, const Schemas = unknown>(
   name: string,
   initial: S,
   methods: M & AtOnce<M>,
   options: KindOptions<Schemas & MethodSchemas<M, keyof Schemas>> = {},
-): Kind<S, CheckedMethods<M, Schemas>> {
+): DefinedKind<S, CheckedMethods<M, Schemas>> {
   const nameProblem = kindNameProblem(name);
   if (nameProblem !== null) throw new TypeError(nameProblem);
   if (typeof initial !== "object" || initial === null || Array.isArray(initial)) {
@@ -141,7 +142,7 @@ function refuseDates(
 }
 
 export { defineObject as object };
-export { Refusal, type RefusalOptions } from "./refusal.ts";
+export { Refusal, type RefusalFields, type RefusalOptions } from "./refusal.ts";
 export type { JsonOf } from "./json-types.ts";
 export type {
   Kind,
@@ -151,4 +152,5 @@ export type {
   ObjectRows,
   PendingAlarm,
 } from "./kind.ts";
+export type { DefinedKind, FullSelf } from "./kind.ts";
 export type { AlarmTime, ObjectAlarms, RowsOptions, Self, Sending, Stub } from "./kind.ts";

@@ -29,7 +29,7 @@ import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts"
 import { objectPort } from "./object-port.ts";
 import { ObjectRegistry } from "./object-registry.ts";
 import type { AnyKind } from "../../client/objects/object-run.ts";
-import type { Kind, Stub } from "../../client/objects/kind.ts";
+import type { GivenKind, Kind, Stub } from "../../client/objects/kind.ts";
 import type { KindObjects } from "../../client/objects/kind-objects.ts";
 import { keyspaceData, localData } from "./local-data.ts";
 import { Runner } from "./runner/runner.ts";
@@ -45,7 +45,8 @@ export type {
   PendingCall,
 } from "../../client/client.ts";
 export type { AlarmTime, JsonOf, KindOptions, ObjectAlarms } from "../../client/objects/object.ts";
-export type { RefusalOptions, Sending } from "../../client/objects/object.ts";
+export type { DefinedKind, FullSelf, PendingAlarm } from "../../client/objects/object.ts";
+export type { RefusalFields, RefusalOptions, Sending } from "../../client/objects/object.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
 export type { EmbeddedNodeOptions } from "../options.ts";
 
@@ -63,7 +64,7 @@ export interface Service extends Omit<EmbeddedNode, "ready"> {
    * An object. Its methods reject with a `Refusal` or another error that the method has thrown, and otherwise with a
    * `KvError`.
    */
-  get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M>;
+  get<S extends object, M>(kind: GivenKind<S, M>, id: string): Stub<M>;
   /** Lists and deletes the objects of a kind, and shows their rows and pending calls. */
   objects<S extends object, M>(kind: Kind<S, M>): KindObjects<S>;
   /** Yields the state of each object of a kind whenever it changes, on any node. */

@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
 import { connect, type Client, type ConnectOptions } from "../../../client/client.ts";
+import { refusalJson } from "../../../client/objects/refusal.ts";
 import { runCall } from "../../../cmd/requests/call.ts";
 import { simulate } from "../../../lab/simulate.ts";
 import { object, Refusal, serve } from "../../../node/service/service.ts";
@@ -13,7 +14,7 @@ import { scenario, shared, type Scope } from "../../e2e/scope.ts";
 import { startMembers } from "../embedded-nodes.ts";
 
 class Private extends Refusal {
-  override readonly data = "secret";
+  readonly data = "secret";
 }
 
 const show = object(
@@ -31,6 +32,7 @@ const show = object(
     book: (_self, party: { names: string[] }, at: Date) => [party.names, at.getUTCFullYear()],
     slow: (_self, text: string) => text,
     add: ({ state }, by: number) => (state.count += by),
+    name: ({ rows }, name: string) => rows.set("name", name),
     byZod: (_self, name: unknown) => z.string().parse(name),
     byValibot: (_self, first: unknown, name: unknown) => [first, v.parse(v.string(), name)],
     broken: (_self, name: string) => (JSON.parse("null") as Record<string, string>)[name],
@@ -172,6 +174,7 @@ scenario(
 scenario("without schemas, the caller's mistake is 400, and a bug is still 500", async () => {
   for (const [method, args, expected] of [
     ["add", [], [400, "args[0]"]],
+    ["name", [], [400, "args[0]"]],
     ["byZod", [1], [400, "args[0]"]],
     ["byValibot", [1, 4711], [400, "args[1]"]],
     ["byValibot", [1, 1], [400, "args"]],
@@ -205,6 +208,49 @@ for (const place of [{}, { keyspace: { shards: 3 } }]) {
     }));
 }
 
+/** The schema accepts its own output, so only the amount shows a second conversion. */
+const euros = z.number().transform((amount) => amount * 100);
+let failures = 0;
+const till = object(
+  "till",
+  { got: [] as number[] },
+  {
+    pay({ state, alarms, send }, cents: number): void {
+      state.got.push(cents);
+      alarms.set("later", { delay: 10 }, "take", 2);
+      alarms.set("again", { delay: 10 }, "takeAfterFailures", 3);
+      send(till, "other").take(4);
+      send("till", "other")["take"]?.(5);
+    },
+    take: ({ state }, cents: number) => state.got.push(cents),
+    takeAfterFailures({ state }, cents: number) {
+      if (++failures === 1) throw new Error("the first try fails");
+      if (failures === 2) throw new Refusal("the second try fails for good");
+      state.got.push(cents);
+    },
+  },
+  { args: { pay: [euros], take: [euros], takeAfterFailures: [euros] } },
+);
+
+for (const place of [{}, { keyspace: { shards: 3 } }]) {
+  test(`a schema converts an argument once, also of a later call: ${JSON.stringify(place)}`, () =>
+    simulate({ objects: [till], seeds: 1, ...place }, async (lab) => {
+      failures = 0;
+      const once = lab.kv.remote(till, "ada", { idempotencyKey: "once" });
+      await Promise.all([once.pay(1), once.pay(1)]);
+      await lab.sleep("3s");
+      const tills = lab.kv.objects(till);
+      for await (const call of tills.failed()) await tills.retry(call);
+      await lab.sleep("3s");
+      const got: number[] = [];
+      for await (const { state } of tills.list()) got.push(...state.got);
+      assert.equal(
+        got.sort((a, b) => a - b),
+        [100, 200, 300, 400, 500],
+      );
+    }));
+}
+
 test("a definition with wrong options says what would be right", () => {
   for (const [options, text] of [
     [null, /use \{ args, sendsTo \}/],
@@ -219,15 +265,26 @@ test("a definition with wrong options says what would be right", () => {
   }
 });
 
-test("a refusal checks its code and data, and a subclass has only its own instances", () => {
-  for (const [options, text] of [
-    [{ code: "x".repeat(65) }, /1 to 64 characters/],
-    [{ code: 7 }, /1 to 64 characters/],
-    [{ data: [new Map()] }, /contains a Map/],
-    [{ data: "é".repeat(4_096) }, /has 8194 bytes; the maximum is 8192/],
-  ] as const) {
-    assert.throws(() => new Refusal("no", options as never), text);
+test("a refusal leaves out a code or data that cannot be sent, and says so once", () => {
+  const warnings: string[] = [];
+  const warn = console.warn.bind(console);
+  console.warn = (text: string) => void warnings.push(text);
+  try {
+    for (const [options, sent] of [
+      [{ code: "x".repeat(65), data: 1 }, { data: 1 }],
+      [{ code: 409 }, undefined],
+      [{ code: "a", data: [new Map()] }, { code: "a" }],
+      [{ data: "é".repeat(4_096) }, undefined],
+    ] as const) {
+      assert.equal(refusalJson(new Refusal("no", options as never)), sent);
+    }
+  } finally {
+    console.warn = warn;
   }
+  assert.match(warnings.join("\n"), /^.*1 to 64 characters.*\n.*contains a Map.*\n.*8192 bytes.*$/);
+});
+
+test("a subclass of a refusal has only its own instances", () => {
   const plain = new Refusal("no", { cause: 1 });
   assert.equal([plain.cause, "code" in plain, plain instanceof Private], [1, false, false]);
   assert.ok(new Private() instanceof Refusal);

@@ -3,11 +3,11 @@
 import { KvError, type Client } from "../../../client/client.ts";
 import { placeOfRecordKey, type CallPlace } from "../../../client/objects/call-rows.ts";
 import { fetchedObjects } from "../../../client/objects/fetched-data.ts";
-import type { Kind, Self } from "../../../client/objects/kind.ts";
+import type { Kind, FullSelf } from "../../../client/objects/kind.ts";
 import type { AnyKind } from "../../../client/objects/object-run.ts";
 import { object, Refusal } from "../../../client/objects/object.ts";
 
-export type Desk = Self<{ count: number }>;
+export type Desk = FullSelf<{ count: number }>;
 
 /** Arguments are JSON, so `does` gets the number of its function. */
 const actions: ((self: Desk) => unknown)[] = [];

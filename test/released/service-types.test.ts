@@ -1,0 +1,97 @@
+/** Code that compiled with `kv/service` of 2b670db5, and has to compile and run unchanged. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { object, Refusal } from "../../node/service/service.ts";
+import type { Kind, ObjectMethod, ObjectMethods, Self } from "../../node/service/service.ts";
+import type { ObjectRows, Service, Stub } from "../../node/service/service.ts";
+
+class WithFields extends Refusal {
+  code = 409;
+  data = [1];
+}
+
+class WithPrivateFields extends Refusal {
+  private readonly code = 409;
+  protected readonly data = "seat";
+
+  text(): string {
+    return `${this.code} ${this.data}`;
+  }
+}
+
+class WithOptions extends Refusal {
+  readonly #code: string;
+
+  constructor(options: { readonly code: string; readonly cause?: unknown }) {
+    super("no", options);
+    this.#code = options.code;
+  }
+
+  get code(): string {
+    return this.#code.toUpperCase();
+  }
+
+  data(): number {
+    return 1;
+  }
+}
+
+function described(error: unknown): string {
+  if (!(error instanceof Refusal)) return "other";
+  if (error instanceof WithPrivateFields) return error.text();
+  if (error instanceof WithFields) return error.code.toFixed(1);
+  return error instanceof WithOptions ? `${error.code} ${error.data()}` : error.message;
+}
+
+test("a subclass of `Refusal` has any members with the names `code` and `data`", () => {
+  const refusals: Refusal[] = [
+    new WithFields(),
+    new WithPrivateFields(),
+    new WithOptions({ code: "taken" }),
+    new Refusal("plain"),
+  ];
+  assert.equal(refusals.map(described), ["409.0", "409 seat", "TAKEN 1", "plain"]);
+});
+
+test("`instanceof` and `in` remove a refusal from a union", () => {
+  const amount = (result: Refusal | WithFields | number): number =>
+    result instanceof Refusal ? 0 : result;
+  const outcome = (error: Refusal | { code: string; outcome: string }): string =>
+    "code" in error ? error.outcome : error.message;
+  assert.equal([amount(new WithFields()), outcome(new Refusal("no"))], [0, "no"]);
+});
+
+interface Count {
+  value: number;
+}
+
+const counter = object(
+  "counter",
+  { value: 0 },
+  { add: (self, by: number = 1) => (self.state.value += by) },
+);
+
+test("a test calls a method with a `Self` of its own", () => {
+  const rows = {} as ObjectRows;
+  const self: Self<Count> = { id: "a", state: { value: 1 }, rows, now: 0, also() {} };
+  const read: ObjectMethod<Count> = ({ state }) => state.value;
+  assert.equal([counter.methods.add(self, 2), read(self)], [3, 3]);
+});
+
+/** The compiler checks these functions. */
+export const genericCode = {
+  define: <S extends object, M extends ObjectMethods<S>>(initial: S, methods: M): Kind<S, M> =>
+    object<S, M>("any", initial, methods as never),
+  byHand: <S, M>(initial: S, methods: M): Kind<S, M> => ({ name: "any", initial, methods }),
+  stub: <S extends object, M extends ObjectMethods<S>>(service: Service, initial: S): Stub<M> =>
+    service.get(object<S, M>("any", initial, {} as never), "a"),
+  stubOf: <S extends object, M extends ObjectMethods<S>>(
+    service: Service,
+    kind: Kind<S, M>,
+  ): Stub<M> => service.get(kind, "a"),
+  add: (service: Service): Promise<number> => genericCode.stubOf(service, counter).add(2),
+  fake: <T>(value: T): Stub<{ get(self: never): T }> => ({ get: () => Promise.resolve(value) }),
+};
+
+test.run();
