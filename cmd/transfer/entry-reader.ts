@@ -1,6 +1,5 @@
 /** Turns the records of an import into keys, and remembers what the user has to know about that. */
 
-import { placeOfIndexKey } from "../../client/objects/call-rows.ts";
 import { contentTypeOf } from "../../server/store/format/content-type.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
@@ -41,8 +40,6 @@ export class EntryReader {
   readonly #ignored = new Set<string>();
   /** Names of the fields that form the values, if there is no field with the value. */
   readonly #joined = new Set<string>();
-  /** The kinds of objects with pending calls. Their index keys come before their records and states. */
-  readonly #kinds = new Set<string>();
   readonly #counts = { leased: 0, expired: 0, expiring: 0 };
   readonly #repeats = new RepeatedKeys();
   /** The field that has given the first time to live. */
@@ -70,7 +67,6 @@ export class EntryReader {
   notes(): string[] {
     const { leased, expired, expiring } = this.#counts;
     const [stores, ignored, joined] = [this.#stores, this.#ignored, this.#joined].map(listed);
-    const kinds = listed(this.#kinds);
     const source = stores ? "" : `, because "${this.#ttlName}" is read as the time to live`;
     return [
       stores && `read as a dump of ${stores}; ${plainAdvice}`,
@@ -84,8 +80,6 @@ export class EntryReader {
         `${counted(expired, "key has expired and was", "keys have expired and were")} skipped`,
       leased &&
         `${counted(leased, "key had a lease and has", "keys had leases and have")} no time to live now`,
-      kinds &&
-        `objects of ${kinds} have alarms or messages; a service that runs during the import may lose them, so import them while it is stopped`,
     ].filter((note): note is string => Boolean(note));
   }
 
@@ -134,8 +128,6 @@ export class EntryReader {
     };
     for (const [name, each] of Object.entries(lost)) if (isGiven(each)) this.#ignored.add(name);
     if (isGiven(lease)) this.#counts.leased++;
-    const call = typeof key === "string" ? placeOfIndexKey(key) : null;
-    if (call !== null) this.#kinds.add(call.kind);
     const type = contentType === "" ? undefined : contentType;
     const rest = { contentType: type, ...this.#lasting(ttl, ttlMs) };
     const due =

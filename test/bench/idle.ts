@@ -26,7 +26,7 @@ export async function idleShares(cluster: BenchCluster): Promise<number[]> {
   return idleSharesAfterRest(cluster);
 }
 
-/** Like `idleShares`, but for nodes with keys that expire. Their logs get a time stamp each second, so they never settle. */
+/** Like `idleShares`, but for nodes with keys that expire. Their logs get time stamps, so they never settle. */
 export async function idleSharesAfterRest(cluster: BenchCluster): Promise<number[]> {
   await pause(restSeconds);
   const spent = (node: Running): number => cpuUs(familyOf(node.process.pid ?? 0));

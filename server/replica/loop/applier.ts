@@ -88,7 +88,7 @@ export class Applier {
     this.#changedIndex = options.machine.applied.appliedIndex;
   }
 
-  /** The newest applied entry that is more than a time stamp. While any key has a TTL, the log gets such a stamp each second. */
+  /** The newest applied entry that is more than a time stamp. While any key has a TTL, the log gets such stamps (`expiry.ts`). */
   get changedIndex(): Index {
     return this.#changedIndex;
   }

@@ -12,6 +12,8 @@
 
 import type { LogTime } from "./log-time.ts";
 import type { PendingWrites } from "./pending-writes.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import type { Progress } from "../../raft/progress.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { expiredPerEntry } from "../../state/keys/deadlines.ts";
@@ -19,8 +21,11 @@ import { isActive } from "../../state/keys/known-features.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import { nextRequestEndMs } from "../../state/keys/stored-requests.ts";
 
-/** While any key has a TTL, the log gets a time stamp this often. The next leader continues from it. */
-const stampEveryMs = 1_000;
+/**
+ * While any key has a TTL, the log gets time stamps, because a node that starts continues from the newest one. A stamp costs a
+ * sync on every node. So the pause is a share of the time until the next deadline, within these bounds.
+ */
+const stampPause = { minMs: 1_000, maxMs: 60_000, share: 0.01 };
 
 /** Stored requests are deleted this late, so that one entry deletes many, or new requests delete them without an entry. */
 const sweepDelayMs = 60_000;
@@ -90,7 +95,17 @@ export class Expiry {
     if (sweepMs < timeMs) return true;
     if (nextDeadlineMs === null) return false;
     // Times are whole milliseconds. A key expires after its last millisecond, not during it.
-    return nextDeadlineMs < timeMs || timeMs - machine.applied.appliedTimeMs >= stampEveryMs;
+    if (nextDeadlineMs < timeMs) return true;
+    const sinceStampMs = timeMs - machine.applied.appliedTimeMs;
+    if (sinceStampMs < stampPause.minMs) return false;
+    const pauseMs = Math.min(stampPause.maxMs, stampPause.share * (nextDeadlineMs - timeMs));
+    return sinceStampMs >= pauseMs || this.#mayHaveRestart(role.progress);
+  }
+
+  /** Whether another member is down or catches up. It needs a recent stamp, because it may lead soon after its start. */
+  #mayHaveRestart(progress: ReadonlyMap<NodeId, Progress>): boolean {
+    const { self } = this.#options.raft;
+    return [...progress].some(([id, { flow }]) => id !== self && flow.kind !== "replicate");
   }
 
   #propose(): boolean {

@@ -1,12 +1,15 @@
-/** The time stamps for a key with a time to live do not keep idle nodes awake. */
+/** A key with a time to live does not keep idle nodes awake, and still expires in time after restarts. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LabCluster } from "../../../../lab/lab-cluster.ts";
+import { must } from "../../../../server/raft/assert.ts";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
 
-/** The number of simulated events in ten idle seconds after a put. */
-function idleEvents(life: { readonly ttlMs?: number }): number {
+const dayMs = 86_400_000;
+
+/** A cluster ten seconds after a put. `run` returns the number of simulated events. */
+function afterPut(life: { readonly ttlMs?: number }) {
   const cluster = new LabCluster({ seed: 1, count: 3, died() {} });
   const { time } = cluster;
   const run = (ms: number): number => {
@@ -16,18 +19,47 @@ function idleEvents(life: { readonly ttlMs?: number }): number {
   };
   cluster.start();
   while (!cluster.isReady) run(100);
+  const { node } = must(cluster.leader.life, "the leader runs");
   const put = { op: "put", key: "k", value: new Uint8Array(1), contentType: null } as const;
-  cluster.leader.life?.node.write(encodeCommand({ ...put, ...life }), ({ ok }) => assert.ok(ok));
+  node.write(encodeCommand({ ...put, ...life }), ({ ok }) => assert.ok(ok));
   run(10_000);
-  return run(10_000);
+  return { cluster, node, run };
 }
 
 test("a cluster rests although a key will expire", () => {
-  const [plain, expiring] = [idleEvents({}), idleEvents({ ttlMs: 3_600_000 })];
+  const idleEvents = (life: { ttlMs?: number }) => afterPut(life).run(10_000);
+  const [plain, expiring] = [idleEvents({}), idleEvents({ ttlMs: 60_000 })];
   assert.ok(
     expiring > plain && expiring < 2 * plain,
     `${expiring} events, and ${plain} without a TTL`,
   );
+});
+
+test("the further away the next deadline is, the fewer time stamps the log gets", () => {
+  const stampsInMinute = (ttlMs: number): number => {
+    const { node, run } = afterPut({ ttlMs });
+    const before = node.appliedIndex;
+    run(60_000);
+    return node.appliedIndex - before;
+  };
+  const [soon, hour, day] = [90_000, 3_600_000, dayMs].map(stampsInMinute);
+  assert.ok(Number(soon) > 50, `${soon} stamps`);
+  assert.equal([hour, day], [1, 1]);
+});
+
+test("a node that has restarted knows the time of the log within two seconds", () => {
+  const { cluster, node, run } = afterPut({ ttlMs: dayMs });
+  const follower = must(
+    cluster.processes.find((each) => each !== cluster.leader),
+    "there are three",
+  );
+  run(20_000);
+  follower.kill(false);
+  run(50);
+  follower.start();
+  run(1_000);
+  const behindMs = node.logTime.ms - must(follower.life, "it runs").node.logTime.ms;
+  assert.ok(behindMs >= 0 && behindMs < 2_000, `${behindMs} ms behind`);
 });
 
 test.run();
