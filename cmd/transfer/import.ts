@@ -23,6 +23,7 @@ import { JobWriter } from "./jobs.ts";
 import { jsonRecords, type InputRecord } from "./json-records.ts";
 import type { DataTarget } from "../../node/config/endpoints.ts";
 import { patientStore } from "./patient-store.ts";
+import { PendingCallWriter } from "./pending-calls.ts";
 import { TransferProgress } from "./progress.ts";
 import { TextSource } from "./text-source.ts";
 import { importFlags, type ImportFlags } from "./import-command.ts";
@@ -107,15 +108,16 @@ export async function runImport(
   const options = recordOptions(flags, name);
   const source = new TextSource(bytesOf(name), encodingOf(flags));
   const store = isDry ? null : (await patientStore(target)).store;
-  const writer =
+  const batches =
     store === null
       ? new Printer()
       : new JobWriter(store, new BatchWriter(store, store.layout), Date.now);
+  const writer = new PendingCallWriter(batches);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
   const reader = new EntryReader({ names: options.names, wallMs: Date.now });
   const printNotes = (): void => {
-    for (const note of [...reader.notes(), ...writer.notes()]) printStderr(`kv: ${note}`);
+    for (const note of [...reader.notes(), ...batches.notes()]) printStderr(`kv: ${note}`);
   };
   const keep = cleanOnSignal(() => {
     progress.end();
@@ -139,10 +141,10 @@ export async function runImport(
       await writer.add(put, null);
       progress.show(() => progressText(writer.count, writer.count, checked.length));
     }
-    await writer.flush();
+    await writer.finish();
   } catch (error) {
     progress.end();
-    const explanation = await explained(error, { shown, writer });
+    const explanation = await explained(error, { shown, writer, isDry });
     // The notes concern the keys that are stored too.
     if (writer.count > 0) printNotes();
     throw explanation;
@@ -236,7 +238,7 @@ const refused = ({ message, failure }: StoreRefused, writer: Batches): StartErro
 /** Stores the keys before wrong input, and returns the error for the user. */
 async function explained(
   error: unknown,
-  { shown, writer }: { readonly shown: string; readonly writer: Batches },
+  { shown, writer, isDry }: { shown: string; writer: PendingCallWriter; isDry: boolean },
 ): Promise<unknown> {
   if (error instanceof StoreRefused) return refused(error, writer);
   const { code, syscall } = error as NodeJS.ErrnoException;
@@ -252,7 +254,8 @@ async function explained(
   const { line, message } = error;
   if (line === null) return new UsageError(`${shown} ${message}; nothing was imported`);
   const where = `${shown}: line ${line} ${message}`;
-  if (writer instanceof Printer) return new UsageError(`${where}; nothing was stored`);
+  if (isDry) return new UsageError(`${where}; nothing was stored`);
   const before = counted(writer.count, "key before it was", "keys before it were");
-  return new UsageError(`${where}; ${before} imported; continue with --from-line ${line}`);
+  const next = writer.firstLineFor(line) ?? line;
+  return new UsageError(`${where}; ${before} imported; continue with --from-line ${next}`);
 }

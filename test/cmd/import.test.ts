@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { PendingCallWriter } from "../../cmd/transfer/pending-calls.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import { BatchWriter, StoreRefused } from "../../cmd/transfer/batches.ts";
 import { lineOf, type Put } from "../../cmd/transfer/entry.ts";
@@ -134,10 +135,22 @@ test("keys that will expire are reported, and an empty key gets no prefix", asyn
   }
 });
 
-test("pending calls of objects are reported, because their service must not run", async () => {
-  const key = "show///due.call.00000000000001{show/a}/alarm/x";
-  const { notes } = await readImport(JSON.stringify({ key, value: "{}" }));
-  assert.match(notes.join(), /^objects of show have alarms or messages; .* while it is stopped$/);
+test("the index keys of pending calls are stored last, and not after wrong input", async () => {
+  const due = "show///due.call.00000000000001{show/a}/alarm/x";
+  const others = ["show///{show/a}/alarm/x", "show/a"];
+  const stored: string[] = [];
+  const writer = new PendingCallWriter({
+    ...{ count: 0, line: 3 },
+    add: async ({ key }) => void stored.push(key),
+    flush: async () => void stored.push("flush"),
+  });
+  for (const [at, key] of [due, ...others].entries()) {
+    await writer.add({ key, value: new Uint8Array(), contentType: null }, at + 1);
+  }
+  await writer.flush();
+  assert.equal([stored, writer.line, writer.firstLineFor(4)], [[...others, "flush"], 1, 1]);
+  await writer.finish();
+  assert.equal(stored.slice(3), ["flush", due, "flush"]);
 });
 
 test("the time until a job is due is reported as left out if the key is no job", async () => {
