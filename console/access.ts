@@ -60,6 +60,10 @@ const ownRights = async (): Promise<TokenRights> => knownRights ?? rightsOfOwn(a
 export const readableBelow = async (begin: string): Promise<string[]> =>
   readablePrefixes(grantedIn(await ownRights(), chosenKeyspace()).readable, begin);
 
+/** Whether this tab may read all keys that begin with `prefix`, in the chosen keyspace. */
+export const tabMayRead = async (prefix: string): Promise<boolean> =>
+  (await readableBelow(prefix)).includes(prefix);
+
 /** Whether this tab may write all keys that begin with `prefix`, in the chosen keyspace. */
 export const tabMayWrite = async (prefix: string): Promise<boolean> =>
   grantedIn(await ownRights(), chosenKeyspace()).writable.some((own) => prefix.startsWith(own));

@@ -14,11 +14,14 @@ export class RequestError extends Error {
   readonly code: string;
   /** It is not known whether a write was executed. */
   readonly isUnsure: boolean;
+  /** The error says nothing about an earlier try of the request. */
+  readonly isOfOneTry: boolean;
 
-  constructor(code: string, message: string, isUnsure: boolean) {
+  constructor(code: string, message: string, { isUnsure = false, isOfOneTry = true }) {
     super(message);
     this.code = code;
     this.isUnsure = isUnsure;
+    this.isOfOneTry = isOfOneTry;
   }
 }
 
@@ -110,7 +113,7 @@ async function* open(path: string, request: Request): AsyncGenerator<string> {
     signal.throwIfAborted();
     if (error instanceof RequestError) throw error;
     listener.contact(false);
-    throw new RequestError("unreachable", "the node did not answer", isWrite);
+    throw new RequestError("unreachable", "the node did not answer", { isUnsure: isWrite });
   } finally {
     clearTimeout(timer);
     given.abort();
@@ -120,14 +123,15 @@ async function* open(path: string, request: Request): AsyncGenerator<string> {
 function problemOf(status: number, body: string, isWrite: boolean): RequestError {
   try {
     const { code, detail, outcome } = JSON.parse(body) as Record<string, string>;
-    return new RequestError(code ?? "", detail ?? "", outcome === "unknown");
+    const isOfOneTry = status === 401 || status === 429 || status >= 500;
+    return new RequestError(code ?? "", detail ?? "", {
+      isUnsure: outcome === "unknown",
+      isOfOneTry,
+    });
   } catch {
     // A proxy has answered. With a status from 500 on, it may have passed the request on.
-    return new RequestError(
-      "",
-      `the server answered with status ${status}`,
-      isWrite && status >= 500,
-    );
+    const isUnsure = isWrite && status >= 500;
+    return new RequestError("", `the server answered with status ${status}`, { isUnsure });
   }
 }
 
@@ -171,7 +175,12 @@ export async function change<Answer>(
     try {
       return await askNode<Answer>(path, { ...request, headers });
     } catch (error) {
-      if (!(error instanceof RequestError && error.isUnsure) || tries === triesMax) throw error;
+      if (!(error instanceof RequestError)) throw error;
+      if (!(error.isUnsure || (tries > 1 && error.isOfOneTry))) throw error;
+      if (tries === triesMax) {
+        const message = `it is not known whether this was done: ${error.message}`;
+        throw new RequestError(error.code, message, { isUnsure: true });
+      }
     }
     unsure();
     await sleep(againMs);

@@ -15,11 +15,11 @@ import {
 } from "../client/objects/call-rows.ts";
 import { discardCall } from "../client/objects/discard.ts";
 import { entryOfJson, type JsonEntry } from "../client/values/entry.ts";
-import { tabMayWrite } from "./access.ts";
+import { tabMayRead, tabMayWrite } from "./access.ts";
 import { nodeTimeMs } from "./api.ts";
 import { h, icon, nameLink, type Child, type LiveRow } from "./dom.ts";
 import { amountText, keyText, momentText, relativeText } from "./format.ts";
-import { committed, entriesFrom, entryFrom, keysFrom, pageTransaction } from "./listing.ts";
+import { committed, entriesFrom, entryFrom, keysFrom, pageClient } from "./listing.ts";
 import { pageLines, type LiveParts, type TablePage } from "./paged-table.ts";
 import { valueStart } from "./value.ts";
 import { confirmed, viewAddress } from "./view.ts";
@@ -72,8 +72,7 @@ function buttons(call: PendingCall, parts: LiveParts): HTMLElement {
   const discard = async () => {
     const text = "It will not run. This cannot be undone.";
     if (!(await confirmed({ title: `Discard ${subject}?`, text, action: "Discard" }))) return null;
-    const kv = { txn: () => pageTransaction(parts.signal) };
-    return (await discardCall(kv, call)) && `Discarded ${subject}.`;
+    return (await discardCall(pageClient(parts.signal), call)) && `Discarded ${subject}.`;
   };
   // A deletion removes the rows of its object, and an outgoing call that has not failed may have arrived already.
   const mayDiscard = type !== "deletion" && (type !== "outgoing" || call.isFailed);
@@ -109,7 +108,13 @@ const limit = String(pageLines);
 export const callsOfObject =
   (parts: LiveParts, { kind, id, type }: { kind: string; id: string; type: CallType }) =>
   async (cursor: string | undefined, signal: AbortSignal): Promise<TablePage> => {
-    const page = await entriesFrom({ prefix: recordPrefix(kind, id, type), limit, cursor }, signal);
+    const prefix = recordPrefix(kind, id, type);
+    if (!(await tabMayRead(prefix))) {
+      const remark = `To see alarms and messages, the token needs the right read on ${kind}/.`;
+      // The four tables of an object need this sentence once.
+      return { lines: [], remark: type === "alarm" ? remark : undefined };
+    }
+    const page = await entriesFrom({ prefix, limit, cursor }, signal);
     const calls = page.rows.flatMap((row) => pendingCallIn(row) ?? []);
     return { lines: await linesOf(calls, parts, () => []), cursor: page.cursor };
   };

@@ -3,12 +3,12 @@
 import type { JsonEntry } from "../client/values/entry.ts";
 import { compareAsNodes } from "../client/values/key-order.ts";
 import { readableBelow } from "./access.ts";
-import { askNode, change, codeOf, stream, withQuery } from "./api.ts";
+import { change, codeOf, stream, withQuery } from "./api.ts";
 import { h, replace, searchField, setText } from "./dom.ts";
 import { amountText, countText, keyText } from "./format.ts";
 import { KeyTable } from "./key-table.ts";
 import { dataPath } from "./keyspace-choice.ts";
-import { keysFrom, onlyKey } from "./listing.ts";
+import { countAnswer, keysFrom, onlyKey } from "./listing.ts";
 import {
   viewAddress,
   confirmed,
@@ -202,11 +202,7 @@ function finds(view: OpenView, folder: string, text: string): HTMLElement {
 // ------------------------------------------------------------------ deleting
 
 async function removeAll({ signal }: OpenView, folder: string, said: Element): Promise<void> {
-  const range = withQuery(dataPath("/v1/kv"), { prefix: folder });
-  const { count, revisions } = await askNode<{ count: number; revisions?: number[] }>(
-    `${range}&count`,
-    { signal },
-  );
+  const { count, revisions } = await countAnswer(folder, signal);
   const isMeant = await confirmed({
     title: `Delete ${amountText(count, "key")}?`,
     text: "This cannot be undone.",

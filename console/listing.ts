@@ -6,7 +6,7 @@ import {
   type Condition,
   type Operation,
 } from "../client/keys/transaction.ts";
-import { commitPlan } from "../client/objects/call-rows.ts";
+import { commitPlan, type PlanClient } from "../client/objects/call-rows.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
 import { compareAsNodes } from "../client/values/key-order.ts";
 import { askNode, change, withQuery, type QueryParameters } from "./api.ts";
@@ -46,22 +46,31 @@ export const onlyKey = (key: string): QueryParameters => ({ start: key, end: `${
 export const entryFrom = async (key: string, signal: AbortSignal): Promise<JsonEntry | undefined> =>
   (await entriesFrom(onlyKey(key), signal)).rows[0];
 
-export async function countBelow(prefix: string, signal: AbortSignal): Promise<number> {
-  const path = withQuery(dataPath("/v1/kv"), { prefix, count: "true" });
-  return (await askNode<{ count: number }>(path, { signal })).count;
-}
+/** The answer has `revisions`, one for each shard, if the keys can be on several shards. */
+export const countAnswer = (prefix: string, signal: AbortSignal) =>
+  askNode<{ count: number; revisions?: number[] }>(
+    withQuery(dataPath("/v1/kv"), { prefix, count: "true" }),
+    { signal },
+  );
 
-export function pageTransaction(signal: AbortSignal): Transaction<[], [], false> {
+export const countBelow = async (prefix: string, signal: AbortSignal): Promise<number> =>
+  (await countAnswer(prefix, signal)).count;
+
+function pageTransaction(signal: AbortSignal): Transaction<[], [], false> {
   return new Transaction((body) => {
     const isRead = body.then.every((each) => /^(?:get|range)$/.test((each as { op: string }).op));
     return (isRead ? askNode : change)(dataPath("/v1/txn"), { method: "POST", body, signal });
   }, plainView);
 }
 
+export const pageClient = (signal: AbortSignal): PlanClient => ({
+  txn: () => pageTransaction(signal),
+});
+
 /** Resolves to false if a condition does not hold. */
 export async function committed(
   plan: { readonly when: readonly Condition[]; readonly do: readonly Operation[] },
   signal: AbortSignal,
 ): Promise<boolean> {
-  return (await commitPlan({ txn: () => pageTransaction(signal) }, plan)) !== null;
+  return (await commitPlan(pageClient(signal), plan)) !== null;
 }

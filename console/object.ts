@@ -1,14 +1,14 @@
 /** One object: its state, its rows and its pending calls. The view follows their changes. */
 
 import { tombstone } from "../client/objects/call-rows.ts";
-import { deleteObject } from "../client/objects/purge.ts";
+import { deleteObject, purgeStep } from "../client/objects/purge.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
 import { tabMayWrite } from "./access.ts";
 import { nodeTimeMs } from "./api.ts";
 import { callColumns, callsOfObject } from "./calls.ts";
 import { h, nameLink, replace, searchField, setText, type LiveRow } from "./dom.ts";
-import { countText, keyText } from "./format.ts";
-import { entryFrom, keysFrom, onlyKey, pageTransaction } from "./listing.ts";
+import { amountText, countText, keyText } from "./format.ts";
+import { countAnswer, entryFrom, keysFrom, onlyKey, pageClient } from "./listing.ts";
 import { LiveParts, pageLines, type TablePage } from "./paged-table.ts";
 import { PreviewReader } from "./preview.ts";
 import { valuePanel } from "./value-panel.ts";
@@ -21,6 +21,10 @@ const callTables = {
   outgoing: "Outgoing messages and jobs",
   deletion: "Expiry",
 } as const;
+
+/** Whether the key has the form of a state. The key of another program may have it too. */
+export const isObjectState = (entry: JsonEntry | undefined): boolean =>
+  entry?.contentType === "application/json" && entry.value?.startsWith("{") === true;
 
 export function objectView({ query, signal }: OpenView, kind: string, id: string): View {
   const key = `${kind}/${id}`;
@@ -75,7 +79,12 @@ function statePanel(parts: LiveParts, kind: string, id: string): HTMLElement {
     askToDelete(kind, id, parts.signal),
   );
   remove.classList.add("danger");
-  const actions = h("div.pager", { hidden: true }, remove);
+  // The page that began the deletion may be closed, and perhaps no service runs.
+  const finish = parts.button("Finish deleting", keyText(key), async () => {
+    while (!(await purgeStep(pageClient(parts.signal), kind, id)));
+    return `Deleted ${keyText(key)}.`;
+  });
+  const actions = h("div.pager", { hidden: true }, remove, finish);
   let shown: JsonEntry | undefined;
   const read = async (signal: AbortSignal) => {
     // The state may be large, so it is read again only if it has changed.
@@ -88,7 +97,9 @@ function statePanel(parts: LiveParts, kind: string, id: string): HTMLElement {
     const tell = (said: HTMLElement): void => replace(parts.said, said);
     if (entry !== shown) replace(panel, isLiving && valuePanel(key, valueIn(entry), tell));
     shown = entry;
-    actions.hidden = !(isLiving && isWritable);
+    remove.hidden = !isObjectState(entry);
+    finish.hidden = entry?.value !== tombstone;
+    actions.hidden = !isWritable || (remove.hidden && finish.hidden);
     const absent =
       entry === undefined
         ? "This object has no stored state."
@@ -101,9 +112,13 @@ function statePanel(parts: LiveParts, kind: string, id: string): HTMLElement {
 
 async function askToDelete(kind: string, id: string, signal: AbortSignal) {
   const name = keyText(`${kind}/${id}`);
-  const text = "Its state, its rows and its alarms are deleted. This cannot be undone.";
+  const { count, revisions } = await countAnswer(`${kind}/${id}/`, signal);
+  if (revisions !== undefined)
+    throw new Error(`the key ${name} is not an object, because its folder is on several shards`);
+  const rows = `${amountText(count, "key")} below ${name}/`;
+  const text = `Its state, its alarms and ${rows} are deleted. This cannot be undone.`;
   if (!(await confirmed({ title: `Delete ${name}?`, text, action: "Delete", word: keyText(id) })))
     return null;
-  await deleteObject({ txn: () => pageTransaction(signal) }, { kind, id, nowMs: nodeTimeMs() });
+  await deleteObject(pageClient(signal), { kind, id, nowMs: nodeTimeMs() });
   return `Deleted ${name}.`;
 }

@@ -1,6 +1,6 @@
 /** The kinds of objects, and the objects and pending calls of one kind. They are read from their keys, so any node shows them. */
 
-import { indexPrefix, tombstone } from "../client/objects/call-rows.ts";
+import { callsPrefix, indexPrefix, tombstone } from "../client/objects/call-rows.ts";
 import { idProblem, kindForm, kindNameProblem } from "../client/objects/object-id.ts";
 import { compareAsNodes } from "../client/values/key-order.ts";
 import { readableBelow } from "./access.ts";
@@ -8,7 +8,7 @@ import { callColumns, callsOfKind } from "./calls.ts";
 import { h, nameLink, searchField, type LiveRow } from "./dom.ts";
 import { countText } from "./format.ts";
 import { countBelow, entryFrom, keysFrom, startAfterPage, type ListedKeys } from "./listing.ts";
-import { objectView } from "./object.ts";
+import { isObjectState, objectView } from "./object.ts";
 import {
   choiceBar,
   choiceIn,
@@ -44,19 +44,16 @@ export function objectsView(view: OpenView): View {
 
 // ------------------------------------------------------------------ all kinds
 
-/**
- * No list of kinds exists. A top folder counts as one if it has pending calls or remembered results, or if its first key
- * has a JSON object.
- */
+/** No list of kinds exists. A top folder counts as one if it has pending calls, or if its first key has a JSON object. */
 async function isKind(name: string, signal: AbortSignal): Promise<boolean> {
-  const [own, first] = await Promise.all([
-    keysFrom({ prefix: `${name}//`, limit: "1" }, signal),
-    keysFrom({ prefix: `${name}/`, delimiter: "/", limit: "1" }, signal),
+  const [calls, first] = await Promise.all([
+    keysFrom({ prefix: callsPrefix(name), limit: "1" }, signal),
+    // The folder of remembered results may come first.
+    keysFrom({ prefix: `${name}/`, delimiter: "/", limit: "2" }, signal),
   ]);
-  if (own.rows.length > 0) return true;
-  const { contentType, value = "" } =
-    (first.rows[0] && (await entryFrom(first.rows[0].key, signal))) ?? {};
-  return contentType === "application/json" && (value.startsWith("{") || value === tombstone);
+  if (calls.rows.length > 0) return true;
+  const entry = first.rows[0] && (await entryFrom(first.rows[0].key, signal));
+  return isObjectState(entry) || entry?.value === tombstone;
 }
 
 /** A page of the top folders that have the name of a kind, and that the token may read. `start` is the first possible one. */

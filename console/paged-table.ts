@@ -25,7 +25,10 @@ export interface PagedList {
 }
 
 const pollMs = 2_000;
-/** A look at a long list is slow. The pause after it is this many times as long, so an open tab stays a small load. */
+/**
+ * Each look at a long list is slow. The pause after it is this many times as long, so an open tab stays a small load. One slow
+ * look and a look that fails do not count, because they have probably waited for a leader.
+ */
 const restFactor = 20;
 const restMsMax = 60_000;
 
@@ -46,19 +49,21 @@ export class LiveParts {
     status: Element,
   ): () => Promise<void> {
     let newest = 0;
+    let [lastMs, beforeMs] = [0, 0];
     const look = async (signal = this.signal): Promise<void> => {
-      const own = ++newest;
+      const [own, startMs] = [++newest, performance.now()];
+      [lastMs, beforeMs] = [0, lastMs];
       try {
         const found = await read(signal);
+        lastMs = performance.now() - startMs;
         if (own === newest) show(found);
       } catch (error) {
         if (own === newest) tellIn(status)(error);
       }
     };
     poll(this.signal, pollMs, async (visible) => {
-      const startMs = performance.now();
       await look(visible);
-      await sleep(Math.min(restMsMax, restFactor * (performance.now() - startMs) - pollMs));
+      await sleep(Math.min(restMsMax, restFactor * Math.min(lastMs, beforeMs) - pollMs));
     });
     this.#looks.push(look);
     return look;
@@ -102,14 +107,15 @@ export class LiveParts {
    * since it was shown, and to null if the person has cancelled.
    */
   button(text: string, subject: string, run: () => Promise<string | false | null>): HTMLElement {
-    let isRunning = false;
     const tell = (said: Child): void => {
       replace(this.said, said);
       this.said.scrollIntoView({ block: "nearest" });
     };
-    const click = async (): Promise<void> => {
-      if (isRunning) return;
-      isRunning = true;
+    const click = async ({ detail: clicks }: MouseEvent): Promise<void> => {
+      // The second half of a double click may hit the next row, which has moved up.
+      if (clicks > 1 || button.ariaDisabled) return;
+      // A button that is `disabled` would lose the focus.
+      button.ariaDisabled = "true";
       try {
         const result = await run();
         if (result === null) return;
@@ -119,10 +125,11 @@ export class LiveParts {
       } catch (error) {
         tell(errorNote(error));
       } finally {
-        isRunning = false;
+        button.ariaDisabled = null;
       }
     };
-    return h("button", { "aria-label": `${text} ${subject}`, click }, text);
+    const button = h("button", { "aria-label": `${text} ${subject}`, click }, text);
+    return button;
   }
 }
 

@@ -14,6 +14,8 @@ import { valueSize, valueStart } from "./value.ts";
 
 /** A browser has six connections to a node, and the rest of the page needs some. */
 const readsMax = 3;
+/** The pause before a value is read again after an error. */
+const againMs = 5_000;
 
 export class Preview {
   readonly value = h("div.cut.quiet", "…");
@@ -96,6 +98,7 @@ export class PreviewReader {
         preview.show(rows[0]);
       } catch (error) {
         setText(element, `(not read: ${(error as Error).message})`);
+        setTimeout(() => this.#signal.aborted || this.add(preview), againMs);
       }
     }
     this.#reads--;

@@ -2,10 +2,12 @@
  * Finds queues. No list of them exists: a queue is the keys of its jobs, and its name may have any number of slashes.
  *
  * The search lists keys with the delimiter `/due/0`, because the time in a token begins with 0. So all jobs of a queue are one
- * entry. It jumps over the values of jobs. It also jumps over a folder that fills a whole page without a queue, and reports that.
+ * entry. It jumps over the values of jobs and the pending calls of objects. It also jumps over a folder that fills a whole page
+ * without a queue, and reports that.
  */
 
 import { duePrefix, failedQueue, jobValueKey } from "../server/state/commands/job-rows.ts";
+import { callsPrefix } from "../client/objects/call-rows.ts";
 import { compareAsNodes } from "../client/values/key-order.ts";
 import type { QueryParameters } from "./api.ts";
 import { pastPrefix, startAfterPage, type ListedKeys } from "./listing.ts";
@@ -58,6 +60,8 @@ export async function searchQueues(
   /** The key at which the search continues after a full page that lies in `folder` and has no jobs. */
   const jumpOver = (folder: string, last: string): string => {
     if (folder.endsWith(jobValueKey("", ""))) return pastPrefix(folder);
+    const calls = callsPrefix(folder.slice(0, folder.indexOf("/")));
+    if (folder.startsWith(calls)) return pastPrefix(calls);
     if (!skipped.includes(folder)) skipped.push(folder);
     const queue = folder.slice(0, -1);
     const own = [queue, failedQueue(queue)].map(duePrefix);

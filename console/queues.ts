@@ -1,6 +1,6 @@
 /** Queues with the numbers of their jobs, and the jobs of one queue. */
 
-import { jobValueKey } from "../server/state/commands/job-rows.ts";
+import { failedQueue, jobValueKey } from "../server/state/commands/job-rows.ts";
 import { tabMayWrite, readableBelow } from "./access.ts";
 import { codeOf } from "./api.ts";
 import { h, nameLink, searchField, type LiveRow } from "./dom.ts";
@@ -37,20 +37,24 @@ export function queuesView(view: OpenView): View {
 
 // ------------------------------------------------------------------ all queues
 
-/** The errors for keys that look like jobs, below a name that no queue can have. */
-const noQueueCodes = new Set(["bad_request", "cross_shard", "not_found"]);
+/** The errors for a name that no queue can have, or whose queue the token may not read. */
+const noQueueCodes = new Set(["bad_request", "cross_shard", "not_found", "forbidden"]);
 
-async function queueLines(name: string, signal: AbortSignal): Promise<LiveRow[]> {
-  try {
-    const { texts } = await queueCounts(name, signal);
-    const numbers = stages.map((show) =>
-      countLink(texts[show], { href: viewAddress("queues", { name, show }), show, name }),
-    );
-    return [[name, nameLink(viewAddress("queues", { name }), name), ...numbers]];
-  } catch (error) {
-    if (noQueueCodes.has(codeOf(error))) return [];
-    throw error;
+/** The search reports `NAME/failed` as `NAME`. If that is no queue for this tab, the line has the longer name. */
+async function queueLines(found: string, signal: AbortSignal): Promise<LiveRow[]> {
+  for (const name of [found, failedQueue(found)]) {
+    try {
+      const { texts } = await queueCounts(name, signal);
+      if (name !== found && Object.values(texts).every((text) => text === countText(0))) break;
+      const numbers = stages.map((show) =>
+        countLink(texts[show], { href: viewAddress("queues", { name, show }), show, name }),
+      );
+      return [[found, nameLink(viewAddress("queues", { name }), name), ...numbers]];
+    } catch (error) {
+      if (!noQueueCodes.has(codeOf(error))) throw error;
+    }
   }
+  return [];
 }
 
 function allQueues({ query, signal }: OpenView): View {
@@ -107,7 +111,8 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
     };
     return h(
       "span",
-      stage === "failed" && parts.button("Retry", subject, retry),
+      // A program that takes failed jobs may add this one again too.
+      stage === "failed" && !job.isTaken && parts.button("Retry", subject, retry),
       parts.button("Delete…", subject, remove),
     );
   };
@@ -120,10 +125,10 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
     const lines = page.jobs.map((job): LiveRow => {
       const key = jobValueKey(job.queue, job.id);
       return [
-        job.token,
+        `${job.token} ${job.isTaken}`,
         nameLink(viewAddress("key", { name: key }), job.id),
         () => values.cell(key),
-        relativeText(job.inMs),
+        stage === "failed" && job.isTaken ? "taken" : relativeText(job.inMs),
         ...(hasTries ? [countText(job.attempt)] : []),
         () => isWritable && buttons(job),
       ];
@@ -136,7 +141,7 @@ function oneQueue({ query, signal }: OpenView, name: string): View {
   const columns = ["Job", "Value", timeColumns[stage], ...(hasTries ? ["Tries"] : []), ""];
   const empty =
     stage === "failed"
-      ? "No job has failed."
+      ? "No failed job is kept here."
       : `No job is ${stage === "later" ? "due later" : stage}.`;
   return {
     title: name,

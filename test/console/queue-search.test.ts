@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { recordKey } from "../../client/objects/call-rows.ts";
 import type { QueryParameters } from "../../console/api.ts";
 import type { ListedKeys } from "../../console/listing.ts";
 import { searchQueues } from "../../console/queue-search.ts";
@@ -67,6 +68,12 @@ test("a large folder is skipped and reported, but its own queue is found", async
   const found = await searched(keys);
   assert.equal([found.names, found.skipped], [["user", "video"], ["user/"]]);
   assert.ok(found.listings < 5);
+});
+
+test("the pending calls of objects are skipped without a remark", async () => {
+  const alarms = many(2_000, (id) => recordKey({ kind: "show", id, type: "alarm", name: "a" }));
+  const found = await searched([...alarms, ...jobs("show")]);
+  assert.equal([found.names, found.skipped], [["show"], []]);
 });
 
 test("a search of a large folder covers all of it, in pages", async () => {

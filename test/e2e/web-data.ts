@@ -8,14 +8,18 @@ import type { Scope } from "./scope.ts";
 const contentType = "application/json";
 const minuteMs = 60_000;
 
-function clientAt(scope: Scope, node: ClusterNode, keyspace = "default"): Client {
+export function clientAt(scope: Scope, node: ClusterNode, keyspace = "default"): Client {
   const kv = connect([`127.0.0.1:${node.httpPort}`]);
   scope.onEnd(() => kv.close());
   return kv.keyspace(keyspace);
 }
 
 /** Adds a job that fails at its first try. */
-async function addFailedJob(kv: Client, queue: string, value: string | Uint8Array): Promise<void> {
+export async function addFailedJob(
+  kv: Client,
+  queue: string,
+  value: string | Uint8Array,
+): Promise<void> {
   await kv.jobs(queue).add(value, { retry: [], contentType: "text/x-mail" });
   await (await kv.jobs(queue).take({ wait: "10s" }))?.giveBack();
 }
@@ -92,4 +96,11 @@ export async function addJobsAndObjects(
   const kv = clientAt(scope, node, keyspace);
   await Promise.all([addJobs(kv, node, keyspace), addObjects(kv)]);
   return kv;
+}
+
+/** Makes a token. The first one closes the cluster. */
+export async function tokenWith(node: ClusterNode, rights: object): Promise<string> {
+  const body = JSON.stringify({ name: "a", rights });
+  const headers = { "Content-Type": contentType };
+  return String((await node.ask("POST", "/v1/tokens", { headers, body })).json()["token"]);
 }

@@ -7,7 +7,7 @@ import { skipped } from "../harness/skipped.ts";
 import { Cluster } from "./cluster.ts";
 import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
-import { addJobsAndObjects } from "./web-data.ts";
+import { addJobsAndObjects, tokenWith } from "./web-data.ts";
 import {
   answerDialog,
   browserPath,
@@ -71,7 +71,7 @@ function scenarios(path: string): void {
     await linkIn(page, "Due 2").waitFor();
     await pressInRow(page, / to <b>Dan<\/b> /, "Delete…");
     await answerDialog(page, "Delete");
-    await page.getByText("No job has failed.").waitFor();
+    await page.getByText("No failed job is kept here.").waitFor();
     await (await mails.take())?.finish();
     const again = await mails.take();
     assert.equal(
@@ -146,13 +146,7 @@ function scenarios(path: string): void {
     "a token that may only read sees its queues and objects, and no button",
     async (scope) => {
       const { cluster } = scene();
-      const made = async (rights: object): Promise<string> => {
-        const question = {
-          headers: { "Content-Type": "application/json" },
-          body: JSON.stringify({ name: "a", rights }),
-        };
-        return String((await cluster.node(1).ask("POST", "/v1/tokens", question)).json()["token"]);
-      };
+      const made = (rights: object) => tokenWith(cluster.node(1), rights);
       cluster.token = await made({ admin: true });
       const page = await opened(scope, "");
       await logInWith(page, await made({ keyspaces: { seen: { read: ["show/", "mail/eu/"] } } }));

@@ -205,8 +205,7 @@ await run(async (scope) => {
       await page.evaluate((hash) => {
         location.hash = hash;
       }, view);
-      // Some views go on asking.
-      await page.waitForLoadState("networkidle", { timeout: 700 }).catch(() => {});
+      await page.waitForFunction(() => !/^(?:Reading)?…$/m.test(document.body.innerText));
       await before?.(page);
       await save(page, how, name);
       await page.keyboard.press("Escape");
