@@ -65,13 +65,17 @@ export interface Service extends Omit<EmbeddedNode, "ready"> {
    * `KvError`.
    */
   get<S extends object, M>(kind: GivenKind<S, M>, id: string): Stub<M>;
-  /** Lists and deletes the objects of a kind, and shows their rows and pending calls. */
-  objects<S extends object, M>(kind: Kind<S, M>): KindObjects<S>;
   /** Yields the state of each object of a kind whenever it changes, on any node. */
   changes<S extends object, M>(
     kind: Kind<S, M>,
     options?: ChangesOptions,
   ): AsyncGenerator<ObjectChange<S>, void>;
+}
+
+/** The result of `serve`. Released programs build values of the type `Service`, so new members go here. */
+export interface FullService extends Service {
+  /** Lists and deletes the objects of a kind, and shows their rows and pending calls. */
+  objects<S extends object, M>(kind: Kind<S, M>): KindObjects<S>;
 }
 
 /**
@@ -82,7 +86,7 @@ export interface Service extends Omit<EmbeddedNode, "ready"> {
 export async function serve(
   kinds: readonly Kind[],
   options?: (EmbeddedNodeOptions & ServiceKeyspace) | Required<ServiceKeyspace>,
-): Promise<Service> {
+): Promise<FullService> {
   const { keyspace = defaultKeyspace, ofNode } = separated(options);
   const { node, server, start } = prepareNode(
     ofNode === undefined ? setupOfCommandLine() : setupOf(ofNode),

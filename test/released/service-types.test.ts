@@ -91,6 +91,14 @@ export const genericCode = {
     kind: Kind<S, M>,
   ): Stub<M> => service.get(kind, "a"),
   add: (service: Service): Promise<number> => genericCode.stubOf(service, counter).add(2),
+  service: ({ id, kv, failed, ...real }: Service): Service => ({
+    ...{ id, kv, failed },
+    get: <S extends object, M>(kind: Kind<S, M>, name: string) => real.get(kind, `test-${name}`),
+    changes: (kind, options) => real.changes(kind, options),
+    fetch: (request) => real.fetch(request),
+    stop: () => real.stop(),
+    [Symbol.asyncDispose]: () => real.stop(),
+  }),
   fake: <T>(value: T): Stub<{ get(self: never): T }> => ({ get: () => Promise.resolve(value) }),
 };
 

@@ -186,6 +186,49 @@ scenario("without schemas, the caller's mistake is 400, and a bug is still 500",
   }
 });
 
+scenario(
+  "a call that is aborted on its way is in doubt, and its repetition counts once",
+  async (scope) => {
+    const aborting = new AbortController();
+    const kv = clientIn(scope, {
+      async fetch(url, init) {
+        const answer = await fetch(url, init);
+        if (!answer.ok || !url.includes("/v1/objects/") || aborting.signal.aborted) return answer;
+        aborting.abort();
+        throw aborting.signal.reason;
+      },
+    });
+    const once = { idempotencyKey: "aborted" };
+    const aborted = kv.remote(show, "aborted", { ...once, signal: aborting.signal });
+    const { code, outcome } = await kvErrorOf(aborted.add(5));
+    assert.equal([code, outcome], ["aborted", "unknown"]);
+    assert.is(await kv.remote(show, "aborted", once).add(5), 5);
+  },
+);
+
+// The cluster asks for tokens from here on.
+scenario("a token for one object calls that object and no other one", async (scope) => {
+  const tokenWith = async (name: string, rights: object, admin?: string): Promise<string> => {
+    const answer = await fetch(`${endpoints()[0]}/v1/tokens`, {
+      method: "POST",
+      headers: {
+        "Content-Type": "application/json",
+        ...(admin && { Authorization: `Bearer ${admin}` }),
+      },
+      body: JSON.stringify({ name, rights }),
+    });
+    const { token } = (await answer.json()) as { readonly token: string };
+    assert.is(answer.status, 201);
+    return token;
+  };
+  const admin = await tokenWith("admin", { admin: true });
+  const kv = clientIn(scope, { token: await tokenWith("mine", { write: ["show/mine"] }, admin) });
+  assert.is(await kv.remote(show, "mine").add(2), 2);
+  const { code, outcome } = await kvErrorOf(kv.remote(show, "other").add(2));
+  assert.equal([code, outcome], ["forbidden", "not_applied"]);
+  assert.is((await kvErrorOf(clientIn(scope).remote(show, "mine").add(2))).code, "unauthorized");
+});
+
 for (const place of [{}, { keyspace: { shards: 3 } }]) {
   test(`calls count once while nodes die and freeze: ${JSON.stringify(place)}`, () =>
     simulate({ objects: [show], seeds: 1, ...place }, async (lab) => {
