@@ -35,6 +35,9 @@ const press =
   (page: Page): Promise<void> =>
     page.getByRole("button", { name }).first().click();
 
+/** Runs in the page. */
+const isRead = (): boolean => !/^(?:Reading)?…$/m.test(document.body.innerText);
+
 /** Each picture: the address of its view, and what is done there first. */
 const pictures: readonly (readonly [
   name: string,
@@ -205,7 +208,8 @@ await run(async (scope) => {
       await page.evaluate((hash) => {
         location.hash = hash;
       }, view);
-      await page.waitForFunction(() => !/^(?:Reading)?…$/m.test(document.body.innerText));
+      // Values that are out of sight are never read, so this wait may time out.
+      await page.waitForFunction(isRead, null, { timeout: 2_000 }).catch(() => {});
       await before?.(page);
       await save(page, how, name);
       await page.keyboard.press("Escape");
