@@ -59,6 +59,7 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
       pause: (ms) => machine.pause(ms),
       slowDisk: (syncMs) => machine.slowDisk(syncMs),
       fullDisk: () => machine.fullDisk(),
+      clock: machine.clock,
     }));
   }
 

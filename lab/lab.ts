@@ -24,6 +24,8 @@ export interface LabNode {
   slowDisk(sync: Duration): void;
   /** From now on, the disk has no free space. */
   fullDisk(): void;
+  /** Moves the time of day of this machine by these milliseconds, or back if they are negative. `Date.now` is not affected. */
+  shiftClock(ms: number): void;
 }
 
 /** The keyspace that has the data and the objects of a story. The settings are those of `kv keyspace create`. */

@@ -37,6 +37,7 @@ export class PlainCluster implements StoryCluster {
       pause: (ms) => process.pause(ms),
       slowDisk: (syncMs) => cluster.slowDisk(process, syncMs),
       fullDisk: () => cluster.fullDisk(process),
+      clock: process.clock,
     }));
   }
 

@@ -15,6 +15,7 @@ export interface StoryMachine {
   pause(ms: number): void;
   slowDisk(syncMs: number): void;
   fullDisk(): void;
+  readonly clock: { wallOffsetMs: number };
 }
 
 export interface StoryCluster {

@@ -162,6 +162,11 @@ class StoryNode implements LabNode {
   fullDisk(): void {
     this.#machine.fullDisk();
   }
+
+  shiftClock(ms: number): void {
+    if (!Number.isFinite(ms)) throw new TypeError("`shiftClock` takes a number of milliseconds");
+    this.#machine.clock.wallOffsetMs += ms;
+  }
 }
 
 function clientOf({ cluster, fetch }: StoryLabOptions, ids: readonly number[]): Client {
