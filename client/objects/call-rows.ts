@@ -153,6 +153,12 @@ export function placeOfRecordKey(key: string): CallPlace | null {
   return parts === null || parts.time !== undefined ? null : parts.place;
 }
 
+/** Null if the key is not a delay key. */
+export function placeOfDelayKey(key: string): CallPlace | null {
+  const record = key.replace(/^([^/]+\/\/\/[^/]+\/[^/]+\/)delay\//, "$1");
+  return record === key ? null : placeOfRecordKey(record);
+}
+
 /** Null if the key is not an index key. */
 export function placeOfIndexKey(key: string): (CallPlace & { readonly at: number }) | null {
   const parts = partsOfKey(key);

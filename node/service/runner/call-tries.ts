@@ -1,6 +1,5 @@
 /** Tries a due call, and stores what follows from the try: a later time, a further try, or the failure. */
 
-import { inspect } from "node:util";
 import { KvError, type Client } from "../../../client/client.ts";
 import {
   commitPlan,
@@ -21,23 +20,24 @@ import type { Clock } from "../../../server/ports.ts";
 import { unreachable } from "../../../server/raft/assert.ts";
 import { retryMsDefault } from "../../../server/state/commands/job-rows.ts";
 import type { CallCounts } from "./call-counts.ts";
+import { firstErrorLine, type RunnerLog } from "./runner-log.ts";
 import { Deliveries } from "./deliveries.ts";
 import type { RunnerShard } from "./runner-shard.ts";
 
-/** A call waits this long for a node that has its method, such as during an upgrade. */
-const lackingMsMax = 3_600_000;
-const errorCharactersMax = 300;
+/**
+ * A call waits for a process that has its method, such as during an upgrade. After the first time its record gets the error, and
+ * after the second time from then on it fails. The age alone proves nothing, because an outage may have delayed the call.
+ */
+const [lackNoticeMs, lackingMsMax] = [60_000, 3_600_000];
 /** A call that is early moves by at least this time. */
 const moveMsMin = 100;
-/** Minimum time between two lines of the log about errors of the runner itself. */
-const reportEveryMs = 10_000;
 
 export interface TriesOptions extends Pick<ObjectHost, "layout"> {
   readonly kv: Pick<Client, "get" | "txn">;
   readonly objects: Pick<ObjectsInUse, "fire">;
   readonly clock: Clock;
   readonly counts: CallCounts;
-  readonly logError: (text: string) => void;
+  readonly log: RunnerLog;
 }
 
 export interface DueCall {
@@ -47,16 +47,16 @@ export interface DueCall {
 }
 
 /**
- * - `ended`: the index key is removed, or this node can do nothing for the call.
+ * - `ended`: the index key is removed.
+ * - `left`: the call is as it was, and this node can do nothing for it.
  * - `lost`: another node has run the call, or a method has cancelled it.
  * - `postponed`: the call is as it was, and may run in a moment. It has used none of its tries.
  */
-export type Tried = "ended" | "lost" | "postponed";
+export type Tried = "ended" | "left" | "lost" | "postponed";
 
 export class CallTries {
   readonly #options: TriesOptions;
   readonly #deliveries: Deliveries;
-  #reportedMs = -Infinity;
 
   constructor(options: TriesOptions) {
     this.#options = options;
@@ -65,24 +65,17 @@ export class CallTries {
 
   /** Never rejects. */
   async run(kind: AnyKind, due: DueCall, shard: RunnerShard): Promise<Tried> {
-    const { at: _at, ...place } = due.place;
+    const { at, ...place } = due.place;
     try {
       const fired = await (place.type === "outgoing"
         ? this.#deliveries.run(kind, place)
         : this.#fire(kind, place));
       return fired === null ? "postponed" : await this.#settle(fired, due, shard);
     } catch (error) {
-      this.report(kind, error);
+      const { clock, log } = this.#options;
+      log.waiting(kind.name, error, clock.wallMs() - at);
       return "postponed";
     }
-  }
-
-  /** Logs an error that has kept calls from running. The node itself reports outages. */
-  report({ name }: AnyKind, error: unknown): void {
-    const { clock, logError } = this.#options;
-    if (KvError.is(error) || clock.monotonicMs() < this.#reportedMs + reportEveryMs) return;
-    this.#reportedMs = clock.monotonicMs();
-    logError(`the pending calls of ${name} wait because of an error: ${stackOf(error)}`);
   }
 
   async #fire(kind: AnyKind, place: CallPlace): Promise<Fired> {
@@ -120,8 +113,7 @@ export class CallTries {
         return this.#commit(replacingCall(fired.call, { ...fired.call, at }));
       }
       case "lacking":
-        if (nowMs - fired.call.at < lackingMsMax) return "ended";
-        return this.#fail(fired.call, { error: lackOf(fired.call), isFinal: true }, nowMs);
+        return this.#lack(fired.call, nowMs);
       case "thrown":
         return this.#fail(fired.call, fired, nowMs);
       default:
@@ -129,22 +121,32 @@ export class CallTries {
     }
   }
 
+  async #lack(call: PendingCall, nowMs: number): Promise<Tried> {
+    const error = firstErrorLine(lackOf(call));
+    const isNoted = call.error === error;
+    if (nowMs - call.at < (isNoted ? lackingMsMax : lackNoticeMs)) return "left";
+    if (isNoted) return this.#fail(call, { error, isFinal: true }, nowMs);
+    const tried = await this.#commit(replacingCall(call, { ...call, at: nowMs, error }));
+    if (tried === "ended") this.#options.log.failed(`${labelOf(call)} waits for other code`, error);
+    return tried;
+  }
+
   async #fail(
     call: PendingCall,
     { error, isFinal }: { readonly error: unknown; readonly isFinal: boolean },
     nowMs: number,
   ): Promise<Tried> {
-    const { counts, logError } = this.#options;
+    const { counts, log } = this.#options;
     const attempt = (call.attempt ?? 0) + 1;
     const pauseMs = isFinal ? undefined : retryMsDefault[attempt - 1];
     const next =
       pauseMs === undefined ? { at: nowMs, isFailed: true as const } : { at: nowMs + pauseMs };
-    const plan = replacingCall(call, { ...call, ...next, attempt, error: firstLineOf(error) });
+    const plan = replacingCall(call, { ...call, ...next, attempt, error: firstErrorLine(error) });
     if ((await this.#commit(plan)) === "lost") return "lost";
     counts.threw(call.kind, pauseMs === undefined);
     const then =
       pauseMs === undefined ? "it is kept as failed" : `the next try is in ${pauseMs} ms`;
-    logError(`try ${attempt} of ${labelOf(call)} has failed, and ${then}: ${stackOf(error)}`);
+    log.failed(`try ${attempt} of ${labelOf(call)} has failed, and ${then}`, error);
     return "ended";
   }
 
@@ -169,15 +171,4 @@ const labelOf = ({ kind, id, type, name }: CallPlace): string =>
 function lackOf({ kind, method, to }: PendingCall): string {
   if (to === undefined) return `${kind} has no method ${method}`;
   return `${"queue" in to ? to.queue : to.kind} is not in the sendsTo of ${kind}`;
-}
-
-/** A method may throw any value. */
-const textOf = (error: unknown): string => (typeof error === "string" ? error : inspect(error));
-
-const stackOf = (error: unknown): string =>
-  error instanceof Error ? (error.stack ?? error.message) : textOf(error);
-
-function firstLineOf(error: unknown): string {
-  const [line = ""] = textOf(error instanceof Error ? error.message : error).split("\n", 1);
-  return line.slice(0, errorCharactersMax).toWellFormed();
 }

@@ -18,9 +18,9 @@ import {
 import type { AnyKind } from "../../../client/objects/object-run.ts";
 import { compareAsNodes } from "../../../client/values/key-order.ts";
 import type { Clock, Timer } from "../../../server/ports.ts";
+import type { RunnerLog } from "./runner-log.ts";
 import type { CallTries, DueCall } from "./call-tries.ts";
 import { Duty } from "./duty.ts";
-import { IndexWatch } from "./index-watch.ts";
 import type { IndexPage, ReplicaView, RunnerShard } from "./runner-shard.ts";
 
 export const tickMs = 1_000;
@@ -30,12 +30,14 @@ const begunMax = 256;
 const turnCallsMax = 8;
 /** The lane returns to the start after this time, or after `outageMs` if an outage has kept a call from running. */
 const [returnMs, outageMs] = [60_000, 1_000];
+/** Each call that was left delays the return by this time, up to `returnMs`, so that many of them keep no node busy. */
+const leftCallMs = 2;
 /** A node that leaves a due call to another one looks this often, for `standbyMs`, because it may become the leader. */
 const [standbyLookMs, standbyMs] = [25, 2_000];
 /** A node without a replica looks this often, unless it stands in. */
 const remoteLookMs = 10_000;
-/** The lane waits for a delay key that expires within this time. The try of a later one moves its call. */
-const delayWaitMsMax = 100;
+/** The lane waits for a delay key that expires at most this long after the time of its call. The try of a later one moves the call. */
+const delayWaitMsMax = 250;
 const delayLookMs = 5;
 
 export interface LaneOptions {
@@ -43,7 +45,8 @@ export interface LaneOptions {
   readonly kind: AnyKind;
   readonly shard: RunnerShard;
   readonly clock: Clock;
-  readonly tries: Pick<CallTries, "run" | "report">;
+  readonly tries: Pick<CallTries, "run">;
+  readonly log: Pick<RunnerLog, "waiting">;
 }
 
 interface ReadPage {
@@ -54,9 +57,8 @@ interface ReadPage {
 }
 
 export class IndexLane {
+  readonly prefix: string;
   readonly #options: LaneOptions;
-  readonly #prefix: string;
-  readonly #watch: IndexWatch;
   readonly #duty = new Duty();
   /** The index keys of the calls that have begun. True if the key has been written again meanwhile. */
   readonly #begun = new Map<string, boolean>();
@@ -65,8 +67,10 @@ export class IndexLane {
   /** No call at or after the position is due before this time of day. */
   #nextMs = -Infinity;
   /** Monotonic times of the next return to the start, and of the next look without a replica. */
-  #returnAtMs = -Infinity;
+  #returnAtMs: number;
   #fetchAtMs = -Infinity;
+  /** The calls that were left since the last return. */
+  #leftCount = 0;
   #timer: Timer | null = null;
   #isLookScheduled = false;
   #isFetching = false;
@@ -74,38 +78,42 @@ export class IndexLane {
 
   constructor(options: LaneOptions) {
     this.#options = options;
-    this.#prefix = indexPrefix(options.kind.name, options.name);
-    this.#position = this.#prefix;
-    this.#watch = new IndexWatch(this.#prefix, (keys) => this.#written(keys));
+    this.prefix = indexPrefix(options.kind.name, options.name);
+    this.#position = this.prefix;
+    this.#returnAtMs = options.clock.monotonicMs() + returnMs;
   }
 
   get isBusy(): boolean {
     return this.#begun.size > 0 || this.#isFetching;
   }
 
-  tick(): void {
-    const { clock, shard } = this.#options;
-    const replica = shard.replica();
-    const nowMs = clock.monotonicMs();
-    const isWatched = this.#watch.follow(replica?.watches ?? null);
+  /** `isWatched` says whether `written` has got every new key since the last tick. */
+  tick(replica: ReplicaView | null, isWatched: boolean): void {
+    const nowMs = this.#options.clock.monotonicMs();
     if (replica === null && !this.#duty.isStandIn && nowMs < this.#fetchAtMs) return;
     // Without a watch, a key may have been written anywhere.
-    if (!isWatched) this.#returnAtMs = nowMs;
+    if (!isWatched) this.#returnWithin(0);
     const isNear = replica === null || this.#nextMs - replica.nowMs < 2 * tickMs;
-    if (isNear || nowMs >= this.#returnAtMs) this.#look();
+    if (isNear || this.#isReturnDue) this.#look();
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
-    this.#watch.follow(null);
   }
 
-  #written(keys: readonly string[]): void {
-    for (const key of keys) {
-      if (this.#begun.has(key)) this.#begun.set(key, true);
-      else this.#include(key);
-    }
+  written(key: string): void {
+    if (this.#begun.has(key)) this.#begun.set(key, true);
+    else this.#include(key);
+  }
+
+  #returnWithin(ms: number): void {
+    this.#returnAtMs = Math.min(this.#returnAtMs, this.#options.clock.monotonicMs() + ms);
+  }
+
+  get #isReturnDue(): boolean {
+    const pauseMs = Math.min(returnMs, this.#leftCount * leftCallMs);
+    return this.#options.clock.monotonicMs() >= this.#returnAtMs + pauseMs;
   }
 
   /** Makes sure that the lane looks at this key in time. */
@@ -132,14 +140,14 @@ export class IndexLane {
   }
 
   #look(): void {
-    const { kind, shard, tries } = this.#options;
+    const { kind, log, shard } = this.#options;
     if (this.#isStopped || this.#isFetching) return;
     this.#timer?.cancel();
     this.#nextMs = -Infinity;
     const limit = Math.min(turnCallsMax, begunMax - this.#begun.size);
     if (limit === 0) return;
-    const page = { prefix: this.#prefix, start: this.#position, limit };
-    const failed = (error: unknown): void => tries.report(kind, error);
+    const page = { prefix: this.prefix, start: this.#position, limit };
+    const failed = (error: unknown): void => log.waiting(kind.name, error);
     try {
       const replica = shard.replica();
       if (replica === null) this.#fetch(page).catch(failed);
@@ -186,31 +194,31 @@ export class IndexLane {
     }
     // A delay begins with its commit, so its key outlives the time of the call by some milliseconds.
     const leftMs = replica?.remainingMs(delayKey(place)) ?? Infinity;
-    return leftMs <= delayWaitMsMax && leftMs > -tickMs ? Math.max(0, leftMs) + delayLookMs : 0;
+    const isSoon = nowMs + leftMs - place.at <= delayWaitMsMax && leftMs > -tickMs;
+    return isSoon ? Math.max(0, leftMs) + delayLookMs : 0;
   }
 
   /** Nothing is due before `nextMs`, except for calls that were left. */
   #rest(nextMs: number, nowMs: number): void {
-    const monotonicMs = this.#options.clock.monotonicMs();
-    if (monotonicMs >= this.#returnAtMs) {
-      this.#returnAtMs = monotonicMs + returnMs;
-      if (this.#position !== this.#prefix) return this.#include(this.#prefix);
+    if (this.#isReturnDue) {
+      this.#returnAtMs = this.#options.clock.monotonicMs() + returnMs;
+      this.#leftCount = 0;
+      if (this.#position !== this.prefix) return this.#include(this.prefix);
     }
     this.#nextMs = nextMs;
     this.#lookAfter(nextMs - nowMs);
   }
 
   async #run(call: DueCall): Promise<void> {
-    const { clock, kind, shard, tries } = this.#options;
+    const { kind, shard, tries } = this.#options;
     this.#begun.set(call.key, false);
     const tried = await tries.run(kind, call, shard);
     const wasFull = this.#begun.size === begunMax;
     const isWrittenAgain = this.#begun.get(call.key) === true;
     this.#begun.delete(call.key);
     if (tried === "lost") this.#duty.resign();
-    if (tried === "postponed") {
-      this.#returnAtMs = Math.min(this.#returnAtMs, clock.monotonicMs() + outageMs);
-    }
+    if (tried === "left" || tried === "postponed") this.#leftCount++;
+    if (tried === "postponed") this.#returnWithin(outageMs);
     if (isWrittenAgain) this.#include(call.key);
     if (wasFull) this.#lookSoon();
   }

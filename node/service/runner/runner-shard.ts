@@ -1,6 +1,9 @@
 /** A shard as the runner sees it. The keyspace `default` counts as one shard. */
 
+import { Buffer } from "node:buffer";
 import type { Client } from "../../../client/client.ts";
+import { pendingCallAt, recordKey } from "../../../client/objects/call-rows.ts";
+import type { CallPlace, PendingCall } from "../../../client/objects/call-rows.ts";
 import { voters } from "../../../server/raft/configuration.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
 import type { Node } from "../../../server/replica/loop/node.ts";
@@ -61,11 +64,20 @@ export class ReplicaView {
     return page.type === "list" ? page.rows.map(({ key }) => key) : [];
   }
 
+  call(place: CallPlace): PendingCall | null {
+    const row = this.#row(recordKey(place));
+    return row && pendingCallAt(place, Buffer.from(row.value).toString(), row.revision);
+  }
+
   /** The time until a key expires. It is negative while the leader has yet to remove the key. Null without such a key. */
   remainingMs(key: string): number | null {
-    const found = this.#reader.lookup({ type: "get", key });
-    const expiresMs = found.type === "get" ? found.row?.expiresMs : undefined;
+    const expiresMs = this.#row(key)?.expiresMs;
     return expiresMs === undefined ? null : expiresMs - this.#reader.logTimeMs;
+  }
+
+  #row(key: string) {
+    const found = this.#reader.lookup({ type: "get", key });
+    return found.type === "get" ? found.row : null;
   }
 }
 

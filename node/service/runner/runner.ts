@@ -2,9 +2,9 @@
  * Runs the pending calls of objects when they are due: alarms, messages and deletions. `client/objects/call-rows.ts` has
  * their keys. Every process of a service has a runner.
  *
- *   runner.ts        one *lane* for each shard, kind and index: `due.call` and `due.send`
+ *   shard-runner.ts  one *lane* for each kind and index of a shard, `due.call` and `due.send`, and the watch that wakes them
  *   lane.ts          walks through the index in the order of time, and sleeps until its first key is due
- *   index-watch.ts   wakes the lane if an earlier key is written
+ *   wrong-times.ts   corrects the times that a wrong clock has written
  *   duty.ts          says whether this node runs the due calls, or leaves them to another node
  *   call-tries.ts    tries one call, and stores its next try or its failure
  *   deliveries.ts    keeps a shard that is down from delaying the messages to other shards
@@ -25,11 +25,14 @@ import type { AnyKind } from "../../../client/objects/object-run.ts";
 import type { Metric } from "../../../server/api/metrics/metrics.ts";
 import type { Timer } from "../../../server/ports.ts";
 import { CallCounts } from "./call-counts.ts";
+import { RunnerLog } from "./runner-log.ts";
 import { CallTries, type TriesOptions } from "./call-tries.ts";
-import { IndexLane, tickMs } from "./lane.ts";
+import { tickMs } from "./lane.ts";
 import type { RunnerShard } from "./runner-shard.ts";
+import { ShardRunner } from "./shard-runner.ts";
 
-export interface RunnerOptions extends Omit<TriesOptions, "counts"> {
+export interface RunnerOptions extends Omit<TriesOptions, "counts" | "log"> {
+  readonly logError: (text: string) => void;
   readonly kinds: readonly AnyKind[];
   /** Empty on a standby, and while the keyspace does not exist. */
   readonly shards: () => readonly RunnerShard[];
@@ -38,15 +41,17 @@ export interface RunnerOptions extends Omit<TriesOptions, "counts"> {
 export class Runner {
   readonly #options: RunnerOptions;
   readonly #counts: CallCounts;
+  readonly #log: RunnerLog;
   readonly #tries: CallTries;
-  /** By the Raft group of their shard. */
-  readonly #lanes = new Map<number, readonly IndexLane[]>();
+  /** By their Raft group. */
+  readonly #shards = new Map<number, ShardRunner>();
   #timer: Timer | null = null;
 
   constructor(options: RunnerOptions) {
     this.#options = options;
     this.#counts = new CallCounts(options.kinds.map(({ name }) => name));
-    this.#tries = new CallTries({ ...options, counts: this.#counts });
+    this.#log = new RunnerLog(options.clock, options.logError);
+    this.#tries = new CallTries({ ...options, counts: this.#counts, log: this.#log });
   }
 
   start(): void {
@@ -58,12 +63,13 @@ export class Runner {
   /** Begins no further call. A call that has begun ends with the client. */
   stop(): void {
     this.#timer?.cancel();
+    this.#log.close();
     this.#keep([]);
   }
 
   /** Whether the runner waits for an answer. */
   get isBusy(): boolean {
-    for (const lanes of this.#lanes.values()) if (lanes.some(({ isBusy }) => isBusy)) return true;
+    for (const { isBusy } of this.#shards.values()) if (isBusy) return true;
     return false;
   }
 
@@ -73,28 +79,22 @@ export class Runner {
 
   #tick(): void {
     this.#keep(this.#options.shards());
-    for (const lanes of this.#lanes.values()) for (const lane of lanes) lane.tick();
+    for (const shard of this.#shards.values()) shard.tick();
+    this.#log.tick();
   }
 
-  /** Makes and stops lanes, so that exactly these shards have some. */
+  /** Makes and stops runners, so that exactly these shards have one. */
   #keep(shards: readonly RunnerShard[]): void {
     const groups = new Set(shards.map(({ group }) => group));
-    for (const [group, lanes] of this.#lanes) {
+    for (const [group, runner] of this.#shards) {
       if (groups.has(group)) continue;
-      for (const lane of lanes) lane.stop();
-      this.#lanes.delete(group);
+      runner.stop();
+      this.#shards.delete(group);
     }
     for (const shard of shards) {
-      if (!this.#lanes.has(shard.group)) this.#lanes.set(shard.group, this.#lanesOf(shard));
+      if (this.#shards.has(shard.group)) continue;
+      const options = { ...this.#options, shard, tries: this.#tries, log: this.#log };
+      this.#shards.set(shard.group, new ShardRunner(options));
     }
-  }
-
-  #lanesOf(shard: RunnerShard): IndexLane[] {
-    const { clock, kinds } = this.#options;
-    return kinds.flatMap((kind) =>
-      (["due.call", "due.send"] as const).map(
-        (name) => new IndexLane({ name, kind, shard, clock, tries: this.#tries }),
-      ),
-    );
   }
 }

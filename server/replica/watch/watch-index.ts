@@ -11,6 +11,8 @@ export type Watched =
   | { readonly kind: "key"; readonly key: string }
   | { readonly kind: "keys"; readonly keys: ReadonlySet<string> }
   | { readonly kind: "prefix"; readonly prefix: string }
+  /** No prefix is empty or begins with another one. */
+  | { readonly kind: "prefixes"; readonly prefixes: readonly string[] }
   | { readonly kind: "range"; readonly range: KeyRange };
 
 export function isWatched(watched: Watched, key: string): boolean {
@@ -21,6 +23,8 @@ export function isWatched(watched: Watched, key: string): boolean {
       return watched.keys.has(key);
     case "prefix":
       return key.startsWith(watched.prefix) && (watched.prefix !== "" || !isHidden(key));
+    case "prefixes":
+      return watched.prefixes.some((prefix) => key.startsWith(prefix));
     case "range":
       return isInRange(watched.range, key);
   }
@@ -35,6 +39,8 @@ export function rangesOf(watched: Watched): KeyRange[] {
       return [...watched.keys].map(rangeOfKey);
     case "prefix":
       return [prefixRange(watched.prefix)];
+    case "prefixes":
+      return watched.prefixes.map((prefix) => prefixRange(prefix));
     case "range":
       return [watched.range];
   }
@@ -59,7 +65,11 @@ export class WatchIndex<W extends { readonly watched: Watched }> {
     else if (watched.kind === "key") insert(this.#byKey, watched.key, watcher);
     else if (watched.kind === "keys") {
       for (const key of watched.keys) insert(this.#byKey, key, watcher);
-    } else if (insert(this.#byPrefix, watched.prefix, watcher)) this.#count(watched.prefix, 1);
+    } else {
+      for (const prefix of watched.kind === "prefix" ? [watched.prefix] : watched.prefixes) {
+        if (insert(this.#byPrefix, prefix, watcher)) this.#count(prefix, 1);
+      }
+    }
   }
 
   remove(watcher: W): void {
@@ -68,7 +78,11 @@ export class WatchIndex<W extends { readonly watched: Watched }> {
     else if (watched.kind === "key") withdraw(this.#byKey, watched.key, watcher);
     else if (watched.kind === "keys") {
       for (const key of watched.keys) withdraw(this.#byKey, key, watcher);
-    } else if (withdraw(this.#byPrefix, watched.prefix, watcher)) this.#count(watched.prefix, -1);
+    } else {
+      for (const prefix of watched.kind === "prefix" ? [watched.prefix] : watched.prefixes) {
+        if (withdraw(this.#byPrefix, prefix, watcher)) this.#count(prefix, -1);
+      }
+    }
   }
 
   /** Calls `found` with every watcher of `key`. */

@@ -2,7 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { serve, type EmbeddedNodeOptions, type Service } from "../../../node/service/service.ts";
+import {
+  object,
+  serve,
+  type EmbeddedNodeOptions,
+  type Service,
+} from "../../../node/service/service.ts";
 import type { Clock, Timer } from "../../../server/ports.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
@@ -13,15 +18,23 @@ async function start(scope: Scope, more: Partial<EmbeddedNodeOptions> = {}) {
   const [raft = 0, http = 0] = await freePorts(2);
   const cluster = `1=127.0.0.1:${raft}/127.0.0.1:${http}`;
   const dataDir = scope.temporaryDirectory();
-  const service = await serve([bell], { id: 1, cluster, dataDir, log() {}, ...more });
+  const service = await serve([bell, object("other", {}, {})], {
+    id: 1,
+    cluster,
+    dataDir,
+    log() {},
+    ...more,
+  });
   scope.onEnd(() => service.stop());
   return { service, http };
 }
 
-async function metricOf({ kv }: Service, name: string): Promise<number> {
-  const { bytes } = await kv.request({ method: "GET", path: "/metrics" });
+const metricsOf = async ({ kv }: Service): Promise<string> =>
+  new TextDecoder().decode((await kv.request({ method: "GET", path: "/metrics" })).bytes);
+
+async function metricOf(service: Service, name: string): Promise<number> {
   const line = new RegExp(`^kv_object_pending_${name}\\{kind="bell"\\} (\\d+)$`, "m");
-  return Number(line.exec(new TextDecoder().decode(bytes))?.[1]);
+  return Number(line.exec(await metricsOf(service))?.[1]);
 }
 
 /** `pending` has a stack for each timer that will fire. */
@@ -61,6 +74,7 @@ scenario("the metrics count the alarms that ran, threw and failed", async (scope
     return ran === 1 && failed === 1 && retried > 0;
   });
   assert.match(lines.join("\n"), /the next try is in 100 ms: Error: the bell is broken/);
+  assert.match(await metricsOf(service), /^kv_watchers 1$/m, "all kinds share one watcher");
 });
 
 scenario("a service that is stopped leaves no timer of its runner", async (scope) => {
@@ -90,8 +104,7 @@ scenario("a standby runs alarms only after its promotion", async (scope) => {
     service.kv.get("bell/a", { level: "local" }),
   );
   await throughout(1_100, async () => {
-    const { bytes } = await service.kv.request({ method: "GET", path: "/metrics" });
-    assert.match(new TextDecoder().decode(bytes), /^kv_watchers 0$/m, "the runner has no lane");
+    assert.match(await metricsOf(service), /^kv_watchers 0$/m, "the runner has no lane");
   });
   await source.service.stop();
   await service.kv.request({ method: "POST", path: "/v1/standby/promote?force" });

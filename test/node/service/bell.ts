@@ -39,6 +39,10 @@ export const bell = object(
       state.rings++;
       rows.set(name, { count: (rows.get<Rung>(name)?.count ?? 0) + 1, at: now });
     },
+    /** Rings without a pause, until it has rung `count` times. */
+    peal({ alarms, state }, count: number) {
+      if (++state.rings < count) alarms.set("peal", { delay: 0 }, "peal", count);
+    },
     refuse() {
       throw new Refusal("not today");
     },

@@ -1,0 +1,78 @@
+/** The lanes of one shard. They share one watcher, because the clients of the node need the others. */
+
+import { callsPrefix } from "../../../client/objects/call-rows.ts";
+import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { Watcher } from "../../../server/replica/watch/watcher.ts";
+import type { Watches } from "../../../server/replica/watch/watches.ts";
+import { IndexLane, type LaneOptions } from "./lane.ts";
+import { WrongTimes, type WrongTimesOptions } from "./wrong-times.ts";
+
+export interface ShardRunnerOptions extends Omit<LaneOptions, "name" | "kind">, WrongTimesOptions {
+  readonly kinds: readonly AnyKind[];
+}
+
+/** Matches the part of an index key before its time. */
+const laneForm = /^[^/]+\/\/\/due\.[a-z]+\./;
+
+export class ShardRunner {
+  readonly #options: ShardRunnerOptions;
+  /** By the prefix of their index. */
+  readonly #lanes = new Map<string, IndexLane>();
+  readonly #wrongTimes: WrongTimes;
+  #open: { readonly watches: Watches; readonly watcher: Watcher } | null = null;
+
+  constructor(options: ShardRunnerOptions) {
+    this.#options = options;
+    this.#wrongTimes = new WrongTimes(options);
+    for (const kind of options.kinds) {
+      for (const name of ["due.call", "due.send"] as const) {
+        const lane = new IndexLane({ ...options, name, kind });
+        this.#lanes.set(lane.prefix, lane);
+      }
+    }
+  }
+
+  get isBusy(): boolean {
+    for (const { isBusy } of this.#lanes.values()) if (isBusy) return true;
+    return this.#wrongTimes.isBusy;
+  }
+
+  tick(): void {
+    const replica = this.#options.shard.replica();
+    const isWatched = this.#follow(replica?.watches ?? null);
+    for (const lane of this.#lanes.values()) lane.tick(replica, isWatched);
+    void this.#wrongTimes.correct();
+  }
+
+  stop(): void {
+    this.#follow(null);
+    this.#wrongTimes.forget();
+    for (const lane of this.#lanes.values()) lane.stop();
+  }
+
+  /**
+   * Watches this replica from now on, or none. Returns true if it has watched the replica without a gap since the last
+   * call. A watch ends with a snapshot or a repair, and cannot begin while the node has too many watchers.
+   */
+  #follow(watches: Watches | null): boolean {
+    if (this.#open?.watches === watches && this.#open.watcher.end === null) return true;
+    this.#open?.watcher.close();
+    const prefixes = this.#options.kinds.map(({ name }) => callsPrefix(name));
+    const opened = watches?.open({ kind: "prefixes", prefixes }, null, false);
+    this.#open = watches && opened?.ok ? { watches, watcher: opened.watcher } : null;
+    if (this.#open !== null) this.#listen(this.#open.watcher);
+    return false;
+  }
+
+  #listen(watcher: Watcher): void {
+    watcher.take((batch) => {
+      if (typeof batch === "string") return;
+      const changes = batch.filter((event) => event.type !== "progress");
+      for (const { type, key } of changes) {
+        if (type === "put") this.#lanes.get(laneForm.exec(key)?.[0] ?? "")?.written(key);
+      }
+      if (changes.length > 0) this.#wrongTimes.check(changes);
+      this.#listen(watcher);
+    });
+  }
+}
