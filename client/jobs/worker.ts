@@ -38,14 +38,7 @@ const takersMax = 4;
 const againMs = 1_000;
 /** Errors that another try would get too, unless they come from a proxy without a node behind it. */
 const lasting = [
-  ...([
-    "bad_request",
-    "unauthorized",
-    "forbidden",
-    "not_found",
-    "no_keyspace",
-    "protocol",
-  ] as const),
+  ...(["bad_request", "unauthorized", "forbidden", "not_found", "protocol"] as const),
   ...(["method_not_allowed", "not_implemented", "too_large", "key_too_long"] as const),
 ];
 
