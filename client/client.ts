@@ -161,6 +161,7 @@ export type { Selection } from "./values/selection.ts";
 export type { ShardLayout } from "./values/shard-key.ts";
 export type { Duration } from "./values/time.ts";
 export type { Condition, Operation, OperationResult, Transaction } from "./keys/transaction.ts";
+export type { AnyOperation, JobOperation } from "./keys/transaction.ts";
 export type { TransactionResult } from "./keys/transaction.ts";
 export { TypedStore } from "./typed-store.ts";
 export type { TypedChange, TypedEntry } from "./typed-store.ts";

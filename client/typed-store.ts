@@ -251,7 +251,6 @@ export class TypedStore<T> {
         return { ...placed, value: encodedBy(this.#codec, placed.value) };
       },
       operation: (operation) => {
-        if (operation.op === "addJob") return operation;
         if (!("key" in operation)) {
           return { ...operation, ...this.#within(operation) };
         }

@@ -4,7 +4,7 @@ import {
   plainView,
   Transaction,
   type Condition,
-  type Operation,
+  type AnyOperation,
 } from "../client/keys/transaction.ts";
 import { commitPlan, type PlanClient } from "../client/objects/call-rows.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
@@ -69,7 +69,7 @@ export const pageClient = (signal: AbortSignal): PlanClient => ({
 
 /** Resolves to false if a condition does not hold. */
 export async function committed(
-  plan: { readonly when: readonly Condition[]; readonly do: readonly Operation[] },
+  plan: { readonly when: readonly Condition[]; readonly do: readonly AnyOperation[] },
   signal: AbortSignal,
 ): Promise<boolean> {
   return (await commitPlan(pageClient(signal), plan)) !== null;

@@ -64,28 +64,46 @@ export type Operation<V = Value> =
     }
   | { readonly op: "touch"; readonly key: string; readonly ttl: Duration }
   | { readonly op: "max" | "min"; readonly key: string; readonly value: Integer }
-  | { readonly op: "append"; readonly key: string; readonly value: Value }
-  /** Adds a job as `kv.jobs(queue).add(value, options)` does. It counts as two operations. */
-  | ({ readonly op: "addJob"; readonly queue: string; readonly value: Value } & AddOptions);
+  | { readonly op: "append"; readonly key: string; readonly value: Value };
+
+/** Adds a job as `kv.jobs(queue).add(value, options)` does. It counts as two operations. */
+export interface JobOperation extends AddOptions {
+  readonly op: "addJob";
+  readonly queue: string;
+  readonly value: Value;
+}
+
+/** `Operation` and `OperationResult` do not include jobs, because released programs handle each of their members. */
+export type AnyOperation<V = Value> = Operation<V> | JobOperation;
 
 /** The result of the operation at the same place in the list. */
 export type OperationResult<E = Entry> =
-  | { readonly op: "put" | "addJob"; readonly revision: number }
+  | { readonly op: "put"; readonly revision: number }
   | { readonly op: "get" | "touch"; readonly entry: E | undefined }
   | { readonly op: "delete" | "deleteRange"; readonly deleted: number }
   | { readonly op: "range"; readonly entries: readonly E[]; readonly more: boolean }
   | { readonly op: "incr" | "max" | "min"; readonly value: Integer }
   | { readonly op: "append"; readonly value: Uint8Array };
 
-type Name = Operation["op"];
-type Names = readonly Name[];
+interface JobResult {
+  readonly op: "addJob";
+  readonly revision: number;
+}
+
+type AnyResult<E = Entry> = OperationResult<E> | JobResult;
+
+type Names = readonly AnyOperation["op"][];
+type KeyNames = readonly Operation["op"][];
 
 /** The results of operations with these names. A place whose operation is not known has any result. */
-type ResultsOf<N extends Names, E> = readonly OperationResult<E>[] & {
-  readonly [At in Exclude<keyof N, keyof Names>]: OperationResult<E> & { readonly op: N[At] };
+type ResultsOf<N extends Names, E> = readonly (
+  | OperationResult<E>
+  | (N extends KeyNames ? never : JobResult)
+)[] & {
+  readonly [At in Exclude<keyof N, keyof Names>]: AnyResult<E> & { readonly op: N[At] };
 };
 
-export interface TransactionResult<N extends Names = Names, E = Entry> {
+export interface TransactionResult<N extends Names = KeyNames, E = Entry> {
   /** True if all conditions were met and the operations of `do` were executed, otherwise those of `otherwise`. */
   readonly succeeded: boolean;
   readonly results: ResultsOf<N, E>;
@@ -113,7 +131,7 @@ export const plainView: TransactionView<Value, Entry> = {
 };
 
 type OperationsOf<N extends Names, V> = {
-  readonly [At in keyof N]: Operation<V> & { readonly op: N[At] };
+  readonly [At in keyof N]: AnyOperation<V> & { readonly op: N[At] };
 };
 
 export interface TransactionJson {
@@ -124,15 +142,15 @@ export interface TransactionJson {
 
 /** `Then` and `Else` are the names of the operations, so that the results have their types. */
 export class Transaction<
-  Then extends Names = Names,
-  Else extends Names = Names,
+  Then extends Names = KeyNames,
+  Else extends Names = KeyNames,
   Conditional extends boolean = boolean,
   V = Value,
   E = Entry,
 > {
   readonly #conditions: Condition[] = [];
-  readonly #then: Operation[] = [];
-  readonly #otherwise: Operation[] = [];
+  readonly #then: AnyOperation[] = [];
+  readonly #otherwise: AnyOperation[] = [];
   readonly #send: (json: TransactionJson, options: WriteCallOptions) => Promise<unknown>;
   readonly #view: TransactionView<V, E>;
 
@@ -157,7 +175,7 @@ export class Transaction<
     ...operations: OperationsOf<N, V>
   ): Transaction<[...Then, ...N], Else, Conditional, V, E> {
     operations.forEach(checkPart, "do");
-    for (const operation of operations) this.#then.push(copyOf(this.#view.operation(operation)));
+    for (const operation of operations) this.#then.push(this.#stored(operation));
     return this as never;
   }
 
@@ -166,8 +184,7 @@ export class Transaction<
     ...operations: OperationsOf<N, V>
   ): Transaction<Then, [...Else, ...N], Conditional, V, E> {
     operations.forEach(checkPart, "otherwise");
-    for (const operation of operations)
-      this.#otherwise.push(copyOf(this.#view.operation(operation)));
+    for (const operation of operations) this.#otherwise.push(this.#stored(operation));
     return this as never;
   }
 
@@ -197,7 +214,11 @@ export class Transaction<
     } as never;
   }
 
-  #viewed(result: OperationResult): OperationResult<E> {
+  #stored(operation: AnyOperation<V>): AnyOperation {
+    return copyOf(operation.op === "addJob" ? operation : this.#view.operation(operation));
+  }
+
+  #viewed(result: AnyResult): AnyResult<E> {
     const { entry } = this.#view;
     switch (result.op) {
       case "range":
@@ -235,7 +256,7 @@ function withBytes(part: object): object {
   return { ...part, value: undefined, valueBase64: base64Of(value) };
 }
 
-function operationJson(operation: Operation): object {
+function operationJson(operation: AnyOperation): object {
   const { op } = operation;
   switch (op) {
     case "put":
@@ -260,7 +281,7 @@ function operationJson(operation: Operation): object {
 const ttlJson = ({ ttl }: { readonly ttl?: Duration }): { ttl?: string | undefined } =>
   ttl === undefined ? {} : { ttl: ttlText(ttl) };
 
-function resultOf(op: Operation["op"], json: unknown): OperationResult {
+function resultOf(op: AnyOperation["op"], json: unknown): AnyResult {
   const fields = (json ?? {}) as Readonly<Record<string, unknown>>;
   switch (op) {
     case "put":

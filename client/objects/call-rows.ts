@@ -19,7 +19,7 @@
  * The record is the truth. An index key that does not match its record can be deleted.
  */
 
-import type { Condition, Operation, Transaction } from "../keys/transaction.ts";
+import type { AnyOperation, Condition, Operation, Transaction } from "../keys/transaction.ts";
 import type { CallOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
 import { objectIn } from "../values/error.ts";
@@ -73,7 +73,7 @@ export type PendingCall = CallPlace & StoredCall & { readonly revision: number }
 /** The conditions and operations of a transaction. They are also valid as `if` and `then` of `/v1/txn`. */
 export interface CallPlan {
   readonly when: readonly Condition<string>[];
-  readonly do: readonly Operation<string>[];
+  readonly do: readonly AnyOperation<string>[];
 }
 
 export interface PlanClient {
@@ -83,7 +83,7 @@ export interface PlanClient {
 /** Resolves to the revision of the writes, or to null if a condition has failed. */
 export async function commitPlan(
   kv: PlanClient,
-  plan: { readonly when: readonly Condition[]; readonly do: readonly Operation[] },
+  plan: { readonly when: readonly Condition[]; readonly do: readonly AnyOperation[] },
   options: CallOptions = {},
 ): Promise<number | null> {
   const transaction = kv.txn().when(...plan.when);

@@ -18,7 +18,7 @@
  * A discard takes these steps too, and writes no message or job in step 3.
  */
 
-import type { Operation } from "../keys/transaction.ts";
+import type { AnyOperation } from "../keys/transaction.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { KvError } from "../values/error.ts";
 import { withOutcome } from "./call-error.ts";
@@ -103,7 +103,7 @@ export async function stopDelivery(
 interface Delivery {
   readonly to: CallTarget;
   /** The writes of step 3 besides the receipt. */
-  readonly writes: readonly Operation<string>[];
+  readonly writes: readonly AnyOperation<string>[];
   readonly options?: CallOptions;
 }
 
@@ -171,7 +171,7 @@ async function openReceipt(
 const receiptKey = (to: CallTarget, name: string): string =>
   `${"queue" in to ? `${to.queue}/` : recordPrefix(to.kind, to.id)}receipt/${name}`;
 
-function arrivalWrites(call: PendingCall, to: CallTarget): Operation<string>[] {
+function arrivalWrites(call: PendingCall, to: CallTarget): AnyOperation<string>[] {
   if ("queue" in to) {
     const { queue, value, delayMs: delay, retryMs: retry } = to;
     return [{ op: "addJob", queue, value, contentType, delay, ...(retry && { retry }) }];

@@ -6,7 +6,7 @@
  * becomes an `outgoing` call of the sender, which `delivery.ts` moves later.
  */
 
-import type { Operation } from "../keys/transaction.ts";
+import type { AnyOperation } from "../keys/transaction.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
 import { callError } from "./call-error.ts";
 import { deletionPlace, isUnreadableCall, recordKey } from "./call-rows.ts";
@@ -60,7 +60,7 @@ export const effectMembers = (effects: (member: string) => MethodEffects): Membe
 export class MethodEffects {
   /** By the key of the record. */
   readonly calls = new Map<string, CallEffect>();
-  readonly jobs: Operation<string>[] = [];
+  readonly jobs: AnyOperation<string>[] = [];
   readonly #scope: EffectScope;
   /** Such as `show.hold`. */
   readonly #method: string;

@@ -9,7 +9,7 @@
  * two processes run it, one of them fails, reads again and finds nothing.
  */
 
-import type { Operation } from "../keys/transaction.ts";
+import type { AnyOperation } from "../keys/transaction.ts";
 import { KvError, type RefusalJson } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import { delayKey, isUnreadableCall, recordKey } from "./call-rows.ts";
@@ -120,7 +120,7 @@ export class ObjectBatch {
   }
 
   /** Empty if the calls have only read. */
-  get operations(): Operation<string>[] {
+  get operations(): AnyOperation<string>[] {
     const { operations } = this.run;
     for (const row of this.#results.values()) operations.push({ op: "put", contentType, ...row });
     return operations;

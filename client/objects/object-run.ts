@@ -11,7 +11,7 @@
  * `method-effects.ts`.
  */
 
-import type { Operation } from "../keys/transaction.ts";
+import type { AnyOperation } from "../keys/transaction.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callWrites, recordKey, tombstone, type CallPlace, type PendingCall } from "./call-rows.ts";
 import { checkedArguments } from "./checked-arguments.ts";
@@ -43,7 +43,7 @@ export class ObjectRun {
   readonly #written = new Map<string, string | null>();
   /** The pending calls that the calls have changed, by the key of the record. */
   readonly #calls = new Map<string, CallEffect>();
-  readonly #jobs: Operation<string>[] = [];
+  readonly #jobs: AnyOperation<string>[] = [];
   #effectOperations = 0;
   #hasEffects = false;
   /** The error of each method if the stored state cannot be read. A deletion is still possible. */
@@ -112,8 +112,8 @@ export class ObjectRun {
   }
 
   /** The writes of the kept calls. Empty if they have changed nothing. */
-  get operations(): Operation<string>[] {
-    const operations: Operation<string>[] = [];
+  get operations(): AnyOperation<string>[] {
+    const operations: AnyOperation<string>[] = [];
     if (this.isChanged) {
       operations.push({ op: "put", key: this.key, value: this.#state, contentType });
     }

@@ -1,7 +1,9 @@
-/** Code that compiled with `kv/service` of 2b670db5, and has to compile and run unchanged. */
+/** Code that compiled with `kv/service` and `kv/client` of 2b670db5, and has to compile and run unchanged. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import type { Client, Operation, OperationResult } from "../../client/client.ts";
+import type { Transaction, TransactionResult } from "../../client/client.ts";
 import { object, Refusal } from "../../node/service/service.ts";
 import type { Kind, ObjectMethod, ObjectMethods, Self } from "../../node/service/service.ts";
 import type { ObjectRows, Service, Stub } from "../../node/service/service.ts";
@@ -100,6 +102,45 @@ export const genericCode = {
     [Symbol.asyncDispose]: () => real.stop(),
   }),
   fake: <T>(value: T): Stub<{ get(self: never): T }> => ({ get: () => Promise.resolve(value) }),
+};
+
+function textOf(result: OperationResult): string {
+  switch (result.op) {
+    case "put":
+      return `${result.revision}`;
+    case "get":
+    case "touch":
+    case "range":
+    case "delete":
+    case "deleteRange":
+      return result.op;
+    default:
+      return String(result.value);
+  }
+}
+
+/** The compiler checks that jobs appear in no type of a transaction without them. */
+export const codeWithTransactions = {
+  keyOf: (each: Operation) => ("key" in each ? each.key : each.prefix),
+  list: async (kv: Client, operations: Operation[]) =>
+    (
+      await kv
+        .txn()
+        .do(...operations)
+        .commit()
+    ).results.map(textOf),
+  mixed: async (kv: Client, keys: string[]) =>
+    (
+      await kv
+        .txn()
+        .do({ op: "incr", key: "n" }, ...keys.map((key) => ({ op: "get" as const, key })))
+        .commit()
+    ).results.map(textOf),
+  given: async (transaction: Transaction) => (await transaction.commit()).results.map(textOf),
+  passed: (kv: Client, operations: Operation[]) =>
+    codeWithTransactions.given(kv.txn().do(...operations)),
+  result: async (kv: Client, operation: Operation): Promise<TransactionResult> =>
+    kv.txn().otherwise(operation).do(operation).commit(),
 };
 
 test.run();
