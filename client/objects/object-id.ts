@@ -16,7 +16,8 @@ export function kindNameProblem(name: unknown): string | null {
 /** Null if `id` is an id. A keyspace with shards has one more rule, in `shard-fit.ts`. */
 export function idProblem(id: unknown): string | null {
   if (fitsInKey(id, idBytesMax) && !id.includes("/")) return null;
-  const given = typeof id === "bigint" ? id : JSON.stringify(id);
+  const shown = typeof id === "string" && id.length > 60 ? `${id.slice(0, 60)}…` : id;
+  const given = typeof shown === "bigint" ? shown : JSON.stringify(shown);
   return `${given} is not an id; an id has 1 to ${idBytesMax} bytes, without \`/\``;
 }
 

@@ -324,4 +324,12 @@ test("a wrong kind, id, limit or call is rejected, and nothing is changed", () =
     );
   }));
 
+test("a deletion changes nothing if the rows of an object cannot have its shard key", () =>
+  simulate({ nodes: 1, seeds: 1, keyspace: { shards: 2, shardDepth: 3 } }, async ({ kv }) => {
+    await kv.put("book/a", "{}");
+    const { code, outcome } = await kvErrorOf(kv.objects(book).delete("a"));
+    const left = (await all(kv.list({ prefix: "book/" }))).map((entry) => entry.text());
+    assert.equal([code, outcome, left], ["cross_shard", "not_applied", ["{}"]]);
+  }));
+
 test.run();
