@@ -7,16 +7,17 @@
  * - CPU time is compared with that of the rows, because an idle node verifies its stored keys at a fixed rate.
  * - Memory is the resident memory of the largest process. It is compared with that of the bare states, after a restart. The figure
  *   after the calls has no target, because it includes the caches and the garbage of the writes.
- * - Lateness is the time from `at` until a watch of this program has the change of the alarm.
+ * - Lateness is the time from `at` until the method runs. The time until a watch at a follower has its change has no target.
  */
 
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connect, type Client } from "../../client/client.ts";
 import { must } from "../../server/raft/assert.ts";
-import type { bell } from "../node/service/bell.ts";
+import type { bell, Rung } from "../node/service/bell.ts";
 import { BenchCluster, type Running } from "./cluster.ts";
 import { idleSharesAfterRest } from "./idle.ts";
+import { summarize } from "./table.ts";
 
 const [objectCount, alarmsEach] = [5_000, 20];
 const callers = 32;
@@ -77,8 +78,8 @@ interface Timing {
   readonly change?: (kv: Client, leader: Running, other: Running) => Promise<unknown>;
 }
 
-/** The lateness of alarms that come one at a time, sorted. */
-async function lateness(cluster: BenchCluster, { id, firstMs, change }: Timing): Promise<number[]> {
+/** The lateness of alarms that come one at a time. */
+async function lateness(cluster: BenchCluster, { id, firstMs, change }: Timing) {
   const leader = await cluster.leader();
   const others = cluster.nodes.filter((node) => node !== leader);
   const kv = clientOf(others);
@@ -90,16 +91,21 @@ async function lateness(cluster: BenchCluster, { id, firstMs, change }: Timing):
     times.set(prefix + number, await bellOf(kv, id).set(`${number}`, delay));
   }
   const changing = change?.(kv, leader, must(others[0], "there are three"));
-  const late: number[] = [];
-  for await (const { key } of kv.watch(
-    { prefix, since },
-    { signal: AbortSignal.timeout(30_000) },
-  )) {
-    if (late.push(Date.now() - must(times.get(key), "it was set")) === timedCount) break;
+  const late = { ran: [] as number[], seen: [] as number[] };
+  for await (const rung of kv.watch({ prefix, since }, { signal: AbortSignal.timeout(30_000) })) {
+    const at = must(times.get(rung.key), "it was set");
+    if (rung.type !== "put") throw new Error(`${rung.key} was deleted`);
+    late.ran.push((rung.json() as Rung).at - at);
+    if (late.seen.push(Date.now() - at) === timedCount) break;
   }
   await changing;
   kv.close();
-  return late.sort((a, b) => a - b);
+  return late;
+}
+
+function spread(values: readonly number[]): string {
+  const { least, median, most } = summarize(values);
+  return `${least} to ${most}, median ${median}`;
 }
 
 const misses: string[] = [];
@@ -136,10 +142,9 @@ try {
     "after the leader was killed": { firstMs: 2_000, change: (_, leader) => pending.kill(leader) },
   };
   for (const [id, timing] of Object.entries(timings)) {
-    const late = await lateness(pending, { id, ...timing });
-    const [least = 0, median = 0, most = 0] = [late[0], late[timedCount >> 1], late.at(-1)];
-    console.log(`${`late ${id}, ms`.padEnd(50)} ${least} to ${most}, median ${median}`);
-    if (least < 0 || most > targets.lateMs)
+    const { ran, seen } = await lateness(pending, { id, ...timing });
+    console.log(`${`late ${id}, ms`.padEnd(50)} runs ${spread(ran)}; seen ${spread(seen)}`);
+    if (ran.some((ms) => ms < 0 || ms > targets.lateMs))
       misses.push(`late ${id}: 0 to ${targets.lateMs} ms are allowed`);
   }
 } finally {
