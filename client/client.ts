@@ -545,6 +545,7 @@ export class Client {
   #newJobPort(sharesRequests: () => boolean): JobBatchPort {
     return {
       timeoutMs: this.#timeoutMs,
+      isInProcess: this.#connections.isInProcess,
       sharesRequests,
       batch: (call) => this.#locks.enter({ ...call, isBatch: true }),
       addBatch: (call) => {

@@ -27,6 +27,8 @@ export interface JobPort {
     call: WaitPart & { readonly path: string },
     signal: AbortSignal,
   ) => Promise<Reply>;
+  /** Whether the node runs in this process. */
+  readonly isInProcess?: boolean;
   readonly warn: (message: string) => void;
   readonly closing: AbortSignal;
 }

@@ -128,6 +128,8 @@ export class JobWorker {
       return job === undefined ? [] : [job];
     } catch (error) {
       if (KvError.is(error, ...lasting) && !isOutage(error)) throw error;
+      // The program of a node starts before its keyspace can be created, and an error would end that node.
+      if (KvError.is(error, "no_keyspace") && this.#options.port.isInProcess !== true) throw error;
       if (!signal.aborted) onTakeError(error);
       await pause(againMs, signal);
       return [];

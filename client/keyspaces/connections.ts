@@ -50,6 +50,8 @@ export class Connections<C> {
   readonly timeoutMs: number;
   readonly idempotencyKeys: boolean;
   readonly eachNodeOnce: boolean;
+  /** Whether the node runs in this process. */
+  readonly isInProcess: boolean;
   /** Whether calls may share a request. A program that sends the requests itself sees one request for each call. */
   readonly sharesRequests: () => boolean;
   readonly #endpoints: Endpoints;
@@ -85,9 +87,10 @@ export class Connections<C> {
     this.idempotencyKeys = options.idempotencyKeys ?? true;
     this.eachNodeOnce = options.eachNodeOnce ?? false;
     this.sharesRequests = () => !hasOwnFetch && (local !== null || !isFetchReplaced());
+    this.isInProcess = local !== null;
     this.#endpoints = connection.endpoints;
     this.#ways = {
-      ...{ ...connection, isInProcess: local !== null },
+      ...{ ...connection, isInProcess: this.isInProcess },
       eachNodeOnce: this.eachNodeOnce,
       discovery: options.discover === false ? null : new Discovery(connection),
       timeoutMs: this.timeoutMs,

@@ -154,16 +154,6 @@ story("a worker outlasts a full disk and a proxy without nodes", async (lab) => 
   ]);
 });
 
-story("a worker waits for its keyspace", async (lab) => {
-  const { kv, warnings } = relayedClient(lab, (_request, send) =>
-    lab.now < 20_000 ? refusal(404, "no_keyspace") : send(),
-  );
-  await lab.kv.jobs("mail").add("one");
-  const stop = new AbortController();
-  await kv.jobs("mail").work(() => stop.abort(), { signal: stop.signal });
-  assert.match(warnings.join(), /^kv: the worker of mail cannot take jobs.* no_keyspace$/);
-});
-
 story("a worker rejects with an error that will not go away", async (lab) => {
   const { kv } = relayedClient(lab, () => refusal(414, "key_too_long"));
   const signal = AbortSignal.timeout(5_000);

@@ -41,11 +41,17 @@ scenario("messages arrive once in each life of a keyspace, and after a stop", as
     assert.equal(rings, [count, count, count]);
   }
 
+  // A worker in the service starts before its keyspace exists.
+  const queue = () => service.kv.keyspace("bells").jobs("{q}");
+  const stop = new AbortController();
+  const working = queue().work(() => stop.abort(), { signal: stop.signal });
+
   for (const shards of [2, 3]) {
     if (shards === 3) assert.ok(await isOk("DELETE", "/bells?confirm=bells"));
     await until("it is created", 30_000, () =>
       isOk("POST", "", { name: "bells", shards, replicas: 1 }),
     );
+    if (shards === 2) await Promise.all([queue().add("one"), working]);
     await tell();
     await arrived(40);
   }
