@@ -27,7 +27,7 @@ export function isRefusal(error: unknown, saw: Saw): boolean {
   const isRefused = error instanceof Refusal;
   const hasDied = /node \d is down|the connection was closed/.test(String(error));
   if (!isRefused && !hasDied && !KvError.is(error, ...outages)) throw error;
-  saw(isRefused ? `refusals: ${error.code}` : "calls without an answer");
+  saw(isRefused ? `refusals: ${String(error.code)}` : "calls without an answer");
   return isRefused;
 }
 
