@@ -22,7 +22,13 @@ const alone = /^test\/(?:faults\/overload|e2e\/hostile)/;
 const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 /** Take longest, so they begin first: begun last they would be left over, alone. */
 const longest = [
-  ...["e2e/package", "e2e/web-console", "e2e/damage.long", "e2e/members.long", "released/upgrade"],
+  ...[
+    "e2e/package",
+    "e2e/web-console",
+    "e2e/damage.long",
+    "e2e/members.release",
+    "released/upgrade",
+  ],
   ...["e2e/operator", "e2e/standby", "e2e/no-quorum", "e2e/wrong-use", "released/stored-data"],
   ...["recorded/", "sim/", "lab/", "server/replica/snapshots/", "server/api/access/reach"],
 ];
