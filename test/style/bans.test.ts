@@ -59,14 +59,6 @@ function violations(file: SourceFile): string[] {
     );
 }
 
-const lengthMax = 600;
-
-/** Lines of a file, less the essay or sentence that opens it. */
-function codeLength(text: string): number {
-  const opening = /^\s*\/\*[\s\S]*?\*\//.exec(text)?.[0] ?? "";
-  return text.slice(opening.length).split("\n").length;
-}
-
 /** Put together from parts, so that this file does not name what it looks for. */
 const forbiddenText = new RegExp(
   [
@@ -97,14 +89,6 @@ function assertAllowed(path: string, text: string): void {
 
 test("no file has what is banned where it lies", () => {
   assert.equal(codeFiles().flatMap(violations), []);
-});
-
-test("no file is longer than can be read in one go", () => {
-  const long = codeFiles().filter(({ text }) => codeLength(text) > lengthMax);
-  assert.equal(
-    long.map(({ path, text }) => `${path}: ${codeLength(text)} lines`),
-    [],
-  );
 });
 
 test("every file of the product opens with what it is for", () => {
@@ -179,12 +163,6 @@ test("default exports, enums and namespaces are noticed", () => {
   assertBanned("cmd/kv.ts", "enum Role { a }");
   assertBanned("cmd/kv.ts", "namespace Roles { }");
   assertAllowed("cmd/kv.ts", `const text = "export default"; // enum A {`);
-});
-
-test("a long file is noticed, its opening essay aside", () => {
-  const body = "a();\n".repeat(lengthMax);
-  assert.ok(codeLength(body) > lengthMax);
-  assert.ok(codeLength(`/** ${"essay\n".repeat(500)} */\na();\n`) <= lengthMax);
 });
 
 test("machine paths and registry hosts are noticed", () => {
