@@ -3,6 +3,7 @@
 import { chmodSync, copyFileSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { doubtedPath, hasKeptWal } from "../state/wal-damage.ts";
 import { fileBytes, walBytes } from "../tables/schema.ts";
 
 /** The temporary directory has no space for a copy of a database. */
@@ -41,6 +42,7 @@ function copied(path: string, directory: string): string {
   const copy = join(directory, "state.sqlite");
   copyFileSync(path, copy);
   if (walBytes(path) > 0) copyFileSync(`${path}-wal`, `${copy}-wal`);
+  else if (hasKeptWal(path)) copyFileSync(doubtedPath(path), `${copy}-wal`);
   // Copies of read-only files are read-only too. SQLite could not lock them.
   for (const name of readdirSync(directory)) chmodSync(join(directory, name), 0o600);
   return copy;

@@ -15,6 +15,9 @@
  * No transaction may be committed during a checkpoint. In step 1, it would be copied without a sync. In
  * step 3, it would overwrite a WAL that is still needed. So `settle` completes or cancels the checkpoint
  * before a transaction.
+ *
+ * After a failed sync, the system may have dropped the changed pages, and a second sync would succeed without them. So a
+ * failure is final: the WAL stays (`wal-keeper.ts`), and the next start copies it again.
  */
 
 import { closeSync, fdatasyncSync, fstatSync, openSync } from "node:fs";
@@ -26,6 +29,7 @@ import { startWriting, type StartWriting } from "../disk/write-start.ts";
 import { SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import type { Statements } from "../tables/statements.ts";
 import { StateFiles } from "./state-files.ts";
+import { WalKeeper } from "./wal-keeper.ts";
 
 /** Functions that sync a file. */
 export interface FileSyncs {
@@ -60,6 +64,7 @@ export class StateCheckpoint {
   readonly #database: SqliteDatabase;
   readonly #statements: Statements;
   readonly files: StateFiles;
+  readonly keeper: WalKeeper;
   /** Descriptor for background syncs of the database file. */
   readonly #file: number;
   /**
@@ -72,18 +77,38 @@ export class StateCheckpoint {
   #step: Step | null = null;
   /** The last background sync of the database file. */
   #databaseSync: RunningSync | null = null;
+  /** The error of the first sync that failed, even if its checkpoint was cancelled. */
+  #failure: DiskError | null = null;
+  #hasReportedFailure = false;
 
   constructor(database: SqliteDatabase, statements: Statements, syncs: FileSyncs) {
     this.#database = database;
     this.#statements = statements;
     this.#syncs = syncs;
     this.files = new StateFiles(database.path);
+    this.keeper = new WalKeeper(database, statements);
     this.#file = openSync(database.path, "r+");
     this.#own = openSync(database.path, "r+");
   }
 
+  /** A checkpoint whose sync has failed never ends. */
   get isUnderWay(): boolean {
-    return this.#step !== null;
+    return this.#step !== null || this.#failure !== null;
+  }
+
+  /** A method has thrown the error of a sync. */
+  get hasReportedFailure(): boolean {
+    return this.#hasReportedFailure;
+  }
+
+  readonly #failed = (error: DiskError): void => {
+    this.#failure ??= error;
+  };
+
+  #throwIfFailed(): void {
+    if (this.#failure === null) return;
+    this.#hasReportedFailure = true;
+    throw this.#failure;
   }
 
   /**
@@ -93,36 +118,42 @@ export class StateCheckpoint {
    * syncs begin at once.
    */
   step(keepsFile: boolean, isUrgent = false): "more" | "done" {
+    this.#throwIfFailed();
     const step = this.#step;
     if (step === null) {
       const { walBytes } = this.files.verify();
       if (walBytes === 0) return "done";
+      if (!this.keeper.link()) {
+        // SQLite's own checkpoint waits for its syncs, so the WAL needs no protection.
+        this.run();
+        return "done";
+      }
       const path = `${this.#database.path}-wal`;
       const file = openSync(path, "r+");
-      const synced = { file, path, changedBytes: walBytes };
+      const synced = { file, path, changedBytes: walBytes, failed: this.#failed };
       const sync = new RunningSync(this.#syncs, synced, () => closeSync(file));
       sync.isDoneAfterStep(isUrgent);
       this.#step = { name: "wal", sync };
       return "more";
     }
     if (!step.sync.isDoneAfterStep(isUrgent)) return "more";
+    this.#throwIfFailed();
     switch (step.name) {
       case "wal": {
         const { walBytes: changedBytes } = this.files.verify();
-        // If the disk is full during the copy, nothing is lost: the WAL still has all pages.
-        this.#step = null;
         this.#copy();
         this.#databaseSync = new RunningSync(this.#syncs, {
           file: this.#file,
           path: this.#database.path,
           changedBytes,
+          failed: this.#failed,
         });
         this.#databaseSync.isDoneAfterStep(isUrgent);
         this.#step = { name: "database", sync: this.#databaseSync };
         return "more";
       }
       case "database":
-        this.#step = null;
+        this.#cancel();
         // Only truncates, because everything is copied and synced.
         if (!keepsFile) this.run();
         return "done";
@@ -133,23 +164,25 @@ export class StateCheckpoint {
 
   /** Call this before a transaction begins or the database is closed. Waits if necessary. */
   settle(): void {
+    this.#throwIfFailed();
     if (this.#step?.name === "database") this.run();
     this.#cancel();
   }
 
-  /** Ends the step that is under way, and returns its name. */
-  #cancel(): Step["name"] | null {
-    const step = this.#step;
+  /** Ends the checkpoint. The database file must have no copied pages that SQLite regards as synced and that are not. */
+  #cancel(): void {
+    this.#step?.sync.cancel();
     this.#step = null;
-    step?.sync.cancel();
-    return step && step.name;
+    this.keeper.release();
   }
 
   /** Does the whole checkpoint at once, and truncates the WAL. Throws if the disk is full. */
   run(): void {
+    this.#throwIfFailed();
     this.files.verify();
     // SQLite regards copied pages as synced. It would truncate the WAL without a sync.
-    if (this.#cancel() === "database") this.#syncNow();
+    if (this.#step?.name === "database") this.#syncNow();
+    this.#cancel();
     expectAll(this.#database.path, this.#statements.truncateWal.get());
     if (this.files.verify().walBytes !== 0) throw incomplete(this.#database.path);
   }
@@ -158,21 +191,24 @@ export class StateCheckpoint {
     try {
       this.#syncs.now(this.#own);
     } catch (error) {
-      throw syncError(this.#database.path, error as Error);
+      this.#failed(syncError(this.#database.path, error as Error));
     }
+    this.#throwIfFailed();
   }
 
   /** Call this after the database is closed. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#cancel();
+    this.#step?.sync.cancel();
+    this.#step = null;
     const close = (): void => {
       closeKeepingLocks(this.#file);
       closeKeepingLocks(this.#own);
     };
     if (this.#databaseSync === null) close();
     else this.#databaseSync.whenDone(close);
+    this.keeper.closed();
   }
 
   #copy(): void {
@@ -181,9 +217,14 @@ export class StateCheckpoint {
     this.#database.exec("PRAGMA main.synchronous = OFF");
     try {
       expectAll(this.#database.path, this.#statements.copyWal.get());
+    } catch (error) {
+      // If the disk is full during the copy, nothing is lost: SQLite copies all pages again.
+      this.#cancel();
+      throw error;
     } finally {
       this.#database.exec("PRAGMA main.synchronous = NORMAL");
     }
+    this.keeper.preventTruncation();
   }
 }
 
@@ -205,6 +246,7 @@ interface SyncedFile {
   readonly path: string;
   /** About how much a sync has to write. */
   readonly changedBytes: number;
+  readonly failed: (error: DiskError) => void;
 }
 
 /** Writes a file in parts, and then syncs it on another thread. */
@@ -215,7 +257,6 @@ class RunningSync {
   #partsLeft: number;
   readonly #partLength: number;
   #hasBegun = false;
-  #error: Error | null = null;
   #isDone = false;
   #whenDone: () => void;
 
@@ -228,9 +269,8 @@ class RunningSync {
     this.#partLength = parts === 0 ? 0 : Math.ceil(fstatSync(synced.file).size / parts);
   }
 
-  /** Writes the next part, or begins the sync if there is none. Throws if the sync failed. */
+  /** Writes the next part, or begins the sync if there is none. */
   isDoneAfterStep(isUrgent: boolean): boolean {
-    if (this.#error !== null) throw this.#error;
     if (this.#partsLeft > 0 && !isUrgent) {
       this.#partsLeft--;
       const offset = this.#partsLeft * this.#partLength;
@@ -242,11 +282,11 @@ class RunningSync {
   }
 
   #begin(): void {
-    const { file, path } = this.#synced;
+    const { file, path, failed } = this.#synced;
     this.#hasBegun = true;
     this.#partsLeft = 0;
     this.#syncs.begin(file, (error) => {
-      this.#error = error && syncError(path, error);
+      if (error) failed(syncError(path, error));
       this.#end();
     });
   }

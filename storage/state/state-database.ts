@@ -212,19 +212,22 @@ export class StateDatabase {
   }
 
   #begin(): void {
-    if (this.#checkpoint.isUnderWay) {
-      this.#checkpoint.settle();
-      // The checkpoint is either complete or has to start again.
-      this.#measureWal();
-    }
+    this.#settle();
     this.#statements.begin.run();
     this.#isInTransaction = true;
+  }
+
+  #settle(): void {
+    if (!this.#checkpoint.isUnderWay) return;
+    this.#checkpoint.settle();
+    // The checkpoint is either complete or has to start again.
+    this.#measureWal();
   }
 
   /** Rolls the transaction back. The flush stays under way, and its next part begins a new transaction. */
   #endTransaction(): void {
     try {
-      this.#statements.rollBack.run();
+      this.#checkpoint.keeper.outsideTransaction(() => this.#statements.rollBack.run());
     } catch {
       // SQLite has already rolled back, because the disk failed or is full.
     }
@@ -279,6 +282,7 @@ export class StateDatabase {
     // A flush that is under way writes its rows again later.
     if (this.#isInTransaction) this.#endTransaction();
     const marked = { ...this.#flushed, ...format };
+    this.#settle();
     try {
       // With this setting, the commit also syncs the write-ahead log.
       this.#database.exec("PRAGMA main.synchronous = FULL");
@@ -376,14 +380,22 @@ export class StateDatabase {
   prepareSnapshot(): StateView | "full" | "busy" {
     if (this.#view !== null) return "busy";
     if (this.flush() === "full") return "full";
-    this.#view = new SqliteStateView({
+    this.#view = this.#outsideTransaction(() => this.#openView());
+    return this.#view;
+  }
+
+  #outsideTransaction<Result>(run: () => Result): Result {
+    if (this.#isInTransaction) this.flushSome(Infinity, Infinity);
+    return this.#checkpoint.keeper.outsideTransaction(run);
+  }
+
+  #openView(): StateView {
+    return new SqliteStateView({
       database: this.#database,
       tables: stateTables,
       applied: this.current.applied,
       digest: this.current.digest(),
-      endTransaction: () => {
-        if (this.#isInTransaction) this.flushSome(Infinity, Infinity);
-      },
+      outsideTransaction: (run) => this.#outsideTransaction(run),
       check: (table, row) => {
         const detail = damageInRow(table, row);
         if (detail !== null) throw new StateDamaged(this.path, detail);
@@ -392,7 +404,6 @@ export class StateDatabase {
         this.#view = null;
       },
     });
-    return this.#view;
   }
 
   /** Copies everything to the database file and closes it. If the disk is full, this throws and changes nothing. */
@@ -408,6 +419,8 @@ export class StateDatabase {
   close(): void {
     this.#view?.close();
     try {
+      // The Raft log has the entries that are not flushed.
+      if (this.#checkpoint.hasReportedFailure) return;
       this.flush();
       // SQLite deletes the write-ahead log when it closes, so the copied pages must be synced before.
       this.#checkpoint.settle();

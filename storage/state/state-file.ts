@@ -16,7 +16,7 @@ import { StateDamaged } from "../tables/state-damaged.ts";
 import { configure } from "../tables/statements.ts";
 import { removeIncoming } from "./state-replacement.ts";
 import { scratchPath } from "./state-view.ts";
-import { beginWalDoubt, endWalDoubt } from "./wal-damage.ts";
+import { beginWalDoubt, endWalDoubt, restoreWal } from "./wal-damage.ts";
 
 export interface Found {
   /** The file did not exist. */
@@ -49,6 +49,7 @@ export function openStateFile({ driver, path, ownership, warn }: StateFileOption
   // After a crash, the temporary files are useless.
   removeIncoming(path);
   rmSync(scratchPath(path), { force: true });
+  restoreWal(path);
   const isNew = !existsSync(path);
   if (isTruncated(path)) throw new StateDamaged(path, "its end is missing");
   if (hasUnknownVersion(path))

@@ -38,8 +38,8 @@ export interface StateViewOptions {
   readonly tables: readonly StateTable[];
   readonly applied: AppliedState;
   readonly digest: StateDigest;
-  /** Commits the open transaction, if there is one. */
-  readonly endTransaction: () => void;
+  /** Calls `run` while no transaction is open. It completes a flush that has begun one. */
+  readonly outsideTransaction: <Result>(run: () => Result) => Result;
   /** Throws if the row does not match its checksum. */
   readonly check: (table: string, row: readonly SqliteValue[]) => void;
   readonly onClose: () => void;
@@ -74,7 +74,10 @@ export class SqliteStateView implements StateView {
   read(bytesMax: number): RowBatch | null {
     assert(!this.#isClosed, "a closed view is not read");
     // The position of the view must not be rolled back with the transaction of a flush.
-    this.#options.endTransaction();
+    return this.#options.outsideTransaction(() => this.#read(bytesMax));
+  }
+
+  #read(bytesMax: number): RowBatch | null {
     for (;;) {
       const [scan] = this.#left;
       if (!scan) return null;
@@ -97,10 +100,11 @@ export class SqliteStateView implements StateView {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    const { database, endTransaction, onClose } = this.#options;
-    endTransaction();
-    for (const scan of this.#left) scan.close();
-    database.exec("DETACH scratch");
+    const { database, outsideTransaction, onClose } = this.#options;
+    outsideTransaction(() => {
+      for (const scan of this.#left) scan.close();
+      database.exec("DETACH scratch");
+    });
     removeLarge(scratchPath(database.path));
     onClose();
   }

@@ -9,6 +9,9 @@
  * crash came during a checkpoint, and the Raft log has all entries after the last complete checkpoint. The renamed file
  * stays until the database has passed, so that a later start verifies it too.
  *
+ * During a checkpoint, the intact WAL has that name too (`wal-keeper.ts`). If SQLite has deleted the WAL, a start renames this
+ * file back. Versions that do not know the second use verify the database, and leave no outdated WAL behind.
+ *
  * The format is in https://www.sqlite.org/fileformat2.html#the_write_ahead_log.
  */
 
@@ -25,7 +28,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { syncDirectory } from "../disk/directory-sync.ts";
-import { closeKeepingLocks } from "../disk/held-files.ts";
+import { closeKeepingLocks, fileAt } from "../disk/held-files.ts";
 import { fileBytes, walBytes } from "../tables/schema.ts";
 
 const headerBytes = 32;
@@ -60,7 +63,25 @@ class WalChecksum {
   }
 }
 
-const doubtedPath = (path: string): string => `${path}-doubted`;
+export const doubtedPath = (path: string): string => `${path}-doubted`;
+
+/** Removes the second name of the WAL, or restores the WAL from it. Call it while SQLite does not have the database open. */
+export function restoreWal(path: string): void {
+  const doubted = fileAt(doubtedPath(path));
+  if (doubted === null) return;
+  // Without a database, the file belongs to one that was set aside.
+  if (fileBytes(path) === 0 || doubted.identity === fileAt(`${path}-wal`)?.identity) {
+    rmSync(doubtedPath(path));
+  } else if (hasKeptWal(path)) renameSync(doubtedPath(path), `${path}-wal`);
+  else return;
+  syncDirectory(dirname(path));
+}
+
+/** Whether an intact WAL exists only under its second name. It reads that file. */
+export const hasKeptWal = (path: string): boolean =>
+  walBytes(path) === 0 &&
+  fileBytes(doubtedPath(path)) > headerBytes &&
+  !mayMixStates(path, doubtedPath(path));
 
 /** Whether the database must be verified. Call it before SQLite opens the database, and `endWalDoubt` after it has passed. */
 export function beginWalDoubt(path: string): boolean {
@@ -70,17 +91,20 @@ export function beginWalDoubt(path: string): boolean {
   return true;
 }
 
-export const endWalDoubt = (path: string): void => rmSync(doubtedPath(path));
+export function endWalDoubt(path: string): void {
+  rmSync(doubtedPath(path));
+  syncDirectory(dirname(path));
+}
 
 /**
  * Whether SQLite would ignore a committed transaction in the WAL of `path`, although the database file may have some of
  * its pages. It reads the WAL.
  */
-export function mayMixStates(path: string): boolean {
-  if (walBytes(path) <= headerBytes || fileBytes(path) === 0) return false;
+export function mayMixStates(path: string, walPath = `${path}-wal`): boolean {
+  if (fileBytes(walPath) <= headerBytes || fileBytes(path) === 0) return false;
   // SQLite reports a WAL that is no file.
-  if (!statSync(`${path}-wal`).isFile()) return false;
-  const wal = openSync(`${path}-wal`, "r");
+  if (!statSync(walPath).isFile()) return false;
+  const wal = openSync(walPath, "r");
   try {
     const database = openSync(path, "r");
     try {

@@ -1,12 +1,12 @@
 /** The database is synced before its write-ahead log is truncated or deleted. */
 
-import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { FileSyncs } from "../../storage/state/checkpoint.ts";
-import { Scene } from "./store-scene.ts";
+import { roomy, Scene } from "./store-scene.ts";
 
 interface Copied {
   readonly scene: Scene;
@@ -75,7 +75,9 @@ test("what writes go on behind waits for the database, and is refused where its 
       assert.throws(() => scene.store.flush(), /EIO/);
       assert.ok(walBytes() > 0, "the log stays");
       isFailing = false;
+      assert.throws(() => scene.store.sync(), /EIO/, "a second sync proves nothing");
       scene.store.close();
+      assert.ok(walBytes() > 0, "the log stays after the end of the store");
     },
     () => isFailing && fails(),
   );
@@ -156,6 +158,36 @@ test("a checkpoint writes no parts if much has been applied since", () => {
     scene.store.syncSome();
     assert.equal([parts.length, begun.length], [0, 1]);
     begun.shift()?.(null);
+  });
+});
+
+test("a failed sync of the log is reported, even if a flush has cancelled its checkpoint", () => {
+  large(({ scene, begun }) => {
+    untilBegun(scene, begun);
+    scene.put("d", "v");
+    scene.store.flush();
+    begun.shift()?.(new Error("EIO"));
+    assert.throws(() => scene.store.syncSome(), /state\.sqlite-wal: EIO/);
+  });
+});
+
+test("a snapshot is read while the database is being synced", () => {
+  copied(({ scene, waited }) => {
+    const view = roomy(scene.store.prepareSnapshot());
+    assert.is(view.read(1 << 20)?.rows.length, 1);
+    view.close();
+    assert.is(waited.length, 0);
+    assert.is(scene.store.needFeatures(), "done");
+    assert.is(waited.length, 1);
+    scene.store.close();
+  });
+});
+
+test("if the log cannot get a second name, a checkpoint leaves no copied page unsynced", () => {
+  large(({ scene, begun }) => {
+    mkdirSync(`${scene.path}-doubted`);
+    assert.is(scene.store.syncSome(), scene.store.applied.appliedIndex);
+    assert.equal([begun.length, statSync(`${scene.path}-wal`).size], [0, 0]);
   });
 });
 

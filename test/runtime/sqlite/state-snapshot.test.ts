@@ -162,7 +162,7 @@ test("a view of tables with keys of several columns survives whatever changes ro
       ],
       applied: scene.store.applied,
       digest: scene.store.digest(),
-      endTransaction: () => {},
+      outsideTransaction: (run) => run(),
       check: () => {},
       onClose: () => {},
     });
