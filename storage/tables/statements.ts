@@ -32,6 +32,9 @@ export function configure(database: SqliteDatabase): void {
   // has no space. So this setting comes before the first access.
   database.exec("PRAGMA locking_mode = EXCLUSIVE");
   database.exec("PRAGMA busy_timeout = 0");
+  // On macOS, a plain sync leaves the data in the cache of the drive, which may store the truncation of the
+  // write-ahead log before the copied pages. Other systems ignore this setting.
+  database.exec("PRAGMA fullfsync = ON");
   makeShrinkable(database);
   database.prepare("PRAGMA journal_mode = WAL").get();
   // A power loss may remove the last transactions from the write-ahead log. Then the node applies their

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { openSchema, twinsSql } from "../../../storage/tables/schema.ts";
-import { prepareStatements } from "../../../storage/tables/statements.ts";
+import { configure, prepareStatements } from "../../../storage/tables/statements.ts";
 import type { SqliteDatabase } from "../../../storage/sqlite/port.ts";
 import { driver } from "../../storage/store-scene.ts";
 
@@ -33,6 +33,18 @@ test("rows are found and put in order by an index, never by a look at all of the
       assert.is(steps.length, 1, sql);
       assert.match(steps.join(), /^SEARCH kv USING /, sql);
     }
+  } finally {
+    database.close();
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test("SQLite's own syncs flush the cache of the drive on macOS", () => {
+  const directory = mkdtempSync(join(tmpdir(), "kv-statements-"));
+  const database = driver.open(join(directory, "state.sqlite"));
+  try {
+    configure(database);
+    assert.is(database.prepare("PRAGMA fullfsync").get()?.["fullfsync"], 1);
   } finally {
     database.close();
     rmSync(directory, { recursive: true });
