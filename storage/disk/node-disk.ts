@@ -22,7 +22,9 @@ import { syncDirectory } from "./directory-sync.ts";
 import { DiskError, type Disk, type DiskFile, type OpenMode } from "./disk.ts";
 import { freeInSteps, removeLarge, WriteBack } from "./large-file.ts";
 
-type FileSystem = Pick<StatsFs, "bavail" | "blocks" | "bsize"> & { readonly frsize?: number };
+export type FileSystem = Pick<StatsFs, "bavail" | "blocks" | "bsize"> & {
+  readonly frsize?: number;
+};
 
 type Space = ReturnType<Disk["space"]>;
 

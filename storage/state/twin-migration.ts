@@ -13,6 +13,7 @@
  */
 
 import { existsSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { spaceOf, type FileSystem } from "../disk/node-disk.ts";
 import { SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { fileBytes, pageBytes, twinsSql } from "../tables/schema.ts";
 
@@ -20,13 +21,15 @@ import { fileBytes, pageBytes, twinsSql } from "../tables/schema.ts";
 export const migratedAtOnceBytesMax = 16 << 20;
 
 /** Creates the twins. The caller has begun a transaction. Throws `SqliteError`. */
-export function createTwins(database: SqliteDatabase): void {
+export function createTwins(
+  database: SqliteDatabase,
+  fileSystemOf: (path: string) => FileSystem = statfsSync,
+): void {
   const { path } = database;
   database.exec(twinsSql);
   // The new pages are in the write-ahead log. The next checkpoint needs the same space again.
   const pages = database.prepare("PRAGMA main.page_count").get()?.["page_count"] as number;
-  const { bavail, bsize } = statfsSync(path);
-  if (pages * pageBytes - fileBytes(path) <= bavail * bsize) return;
+  if (pages * pageBytes - fileBytes(path) <= spaceOf(fileSystemOf(path)).freeBytes) return;
   throw new SqliteError(path, "SQLITE_FULL", "the disk has no space for the new indexes");
 }
 

@@ -7,7 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeConfiguration } from "../../server/raft/configuration.ts";
 import { KeyValueStore } from "../../storage/state/key-value-store.ts";
-import { migratedAtOnceBytesMax } from "../../storage/state/twin-migration.ts";
+import { createTwins, migratedAtOnceBytesMax } from "../../storage/state/twin-migration.ts";
 import { useAllFeatures } from "./flipped-bits.ts";
 import {
   assertDamaged,
@@ -191,6 +191,25 @@ test("a changed number of the format is damage that can be repaired, not a newer
     const opened = scene.tampered("UPDATE meta SET format = 15");
     assertDamaged(opened, scene.path, /does not match its checksum/);
     assert.ok(!opened.ok && opened.damage.isRepairable);
+  });
+});
+
+test("the free space for the twins is counted in fragments, not in blocks of the best size for a write", () => {
+  withScene((scene) => {
+    scene.store.close();
+    const database = driver.open(scene.path);
+    const migrate = (bavail: number): void => {
+      database.exec("BEGIN");
+      try {
+        createTwins(database, () => ({ bavail, blocks: 1e6, bsize: 1 << 20, frsize: 4_096 }));
+      } finally {
+        database.exec("ROLLBACK");
+      }
+    };
+    assert.throws(() => migrate(1), /no space for the new indexes/);
+    assert.not.throws(() => migrate(256));
+    database.close();
+    scene.store = openedStore(scene.path);
   });
 });
 
