@@ -1,6 +1,6 @@
 /** The keys under one prefix, with values of one type. */
 
-import { encodedBy, type Codec } from "./values/codec.ts";
+import { codecOfCondition, codecOfUpdate, encodedBy, type Codec } from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
 import { decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
@@ -125,7 +125,7 @@ export class TypedStore<T> {
     return entries.map((entry) => this.#typed(entry));
   }
 
-  /** Calls `change` with the value of the key, and writes what it returns. */
+  /** Calls `change` with the value of the key, and writes what it returns. Stored fields that a schema does not name stay. */
   async update(
     key: string,
     change: ChangeOf<T | undefined, T>,
@@ -134,9 +134,10 @@ export class TypedStore<T> {
     checkChange(change);
     checkOptions("update", options);
     const { contentType } = this.#codec;
-    const encoded = (changed: T | undefined): Uint8Array | undefined =>
-      changed === undefined ? undefined : encodedBy(this.#codec, changed);
     const encodedChange: ChangeOf<Entry | undefined, Value> = (entry) => {
+      const codec = codecOfUpdate(this.#codec, entry?.value);
+      const encoded = (changed: T | undefined): Uint8Array | undefined =>
+        changed === undefined ? undefined : encodedBy(codec, changed);
       const changed = change(readable(this.#typed(entry))?.value);
       return isPromised(changed) ? changed.then(encoded) : encoded(changed);
     };
@@ -248,7 +249,7 @@ export class TypedStore<T> {
         if (!("key" in condition)) return condition;
         const placed = { ...condition, key: this.#prefix + condition.key };
         if (!("value" in placed)) return placed;
-        return { ...placed, value: encodedBy(this.#codec, placed.value) };
+        return { ...placed, value: encodedBy(codecOfCondition(this.#codec), placed.value) };
       },
       operation: (operation) => {
         if (!("key" in operation)) {

@@ -1,9 +1,10 @@
 /** The arguments of methods as JSON, and their check by the schemas of a kind. */
 
-import { namesInPath, validatedBy, type SchemaIssue } from "../values/codec.ts";
-import { badArgument, type KvError } from "../values/error.ts";
+import { namesInPath, promiseProblem, validatedBy, type SchemaIssue } from "../values/codec.ts";
+import { badArgument, KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import type { Kind } from "./kind.ts";
+import { Refusal } from "./refusal.ts";
 import { storedJson, type NoJson } from "./stored-json.ts";
 
 /** Maximum characters of a schema's message and of its path. Both may repeat the argument. */
@@ -50,10 +51,16 @@ export function checkedArguments(
   }
   const given = JSON.parse(argumentsJson(label, args)) as readonly unknown[];
   return schemas.map((schema, at) => {
-    const result = validatedBy(schema, given[at]);
+    let result: ReturnType<typeof validatedBy>;
+    try {
+      result = validatedBy(schema, given[at]);
+    } catch (error) {
+      if (error instanceof Refusal || KvError.is(error)) throw error;
+      const reason = error instanceof Error ? error.message : String(error);
+      throw rejectedArgument(label, at, { message: `a check of its schema has thrown: ${reason}` });
+    }
     if (result === null) {
-      const detail = `the schema of argument ${at + 1} of ${label} validates asynchronously`;
-      throw callError("internal", `${detail}; use one that does not`);
+      throw callError("internal", `the schema of argument ${at + 1} of ${label} ${promiseProblem}`);
     }
     if (result.issues === undefined) return result.value;
     throw rejectedArgument(label, at, result.issues[0] ?? { message: "it is invalid" });

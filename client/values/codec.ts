@@ -2,6 +2,7 @@
 
 import { bytesOf, strictTextOf } from "./bytes.ts";
 import { badArgument, reasonIn } from "./error.ts";
+import { inputOfPut, inputOfUpdate, jsonText, type Check } from "./schema-input.ts";
 
 export interface Codec<T> {
   readonly contentType: string;
@@ -42,46 +43,81 @@ export interface StandardSchema<T = unknown> {
   };
 }
 
-type Check<T> = (value: unknown) => T;
+/** The checks of the codecs that `json` has made, by their `encode`. A program may copy such a codec and replace its functions. */
+const checks = new WeakMap<object, { readonly check: Check; readonly decode: unknown }>();
 
 /**
- * Values as JSON. A schema, or a function that may throw, verifies the values that are read. By default nothing
- * is verified.
+ * Values as JSON. A schema, or a function that may throw, verifies the values that are read. A write is rejected if
+ * a read would not return its value. By default nothing is verified.
  */
 export function json<T>(schema: StandardSchema<T>): Codec<T>;
 export function json<T>(check?: Check<T>): Codec<T>;
-export function json<T>(given: StandardSchema<T> | Check<T> = (value) => value as T): Codec<T> {
+export function json<T>(given?: StandardSchema<T> | Check<T>): Codec<T> {
+  const contentType = "application/json";
+  const parsed = (value: Uint8Array): T => JSON.parse(strictTextOf(value)) as T;
+  if (given === undefined) {
+    return { contentType, encode: (value) => bytesOf(jsonText(value)), decode: parsed };
+  }
   // Some schemas are functions too.
   const check = "~standard" in given ? checkOf(given) : given;
-  return {
-    contentType: "application/json",
-    encode(value) {
-      const written = JSON.stringify(value) as string | undefined;
-      if (written === undefined) throw new TypeError("this value cannot be written as JSON");
-      return bytesOf(written);
-    },
-    decode: (value) => check(JSON.parse(strictTextOf(value))),
-  };
+  const encode = (value: T): Uint8Array => bytesOf(inputOfPut(check, value));
+  const decode = (value: Uint8Array): T => check(parsed(value));
+  checks.set(encode, { check, decode });
+  return { contentType, encode, decode };
 }
+
+function checkIn<T>(codec: Codec<T>): Check | undefined {
+  const { encode, decode } = codec as { readonly encode: object; readonly decode: unknown };
+  const made = checks.get(encode);
+  return made?.decode === decode ? made?.check : undefined;
+}
+
+/** The codec for a value that replaces `stored`. With a schema, it keeps the parts of `stored` that the value does not change. */
+export function codecOfUpdate<T>(codec: Codec<T>, stored: Uint8Array | undefined): Encoder<T> {
+  const check = checkIn(codec);
+  if (check === undefined || stored === undefined) return codec;
+  return { encode: (value) => bytesOf(inputOfUpdate(check, strictTextOf(stored), value)) };
+}
+
+/** The codec for a value that is compared and not stored. No schema rejects it. */
+export const codecOfCondition = <T>(codec: Codec<T>): Encoder<T> =>
+  checkIn(codec) === undefined ? codec : json<T>();
+
+type Encoder<T> = Pick<Codec<T>, "encode">;
 
 function checkOf<T>(schema: StandardSchema<T>): Check<T> {
   return (value) => {
     const result = validatedBy(schema, value);
-    if (result === null) {
-      throw new TypeError("the schema validates asynchronously; use one that does not");
-    }
+    if (result === null) throw new TypeError(`the schema ${promiseProblem}`);
     if (result.issues === undefined) return result.value;
     throw new TypeError(result.issues.map(issueText).join("; "));
   };
 }
 
-/** Null if the schema validates asynchronously. */
+/** Follows "the schema" in the message about a schema that has returned a promise. */
+export const promiseProblem =
+  "validates asynchronously, or one of its checks has thrown an error; use synchronous checks that do not throw";
+
+/** Null if the schema returns a promise. Throws the error of a check that throws. */
 export function validatedBy<T>(schema: StandardSchema<T>, value: unknown): Validated<T> | null {
   const result = schema["~standard"].validate(value);
   if (!("then" in result)) return result;
   // Without this handler, the runtime would report a rejection of the promise as unhandled.
   result.then(undefined, () => {});
+  if (schema["~standard"].vendor === "zod") throwErrorOfZodCheck(schema, value);
   return null;
+}
+
+/** The messages of Zod 4 and Zod 3 for an asynchronous check in `safeParse`. */
+const zodAsyncMessage = /during synchronous parse/;
+
+/** Zod also returns a promise if a check throws. Its `safeParse` throws that error at once. */
+function throwErrorOfZodCheck(schema: object, value: unknown): void {
+  try {
+    (schema as { safeParse?: (value: unknown) => unknown }).safeParse?.(value);
+  } catch (error) {
+    if (!(error instanceof Error && zodAsyncMessage.test(error.message))) throw error;
+  }
 }
 
 export const namesInPath = ({ path = [] }: SchemaIssue): string[] =>
@@ -93,7 +129,7 @@ function issueText(issue: SchemaIssue): string {
 }
 
 /** Encodes the value of a write. Throws `bad_request` if the codec cannot encode it. */
-export function encodedBy<T>(codec: Codec<T>, value: T): Uint8Array {
+export function encodedBy<T>(codec: Encoder<T>, value: T): Uint8Array {
   try {
     return codec.encode(value);
   } catch (cause) {

@@ -1,0 +1,87 @@
+/** Applies the change between two outputs of a schema to the stored input, so that the rest of the input stays as it is. */
+
+import { hasFields, isAlike, isOpaque, partOf } from "./likeness.ts";
+
+export interface InputChange {
+  /** The stored JSON. */
+  readonly input: unknown;
+  /** The output of the schema for `input`. */
+  readonly before: unknown;
+  /** The output that the program wants. */
+  readonly after: unknown;
+}
+
+/** With `addsFields`, the result also has the unchanged fields that only the output has, such as defaults. */
+export function changedInput(change: InputChange, addsFields: boolean): unknown {
+  const { input, before, after } = change;
+  if (hasFields(input) && hasFields(before) && hasFields(after) && !isOpaque(after)) {
+    const named = Object.keys(after).map((name) => {
+      const part = { input: partOf(input, name), before: partOf(before, name), after: after[name] };
+      return [name, changedInput(part, addsFields)] as const;
+    });
+    const isUnnamed = (name: string): boolean =>
+      !Object.hasOwn(before, name) && !Object.hasOwn(after, name);
+    const unnamed = Object.entries(input).filter(([name]) => isUnnamed(name));
+    return Object.fromEntries([...named, ...unnamed]);
+  }
+  const areArrays = Array.isArray(input) && Array.isArray(before) && Array.isArray(after);
+  if (areArrays && areParallel(input, before)) {
+    return originsOf(after, before).map((origin, at) =>
+      origin === undefined
+        ? (after[at] as unknown)
+        : changedInput(
+            { input: input[origin], before: before[origin], after: after[at] },
+            addsFields,
+          ),
+    );
+  }
+  if (!isAlike(before, after)) return after;
+  return input === undefined && addsFields ? after : input;
+}
+
+/** Whether each output is at the position of its input. A schema may also filter or sort an array. */
+function areParallel(inputs: readonly unknown[], outputs: readonly unknown[]): boolean {
+  if (inputs.length !== outputs.length) return false;
+  const isMoved = (pick: (item: unknown) => unknown): boolean => {
+    const [one = [], other = []] = [inputs, outputs].map((all) => all.map(pick).map(textOf));
+    return !isAlike(one, other) && isAlike(one.sort(), other.sort());
+  };
+  const [first] = outputs;
+  if (!hasFields(first)) return !isMoved((item) => item);
+  return !Object.keys(first).some((name) => isMoved((item) => partOf(item, name)));
+}
+
+const textOf = (value: unknown): string =>
+  JSON.stringify(value, (_, part: unknown) => (typeof part === "bigint" ? `${part}` : part)) ?? "";
+
+/**
+ * For each element of `after`, the position in `before` of the element that it comes from. That is an equal element, else one
+ * with the same `id`, else the element at the same position. Undefined for a new element.
+ */
+function originsOf(after: readonly unknown[], before: readonly unknown[]): (number | undefined)[] {
+  const origins: (number | undefined)[] = Array.from(after, () => undefined);
+  const free = new Set(before.keys());
+  const pairBy = (nameOf: (item: unknown, at: number) => string): void => {
+    const positions = new Map<string, number[]>();
+    for (const at of [...free].toReversed()) {
+      const name = nameOf(before[at], at);
+      const same = positions.get(name) ?? [];
+      same.push(at);
+      if (name !== "") positions.set(name, same);
+    }
+    for (const [at, item] of after.entries()) {
+      const origin = (origins[at] ??= positions.get(nameOf(item, at))?.pop());
+      if (origin !== undefined) free.delete(origin);
+    }
+  };
+  const idOf = (item: unknown): string => textOf(partOf(item, "id"));
+  const isEdited = (at: number): boolean =>
+    after.length === before.length || sharesField(before[at], after[at]);
+  pairBy(textOf);
+  pairBy(idOf);
+  pairBy((item, at) => (idOf(item) === "" && isEdited(at) ? `${at}` : ""));
+  return origins;
+}
+
+const sharesField = (one: unknown, other: unknown): boolean =>
+  hasFields(one) && Object.keys(one).some((name) => isAlike(one[name], partOf(other, name)));
