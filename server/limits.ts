@@ -124,6 +124,12 @@ const defaults = {
   pendingWriteBytesMax: 64 << 20,
   /** Maximum reads that wait on this node. */
   pendingReadsMax: 65_536,
+  /** Maximum bytes of the responses that this node builds, or that wait for their clients (`store/response-budget.ts`). */
+  responseBytesMax: 128 << 20,
+  /** A read that finds no room for its response within this time is rejected. */
+  responseWaitMs: 4_000,
+  /** While reads wait for room, a client that reads nothing of its response for this time is disconnected. */
+  responseStallMs: 10_000,
   /** Maximum watchers on this node, including reads that wait for a change. */
   watchersMax: 1_250,
   /** Maximum changes that this node stores for watchers that reconnect. */

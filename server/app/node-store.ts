@@ -14,6 +14,8 @@
  *     locks   sessions.ts          transactions and watches of this store
  *     tokens  tokens.ts            transactions of this store, and `owned-store.ts` for the holder of a token
  *
+ * Every read, and every write that returns values, first needs room for its response (`store/response-budget.ts`).
+ *
  * The store exists before the node does. Until the cluster has formed, requests wait for as long as they would for a
  * leader, and then fail.
  */
@@ -23,13 +25,7 @@ import type { DenoWriteCommand } from "../state/commands/deno-write.ts";
 import type { DenoBase } from "../features/deno/databases.ts";
 import { encodeCommand } from "../state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../state/commands/command-header.ts";
-import type {
-  DeleteCommand,
-  PlainCommand,
-  PutCommand,
-  Query,
-  QueryResult,
-} from "../state/commands/command.ts";
+import type { DeleteCommand, PlainCommand, PutCommand, Query } from "../state/commands/command.ts";
 import { encodeSeriesCommand } from "../state/commands/series-codec.ts";
 import type { SeriesCommand, SeriesResult } from "../state/commands/series.ts";
 import {
@@ -60,6 +56,7 @@ import {
   type RowSelection,
   type WriteOptions,
 } from "../store/options.ts";
+import { ResponseBudget, type ReadMeter, type RoomWait } from "../store/response-budget.ts";
 import type { SeriesPort } from "../store/series.ts";
 import type { SessionPort } from "../store/sessions.ts";
 import type {
@@ -100,6 +97,12 @@ import { KeyCounting } from "../replica/requests/key-counting.ts";
 import { getAnswer } from "../replica/requests/get-answer.ts";
 import { readResults, readRows, type AnswerOfQuery } from "../replica/requests/many-rows.ts";
 import {
+  estimateResult,
+  lookUpMetered,
+  returnsValues,
+  waitOf,
+} from "../replica/requests/metered-reads.ts";
+import {
   barrierAt,
   traceAt,
   whenCurrent,
@@ -107,8 +110,8 @@ import {
   type ExecutedWrite,
 } from "../replica/requests/node-calls.ts";
 import { QueueWaits } from "../features/leases/queue-waits.ts";
-import { noHistoryBefore, type PastNode } from "../replica/requests/past-reads.ts";
-import { RangeReads } from "../replica/requests/range-reads.ts";
+import { noHistoryBefore } from "../replica/requests/past-reads.ts";
+import { RangeReads, type PastRead } from "../replica/requests/range-reads.ts";
 import { whenWithin } from "../replica/requests/read-bounds.ts";
 import { StoreSessions } from "../features/leases/sessions.ts";
 import {
@@ -136,6 +139,8 @@ export interface NodeStoreOptions extends StatusOptions {
   readonly emptyRevision?: () => number;
   /** Whether the catalog of this node has the keyspace. Default: it has none. */
   readonly hasKeyspace?: (name: string) => boolean;
+  /** The budget of the whole node. Default: the store has one of its own. */
+  readonly responses?: ResponseBudget;
 }
 
 /** Maximum requests that wait until the cluster has formed. Each may hold a value in memory. */
@@ -151,6 +156,7 @@ export class NodeStore implements Store, DenoBase {
   readonly waits: QueueWaits;
   readonly tokens: StoreTokens;
   readonly series: SeriesPort;
+  readonly responses: ResponseBudget;
   /** The tokens in the state of this node. Pass it to `watchesOf`, which keeps it up to date. */
   readonly tokenTable = new TokenTable();
   readonly #options: NodeStoreOptions;
@@ -167,6 +173,7 @@ export class NodeStore implements Store, DenoBase {
     const { clock, hasKeyspace, limits, random } = options;
     this.#options = options;
     this.#startMs = clock.monotonicMs();
+    this.responses = options.responses ?? new ResponseBudget(limits, clock);
     this.waits = new QueueWaits({ clock, onBug: options.onBug ?? options.failed });
     this.sessions = new StoreSessions(this, this.waits);
     this.tokens = new StoreTokens(this, {
@@ -177,6 +184,7 @@ export class NodeStore implements Store, DenoBase {
     });
     this.series = new NodeSeries({
       clock,
+      responses: this.responses,
       write: (command, asked) => this.#writeSeries(command, asked),
       read: (query, read) => this.#read(query, read),
       obstacle: () => this.#obstacleOf("series", "have series"),
@@ -184,8 +192,8 @@ export class NodeStore implements Store, DenoBase {
     this.#ranges = new RangeReads({
       clock,
       limits,
-      read: (query, read) => this.#read(query, read),
-      readPast: (read) => this.#readPast(read),
+      read: (query, read, wait) => this.#read(query, read, wait),
+      readPast: (read, wait) => this.responses.read((meter) => this.#readPast(read, meter), wait),
     });
   }
 
@@ -223,7 +231,7 @@ export class NodeStore implements Store, DenoBase {
   }
 
   async atomic(operation: AtomicOperation, options: WriteOptions = {}): Promise<AtomicAnswer> {
-    const answer = await this.#write(transactionOf([], operation), options);
+    const answer = await this.#writeTransaction(transactionOf([], operation), options);
     return answer.ok ? atomicAnswer(answer.result) : answer;
   }
 
@@ -238,7 +246,7 @@ export class NodeStore implements Store, DenoBase {
       assert(found.answer.type === "transaction", "the result is that of a transaction");
       return transactionAnswer(found.answer.result);
     }
-    const answer = await this.#write(transaction, options);
+    const answer = await this.#writeTransaction(transaction, options);
     return answer.ok ? transactionAnswer(answer.result) : answer;
   }
 
@@ -423,9 +431,14 @@ export class NodeStore implements Store, DenoBase {
     return this.#standbyFailure ?? this.refresh();
   }
 
-  lookUpNow(query: Query): Result<{ readonly answer: QueryResult }> {
+  lookUpNow(query: Query): QueryAnswer {
     const node = this.#formed?.node;
     return node === undefined ? this.#noLeader() : this.#lookUp(node, query, newest);
+  }
+
+  async readNow<T>(read: (look: AnswerOfQuery) => T): Promise<T | Failure> {
+    const lookUp = (query: Query): QueryAnswer => this.lookUpNow(query);
+    return this.responses.read((meter) => read((query) => lookUpMetered(meter, query, lookUp)));
   }
 
   async watchKeys(keys: readonly string[], signal: AbortSignal): Promise<WatchAnswer> {
@@ -476,6 +489,31 @@ export class NodeStore implements Store, DenoBase {
     return this.#writeBytes(encode, options);
   }
 
+  #writeTransaction(command: TransactionCommand, options: WriteOptions): Promise<ExecutedWrite> {
+    return returnsValues(command)
+      ? this.#writeWithRoom(command, options)
+      : this.#write(command, options);
+  }
+
+  /** Waits until the result has room, and holds that room until the transaction is applied. */
+  async #writeWithRoom(command: TransactionCommand, options: WriteOptions): Promise<ExecutedWrite> {
+    const estimate = (meter: ReadMeter): number => {
+      estimateResult(meter, command, (query) => this.lookUpNow(query));
+      return meter.bytes;
+    };
+    const reading = this.responses.read(estimate, waitOf(command));
+    // Without a wait, the write keeps its place before the writes that follow.
+    const bytes = reading instanceof Promise ? await reading : reading;
+    if (typeof bytes !== "number") return notApplied(bytes);
+    const hold = this.responses.hold(null);
+    hold.set(bytes);
+    try {
+      return await this.#write(command, options);
+    } finally {
+      hold.set(0);
+    }
+  }
+
   /** Whether the write has an idempotency key, and all members know that a key may have a short life. */
   #knowsLives({ idempotencyKey }: OnceOptions): boolean {
     return idempotencyKey !== undefined && this.#isActive("lasting-requests");
@@ -509,30 +547,30 @@ export class NodeStore implements Store, DenoBase {
     return waiting instanceof Promise ? waiting.then(write) : write(waiting);
   }
 
-  #read(query: Query, options: ReadOptions): Promise<QueryAnswer> {
+  /** `wait` concerns local reads. */
+  #read(query: Query, options: ReadOptions, wait?: RoomWait): Promise<QueryAnswer> {
     const waiting = this.#node();
     const { level = "linearizable", minRevision, maxStaleMs } = options;
     const isPlain = level !== "local" && minRevision === undefined && maxStaleMs === undefined;
     if (isPlain && waiting !== null && !(waiting instanceof Promise)) {
       return this.#readNewest(waiting, query, level);
     }
-    return this.#readAsAsked(waiting, query, options);
+    return this.#readAsAsked(waiting, { query, wait }, options);
   }
 
   /** Runs all queries of `read` at one moment, after one linearizable read. */
   async #readTogether<T>(read: (look: AnswerOfQuery, bytesMax: number) => T): Promise<T | Failure> {
     const failure = (await this.refresh()) ?? this.#standbyFailure;
-    return (
-      failure ?? read((query) => this.lookUpNow(query), this.#options.limits.batchReadBytesMax)
-    );
+    return failure ?? this.readNow((look) => read(look, this.#options.limits.batchReadBytesMax));
   }
 
-  #readPast<T>(read: (past: PastNode) => Result<T>): Result<T> {
+  #readPast<T>(read: PastRead<T>, meter: ReadMeter): Result<T> {
     const machine = this.#formed?.node.machine;
     const watches = this.#watches;
     if (machine === undefined || watches === null || watches.isClosed) return stoppingFailure;
     try {
-      return read({ machine, history: watches.stored ?? noHistoryBefore(watches.appliedIndex) });
+      const history = watches.stored ?? noHistoryBefore(watches.appliedIndex);
+      return read({ machine, history }, meter);
     } catch (error) {
       return this.#damaged(error);
     }
@@ -540,7 +578,7 @@ export class NodeStore implements Store, DenoBase {
 
   async #readAsAsked(
     waiting: Promise<Node | null> | Node,
-    query: Query,
+    { query, wait }: { readonly query: Query; readonly wait: RoomWait | undefined },
     options: ReadOptions,
   ): Promise<QueryAnswer> {
     const node = waiting instanceof Promise ? await waiting : waiting;
@@ -555,17 +593,21 @@ export class NodeStore implements Store, DenoBase {
     }
     if (level === "local" && node.info.isDoubted)
       return readFailure({ ok: false, error: "doubted" }, node);
-    if (level === "local") return this.#lookUp(node, query, { level, ageMs: node.info.ageMs });
-    return this.#readNewest(node, query, level);
+    if (level !== "local") return this.#readNewest(node, query, level);
+    return this.#lookUpWithRoom(node, { query, meta: { level, ageMs: node.info.ageMs } }, wait);
   }
 
   #readNewest(node: Node, query: Query, level: ReadLevel): Promise<QueryAnswer> {
     if (this.#standbyFailure !== null) return Promise.resolve(this.#standbyFailure);
     const isLeased = level === "lease" && node.mayReadByLease();
-    if (isLeased) return Promise.resolve(this.#lookUp(node, query, { level }));
+    if (isLeased) return Promise.resolve(this.#lookUpWithRoom(node, { query, meta: { level } }));
     return new Promise((resolve) => {
       node.read((answer) => {
-        resolve(answer.ok ? this.#lookUp(node, query, newest) : readFailure(answer, node));
+        resolve(
+          answer.ok
+            ? this.#lookUpWithRoom(node, { query, meta: newest })
+            : readFailure(answer, node),
+        );
       });
     });
   }
@@ -587,6 +629,15 @@ export class NodeStore implements Store, DenoBase {
       this.#options.failed(error);
       throw error;
     }
+  }
+
+  #lookUpWithRoom(
+    node: Node,
+    { query, meta }: { readonly query: Query; readonly meta: ReadMeta },
+    wait = query.type === "transaction" ? waitOf(query.reads) : undefined,
+  ): QueryAnswer | Promise<QueryAnswer> {
+    const lookUp = (limited: Query): QueryAnswer => this.#lookUp(node, limited, meta);
+    return this.responses.read((meter) => lookUpMetered(meter, query, lookUp), wait);
   }
 
   #lookUp(node: Node, query: Query, meta: ReadMeta): QueryAnswer {

@@ -23,7 +23,11 @@ export function answerQuery(rows: Rows, query: Query, revision: Index): QueryRes
     case "series-names":
       return { type: "series-names", names: seriesNamesIn(rows, query.range, query.limit) };
     case "transaction": {
-      const limits = { resultBytesMax, countsKeys: false };
+      const { bytesMax } = query;
+      const limits = {
+        resultBytesMax: bytesMax ?? resultBytesMax,
+        countsKeys: bytesMax !== undefined,
+      };
       return { type: "transaction", result: transact(rows, query.reads, { revision, ...limits }) };
     }
     default:

@@ -40,8 +40,8 @@ export const plantedReadBugs: readonly PlantedBug[] = [
   {
     name: "reads: whoever asks for a revision gets what the node happens to have",
     file: client,
-    find: 'if (level === "local") return this.#lookUp(',
-    replace: 'if (level === "local" || minRevision !== undefined) return this.#lookUp(',
+    find: 'if (level !== "local") return this.#readNewest(',
+    replace: 'if (level !== "local" && minRevision === undefined) return this.#readNewest(',
   },
   {
     name: "reads: a state that is being made anew is shown",

@@ -7,6 +7,8 @@
 import type { Result } from "../../store/failure.ts";
 import type { ListedPart } from "../../store/options.ts";
 import type { LeaseState, QueueKind, QueueState, SessionLists } from "../../store/sessions.ts";
+import type { ResponseBudget } from "../../store/response-budget.ts";
+import { defaultLimits } from "../../limits.ts";
 import type { Store } from "../../store/store.ts";
 import { integerOfBytes } from "../../state/commands/integer.ts";
 import type { Index } from "../../raft/entry.ts";
@@ -14,12 +16,17 @@ import { closedMark, tokenOfKey } from "../../api/access/token-table.ts";
 import { leaseKey, leaseOfKey, queueNameOf, queuePrefix } from "../../state/keys/hidden-rows.ts";
 import type { LeaseContent } from "../../state/keys/leased-keys.ts";
 
+type ListedStore = Pick<Store, "list" | "count"> & {
+  /** Default: the parts of a response are not counted. */
+  readonly responses?: Pick<ResponseBudget, "collect">;
+};
+
 export class StoreSessionLists implements SessionLists {
-  readonly #store: Pick<Store, "list" | "count">;
+  readonly #store: ListedStore;
 
   readonly #contentOf: (lease: number) => LeaseContent;
 
-  constructor(store: Pick<Store, "list" | "count">, contentOf: (lease: number) => LeaseContent) {
+  constructor(store: ListedStore, contentOf: (lease: number) => LeaseContent) {
     this.#store = store;
     this.#contentOf = contentOf;
   }
@@ -35,18 +42,27 @@ export class StoreSessionLists implements SessionLists {
     if (!listed.ok) return listed;
     const { prefixes, revision, more } = listed;
     const queues: QueueState[] = [];
-    for (const queue of prefixes) {
-      const state = await this.#stateOf(queue, revision);
-      if (!state.ok) return state;
-      // The last client may have left since the names were read.
-      if (state.queue !== null) queues.push(state.queue);
+    const parts = this.#store.responses?.collect();
+    let last: string | null = null;
+    let bytes = 0;
+    try {
+      for (const queue of prefixes) {
+        if (bytes >= defaultLimits.listBytesMax) break;
+        const state = await this.#stateOf(queue, revision);
+        if (!state.ok) return state;
+        last = queue;
+        // The last client may have left since the names were read.
+        if (state.queue === null) continue;
+        queues.push(state.queue);
+        bytes += queue.length + state.queue.value.byteLength;
+        const full = parts?.set(bytes);
+        if (full) return full;
+      }
+    } finally {
+      parts?.set(0);
     }
-    return {
-      ok: true,
-      queues,
-      more: more ? queueNameOf(prefixes.at(-1) ?? "") : null,
-      revision,
-    } as const;
+    const hasMore = more || last !== (prefixes.at(-1) ?? null);
+    return { ok: true, queues, more: hasMore ? queueNameOf(last ?? "") : null, revision } as const;
   }
 
   async #stateOf(

@@ -52,6 +52,8 @@ import {
   wrongValues,
 } from "./checks.ts";
 import { planOf } from "./plan.ts";
+import { seriesPointBytes } from "../../state/commands/result-bytes.ts";
+import type { ResponseBudget } from "../../store/response-budget.ts";
 import { delay } from "../../delay.ts";
 
 export interface NodeSeriesOptions {
@@ -61,6 +63,8 @@ export interface NodeSeriesOptions {
     options: OnceOptions,
   ) => Promise<Result<{ readonly result: SeriesResult }>>;
   readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
+  /** Default: the parts of a response are not counted. */
+  readonly responses?: Pick<ResponseBudget, "collect">;
   /** Why the cluster cannot have series yet. Null if it can. */
   readonly obstacle: () => Failure | null;
 }
@@ -172,14 +176,23 @@ export class NodeSeries implements SeriesPort {
     if (wrong !== null) return wrong;
     const series: [string, readonly SeriesPoint[] | null][] = [];
     const events: string[] = [];
-    for (const name of names) {
-      if (series.length > 0) await delay(this.#options.clock, 0);
-      const found = await this.#options.read({ type: "series", name, ...plan }, afterFirst);
-      if (!found.ok) return found;
-      assert(found.answer.type === "series", "the result is that of a series");
-      const { points: buckets, isCount } = found.answer;
-      series.push([name, buckets]);
-      if (isCount) events.push(name);
+    const parts = this.#options.responses?.collect();
+    let bytes = 0;
+    try {
+      for (const name of names) {
+        if (series.length > 0) await delay(this.#options.clock, 0);
+        const found = await this.#options.read({ type: "series", name, ...plan }, afterFirst);
+        if (!found.ok) return found;
+        assert(found.answer.type === "series", "the result is that of a series");
+        const { points: buckets, isCount } = found.answer;
+        series.push([name, buckets]);
+        if (isCount) events.push(name);
+        bytes += (buckets?.length ?? 0) * seriesPointBytes;
+        const full = parts?.set(bytes);
+        if (full) return full;
+      }
+    } finally {
+      parts?.set(0);
     }
     const { level, ageMs, revision } = seen;
     const { fromMs, toMs, stepMs } = plan;

@@ -18,6 +18,7 @@ import { must } from "../../raft/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { CommandResult } from "../../state/commands/command.ts";
+import { resultBytesOf } from "../../state/commands/result-bytes.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 
@@ -45,6 +46,9 @@ const batchesMax = 4;
  * a few bytes may expire 400 rows.
  */
 const turnRowsMax = 1_000;
+
+/** The results of a turn stay in memory until its end. So this many bytes of a result count as one row. */
+const resultBytesPerRow = 4 << 10;
 
 /** While the disk is nearly full, checkpoints are this part of their usual size. */
 const shortCheckpointPart = 1 / 8;
@@ -262,7 +266,7 @@ function rowsOf(result: CommandResult | null): number {
   if (result?.op === "expired") return 1 + result.keys.length + (result.requests ?? 0);
   if (result?.op === "batch") return result.results.reduce((sum, each) => sum + rowsOf(each), 0);
   if (result?.op !== "transaction") return 1;
-  let rows = 1 + result.results.length;
+  let rows = 1 + result.results.length + Math.floor(resultBytesOf(result) / resultBytesPerRow);
   for (const each of result.results) if ("deleted" in each) rows += each.deleted;
   return rows;
 }

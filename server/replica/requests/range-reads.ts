@@ -22,8 +22,10 @@ import {
   type RowSelection,
 } from "../../store/options.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import type { ReadMeter, RoomWait } from "../../store/response-budget.ts";
 import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../../store/store.ts";
-import { historyBehind, lookUpAt, lookUpVersions, type PastNode } from "./past-reads.ts";
+import { historyBehind, lookUpAt, type PastNode } from "./past-reads.ts";
+import { lookUpMetered, lookUpVersionsMetered } from "./metered-reads.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
 import { delay } from "../../delay.ts";
@@ -39,10 +41,12 @@ export interface RangeReadsOptions {
     | "pendingReadsMax"
   >;
   readonly clock: Pick<Clock, "after" | "soon">;
-  readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
-  /** Calls `read` at once, with the state of this node and its history. */
-  readonly readPast: <T>(read: (past: PastNode) => Result<T>) => Result<T>;
+  readonly read: (query: Query, options: ReadOptions, wait?: RoomWait) => Promise<QueryAnswer>;
+  /** Calls `read` with the state of this node and its history, as soon as the response has room. */
+  readonly readPast: <T>(read: PastRead<T>, wait: RoomWait) => Result<T> | Promise<Result<T>>;
 }
+
+export type PastRead<T> = (past: PastNode, meter: ReadMeter) => Result<T>;
 
 const runningMax = 2;
 const behindPauseMs = 10;
@@ -97,28 +101,42 @@ export class RangeReads {
     const run = async ({ revision, ...local }: ReadOptions): Promise<KeyHistoryAnswer> => {
       const ready = await read(nothing, local);
       if (!ready.ok) return ready;
-      const found = await this.#readPast((past) => lookUpVersions(past, { ...query, revision }));
+      const found = await this.#readPast((past, meter) =>
+        lookUpVersionsMetered(meter, past, { ...query, revision }),
+      );
       return found.ok ? { ...found, ...ready.meta } : found;
     };
     return this.#invalidLimit(limit) ?? this.#inSlot(options, run);
   }
 
-  /** Answers one query, from the newest rows or at `revision`. */
-  async #step(query: Query, { revision, ...options }: ReadOptions): Promise<QueryAnswer> {
+  /** Answers one query, from the newest rows or at `revision`. The caller holds `heldBytes` of earlier steps. */
+  async #step(
+    query: Query,
+    { revision, ...options }: ReadOptions,
+    heldBytes = 0,
+  ): Promise<QueryAnswer> {
     const { read } = this.#options;
-    if (revision === undefined) return read(query, options);
+    if (revision === undefined) return read(query, options, this.#wait(heldBytes));
     const ready = await read(nothing, options);
     if (!ready.ok) return ready;
-    const found = await this.#readPast((past) => lookUpAt(past, query, revision));
+    const found = await this.#readPast(
+      (past, meter) => lookUpMetered(meter, query, (limited) => lookUpAt(past, limited, revision)),
+      heldBytes,
+    );
     return found.ok ? { ...found, meta: ready.meta, revision: index(revision) } : found;
   }
 
-  async #readPast<T>(read: (past: PastNode) => Result<T>): Promise<Result<T>> {
+  async #readPast<T>(read: PastRead<T>, heldBytes = 0): Promise<Result<T>> {
     for (;;) {
-      const found = this.#options.readPast(read);
+      const found = await this.#options.readPast(read, this.#wait(heldBytes));
       if (found !== historyBehind) return found;
       await this.#giveWay(behindPauseMs);
     }
+  }
+
+  /** While a large read waits for room, small reads use its slot. */
+  #wait(heldBytes: number): RoomWait {
+    return { heldBytes, during: (waiting) => this.#slots.lendWhile(waiting) };
   }
 
   /** Lets other work and other reads run. The caller must hold no rows. */
@@ -177,7 +195,7 @@ export class RangeReads {
       if (isPast && options.signal?.aborted) return abortedRead;
       await (isPast && last === null ? this.#giveWay() : delay(this.#options.clock, 0));
       const asked = { ...query, range: rest, after: null, limit, bytesMax: bytesLeft, goneMax };
-      const next = await this.#step(asked, stepOf(options));
+      const next = await this.#step(asked, stepOf(options), query.bytesMax - bytesLeft);
       if (!next.ok) return next;
       assert(next.answer.type === "list", "the result is that of a list");
       if (next.revision !== first.revision) return this.#list(query, options, Infinity);

@@ -31,8 +31,18 @@ export class Semaphore {
     await again;
   }
 
+  /** Lets another task use the slot until `waiting` has settled. The caller then continues at once, also above the limit. */
+  async lendWhile<T>(waiting: Promise<T>): Promise<T> {
+    this.leave();
+    try {
+      return await waiting;
+    } finally {
+      this.#running++;
+    }
+  }
+
   leave(): void {
-    const next = this.#waiting.shift();
+    const next = this.#running > this.#runningMax ? undefined : this.#waiting.shift();
     if (next) next();
     else this.#running--;
   }

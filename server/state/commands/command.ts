@@ -208,6 +208,8 @@ export interface TransactionQuery {
   readonly type: "transaction";
   /** `readsOnly` is true of it. */
   readonly reads: TransactionCommand;
+  /** The transaction fails if it reads more bytes of keys and values. Default: `resultBytesMax` of values. */
+  readonly bytesMax?: number;
 }
 
 export type Query =

@@ -1,0 +1,132 @@
+/** Keeps a query within the allowance of its read, and counts the bytes of its result (`server/store/response-budget.ts`). */
+
+import { unreachable } from "../../raft/assert.ts";
+import type { Query, QueryResult } from "../../state/commands/command.ts";
+import { resultBytesOf, rowBytesOf, seriesPointBytes } from "../../state/commands/result-bytes.ts";
+import {
+  resultBytesMax,
+  type TransactionCommand,
+  type TransactionOperation,
+} from "../../state/commands/transaction.ts";
+import type { Result } from "../../store/failure.ts";
+import { noResponseRoom, type ReadMeter, type RoomWait } from "../../store/response-budget.ts";
+import {
+  lookUpVersions,
+  type PastNode,
+  type VersionsAnswer,
+  type VersionsQuery,
+} from "./past-reads.ts";
+
+/** Fails if the result exceeds the allowance. The budget then calls the read again. */
+export function lookUpMetered<T extends { readonly answer: QueryResult }>(
+  meter: ReadMeter,
+  query: Query,
+  lookUp: (query: Query) => Result<T>,
+): Result<T> {
+  const limited = limitedTo(query, meter.bytesMax - meter.bytes);
+  const found = lookUp(limited);
+  if (!found.ok) return found;
+  meter.bytes += bytesOf(found.answer);
+  if (limited !== query && isCut(limited, found.answer)) exceed(meter);
+  return meter.bytes > meter.bytesMax ? noResponseRoom : found;
+}
+
+export function lookUpVersionsMetered(
+  meter: ReadMeter,
+  past: PastNode,
+  query: VersionsQuery,
+): VersionsAnswer {
+  const bytesMax = Math.min(query.bytesMax, meter.bytesMax);
+  const found = lookUpVersions(past, { ...query, bytesMax });
+  if (!found.ok) return found;
+  const { versions, more } = found;
+  for (const { row } of versions) meter.bytes += row === null ? query.key.length : rowBytesOf(row);
+  if (bytesMax < query.bytesMax && more && versions.length < query.limit) exceed(meter);
+  return found;
+}
+
+/**
+ * Counts what a transaction that writes would return now. Its real result is known only when it is applied, and cannot be
+ * read again then.
+ */
+export function estimateResult(
+  meter: ReadMeter,
+  { then, otherwise }: TransactionCommand,
+  lookUp: (query: Query) => Result<{ readonly answer: QueryResult }>,
+): void {
+  const operations = [...then, ...otherwise];
+  const reads = operations.flatMap(readsOf);
+  const written = operations.map((each) => (each.op === "put" ? each.value.byteLength : 0));
+  // Each read may return a value that the transaction has written.
+  meter.bytes += Math.min(resultBytesMax, reads.length * Math.max(...written));
+  if (meter.bytes > meter.bytesMax) return;
+  const transaction = { op: "transaction", conditions: [], then: reads, otherwise: [] } as const;
+  const found = lookUpMetered(meter, { type: "transaction", reads: transaction }, lookUp);
+  // Both sides together may read more than a transaction can.
+  if (found.ok && found.answer.type === "transaction" && found.answer.result.op === "failed") {
+    meter.bytes += resultBytesMax;
+  }
+}
+
+/** Whether the result of a transaction can have values. */
+export const returnsValues = ({ then, otherwise }: TransactionCommand): boolean =>
+  then.some(returnsValue) || otherwise.some(returnsValue);
+
+const returnsValue = ({ op }: TransactionOperation): boolean =>
+  op === "get" || op === "range" || op === "getdel" || op === "touch" || op === "append";
+
+/** A read that returns about as much as the operation. */
+function readsOf(operation: TransactionOperation): TransactionOperation[] {
+  if (!returnsValue(operation)) return [];
+  return ["key" in operation ? { op: "get", key: operation.key } : operation];
+}
+
+/** The values in a transaction stay in memory while it waits. */
+export function waitOf({ conditions, then, otherwise }: TransactionCommand): RoomWait {
+  let bytes = 0;
+  for (const part of [...conditions, ...then, ...otherwise]) {
+    if ("value" in part && part.value instanceof Uint8Array) bytes += part.value.byteLength;
+  }
+  return { heldBytes: bytes };
+}
+
+/** Marks a read that has stopped because of its allowance. */
+function exceed(meter: ReadMeter): void {
+  meter.bytes = Math.max(meter.bytes, meter.bytesMax + 1);
+}
+
+function limitedTo(query: Query, bytesMax: number): Query {
+  if (bytesMax === Infinity) return query;
+  if (query.type === "transaction") return { ...query, bytesMax };
+  return query.type === "list" && query.bytesMax > bytesMax ? { ...query, bytesMax } : query;
+}
+
+/** Whether the result has ended because of its limit of bytes. */
+function isCut(query: Query, result: QueryResult): boolean {
+  if (result.type === "transaction") return result.result.op === "failed";
+  if (result.type !== "list" || query.type !== "list") return false;
+  const { more, rest, rows, prefixes } = result;
+  return more && rest === null && rows.length + prefixes.length < query.limit;
+}
+
+function bytesOf(result: QueryResult): number {
+  switch (result.type) {
+    case "get":
+      return rowBytesOf(result.row);
+    case "list":
+      return result.rows.reduce((sum, row) => sum + rowBytesOf(row), lengthOf(result.prefixes));
+    case "transaction":
+      return resultBytesOf(result.result);
+    case "series":
+      return (result.points?.length ?? 0) * seriesPointBytes;
+    case "series-names":
+      return lengthOf(result.names);
+    case "count":
+      return 0;
+    default:
+      return unreachable(result);
+  }
+}
+
+const lengthOf = (texts: readonly string[]): number =>
+  texts.reduce((sum, text) => sum + text.length, 0);

@@ -1,0 +1,353 @@
+/**
+ * # The memory of responses
+ *
+ * A node has one budget for all responses that it builds, or that wait for a client or for another node. All replicas, both
+ * versions of HTTP and the relay share it.
+ *
+ *     read      takes at most the *allowance*. If it needs more, it stops, waits for room and reads again
+ *     hold      counts the bytes of a response until its client has them
+ *     collect   counts the parts of a response that is made of several reads
+ *
+ * The allowance follows from the bytes that are held, as parts of `responseBytesMax`:
+ *
+ *     large responses hold less than 3/8    any size. One response can exceed the limit, because its size is not known before
+ *     small responses hold less than 1/8    64 KiB, so small reads pass while large reads wait
+ *     otherwise                             4 KiB. The limit of connections bounds such responses
+ *
+ * A response is held in the turn of the event loop in which it was read. So a turn reads at most some megabytes, which also
+ * keeps heartbeats and writes in time.
+ *
+ * The node cannot limit what another node sends, or what a method of an object returns. So there are two more limits. Above 3/4,
+ * it rejects relayed and collected reads. Above the whole budget, it disconnects the clients that have read nothing for the
+ * longest time. While reads lack room, it also disconnects clients that have read nothing for `responseStallMs`.
+ */
+
+import type { Failure } from "./failure.ts";
+
+/** `server/limits.ts` explains them. */
+export interface ResponseLimits {
+  readonly responseBytesMax: number;
+  readonly responseWaitMs: number;
+  readonly responseStallMs: number;
+}
+
+/** A part of `Clock` (`server/ports.ts`). */
+interface BudgetClock {
+  monotonicMs(): number;
+  after(ms: number, run: () => void): { cancel(): void };
+  soon(run: () => void): void;
+}
+
+/** A response of at most this size always has room, and is not counted. */
+export const tinyResponseBytesMax: number = 4 << 10;
+/** A response of at most this size has room while large responses wait. */
+export const smallResponseBytesMax: number = 64 << 10;
+
+const [largeShare, smallShare, crowdedShare] = [3 / 8, 1 / 8, 3 / 4];
+
+/** After this many bytes, further reads wait for the next turn. */
+const turnBytesMax = 4 << 20;
+
+/** Time between two searches for stalled clients. */
+const sweepMs = 1_000;
+
+export const noResponseRoom: Failure = {
+  ok: false,
+  code: "overloaded",
+  detail:
+    "the memory for responses on this node is full, because clients read many large responses; " +
+    "retry later, ask for less at a time, or start the node with more --memory-bytes",
+  retryAfterSeconds: 1,
+};
+
+/** Also true of the failure of a shard, whose detail begins with the name of the shard. */
+export const lacksResponseRoom = ({ code, detail }: Failure): boolean =>
+  code === noResponseRoom.code && detail.endsWith(noResponseRoom.detail);
+
+/** A read adds the bytes that it has read. It may stop when they exceed `bytesMax`, because its result is then dropped. */
+export interface ReadMeter {
+  readonly bytesMax: number;
+  bytes: number;
+}
+
+/** A read without effects. It may be called several times. */
+export type MeteredRead<T> = (meter: ReadMeter) => T;
+
+/** What a read does while it waits for room. */
+export interface RoomWait {
+  /** The bytes of its request and of its earlier steps, which stay in memory. */
+  readonly heldBytes: number;
+  /** Wraps the wait, for example to pass on a lock meanwhile. */
+  readonly during?: <T>(waiting: Promise<T>) => Promise<T>;
+}
+
+/** The memory of one response. */
+export interface ResponseHold {
+  /** Replaces the number of bytes. The owner must set 0 in the end. */
+  set(bytes: number): void;
+  /** The client has read a part of the response. */
+  advanced(): void;
+}
+
+/** The parts of one response. The owner must call `set(0)` in the end. */
+export interface ResponseParts {
+  /** Replaces the number of bytes. Returns the failure of the request if the parts have no room. */
+  set(bytes: number): Failure | null;
+}
+
+interface Held {
+  bytes: number;
+  /** When the client has last read, or when the bytes began to wait. */
+  advancedMs: number;
+  readonly cutOff: (() => void) | null;
+}
+
+const tooLarge = Symbol("too large");
+
+export class ResponseBudget {
+  /** Requests that got `noResponseRoom`. */
+  rejectedTotal = 0;
+  /** Responses that were ended to make room. */
+  cutOffTotal = 0;
+  readonly #limits: ResponseLimits;
+  readonly #clock: BudgetClock;
+  readonly #held = new Set<Held>();
+  #smallBytes = 0;
+  #largeBytes = 0;
+  /** These do not lower the allowance. Otherwise responses could wait for each other to be completed. */
+  #collectedBytes = 0;
+  /** The bytes that this turn has read, and the part of them that belongs to small responses. */
+  #turnBytes = 0;
+  #turnSmallBytes = 0;
+  /** Reads that need the whole allowance, in the order of their arrival. */
+  readonly #waiting = new Set<() => void>();
+  /** Reads of unknown size that wait for the next turn. */
+  readonly #postponed = new Set<() => void>();
+  #isTurnScheduled = false;
+  #isSweepScheduled = false;
+
+  constructor(limits: ResponseLimits, clock: BudgetClock) {
+    this.#limits = limits;
+    this.#clock = clock;
+  }
+
+  /** The bytes of all responses that are held or collected. */
+  get bytes(): number {
+    return this.#smallBytes + this.#largeBytes + this.#collectedBytes;
+  }
+
+  /** The number of reads and watchers that wait for room. */
+  get waitingCount(): number {
+    return this.#waiting.size;
+  }
+
+  // ------------------------------------------------------------------ reading
+
+  /** The maximum bytes that a read may take now, without waiting. Call `spend` after the read. */
+  get allowance(): number {
+    if (this.#waiting.size === 0 && this.#hasLargeRoom && !this.#isTurnSpent) return Infinity;
+    return this.#hasSmallRoom ? smallResponseBytesMax : tinyResponseBytesMax;
+  }
+
+  spend(bytes: number): void {
+    if (bytes <= tinyResponseBytesMax) return;
+    this.#turnBytes += bytes;
+    if (bytes <= smallResponseBytesMax) this.#turnSmallBytes += bytes;
+    this.#scheduleTurn();
+  }
+
+  /** Calls `run` when it may read any size. `run` must not throw. Call the result to stop waiting. */
+  whenRoom(run: () => void): () => void {
+    this.#waiting.add(run);
+    this.#scheduleTurn();
+    this.#scheduleSweep();
+    return () => void this.#waiting.delete(run);
+  }
+
+  /** Returns the result of `read`, or a promise if it has to wait. After `responseWaitMs`, that resolves to `noResponseRoom`. */
+  read<T>(read: MeteredRead<T>, wait?: RoomWait): T | Promise<T | Failure> {
+    const mustPostpone = this.#isTurnSpent || this.#postponed.size > 0;
+    const result = mustPostpone ? tooLarge : this.#attempt(read, this.allowance);
+    if (result !== tooLarge) return result;
+    const later = this.#readLater(read, wait?.heldBytes ?? 0, mustPostpone);
+    return wait?.during?.(later) ?? later;
+  }
+
+  #attempt<T>(read: MeteredRead<T>, bytesMax: number): T | typeof tooLarge {
+    const meter = { bytesMax, bytes: 0 };
+    const result = read(meter);
+    this.spend(meter.bytes);
+    return meter.bytes > bytesMax ? tooLarge : result;
+  }
+
+  #readLater<T>(
+    read: MeteredRead<T>,
+    heldBytes: number,
+    isPostponed: boolean,
+  ): Promise<T | Failure> {
+    const request = this.collect();
+    const failure = request.set(heldBytes);
+    return new Promise<T | Failure>((resolve, reject) => {
+      const attempt = (bytesMax: number): void => {
+        try {
+          const result = this.#attempt(read, bytesMax);
+          if (result === tooLarge) return wait();
+          resolve(result);
+        } catch (error) {
+          reject(error);
+        }
+      };
+      const wait = (): void => {
+        const timer = this.#clock.after(this.#limits.responseWaitMs, () => {
+          stopWaiting();
+          resolve(this.#rejected());
+        });
+        const stopWaiting = this.whenRoom(() => {
+          timer.cancel();
+          attempt(Infinity);
+        });
+      };
+      if (failure !== null) resolve(failure);
+      else if (isPostponed) this.#postponed.add(() => attempt(this.allowance));
+      else wait();
+    }).finally(() => request.set(0));
+  }
+
+  // ------------------------------------------------------------------ holding
+
+  /** `cutOff` ends the response, so that its client notices. It must not throw. Null if the response cannot be ended. */
+  hold(cutOff: (() => void) | null): ResponseHold {
+    const held: Held = { bytes: 0, advancedMs: 0, cutOff };
+    return {
+      set: (bytes) => this.#resize(held, bytes),
+      advanced: () => void (held.advancedMs = this.#clock.monotonicMs()),
+    };
+  }
+
+  collect(): ResponseParts {
+    let own = 0;
+    return {
+      set: (bytes) => {
+        const failure = bytes > own ? this.#rejectionOf(bytes, own) : null;
+        this.#collectedBytes += bytes - own;
+        own = bytes;
+        return failure;
+      },
+    };
+  }
+
+  /** The failure of a read whose response of this size was made on another node. Null if the response has room. */
+  rejectionOf(bytes: number): Failure | null {
+    return this.#rejectionOf(bytes, 0);
+  }
+
+  #rejectionOf(bytes: number, countedBytes: number): Failure | null {
+    const isSmall = bytes <= (this.#hasSmallRoom ? smallResponseBytesMax : tinyResponseBytesMax);
+    const isCrowded = this.bytes - countedBytes >= crowdedShare * this.#limits.responseBytesMax;
+    return isCrowded && !isSmall ? this.#rejected() : null;
+  }
+
+  #rejected(): Failure {
+    this.rejectedTotal++;
+    this.#scheduleSweep();
+    return noResponseRoom;
+  }
+
+  #resize(held: Held, given: number): void {
+    const bytes = given > tinyResponseBytesMax ? given : 0;
+    if (bytes === held.bytes) return;
+    if (held.bytes === 0) held.advancedMs = this.#clock.monotonicMs();
+    this.#count(held.bytes, -1);
+    this.#count(bytes, 1);
+    held.bytes = bytes;
+    if (bytes === 0) this.#held.delete(held);
+    else this.#held.add(held);
+    const mayWake = this.#waiting.size > 0 && this.#hasLargeRoom;
+    if (mayWake || this.bytes > this.#limits.responseBytesMax) this.#scheduleTurn();
+  }
+
+  #count(bytes: number, sign: 1 | -1): void {
+    if (bytes > smallResponseBytesMax) this.#largeBytes += sign * bytes;
+    else this.#smallBytes += sign * bytes;
+  }
+
+  // ------------------------------------------------------------------ turns
+
+  /** Small responses beyond their share take the room of large responses. */
+  get #hasLargeRoom(): boolean {
+    const { responseBytesMax } = this.#limits;
+    const beyond = Math.max(0, this.#smallBytes - smallShare * responseBytesMax);
+    return this.#largeBytes + beyond < largeShare * responseBytesMax;
+  }
+
+  get #hasSmallRoom(): boolean {
+    return this.#smallBytes + this.#turnSmallBytes < smallShare * this.#limits.responseBytesMax;
+  }
+
+  get #isTurnSpent(): boolean {
+    return this.#turnBytes >= turnBytesMax;
+  }
+
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled) return;
+    this.#isTurnScheduled = true;
+    this.#clock.soon(() => this.#beginTurn());
+  }
+
+  #beginTurn(): void {
+    this.#isTurnScheduled = false;
+    this.#turnBytes = this.#turnSmallBytes = 0;
+    this.#keepWithinBudget();
+    this.#runWhile(this.#waiting, () => this.#hasLargeRoom && !this.#isTurnSpent);
+    // Postponed reads get bytes of their own, so that waiting reads cannot keep small reads out.
+    const endBytes = this.#turnBytes + turnBytesMax;
+    this.#runWhile(this.#postponed, () => this.#turnBytes < endBytes);
+  }
+
+  #runWhile(reads: Set<() => void>, mayRun: () => boolean): void {
+    for (const run of reads) {
+      if (!mayRun()) return;
+      reads.delete(run);
+      run();
+    }
+  }
+
+  // ------------------------------------------------------------------ making room
+
+  /** The largest response does not count, because one response may be larger than a small budget. */
+  #keepWithinBudget(): void {
+    const { responseBytesMax } = this.#limits;
+    if (this.bytes <= responseBytesMax) return;
+    let largestBytes = 0;
+    for (const { bytes } of this.#held) largestBytes = Math.max(largestBytes, bytes);
+    const oldestFirst = [...this.#held].sort((a, b) => a.advancedMs - b.advancedMs);
+    this.#cutOff(oldestFirst, () => this.bytes - largestBytes <= responseBytesMax);
+  }
+
+  #scheduleSweep(): void {
+    if (this.#isSweepScheduled) return;
+    this.#isSweepScheduled = true;
+    this.#clock.after(sweepMs, () => this.#sweep());
+  }
+
+  #sweep(): void {
+    this.#isSweepScheduled = false;
+    const stalledMs = this.#clock.monotonicMs() - this.#limits.responseStallMs;
+    const stalled = [...this.#held].filter(({ advancedMs }) => advancedMs <= stalledMs);
+    this.#cutOff(
+      stalled.sort((a, b) => b.bytes - a.bytes),
+      () => this.#hasLargeRoom,
+    );
+    if (this.#waiting.size > 0) this.#scheduleSweep();
+  }
+
+  #cutOff(candidates: readonly Held[], isEnough: () => boolean): void {
+    for (const held of candidates) {
+      if (isEnough()) return;
+      if (held.cutOff === null || held.bytes === 0) continue;
+      this.cutOffTotal++;
+      this.#resize(held, 0);
+      held.cutOff();
+    }
+  }
+}
