@@ -17,6 +17,7 @@ import type { NodeStore } from "../server/app/node-store.ts";
 import type { Clock, Network } from "../server/ports.ts";
 import { assert } from "../server/raft/assert.ts";
 import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
+import { staleFailure } from "../server/store/failure.ts";
 import { noObjects, type ObjectPort } from "../server/store/objects.ts";
 import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
 import type { ReceivedReport } from "../server/replica/members/node-reports.ts";
@@ -99,6 +100,11 @@ export interface HttpServiceOptions {
   readonly bugs: RequestBugs;
 }
 
+const cutOff = staleFailure(
+  "this node has not reached a leader of the keyspace default for 10 minutes, or since its start, so it cannot tell " +
+    "whether it is still a member; ask another node",
+);
+
 /** Returns the token of the prompt of `kv cluster`, if that command has started this node. */
 function takeLocalToken(): readonly string[] {
   const local = process.env[localTokenVariable];
@@ -118,6 +124,8 @@ export class HttpService {
   readonly gate: Gate;
   readonly keyspaces: KeyspaceRequests;
   readonly #currency: TokenCurrency;
+  /** Ends the service of keyspaces without group 0, also for requests that need no token. */
+  readonly #contact: TokenCurrency;
   readonly #requests = new RequestCounts(routes);
   readonly #admission: Admission;
   /** Null without HTTPS. */
@@ -176,6 +184,13 @@ export class HttpService {
       refresh: async () => (store.isStandby ? store.tokenDoubt : store.refresh()),
       othersHaveNewer: async () => !store.isStandby && this.#othersHaveNewerTokens(),
     });
+    this.#contact = new TokenCurrency({
+      clock,
+      isBehind: () => options.shards.isCutOff,
+      doubt: () => cutOff,
+      refresh: () => store.refresh(),
+      othersHaveNewer: async () => false,
+    });
     this.gate = new Gate({
       currency: this.#currency,
       table: store.tokenTable,
@@ -203,6 +218,7 @@ export class HttpService {
       catalog: options.shards.catalog,
       replicas: options.shards.replicas,
       gate: this.gate,
+      contact: this.#contact,
       isStandby: () => store.isStandby,
       objectsIn,
       executeForNode: (request) => backups.executeRelayed(request),
@@ -215,6 +231,7 @@ export class HttpService {
   stop(): void {
     this.certificates?.stop();
     this.#currency.stop();
+    this.#contact.stop();
     this.#options.backups.stop();
     this.keyspaces.relay.close();
   }

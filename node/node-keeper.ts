@@ -80,8 +80,7 @@ export class NodeKeeper extends GroupKeeper {
         peers.configurationChanged(now);
         hooks?.members(now.committed);
         if (!now.committed.retired.includes(incarnation)) return;
-        const advice = "delete it to join as a new member";
-        retired(`the directory of node ${self} was removed from cluster ${clusterId}: ${advice}`);
+        retired(`the directory of node ${self} was removed from cluster ${clusterId}`);
       },
     });
   }

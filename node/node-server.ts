@@ -52,6 +52,7 @@ import type { NodeObjects, NodeServerOptions } from "./server-options.ts";
 import { PromptStore } from "./running/prompt-store.ts";
 import { systemClock, systemRandom } from "./process/system.ts";
 import { version } from "./process/version.ts";
+import { removedAdvice } from "../server/replica/shards/kept-advice.ts";
 import { SharedResources } from "../server/replica/sharing/shared-resources.ts";
 import type { NodeContext } from "./running/node-context.ts";
 
@@ -396,7 +397,11 @@ export class NodeServer {
   }
 
   /** A removed node that was serving ends normally. A start with the directory of a removed node is an error. */
-  #retired(detail: string): void {
+  #retired(reason: string): void {
+    const groups = this.#directory?.replicas.groups() ?? [];
+    const advice = removedAdvice(this.shards.catalog.table.current, this.id, groups);
+    // A node of an earlier version adds advice of its own, which would delete the replicas.
+    const detail = `${reason.replace(": delete it to join as a new member", "")}: ${advice}`;
     if (!this.#hasServed) {
       this.#options.failed(new StartError(`${this.#config.directory}: ${detail}`));
       return;

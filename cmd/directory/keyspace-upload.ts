@@ -7,11 +7,13 @@ import { StartError, UsageError } from "../../node/process/exit.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { olderNodeText } from "../../server/features/keyspaces/operations.ts";
 import {
+  afterOldNodes,
   restoreEach,
   sendRestore,
   uploadBackup,
   uploadPieceBytesMax,
   type RestoreValues,
+  type RestoreWait,
 } from "../../server/features/keyspaces/restore-operations.ts";
 import { must } from "../../server/raft/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
@@ -29,10 +31,12 @@ export interface KeyspaceUpload {
   /** The name of the keyspace in the backup, if it differs. */
   readonly source: string | undefined;
   readonly endpoints: readonly string[];
+  /** Prints a line that is no part of the result. */
+  readonly tell?: RestoreWait["tell"];
 }
 
 export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyForms | Failure> {
-  const { values, file, source = values.name, endpoints } = options;
+  const { values, file, source = values.name } = options;
   if (values.fromNode !== undefined)
     throw new UsageError("--file cannot be combined with --from-node; use one of them");
   return inDirectory(file, (place) =>
@@ -59,20 +63,40 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
       return restoreEach({ shard: only, shardCount: shards }, (shard) => {
         const part = must(partOf(shard) ?? null, "the backup has the shard");
         const bytes = () => backup.bytesOf(part, uploadPieceBytesMax);
-        return restorePart(endpoints, { ...values, ...settings, ...layout, shard }, bytes);
+        const revision = must(heads[selected.indexOf(part)], "it was read").applied.appliedIndex;
+        return restorePart(
+          options,
+          { ...values, ...settings, ...layout, shard },
+          { bytes, revision },
+        );
       });
     }),
   );
 }
 
+const timers: RestoreWait["store"] = {
+  signalAfter(ms) {
+    // The timer of `AbortSignal.timeout` would not keep the process alive.
+    const controller = new AbortController();
+    setTimeout(() => controller.abort(), ms);
+    return controller.signal;
+  },
+};
+
 async function restorePart(
-  endpoints: readonly string[],
+  { endpoints, tell }: KeyspaceUpload,
   values: RestoreValues,
-  bytes: () => AsyncIterable<Uint8Array>,
+  {
+    bytes,
+    revision,
+  }: { readonly bytes: () => AsyncIterable<Uint8Array>; readonly revision: number },
 ): ReturnType<typeof sendRestore> {
   const asked = { ...values, upload: randomUUID() };
-  const chosen = await firstReady(endpoints, (node) =>
-    sendRestore(node, { ...asked, dryRun: true }),
+  // A node of an earlier version rejects `revision`, and never asks to wait.
+  const chosen = await afterOldNodes({ store: timers, tell }, (isRepeated) =>
+    firstReady(endpoints, (node) =>
+      sendRestore(node, { ...asked, dryRun: true, ...(isRepeated && { revision }) }),
+    ),
   );
   if (!chosen.ok) return notApplied({ ...chosen, detail: olderNodeText(chosen) ?? chosen.detail });
   const { node } = chosen;

@@ -135,7 +135,8 @@ async function runClientCommand(
   if (held !== null)
     return hold(command, held, { endpoints, keyspace, mode, flags: options.flags });
   const store = new RemoteStore(endpoints, { keyspace });
-  const upload = { endpoints, file: text("file"), source: text("from-keyspace") };
+  const tell = mode === "json" ? undefined : printStderr;
+  const upload = { endpoints, file: text("file"), source: text("from-keyspace"), tell };
   const answer = await (restoreOf(command, upload) ?? answerOf(store, command, mode));
   if (answer === null) process.exit(exitCodes.done);
   if (!answer.ok) refuse(answer, mode);
@@ -174,7 +175,7 @@ function restoreOf(
   {
     file,
     ...rest
-  }: Pick<KeyspaceUpload, "endpoints" | "source"> & { readonly file: string | undefined },
+  }: Pick<KeyspaceUpload, "endpoints" | "source" | "tell"> & { readonly file: string | undefined },
 ): Promise<ReplyForms | Failure> | null {
   if (command.name !== "keyspace restore") return null;
   if (file === undefined && rest.source !== undefined)

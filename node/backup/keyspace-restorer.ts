@@ -2,7 +2,7 @@
  * Restores a shard into a running cluster, as a new group (`server/features/keyspaces/restoring.ts` says when). This node
  * makes the first replica, which is called the *seed*:
  *
- *   1. reserve    take the number of a group from the catalog
+ *   1. reserve    compare the copies on all nodes (`copies.ts`), and take the number of a group from the catalog
  *   2. build      copy the source into `group-G.unfinished`, in steps between other work
  *   3. start      rename it to `group-G`, with the file `provisional` in it, and run it as the only voter
  *   4. commit     one entry of the catalog gives the name to the seed, and deletes the old shard
@@ -13,16 +13,23 @@
  */
 
 import { delay } from "../../server/delay.ts";
+import {
+  announcedEnd,
+  lossObstacle,
+  oldNodesObstacle,
+  type SourceEnd,
+} from "../../server/features/keyspaces/copies.ts";
 import { replicasOnNodeMax, type Topology } from "../../server/features/keyspaces/placement.ts";
 import {
   intactShard,
   replacedShard,
   restoreConflict,
-  restoredSubject,
+  nothingToRestore,
   withRestoredShard,
   type ReplacedShard,
   type ShardSeed,
 } from "../../server/features/keyspaces/restoring.ts";
+import { silentVoters, type ShardSurvey } from "../../server/features/keyspaces/shard-survey.ts";
 import { must } from "../../server/raft/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import { bringIntoForce } from "../../server/replica/requests/node-calls.ts";
@@ -30,6 +37,7 @@ import type { FormedNode } from "../../server/replica/requests/status.ts";
 import { memberOfShard } from "../../server/replica/shards/steering.ts";
 import { layoutOf } from "../../server/state/catalog/catalog-table.ts";
 import { isSettled, recordOn, type Catalog } from "../../server/state/catalog/catalog.ts";
+import { subjectOfShard } from "../../server/state/catalog/shard-words.ts";
 import type { RestoredShard, RestoreRequest, UploadPiece } from "../../server/store/backup.ts";
 import {
   badRequest,
@@ -53,14 +61,34 @@ import { drawIncarnation, type NodeDirectory } from "../directory/node-directory
 import type { NodeContext } from "../running/node-context.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
 import { BackupUpload, unknownUpload } from "./backup-upload.ts";
-import { replicaSource, uploadedSource, type SeedSource, type SeedTarget } from "./seed-sources.ts";
+import {
+  sourceEndOf,
+  replicaSource,
+  uploadedSource,
+  type SeedSource,
+  type SeedTarget,
+} from "./seed-sources.ts";
 
 export interface KeyspaceRestorerOptions extends Pick<NodeContext, "clock" | "failed" | "log"> {
   readonly directory: NodeDirectory;
-  readonly shards: Pick<NodeShards, "catalog" | "replicas">;
+  readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
   /** The node of group 0. */
   readonly cluster: () => FormedNode;
   readonly topology: () => Topology;
+}
+
+interface CheckedRestore {
+  readonly old: ReplacedShard;
+  readonly survey: ShardSurvey;
+}
+
+interface SeedPlan {
+  /** The upload. Null if the source is the replica of this node. */
+  readonly file: string | null;
+  readonly target: SeedTarget;
+  readonly cutsLog: boolean;
+  /** Why a source that ends there must not be used. */
+  readonly obstacleOf: (source: SourceEnd) => Failure | null;
 }
 
 /** The copy works for this long, and then pauses for as long, so that other work continues. */
@@ -156,10 +184,9 @@ export class KeyspaceRestorer {
   async #restore(asked: RestoreRequest, file: string | null): Promise<Result<RestoredShard>> {
     const { directory, log, shards } = this.#options;
     const { name, shard } = asked;
-    const newest = await shards.catalog.newest();
-    const found = newest.ok ? this.#replacedIn(newest.catalog, asked) : newest;
+    const found = await this.check(asked);
     if (!found.ok) return found;
-    const { old } = found;
+    const { old, survey } = found;
     const { replicas } = old?.keyspace ?? asked.settings;
     if (asked.isDryRun)
       return { ok: true, name, shard, replicas, revision: null, wanted: [], voters: [] };
@@ -168,9 +195,16 @@ export class KeyspaceRestorer {
     const { group } = reserved;
     const known = old?.keyspace.shardDepth === undefined ? null : shards.catalog.table.find(name);
     const target = { shard, layout: asked.layout ?? (known && layoutOf(known)) };
-    const built = await this.#build(group, old, { file, target, cutsLog: asked.isForced });
+    const obstacleOf = (source: SourceEnd) =>
+      old && lossObstacle(survey, old.shard, { asked, source });
+    const built = await this.#build(group, old, {
+      file,
+      target,
+      cutsLog: asked.isForced,
+      obstacleOf,
+    });
     if (!built.ok) return built;
-    const committed = await this.#commit(asked, old, built.seed);
+    const committed = await this.#commit(asked, found, built.seed);
     if (!committed.ok) return committed;
     const source = file === null && old ? directory.replicas.pathOf(old.shard.group) : "a backup";
     const ofShard = target.layout === null ? "" : `shard ${shard} of `;
@@ -191,9 +225,33 @@ export class KeyspaceRestorer {
     return this.#options.cluster().clusterId;
   }
 
-  #replacedIn(catalog: Catalog, asked: RestoreRequest): Result<{ readonly old: ReplacedShard }> {
+  /** Asks all nodes, and returns the shard that the request may replace. It changes nothing, so any member can call it. */
+  async check(asked: RestoreRequest): Promise<Result<CheckedRestore>> {
+    const { shards } = this.#options;
+    const newest = await shards.catalog.newest();
+    if (!newest.ok) return newest;
+    const survey = await shards.keyspaces.survey();
+    const found = this.#replacedIn(survey.catalog, asked, survey);
+    if (!found.ok) return found;
+    const { old } = found;
+    if (old === null) return { ok: true, old, survey };
+    const source = announcedEnd(survey, old.shard, asked);
+    return (
+      lossObstacle(survey, old.shard, { asked, source }) ??
+      oldNodesObstacle(survey, old.shard, asked) ?? { ok: true, old, survey }
+    );
+  }
+
+  #replacedIn(
+    catalog: Catalog,
+    asked: RestoreRequest,
+    survey: ShardSurvey,
+  ): Result<{ readonly old: ReplacedShard }> {
     const { directory, shards } = this.#options;
-    const found = replacedShard(catalog, asked, this.#clusterId);
+    const found = replacedShard(catalog, asked, {
+      clusterId: this.#clusterId,
+      silentIn: (shard) => silentVoters(survey, shard),
+    });
     if (!found.ok) return found;
     const running = shards.replicas.running;
     // The voters in the catalog may be old.
@@ -201,8 +259,10 @@ export class KeyspaceRestorer {
     const isRecorded = shard && recordOn(shard, directory.identity.nodeId) !== undefined;
     const leader = isRecorded && running.get(shard.group)?.node?.leadership.leaderId;
     if (found.old && typeof leader === "number") {
-      const subject = restoredSubject(found.old.keyspace, found.old.shard);
-      return intactShard(`${subject} has a leader, node ${leader}, so it is not lost`);
+      const subject = subjectOfShard(catalog, found.old.shard);
+      return intactShard(
+        `${subject} has a leader, node ${leader}, so it is not lost; ${nothingToRestore}`,
+      );
     }
     const others = [...running.keys()].filter((group) => !shards.replicas.provisional.has(group));
     if (asked.fromNode !== null || others.length < replicasOnNodeMax) return found;
@@ -223,11 +283,7 @@ export class KeyspaceRestorer {
   async #build(
     group: number,
     old: ReplacedShard,
-    {
-      file,
-      target,
-      cutsLog,
-    }: { readonly file: string | null; readonly target: SeedTarget; readonly cutsLog: boolean },
+    { file, target, cutsLog, obstacleOf }: SeedPlan,
   ): Promise<Result<{ readonly seed: ShardSeed; readonly entry: number }>> {
     const { directory, shards } = this.#options;
     if (this.#isStopped) return stopping;
@@ -237,7 +293,11 @@ export class KeyspaceRestorer {
         file === null
           ? replicaSource(must(old, "a replica has a shard").shard, { directory, keepers, cutsLog })
           : uploadedSource(directory.place.driver, file, target);
-      return source.ok ? await this.#copy(group, old, source) : source;
+      if (!source.ok) return source;
+      const obstacle = old && obstacleOf(sourceEndOf(source, old.shard));
+      if (obstacle === null) return await this.#copy(group, old, source);
+      source.close();
+      return obstacle;
     } catch (error) {
       if (!this.#isStopped) directory.replicas.remove(group);
       return failureOfFiles(error, file);
@@ -307,7 +367,7 @@ export class KeyspaceRestorer {
 
   async #commit(
     asked: RestoreRequest,
-    old: ReplacedShard,
+    { old, survey }: CheckedRestore,
     seed: ShardSeed,
   ): Promise<Result<object>> {
     const { shards, topology } = this.#options;
@@ -322,7 +382,7 @@ export class KeyspaceRestorer {
       return restoreConflict(`the restored replica does not start (${problem}); ask another node`);
     }
     const answer = await shards.catalog.plan((newest) => {
-      const found = this.#replacedIn(newest, asked);
+      const found = this.#replacedIn(newest, asked, survey);
       if (!found.ok) return found;
       if (found.old?.shard.group !== old?.shard.group)
         return restoreConflict(

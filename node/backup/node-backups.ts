@@ -149,6 +149,9 @@ export class NodeBackups implements BackupPort {
       return notApplied(
         badRequest(`node ${fromNode} is not a member; see kv member list`, "fromNode"),
       );
+    // The source checks too, unless it runs an earlier version.
+    const checked = await this.#restorer.check(asked);
+    if (!checked.ok) return notApplied(checked);
     const request = { group: 0, method: "POST", target: restoreTarget };
     const sent = await this.#send(fromNode, request, asked);
     if (sent.kind === "rejected")

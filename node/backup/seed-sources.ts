@@ -1,6 +1,7 @@
 /** The sources from which a node restores a shard: an uploaded backup, or a replica that it has. */
 
 import type { ShardLayout } from "../../client/values/shard-key.ts";
+import type { SourceEnd } from "../../server/features/keyspaces/copies.ts";
 import { layoutPhrase } from "../../server/features/keyspaces/phrases.ts";
 import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
@@ -21,6 +22,17 @@ export interface SeedSource extends GroupSource {
   /** The log of a replica. */
   readonly log?: LogReader;
   close(): void;
+}
+
+/** How far the source goes, for a comparison with the copies of `shard`. */
+export function sourceEndOf({ head, log }: SeedSource, { founders, voters }: Shard): SourceEnd {
+  if (log !== undefined)
+    return { kind: "replica", last: { index: log.lastIndex, term: log.term(log.lastIndex) ?? 0 } };
+  const { appliedIndex, configuration } = head.applied;
+  const { members = [], retired = [] } = configuration ?? {};
+  const known = new Set([...members.map(({ incarnation }) => incarnation), ...retired]);
+  const isOfGroup = [...(founders ?? []), ...voters].some((each) => known.has(each.incarnation));
+  return isOfGroup ? { kind: "backup", index: appliedIndex } : { kind: "unrelated" };
 }
 
 /** Bytes of rows that are copied in one step. */

@@ -15,6 +15,7 @@ import type { SharedNetwork } from "../../server/ports.ts";
 import { must } from "../../server/raft/assert.ts";
 import type { FormedNode } from "../../server/replica/requests/status.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
+import { cutOffMs } from "../../server/replica/shards/last-removal.ts";
 import {
   reportOfReplicas,
   type ReplicasReport,
@@ -26,9 +27,11 @@ import {
 } from "../../server/replica/shards/replicas.ts";
 import type { FollowerInfo } from "../../server/store/standby.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
-import { adviceForReplica } from "../../storage/directory/replica-directories.ts";
+import { readLastEntry } from "../../storage/directory/last-entry.ts";
+import { adviceForReplica, readReplica } from "../../storage/directory/replica-directories.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
 import { StateDamaged } from "../../storage/tables/state-damaged.ts";
+import { groupIn } from "../directory/group-directory.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
 import { descriptorShortage } from "../process/descriptors.ts";
 import { exitCodes, StartError } from "../process/exit.ts";
@@ -82,6 +85,12 @@ export class NodeShards {
         const link = options.following().shards?.linkOf(wiring.group);
         return this.#run(link ? { ...wiring, network: link } : wiring);
       },
+      readLastEntry: (group) => {
+        const { place, replicas } = this.#directory;
+        const found = readReplica(place.disk, replicas.pathOf(group), config.nodeId);
+        const hasLog = found.kind === "found" && found.clusterId !== null;
+        return hasLog ? readLastEntry(groupIn(place, found, group)) : null;
+      },
       obstacle: (replicas) => {
         const members = cluster()?.node.configuration.members.length ?? 0;
         return descriptorShortage({ replicas, members });
@@ -100,6 +109,11 @@ export class NodeShards {
 
   get report(): ReplicasReport {
     return reportOfReplicas(this.replicas);
+  }
+
+  /** Whether this member must not serve keyspaces, because the cluster may have removed it without its knowledge. */
+  get isCutOff(): boolean {
+    return this.#options.cluster()?.node.info.isOlderThan(cutOffMs) === true;
   }
 
   metrics(relayed: number): Metric[] {

@@ -47,6 +47,12 @@ export interface RestoreRequest {
   readonly fromNode: NodeId | null;
   /** Whether a shard that has lost its majority may be replaced. */
   readonly isForced: boolean;
+  /** Whether a copy that is newer than the source, or cannot be compared with it, may be lost. Default: false. */
+  readonly acceptsLoss?: boolean;
+  /** Whether the processes of the removed nodes have ended, so that the restore need not wait for them. Default: false. */
+  readonly areOldNodesStopped?: boolean;
+  /** The last entry of the backup, if the client says so before its upload. */
+  readonly backupRevision?: number | undefined;
   /** Only checks the request, before the upload. */
   readonly isDryRun: boolean;
   /** They count only if the keyspace does not exist. */

@@ -158,7 +158,8 @@ export function readReplica(
 
 /** How to repair a replica whose files cannot be used. */
 export const adviceForReplica = (path: string): string =>
-  `delete ${path} if most other replicas run, and they send all data again; otherwise see kv keyspace restore`;
+  `keep ${path}, because it may have the only or the newest copy; if kv keyspace show names a leader of its shard, ` +
+  "move it out of the data directory, and the other replicas send all data again; otherwise see kv keyspace restore";
 
 const shortages = ["ENOSPC", "EMFILE", "ENFILE"];
 

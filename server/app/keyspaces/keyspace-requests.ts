@@ -77,10 +77,10 @@ import {
   relayedAnswerOf,
   relayedContentOf,
 } from "./relayed-forms.ts";
-import { ReplicaApi, type ServedReplica } from "./replica-api.ts";
+import { ReplicaApi, type ReplicaApiOptions, type ServedReplica } from "./replica-api.ts";
 import { chooseShard, type ShardChoice } from "./shard-choice.ts";
 
-export interface KeyspaceRequestsOptions {
+export interface KeyspaceRequestsOptions extends Pick<ReplicaApiOptions, "contact"> {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly random: Random;

@@ -4,11 +4,13 @@ import type { ClientPort } from "../../api/access/client-port.ts";
 import { trustingGate, type Gate } from "../../api/access/gate.ts";
 import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
 import { notValid } from "../../api/access/refusals.ts";
+import type { TokenCurrency } from "../../api/access/token-currency.ts";
+import { isWrite } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { HttpDispatcher } from "../../api/operations/dispatcher.ts";
 import type { HttpOptions } from "../../api/operations/http-options.ts";
 import { shardHeader, shardHeaderValue } from "../../api/operations/keyspace-request.ts";
-import type { Arrived, OperationAnswer } from "../../api/operations/operation.ts";
+import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import type { Resource } from "../../api/operations/routes.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
 import { DenoDatabases } from "../../features/deno/databases.ts";
@@ -37,6 +39,8 @@ export interface ReplicaApiOptions {
   readonly place: ShardPlace;
   readonly clock: Clock;
   readonly gate: Gate;
+  /** Whether this node has reached group 0 lately. Unlike the gate, it binds every client. Default: it has. */
+  readonly contact?: Pick<TokenCurrency, "check" | "doubted">;
   readonly objects: ClientPort["objects"];
   /** The port and the options of `default`. A replica shares their parts that concern the node. */
   readonly port: ClientPort;
@@ -91,8 +95,11 @@ export class ReplicaApi {
   /** `call` has a target without the prefix. Never rejects. */
   async answer(resource: Resource, call: Arrived, isTrusted: boolean): Promise<OperationAnswer> {
     const { place, gate } = this.#options;
-    const given = await (isTrusted ? this.#trusting : this.#guarded).execute(resource, call);
-    const answer = isTrusted ? given : streamUntil(given, gate.doubted);
+    const contact = isLocalRead(call) ? undefined : this.#options.contact;
+    const given = await whileInContact(contact, call, () =>
+      (isTrusted ? this.#trusting : this.#guarded).execute(resource, call),
+    );
+    const answer = streamUntil(given, (isTrusted ? undefined : gate.doubted) ?? contact?.doubted);
     const { node, store } = this.#replica;
     const leader = store.isStandby ? null : (node?.leadership.leaderId ?? null);
     const failure = answer instanceof Response ? undefined : answer.failure;
@@ -101,6 +108,30 @@ export class ReplicaApi {
       [shardHeader]: shardHeaderValue(place.shard, leader),
     });
   }
+}
+
+const isLocalRead = ({ head, target }: Arrived): boolean =>
+  head.method === "GET" && /[?&]level=local(?:&|$)/.test(target);
+
+/**
+ * A node that is disconnected may have been removed, and its shard restored elsewhere (`last-removal.ts`). So it neither begins a
+ * request, nor sends the result of one that has waited, as for a lock.
+ */
+async function whileInContact(
+  contact: ReplicaApiOptions["contact"],
+  { head, target }: Arrived,
+  execute: () => Answering,
+): Promise<OperationAnswer> {
+  const checking = contact?.check() ?? null;
+  const before = checking && (await checking);
+  if (before !== null)
+    return problemAnswer(isWrite(head.method, target) ? notApplied(before) : before);
+  const answer = await execute();
+  const checkingAgain = contact?.check() ?? null;
+  const after = checkingAgain && (await checkingAgain);
+  if (after === null) return answer;
+  if (answer.body instanceof ReadableStream) void answer.body.cancel().catch(() => {});
+  return problemAnswer(isWrite(head.method, target) ? { ...after, outcome: "unknown" } : after);
 }
 
 /** The methods of a node reach all shards, so the store of this replica does not see the key of a call. */

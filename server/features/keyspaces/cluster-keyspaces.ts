@@ -110,7 +110,7 @@ export class ClusterKeyspaces implements KeyspacePort {
   async show(name: string): Promise<Result<KeyspaceDetails>> {
     const failure = await this.#refresh();
     if (failure !== null) return failure;
-    const survey = await this.#survey();
+    const survey = await this.survey();
     const keyspace = keyspaceNamed(survey.catalog, survey.topology, name);
     if (keyspace === undefined) return unknownKeyspace(name);
     return { ok: true, ...keyspaceDetails(survey, keyspace) };
@@ -121,7 +121,7 @@ export class ClusterKeyspaces implements KeyspacePort {
     if (failure !== null) return failure;
     // Without keyspaces, the other nodes have nothing to report.
     const survey = this.#hasFeature
-      ? await this.#survey()
+      ? await this.survey()
       : { catalog: this.#catalog, topology: this.topology(), reports: new Map() };
     const { catalog, topology } = survey;
     return {
@@ -205,7 +205,7 @@ export class ClusterKeyspaces implements KeyspacePort {
   async moves(): Promise<Result<PendingMoves>> {
     const failure = await this.#refresh();
     if (failure !== null) return failure;
-    const survey = await this.#survey();
+    const survey = await this.survey();
     return { ok: true, moves: pendingMoves(survey), leaders: pendingLeaders(survey) };
   }
 
@@ -218,7 +218,7 @@ export class ClusterKeyspaces implements KeyspacePort {
     const { cluster, self, standbyWarnings } = this.#options;
     if (cluster() === null || !this.#hasFeature)
       return { ok: true, problems: [], warnings: standbyWarnings?.() ?? [] };
-    return { ok: true, ...keyspaceHealth(await this.#survey(), self) };
+    return { ok: true, ...keyspaceHealth(await this.survey(), self) };
   }
 
   /**
@@ -357,7 +357,8 @@ export class ClusterKeyspaces implements KeyspacePort {
     }
   }
 
-  async #survey(): Promise<ShardSurvey> {
+  /** Asks all nodes for their replicas. Call it only on a member of a formed cluster. */
+  async survey(): Promise<ShardSurvey> {
     const { ownReport, self } = this.#options;
     const received = await this.#cluster.node.reports.collectNew();
     const topology = this.topology();
@@ -365,6 +366,7 @@ export class ClusterKeyspaces implements KeyspacePort {
     for (const [id, { body, ageMs }] of received) {
       if (nodeIn(topology, id)?.isUp && ageMs <= reportMs) reports.set(id, replicasReportIn(body));
     }
-    return { catalog: this.#catalog, topology, reports };
+    const lastRemoved = this.#cluster.node.configurations.committed.retired.at(-1);
+    return { catalog: this.#catalog, topology, reports, lastRemoved };
   }
 }

@@ -5,13 +5,21 @@
  */
 
 import type { NodeId } from "../../raft/entry.ts";
-import type { Keyspace, Shard } from "../../state/catalog/catalog.ts";
+import {
+  hasLostMajority,
+  votesOn,
+  type Keyspace,
+  type Shard,
+} from "../../state/catalog/catalog.ts";
+import { restoreCommandOf } from "../../state/catalog/shard-words.ts";
 import type { KeyspaceHealth } from "../../store/keyspaces.ts";
+import { copiesOf } from "./copies.ts";
 import { keyspacesPhrase, nodesAre, nodesPhrase, shardsPhrase } from "./phrases.ts";
 import { mayHold, type PlacementNode } from "./placement.ts";
 import {
   hasMajority,
   isServing,
+  keptOn,
   keyspaceDetails,
   replicaOn,
   silentVoters,
@@ -78,9 +86,20 @@ function outageOf(survey: ShardSurvey, shard: Shard): string | null {
   if (2 * silent.length < shard.voters.length) return "no leader";
   const down = silent.filter((id) => nodeIn(survey.topology, id) && !survey.reports.has(id));
   const lost = silent.filter((id) => !down.includes(id));
-  return 2 * lost.length < shard.voters.length
-    ? `no majority, because ${nodesAre(down, "down")}`
-    : `no majority, because the replicas of ${nodesPhrase(lost)} are lost or damaged; see kv keyspace restore`;
+  if (2 * lost.length < shard.voters.length)
+    return `no majority, because ${nodesAre(down, "down")}`;
+  const kept = lost.filter((id) => !votesOn(shard, id) && keptOn(survey, shard, id));
+  const state = kept.length > 0 ? "no longer belong to it" : "are lost or damaged";
+  const remedy = restoreFromNewest(survey, shard) ?? "see kv keyspace restore";
+  return `no majority, because the replicas of ${nodesPhrase(lost)} ${state}; ${remedy}`;
+}
+
+/** Null if no node that answers has a copy, or if the cluster does not count the shard as lost yet. */
+function restoreFromNewest(survey: ShardSurvey, shard: Shard): string | null {
+  const [newest] = copiesOf(survey, shard);
+  if (newest === undefined || !hasLostMajority(shard)) return null;
+  const command = `${restoreCommandOf(survey.catalog, shard, newest.node)} --force`;
+  return `of the nodes that answer, node ${newest.node} has the newest copy: keep its group-${shard.group}, and run ${command}`;
 }
 
 /** A replica that only takes the place of a working one is no problem. */

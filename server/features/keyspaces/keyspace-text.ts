@@ -1,5 +1,6 @@
 /** Keyspaces and plans as the commands print them. */
 
+import { lastEntryText } from "../../state/catalog/last-entry.ts";
 import { byteSizeText } from "../../store/format/byte-size.ts";
 import { counted } from "../../store/format/counted.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
@@ -64,11 +65,18 @@ export function keyspacesReply(keyspaces: readonly KeyspaceInfo[]): ReplyForms {
 
 const sizeOf = (bytes: number | null): string => (bytes === null ? "" : byteSizeText(bytes));
 
-function replicaLine({ node, zone, role, isWanted, lag, bytes }: ReplicaInfo): string {
+function lastEntryOf({ lastIndex: index, lastTerm: term = 0 }: ReplicaInfo): string | null {
+  if (index === undefined) return null;
+  return index === 0 ? "no entries" : `last ${lastEntryText({ index, term })}`;
+}
+
+function replicaLine(replica: ReplicaInfo): string {
+  const { node, zone, role, isWanted, lag, bytes } = replica;
   const parts = [
     ...[role, ...(isWanted ? [] : ["leaving"]), ...(zone === null ? [] : [`zone ${zone}`])],
     ...(bytes === null ? [] : [byteSizeText(bytes)]),
     ...(lag === null || role === "leader" ? [] : [`lag ${lag}`]),
+    ...[lastEntryOf(replica) ?? []].flat(),
   ];
   return renderLine(`  node ${node}: ${parts.join(", ")}`);
 }
@@ -91,8 +99,11 @@ function oneOfShards(info: ShardInfo, quota: number | null): string {
   const led = leader === null ? "no leader" : `${figures.join(", ")}, leader ${leader}`;
   const nodes = nodesPhrase(replicas.map(({ node }) => node));
   const odd = replicas.filter(
-    ({ role, isWanted, lag }) =>
-      !isWanted || !["leader", "follower"].includes(role) || (lag ?? 0) > usualLagMax,
+    ({ role, isWanted, lag, lastIndex }) =>
+      !isWanted ||
+      lastIndex !== undefined ||
+      !["leader", "follower"].includes(role) ||
+      (lag ?? 0) > usualLagMax,
   );
   const head = `shard ${shard} (group-${group}): ${hasMajority ? led : "no majority"}, on ${nodes}`;
   return [head, ...odd.map(replicaLine)].join("\n");
@@ -105,6 +116,7 @@ const usualLagMax = 1_000;
 export function detailsReply(details: KeyspaceDetails, shardKey?: string): ReplyForms {
   const { maxBytes, shardCount = 1, shardDepth, shards } = details;
   const quota = maxBytes && Math.floor(maxBytes / shardCount);
+  const hasLast = shards.some(({ replicas }) => replicas.some((each) => lastEntryOf(each)));
   const table = () => ({
     header: [
       "shard",
@@ -115,12 +127,17 @@ export function detailsReply(details: KeyspaceDetails, shardKey?: string): Reply
       "size",
       "quota",
       ...(shardCount > 1 ? ["keys"] : []),
+      ...(hasLast ? ["log"] : []),
     ],
     rows: shards.flatMap(({ shard, keys, replicas }) =>
-      replicas.map(({ node, zone, role, lag, bytes }) => [
-        ...[`${shard}`, `${node}`, renderLine(zone ?? ""), role, `${lag ?? ""}`],
-        ...[sizeOf(bytes), sizeOf(quota), ...(shardCount > 1 ? [`${keys ?? ""}`] : [])],
-      ]),
+      replicas.map((replica) => {
+        const { node, zone, role, lag, bytes } = replica;
+        return [
+          ...[`${shard}`, `${node}`, renderLine(zone ?? ""), role, `${lag ?? ""}`],
+          ...[sizeOf(bytes), sizeOf(quota), ...(shardCount > 1 ? [`${keys ?? ""}`] : [])],
+          ...(hasLast ? [lastEntryOf(replica) ?? ""] : []),
+        ];
+      }),
     ),
   });
   const lines = shards.flatMap((each) =>

@@ -63,7 +63,7 @@ export async function untilMoved(
       if (unchanged % patience === 0) tell?.(line);
       lastLine = line;
     }
-    await pause(store.signalAfter(askEveryMs));
+    await untilAborted(store.signalAfter(askEveryMs));
   }
 }
 
@@ -83,5 +83,5 @@ function obstacleOfAll(moves: readonly PendingMove[]): string | null {
   return parts.join("; ");
 }
 
-const pause = (over: AbortSignal): Promise<unknown> =>
+export const untilAborted = (over: AbortSignal): Promise<unknown> =>
   new Promise((resolve) => over.addEventListener("abort", resolve, { once: true }));

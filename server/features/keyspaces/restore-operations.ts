@@ -10,7 +10,7 @@ import { must } from "../../raft/assert.ts";
 import { shardsMax } from "../../state/catalog/catalog.ts";
 import { restoredShardJson, type RestoredShard } from "../../store/backup.ts";
 import type { CommandStore } from "../../store/command-store.ts";
-import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
+import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
 import {
   countField,
   documented,
@@ -21,10 +21,12 @@ import {
   type ValuesOf,
 } from "../../store/field.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
+import { waitsForOldNodes } from "./copies.ts";
 import { defaultReplicas } from "./decisions.ts";
 import { listKeyspaces, nameField, settingFields, shardFields } from "./operations.ts";
 import { nodesPhrase, shardsPhrase } from "./phrases.ts";
-import { isIntact } from "./restoring.ts";
+import { untilAborted } from "./progress.ts";
+import { isIntact, nothingToRestore } from "./restoring.ts";
 
 export const uploadPieceBytesMax = 1 << 20;
 /** A node answers when it has copied all data. */
@@ -72,13 +74,24 @@ const restoreKeyspace = operation({
       upload: optionalField(uploadField, "The upload on this node that has the data."),
       fromNode: optionalField(nodeIdField, "The node whose replica has the data."),
       force: optionalField(v.boolean(), "Replace a shard that has lost most of its replicas."),
+      acceptLoss: optionalField(
+        v.boolean(),
+        "Also if a node has a newer copy than the source, or one that cannot be compared.",
+      ),
+      oldNodesStopped: optionalField(
+        v.boolean(),
+        "The removed nodes that had replicas are stopped, so they cannot serve the old shard.",
+      ),
       dryRun: optionalField(v.boolean(), "Only check whether this node could restore it."),
+      revision: optionalField(natural, "With `dryRun`: the last entry of the backup, to compare."),
       ...settingFields,
       ...shardFields,
     },
   },
   answer: plainKind("The restored shard.", restoredShardJson),
-  errors: { 409: "The keyspace must not be replaced, or the source has no data." },
+  errors: {
+    409: "The keyspace must not be replaced, or the source has no data or is not the newest copy. With `Retry-After`: removed nodes may serve it until then.",
+  },
   async run({ operations }, asked) {
     const { name, shard = 0, upload = null, fromNode = null, force, dryRun } = asked;
     const { replicas = defaultReplicas, maxBytes = null, zones = null } = asked;
@@ -88,6 +101,9 @@ const restoreKeyspace = operation({
     return operations.restoreKeyspace({
       ...{ name, shard, upload, fromNode, settings: { replicas, maxBytes, zones } },
       ...{ isForced: force === true, isDryRun: dryRun === true },
+      acceptsLoss: asked.acceptLoss === true,
+      areOldNodesStopped: asked.oldNodesStopped === true,
+      backupRevision: asked.revision,
       ...(shards > 1 && { layout: { shards, depth } }),
     });
   },
@@ -98,17 +114,53 @@ const commandFields = {
   shard: v.optional(shardField),
   fromNode: v.optional(nodeIdField),
   force: v.optional(v.boolean()),
+  acceptLoss: v.optional(v.boolean()),
+  oldNodesStopped: v.optional(v.boolean()),
 };
 
 export type RestoreValues = ValuesOf<typeof commandFields>;
 
 export function sendRestore(
   store: Pick<CommandStore, "send">,
-  values: RestoreValues & { readonly upload?: string; readonly dryRun?: boolean },
+  values: RestoreValues & {
+    readonly upload?: string;
+    readonly dryRun?: boolean;
+    readonly revision?: number;
+  },
   signal?: AbortSignal,
 ) {
   const waitMs = values.dryRun === true ? 0 : restoreMsMax;
   return sendOperation(store, restoreKeyspace, values, { signal, waitMs });
+}
+
+/** A node may restart or learn more meanwhile, so a command does not simply wait for the time that it was told. */
+const askAgainMs = 2_000;
+const tellEverySeconds = 60;
+
+export interface RestoreWait {
+  readonly store: Pick<CommandStore, "signalAfter">;
+  readonly signal?: AbortSignal | undefined;
+  readonly tell?: ((line: string) => void) | undefined;
+}
+
+/** Repeats `attempt` for as long as removed nodes may still serve the shard. */
+export async function afterOldNodes<T>(
+  { store, signal, tell }: RestoreWait,
+  attempt: (isRepeated: boolean) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  let toldSeconds = Infinity;
+  for (let isRepeated = false; ; isRepeated = true) {
+    const sent = await attempt(isRepeated);
+    if (sent.ok || !waitsForOldNodes(sent)) return sent;
+    const seconds = sent.retryAfterSeconds ?? 0;
+    if (toldSeconds - seconds >= tellEverySeconds) {
+      tell?.(`waiting: ${sent.detail}`);
+      toldSeconds = seconds;
+    }
+    const over = AbortSignal.any([store.signalAfter(askAgainMs), ...(signal ? [signal] : [])]);
+    if (!over.aborted) await untilAborted(over);
+    if (signal?.aborted) return { ...sent, code: "timeout", detail: `interrupted; ${sent.detail}` };
+  }
 }
 
 /**
@@ -130,13 +182,14 @@ export async function restoreEach(
   for (let shard = untried.shift(); shard !== undefined; shard = untried.shift()) {
     const sent = await restore(shard);
     if (sent.ok) restored.push(sent.answer);
-    else if (isIntact(sent)) intact ??= sent;
+    // A shard whose nodes are down is more likely to be the one that the operator means.
+    else if (isIntact(sent)) intact = intact === undefined || isHealthy(intact) ? sent : intact;
     else failed.set(shard, sent);
     if (!sent.ok && sent.code !== "conflict") break;
   }
   const [last] = [...failed.values()].slice(-1);
   const done = restored.map(({ shard }) => shard);
-  if (done.length === 0) return must(last ?? intact ?? null, "each shard has failed");
+  if (done.length === 0) return last ?? ofAllShards(must(intact ?? null, "each shard has failed"));
   if (last === undefined)
     return reply(restored.map((each) => restoredText(each, shardCount)).join("\n"), {
       shards: restored,
@@ -145,6 +198,17 @@ export async function restoreEach(
   const detail = `restored ${shardsPhrase(done)}, but not ${shardsPhrase([...failed.keys()])}: ${last.detail}`;
   const rest = untried.length === 0 ? "" : `; not tried: ${shardsPhrase(untried)}`;
   return { ...failure, detail: detail + rest };
+}
+
+const isHealthy = ({ detail }: Failure): boolean => detail.includes(nothingToRestore);
+
+function ofAllShards(intact: Failure): Failure {
+  if (!isHealthy(intact)) return intact;
+  const advice = intact.detail.slice(intact.detail.indexOf(nothingToRestore));
+  return {
+    ...intact,
+    detail: `the keyspace exists, and no shard of it is missing or lost; ${advice}`,
+  };
 }
 
 function restoredText(answer: RestoredShard, shardCount: number): string {
@@ -170,9 +234,12 @@ const restoreCommand = ownCommand({
     shard: "The shard to restore (default: each one that is missing or lost)",
     fromNode: "Take the data from the replica on this node",
     force: "Replace a shard that has lost most of its replicas",
+    acceptLoss: "Restore even if a node has a newer copy, or one that cannot be compared",
+    oldNodesStopped: "The removed nodes are stopped: do not wait ten minutes for that",
   },
   isWrite: true,
-  async run(store, values, signal) {
+  hasProgress: true,
+  async run(store, values, signal, tell) {
     if (values.fromNode === undefined)
       return badRequest(
         "a restore needs a source; add --from-node ID, or in a shell --file BACKUP",
@@ -182,7 +249,9 @@ const restoreCommand = ownCommand({
     const { shardCount = 1 } =
       listed.answer.keyspaces.find(({ name }) => name === values.name) ?? {};
     return restoreEach({ ...values, shardCount }, (shard) =>
-      sendRestore(store, { ...values, shard }, signal),
+      afterOldNodes({ store, signal, tell }, () =>
+        sendRestore(store, { ...values, shard }, signal),
+      ),
     );
   },
 });

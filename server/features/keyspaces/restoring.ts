@@ -8,6 +8,8 @@
  * | is *lost* | most of its voters were removed, or have lost their directories | a backup or a replica, and `force` |
  * | does not exist | its keyspace was deleted | a backup |
  *
+ * `copies.ts` has the checks that need the reports of the nodes.
+ *
  * Shards are restored one by one. The first shard of a deleted keyspace creates all the others, as missing ones.
  */
 
@@ -26,6 +28,7 @@ import {
   type Shard,
   type ShardStart,
 } from "../../state/catalog/catalog.ts";
+import { subjectOfShard } from "../../state/catalog/shard-words.ts";
 import type { RestoreRequest } from "../../store/backup.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import { keyspaceNamed } from "./catalog-views.ts";
@@ -50,9 +53,8 @@ export const intactShard = (detail: string): Failure => ({
 export const isIntact = ({ code, field }: Failure): boolean =>
   code === "conflict" && field === "shard";
 
-/** Such as `keyspace mail`, or `shard 2 of keyspace shop`. */
-export const restoredSubject = ({ name, shardDepth }: Keyspace, { number }: Shard): string =>
-  shardDepth === undefined ? `keyspace ${name}` : `shard ${number} of keyspace ${name}`;
+/** Ends the failure for a shard whose replicas all run. */
+export const nothingToRestore = "nothing to restore";
 
 /** Why the keys of the backup would lie on the wrong shards. */
 function layoutObstacle(
@@ -67,11 +69,17 @@ function layoutObstacle(
   );
 }
 
+export interface RestoringCluster {
+  readonly clusterId: string;
+  /** The voters of the shard whose replicas do not run. */
+  readonly silentIn: (shard: Shard) => readonly NodeId[];
+}
+
 /** The shard that the request replaces, or why it must not. */
 export function replacedShard(
   catalog: Catalog,
   asked: RestoreRequest,
-  clusterId: string,
+  { clusterId, silentIn }: RestoringCluster,
 ): Result<{ readonly old: ReplacedShard }> {
   const { name, isForced } = asked;
   const named = keyspaceNamed(catalog, { clusterId }, name);
@@ -104,34 +112,41 @@ export function replacedShard(
   );
   const isAlive =
     left.length > shard.voters.length / 2 || mayStillCommit({ ...shard, replicas: others });
-  if (shard.founders === null) return notLost(asked, old, shard.wanted);
-  if (isAlive) return notLost(asked, old, left);
+  if (shard.founders === null) return notLost(asked, old, { left: shard.wanted, silent: [] });
+  if (isAlive) return notLost(asked, old, { left, silent: silentIn(shard) });
   if (isForced) return { ok: true, old };
   return restoreConflict(
-    `${restoredSubject(keyspace, shard)} has lost most of its replicas; a restore deletes the others, and loses for good ` +
+    `${subjectOfShard(catalog, shard)} has lost most of its replicas; a restore deletes the others, and loses for good ` +
       "all writes that its source lacks; add --force to do so",
   );
 }
 
-/** `left` are the nodes that have a replica. The advice never deletes the source. */
+/** `left` are the nodes that have a replica. The advice concerns only replicas that do not run, and deletes none. */
 function notLost(
   { fromNode }: RestoreRequest,
   { keyspace, shard }: NonNullable<ReplacedShard>,
-  left: readonly NodeId[],
+  { left, silent }: { readonly left: readonly NodeId[]; readonly silent: readonly NodeId[] },
 ): Failure {
-  const others = left.filter((id) => id !== fromNode);
-  const parts = [
-    `${restoredSubject(keyspace, shard)} exists, and most of its replicas are left (${nodesPhrase(left)})`,
-  ];
-  if (fromNode === null)
-    parts.push(`to replace its data, delete ${keyspace.shardDepth ? "the keyspace" : "it"} first`);
-  if (others.length > 0) {
-    parts.push(
-      `if it is lost for good on ${nodesPhrase(others)}, use kv member remove --force, ` +
-        `or delete the directory group-${shard.group} there`,
-    );
+  const { name, shardDepth } = keyspace;
+  const subject = subjectOfShard({ keyspaces: [keyspace] }, shard);
+  const ofBackup =
+    fromNode === null
+      ? `; to read the backup, restore it under another name with --from-keyspace ${name}; ` +
+        `to lose all present data of the keyspace for good, delete it first`
+      : "";
+  if (silent.length === 0 || 2 * silent.length < shard.voters.length) {
+    const state =
+      shardDepth === undefined
+        ? `keyspace ${name} exists, and no shard of it is missing or lost`
+        : `${subject} exists, and is neither missing nor lost`;
+    return intactShard(`${state}; ${nothingToRestore}${ofBackup}`);
   }
-  return intactShard(parts.join("; "));
+  const stopped = nodesPhrase(left.filter((id) => silent.includes(id)));
+  return intactShard(
+    `${subject} exists, and most of its replicas are left (${nodesPhrase(left)}), but do not run on ${stopped}; ` +
+      "start the nodes that are down; if a machine is lost for good, use kv member remove --force; " +
+      `if kv health calls a group-${shard.group} damaged, move it out of the data directory, and keep it`,
+  );
 }
 
 /** A directory that has the data of a shard, and is the only voter of its new group. */

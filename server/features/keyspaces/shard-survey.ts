@@ -1,14 +1,20 @@
 /** The state of each shard, from the catalog and from what the nodes report about their replicas. */
 
 import type { NodeId } from "../../raft/entry.ts";
-import type { ReplicaReport, ReplicasReport } from "../../replica/shards/replica-report.ts";
+import type {
+  KeptReport,
+  ReplicaReport,
+  ReplicasReport,
+} from "../../replica/shards/replica-report.ts";
 import {
+  hasLostMajority,
   shardsOf,
   votesOn,
   type Catalog,
   type Keyspace,
   type Shard,
 } from "../../state/catalog/catalog.ts";
+import type { LastEntry } from "../../state/catalog/last-entry.ts";
 import type {
   KeyspaceDetails,
   PendingLeader,
@@ -33,6 +39,8 @@ export interface ShardSurvey {
   readonly topology: Topology;
   /** A node without a report counts as down. */
   readonly reports: ReadonlyMap<NodeId, ReplicasReport>;
+  /** The directory of a node that the cluster has removed last, if there is one. */
+  readonly lastRemoved?: string | undefined;
 }
 
 export const replicaOn = (
@@ -40,6 +48,22 @@ export const replicaOn = (
   { group }: Shard,
   id: NodeId,
 ): ReplicaReport | undefined => reports.get(id)?.replicas.find((each) => each.group === group);
+
+/** A directory of the shard that does not run, or that the catalog does not name. */
+export const keptOn = (
+  { reports }: ShardSurvey,
+  { group, clusterId }: Shard,
+  id: NodeId,
+): KeptReport | undefined =>
+  reports.get(id)?.kept?.find((each) => each.group === group && each.clusterId === clusterId);
+
+/** Undefined if the node is down, has no readable log of the shard, or runs an earlier version. */
+export function lastEntryOn(survey: ShardSurvey, shard: Shard, id: NodeId): LastEntry | undefined {
+  const isMissing = shard.clusterId !== survey.topology.clusterId;
+  return (
+    keptOn(survey, shard, id)?.last ?? (isMissing ? undefined : replicaOn(survey, shard, id)?.last)
+  );
+}
 
 /** Whether the node votes for the shard, and has its newest data. */
 export function isServing(survey: ShardSurvey, shard: Shard, id: NodeId): boolean {
@@ -70,7 +94,10 @@ export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
   const place = { shard: number, group };
   if (shard.clusterId !== survey.topology.clusterId)
     return { ...place, leader: null, hasMajority: false, replicas: [] };
-  const ids = [...new Set([...wanted, ...holdersOf(shard)])].sort((a, b) => a - b);
+  const keeping = hasLostMajority(shard)
+    ? [...survey.reports.keys()].filter((id) => keptOn(survey, shard, id))
+    : [];
+  const ids = [...new Set([...wanted, ...holdersOf(shard), ...keeping])].sort((a, b) => a - b);
   const reports = new Map(ids.map((id) => [id, replicaOn(survey, shard, id)]));
   const newestTerm = Math.max(...[...reports.values()].map((each) => each?.term ?? 0));
   const [leader = null, led] =
@@ -80,12 +107,15 @@ export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
     if (led === undefined || match === undefined) return null;
     return Math.max(0, led.commitIndex - Math.max(match, start.index));
   };
+  const isServed = leader !== null && hasMajority(survey, shard);
   const replicas = ids.map((id): ReplicaInfo => {
     const { role = survey.reports.has(id) ? "absent" : "down", bytes } = reports.get(id) ?? {};
+    const last = isServed ? undefined : lastEntryOn(survey, shard, id);
     return {
       ...{ node: id, zone: nodeIn(survey.topology, id)?.zone ?? null },
       role: role === "leader" && id !== leader ? "follower" : role,
       ...{ isWanted: wanted.includes(id), lag: lagOf(id), bytes: bytes ?? null },
+      ...(last && { lastIndex: last.index, lastTerm: last.term }),
     };
   });
   const keys = led?.keys !== undefined && { keys: led.keys };

@@ -49,6 +49,10 @@ export class NodeInfo {
     return this.#options.raft.log.lastIndex;
   }
 
+  get lastLogTerm(): number {
+    return this.#options.raft.log.lastTerm;
+  }
+
   /** Entries after this one are in memory only, or are being written. */
   get stableLogIndex(): Index {
     return this.#options.raft.log.stableIndex;

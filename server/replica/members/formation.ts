@@ -76,9 +76,8 @@ function judgeByCluster(own: Judge, peer: PeerIdentity): PeerRejection | null {
     return { reason: "wrongCluster", detail };
   }
   if (own.retired?.includes(incarnation)) {
-    const detail =
-      `the data directory of node ${id} was removed from cluster ${own.clusterId} and cannot join again: ` +
-      `delete it to join as a new member (seen on node ${own.nodeId})`;
+    // Only the removed node knows whether the directory has replicas, so it adds the advice.
+    const detail = `the data directory of node ${id} was removed from cluster ${own.clusterId} and cannot join again (seen on node ${own.nodeId})`;
     return { reason: "retired", detail };
   }
   if (own.members.some((member) => member.id === id && member.incarnation === incarnation)) {

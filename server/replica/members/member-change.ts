@@ -109,7 +109,7 @@ function addLearner(before: Configuration, newcomer: Member): Changed {
   if (problem !== null) return impossible(problem);
   if (before.retired.includes(incarnation)) {
     return impossible(
-      `the data directory of node ${id} was removed and cannot join again; delete it first`,
+      `the data directory of node ${id} was removed and cannot join again; the log of that node says what to do`,
     );
   }
   const members = [...before.members, { ...newcomer, role: "learner" as const }];

@@ -2,10 +2,13 @@
 
 import * as v from "valibot";
 import { decodeJson, shaped } from "../../peer-json.ts";
+import type { LastEntry } from "../../state/catalog/last-entry.ts";
 import type { Node } from "../loop/node.ts";
 import type { Replicas, RunningReplica } from "./replicas.ts";
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+
+const lastShape = v.object({ index: count, term: count });
 
 const replicaShape = v.object({
   group: count,
@@ -18,36 +21,61 @@ const replicaShape = v.object({
   keys: v.optional(count),
   /** From a leader: the other members, each with the last index that it has. */
   matches: v.optional(v.array(v.tuple([count, count]))),
+  /** The end of its log. An earlier version leaves it out. */
+  last: v.optional(lastShape),
 });
 export type ReplicaReport = v.InferOutput<typeof replicaShape>;
 
-const replicasShape = v.object({ replicas: v.array(replicaShape), problems: v.array(v.string()) });
+/** A directory with data that does not run, or that the catalog does not name. */
+const keptShape = v.object({
+  group: count,
+  clusterId: v.string(),
+  incarnation: v.string(),
+  /** Left out if the log cannot be read. */
+  last: v.optional(lastShape),
+});
+export type KeptReport = v.InferOutput<typeof keptShape>;
+
+const replicasShape = v.object({
+  replicas: v.array(replicaShape),
+  problems: v.array(v.string()),
+  kept: v.optional(v.array(keptShape)),
+  /** See `RemovalAge`. */
+  removal: v.optional(v.object({ incarnation: v.string(), ageMs: count })),
+});
 export type ReplicasReport = v.InferOutput<typeof replicasShape>;
 
 /** These keep a report below `reportBytesMax`. The log of the node has all problems. */
-const [problemsMax, problemLengthMax] = [8, 600];
+const [problemsMax, problemLengthMax, keptMax] = [8, 600, 64];
 
 export function reportOfReplicas(
-  all: Pick<Replicas<RunningReplica>, "running" | "problems" | "keyCountOf">,
+  all: Pick<Replicas<RunningReplica>, "running" | "problems" | "keyCountOf" | "kept" | "removal">,
 ): ReplicasReport {
-  const { running, problems } = all;
+  const { running, problems, kept, removal } = all;
   return {
     replicas: [...running].flatMap(([group, { node }]) => {
       const keys = all.keyCountOf(group);
       return node ? [{ ...reportOf(group, node), ...(keys !== null && { keys }) }] : [];
     }),
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
+    ...(kept.length > 0 && { kept: kept.slice(0, keptMax) }),
+    ...(removal !== null && { removal }),
   };
 }
 
 function reportOf(group: number, { configuration, info, leadership }: Node): ReplicaReport {
   const { role, term, leaderId } = leadership;
   const { commitIndex, dataBytes: bytes, isCaughtUp } = info;
-  const report = { group, role, term, isCaughtUp, bytes, commitIndex };
+  const report = { group, role, term, isCaughtUp, bytes, commitIndex, last: lastEntryOf(info) };
   if (role !== "leader") return report;
   const others = configuration.members.filter(({ id }) => id !== leaderId);
   return { ...report, matches: others.map(({ id }) => [id, info.matchIndex(id) ?? 0]) };
 }
+
+export const lastEntryOf = ({ lastLogIndex, lastLogTerm }: Node["info"]): LastEntry => ({
+  index: lastLogIndex,
+  term: lastLogTerm,
+});
 
 const carrierShape = v.object({ shards: v.optional(replicasShape) });
 

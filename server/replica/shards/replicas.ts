@@ -32,14 +32,18 @@ import {
   type Catalog,
   type Shard,
 } from "../../state/catalog/catalog.ts";
+import type { LastEntry } from "../../state/catalog/last-entry.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { NodeOptions } from "../loop/node-options.ts";
 import type { Node } from "../loop/node.ts";
 import type { FormedNode } from "../requests/status.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import type { CatalogAccess } from "./catalog-access.ts";
+import { keptAdvice } from "./kept-advice.ts";
+import { LastRemoval, type RemovalAge } from "./last-removal.ts";
 import { withFindings, type OwnReplica } from "./records.ts";
 import { ReplicaNetwork } from "./replica-network.ts";
+import { lastEntryOf, type KeptReport } from "./replica-report.ts";
 import { memberOfShard, steeringStep } from "./steering.ts";
 
 /** A replica with open files. */
@@ -93,6 +97,8 @@ export interface ReplicasOptions<Running extends RunningReplica> {
   readonly followedCluster?: () => string | null;
   /** Opens the files of a replica, and starts it. Null if it has called `halted`. */
   readonly run: (wiring: ReplicaWiring) => Running | null;
+  /** Reads the end of the log of a replica that does not run. Null if it cannot be read. Default: null. */
+  readonly readLastEntry?: (group: number) => LastEntry | null;
   /** Why the process cannot run that many replicas. Null if it can. Default: it can. */
   readonly obstacle?: (replicas: number) => string | null;
   readonly warn: (text: string) => void;
@@ -116,6 +122,10 @@ type Held<Running> =
       readonly detail: string;
       /** When it is opened again, by the monotonic clock. Default: never. */
       readonly againMs?: number;
+      /** Set if it belongs to another cluster. */
+      readonly foreignId?: string;
+      /** Set if its identity can be read. */
+      readonly kept?: () => KeptReport;
     };
 
 /** Time between two attempts at a step that has failed or had to wait. */
@@ -134,6 +144,7 @@ export class Replicas<Running extends RunningReplica> {
   readonly #unmade = new Set<number>();
   /** Texts that were logged, so that each is logged once. */
   readonly #warned = new Set<string>();
+  readonly #lastRemoval: LastRemoval;
   /** Runs only if the cluster has keyspaces. */
   #retries: Timer | null = null;
   #phase: "new" | "started" | "stopped" = "new";
@@ -142,6 +153,7 @@ export class Replicas<Running extends RunningReplica> {
 
   constructor(options: ReplicasOptions<Running>) {
     this.#options = options;
+    this.#lastRemoval = new LastRemoval(options.clock);
   }
 
   /** Starts the replicas on the disk. Call it when group 0 runs. Further calls do nothing. */
@@ -217,13 +229,38 @@ export class Replicas<Running extends RunningReplica> {
     return held?.kind === "unusable" ? held.detail : null;
   }
 
+  /** The directories with data that do not run, or that the catalog does not name. */
+  get kept(): KeptReport[] {
+    const clusterId = this.#options.cluster()?.clusterId;
+    return [...this.#held].flatMap(([group, held]) => {
+      if (held.kind === "unusable") return held.kept?.() ?? [];
+      const { incarnation } = held;
+      if (held.kind === "empty" || !clusterId || this.#isNamed(group, incarnation)) return [];
+      const { node } = held.replica;
+      return { group, clusterId, incarnation, ...(node && { last: lastEntryOf(node.info) }) };
+    });
+  }
+
+  /** Null if the cluster has never removed a node. */
+  get removal(): RemovalAge | null {
+    const committed = this.#options.cluster()?.node.configurations.committed;
+    return committed === undefined ? null : this.#lastRemoval.observe(committed);
+  }
+
+  #isNamed(group: number, incarnation: string): boolean {
+    const { catalog, self } = this.#options;
+    const shard = catalog.table.shard(group);
+    return shard !== null && recordOn(shard, self)?.incarnation === incarnation;
+  }
+
   get #followedCluster(): string | null {
     return this.#options.followedCluster?.() ?? null;
   }
 
   /**
-   * The replica of the group if it votes. Others may lack most of the data, or hear nothing more. On a standby, the replica
-   * serves when it has received data.
+   * The replica of the group if it votes. Others may lack most of the data, or hear nothing more. A directory that the catalog
+   * does not name may be an old copy, and a restore may replace it at any time. On a standby, the replica serves when it has
+   * received data.
    */
   serving(group: number): Running | null {
     const held = this.#held.get(group);
@@ -233,9 +270,8 @@ export class Replicas<Running extends RunningReplica> {
       return held.replica.node.appliedIndex > start ? held.replica : null;
     }
     const member = memberOf(held.replica.node.configuration, this.#options.self);
-    return member?.role === "voter" && member.incarnation === held.incarnation
-      ? held.replica
-      : null;
+    const votes = member?.role === "voter" && member.incarnation === held.incarnation;
+    return votes && this.#isNamed(group, held.incarnation) ? held.replica : null;
   }
 
   /** The replica of the shard if it is the best one to ask: it votes, it is wanted, and it has caught up. */
@@ -272,21 +308,23 @@ export class Replicas<Running extends RunningReplica> {
 
   /** One sentence for each directory that an operator has to look at. */
   get problems(): string[] {
-    const { catalog, directories, self } = this.#options;
+    const { catalog, cluster, directories, self: node } = this.#options;
+    const own = cluster()?.clusterId;
+    const advice = (group: number, clusterId: string, ownId: string): string => {
+      const kept = { node, group, clusterId, path: directories().pathOf(group) };
+      return keptAdvice(catalog.table.current, kept, ownId);
+    };
     const unmade = [...this.#unmade].map(
       (group) =>
         `${directories().pathOf(group)} cannot be made: free space on its disk, or close other files`,
     );
     const ofHeld = [...this.#held].flatMap(([group, held]) => {
-      if (held.kind === "unusable") return [held.detail];
-      const shard = catalog.table.shard(group);
-      const isNamed = shard !== null && recordOn(shard, self)?.incarnation === held.incarnation;
+      if (held.kind === "unusable") {
+        return own && held.foreignId ? advice(group, held.foreignId, own) : held.detail;
+      }
       const isNew = held.kind === "empty" || this.provisional.has(group);
-      if (isNamed || isNew || !this.#isRecent) return [];
-      const path = directories().pathOf(group);
-      return [
-        `${path} is unknown to the cluster, and is kept; stop the node and delete it if it is not needed`,
-      ];
+      if (!own || isNew || this.#isNamed(group, held.incarnation) || !this.#isRecent) return [];
+      return advice(group, own, own);
     });
     return [...unmade, ...ofHeld];
   }
@@ -301,6 +339,7 @@ export class Replicas<Running extends RunningReplica> {
     const { catalog, clock, directories } = this.#options;
     const cluster = this.#options.cluster();
     if (this.#phase !== "started" || cluster === null) return;
+    this.#lastRemoval.observe(cluster.node.configurations.committed);
     const hasFeature = isActive(cluster.node.configurations.committed, "keyspaces");
     // After a snapshot, the catalog changes a turn before the features do.
     if (!hasFeature && this.#held.size === 0 && catalog.table.current.shards.length === 0) return;
@@ -371,7 +410,14 @@ export class Replicas<Running extends RunningReplica> {
     }
     if (clusterId !== (this.#options.cluster()?.clusterId ?? this.#followedCluster)) {
       const detail = `${directories().pathOf(group)} belongs to cluster ${clusterId}, and is kept; see kv keyspace restore`;
-      this.#held.set(group, { kind: "unusable", incarnation: null, detail });
+      const kept = this.#closed({ group, clusterId, incarnation });
+      this.#held.set(group, {
+        kind: "unusable",
+        incarnation: null,
+        detail,
+        foreignId: clusterId,
+        kept,
+      });
       return;
     }
     const obstacle = this.#obstacleTo(group);
@@ -382,6 +428,16 @@ export class Replicas<Running extends RunningReplica> {
     const network = new ReplicaNetwork({ shared: this.#options.network, group, incarnation, node });
     replica = run({ ...this.#wiringOf(group, incarnation), clusterId, members, network });
     if (replica !== null) this.#held.set(group, { kind: "running", incarnation, replica, network });
+  }
+
+  /** The log is read when a report first needs it, because a replica that waits for room is opened again and again. */
+  #closed(directory: Omit<KeptReport, "last">): () => KeptReport {
+    let report: KeptReport | undefined;
+    const read = (): KeptReport => {
+      const last = this.#options.readLastEntry?.(directory.group);
+      return { ...directory, ...(last && { last }) };
+    };
+    return () => (report ??= read());
   }
 
   #wiringOf(group: number, incarnation: string) {
@@ -419,7 +475,11 @@ export class Replicas<Running extends RunningReplica> {
   #halt(group: number, incarnation: string, { detail, mayPass }: ReplicaHalt): void {
     this.abandon(group);
     const againMs = mayPass ? this.#options.clock.monotonicMs() + reopenMs : Infinity;
-    this.#held.set(group, { kind: "unusable", incarnation, detail, againMs });
+    const clusterId = this.#options.cluster()?.clusterId;
+    const kept = clusterId !== undefined && {
+      kept: this.#closed({ group, clusterId, incarnation }),
+    };
+    this.#held.set(group, { kind: "unusable", incarnation, detail, againMs, ...kept });
     this.#warnOnce(detail);
   }
 

@@ -139,6 +139,11 @@ export function votesOn(shard: Shard, id: NodeId): boolean {
   return record !== undefined && shard.voters.some((voter) => isSameReplica(voter, record));
 }
 
+/** Whether at most half of the reported voters have their directories. */
+export const hasLostMajority = (shard: Shard): boolean =>
+  shard.founders !== null &&
+  2 * shard.voters.filter(({ node }) => votesOn(shard, node)).length <= shard.voters.length;
+
 /** Whether the shard has had a leader, and exactly the wanted nodes vote. */
 export const isSettled = (shard: Shard): boolean =>
   shard.revision > 0 &&

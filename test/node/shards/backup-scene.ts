@@ -100,7 +100,9 @@ export async function refusalOf(command: Promise<unknown>): Promise<string> {
   return (error as StartError).message;
 }
 
-type Restoring = Partial<KeyspaceUpload["values"] & Pick<KeyspaceUpload, "file" | "source">>;
+type Restoring = Partial<
+  KeyspaceUpload["values"] & Pick<KeyspaceUpload, "file" | "source" | "tell">
+>;
 
 /** `kv keyspace restore`. Returns its text, or the code and the detail of its failure. */
 export async function restoreAt(
@@ -108,14 +110,15 @@ export async function restoreAt(
   name: string,
   given: Restoring,
 ): Promise<string> {
-  const { file, source, ...flags } = given;
-  const values = { name, shard: undefined, fromNode: undefined, force: undefined, ...flags };
+  const { file, source, tell, ...flags } = given;
+  const unset = { force: undefined, acceptLoss: undefined, oldNodesStopped: undefined };
+  const values = { name, shard: undefined, fromNode: undefined, ...unset, ...flags };
   const endpoints = [endpointOf(server)];
   const store = new RemoteStore(endpoints);
   const command = declared.commands.find((each) => each.name === "keyspace restore");
   const answer: ReplyForms | Failure | undefined = await (file === undefined
-    ? command?.run?.(store, values)
-    : restoreFromFile({ values, file, source, endpoints }));
+    ? command?.run?.(store, values, undefined, tell)
+    : restoreFromFile({ values, file, source, endpoints, tell }));
   store.close();
   return answer?.ok ? (answer.text(null) ?? "") : `${answer?.code}: ${answer?.detail}`;
 }

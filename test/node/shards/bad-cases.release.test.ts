@@ -62,7 +62,7 @@ scenario("after the forced removal of its majority, a shard waits for a restore"
   assert.is((await askKey(serverOf(3), "GET", "mail")).text, "v");
   await Promise.all(learners.map((node) => node.stop()));
   const fromThird = (force?: true) =>
-    restoreAt(serverOf(1), "mail", { fromNode: nodeId(3), force });
+    restoreAt(serverOf(1), "mail", { fromNode: nodeId(3), force, oldNodesStopped: true });
   assert.match(await fromThird(true), /^conflict: .*member remove --force/);
   for (const id of [4, 5]) assert.not.match(await type(`member remove ${id} --force`), /^error/);
   await until("health names the remedy", settleMs, async () => {

@@ -156,7 +156,10 @@ scenario("a lost directory is replaced, and a damaged or unknown one is kept", a
     writeFileSync(`${path}/hard-state`, readFileSync(`${path}/hard-state`).fill(7));
   });
   const { replicas } = scene.serverOf(3).shards;
-  assert.match(replicas.problems.join("\n"), /group-1\/hard-state is damaged.*delete \S*group-1 /);
+  assert.match(
+    replicas.problems.join("\n"),
+    /group-1\/hard-state is damaged.*keep \S*group-1, .* move it out/,
+  );
   assert.match(replicas.problems.join("\n"), /group-77\/identity is missing/);
   assert.ok((await scene.serverOf(3).store.put("other", value)).ok, "group 0 goes on");
   assert.is(incarnation(), first);

@@ -67,7 +67,7 @@ scenario("a copy is made shard by shard, and no part reaches a wrong shard", asy
   const [server, source] = [serverOf(2), "shop"];
   assert.match(
     await restoreAt(server, "shop", { file }),
-    /^conflict: shard 0 .* delete the keyspace first/,
+    /^conflict: .* no shard of it is missing or lost; .* delete it first/,
   );
   assert.match(
     await restoreAt(server, "wide", { file, source }),

@@ -27,7 +27,7 @@ function isReplaced(voters: number, left: number, fromNode: number | null): bool
   const source =
     fromNode === null ? { upload: "u", fromNode } : { upload: null, fromNode: nodeId(fromNode) };
   const asked = { name: "mail", shard: 0, ...source, settings, isForced: true, isDryRun: false };
-  return replacedShard(catalog, asked, "c").ok;
+  return replacedShard(catalog, asked, { clusterId: "c", silentIn: () => [] }).ok;
 }
 
 test("a minority is replaced, and a majority is not, even with force", () => {
