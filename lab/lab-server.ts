@@ -196,6 +196,7 @@ export class LabServer {
       ...(onBug && { onBug }),
       wallMs: () => clock.wallMs(),
       clusterId: () => clusterId,
+      responses: store.responses,
       live: () => true,
       notReady: () => store.notReady,
       jobs: { time: () => store.logTime, random: { bytes: this.#randomBytes } },

@@ -262,6 +262,7 @@ export class HttpService {
       hasAccess: (head) => this.gate.hasAccess(head),
       clock: this.#options.clock,
       admission: this.#admission,
+      responses: options.responses,
       limits,
       connectionsMax: () =>
         connectionsWithin(limits.connectionsMax, descriptors, {
@@ -325,6 +326,7 @@ export class HttpService {
       usesHttps,
       wallMs: () => this.#options.clock.wallMs(),
       jobs: { time: () => store.logTime, random: systemRandom },
+      responses: store.responses,
       page: loadConsole,
       leaderId: () => (store.isStandby ? null : (node()?.leadership.leaderId ?? null)),
       live: () => true,
@@ -391,6 +393,7 @@ export class HttpService {
       wrongTokens: this.gate.wrongTokens.total,
       certificates: this.certificates,
       admission: this.#admission,
+      responses: store.responses,
       watchers: this.#options.shared.watcherCount,
       keys: store.keyCount,
     });

@@ -2,6 +2,7 @@
 
 import type { Admission } from "../server/api/http/admission.ts";
 import type { AdmissionLimit } from "../server/api/http/admission-limit.ts";
+import type { ResponseBudget } from "../server/store/response-budget.ts";
 import type { Status } from "../server/store/store.ts";
 import type { FollowerInfo, StandbyInfo } from "../server/store/standby.ts";
 import type { Node } from "../server/replica/loop/node.ts";
@@ -31,6 +32,7 @@ export interface NodeFigures {
   readonly objects: readonly Metric[];
   readonly requests: RequestCounts;
   /** Null without an HTTP port. */
+  readonly responses: ResponseBudget;
   readonly listener: Pick<Listener, "openRequests" | "bodyBytes"> | null;
   /** Exceptions that have ended a request or a connection. */
   readonly bugs: number;
@@ -60,6 +62,25 @@ export interface NodeFigures {
 }
 
 const roles = ["leader", "follower", "candidate", "learner"] as const;
+
+const responseMetrics = (responses: ResponseBudget): Metric[] => [
+  gauge("kv_response_bytes", "Memory of responses that are not sent yet.", responses.bytes),
+  gauge(
+    "kv_response_waiters",
+    "Reads and watchers that wait for memory for their response.",
+    responses.waitingCount,
+  ),
+  counter(
+    "kv_response_rejections_total",
+    "Requests that were rejected because the memory for responses was full.",
+    responses.rejectedTotal,
+  ),
+  counter(
+    "kv_response_disconnects_total",
+    "Unread responses that were ended to free memory.",
+    responses.cutOffTotal,
+  ),
+];
 
 export function nodeMetrics(figures: NodeFigures): string {
   const { admission, listener, requests } = figures;
@@ -101,6 +122,7 @@ export function nodeMetrics(figures: NodeFigures): string {
     ...figures.shards,
     ...answered,
     ...admissionMetrics(admission),
+    ...responseMetrics(figures.responses),
     counter(
       "kv_wrong_tokens_total",
       "Requests with a token that is not valid.",

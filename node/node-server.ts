@@ -118,7 +118,7 @@ export class NodeServer {
       },
     });
     const context: NodeContext = {
-      shared: new SharedResources(config.limits),
+      shared: new SharedResources(config.limits, clock),
       ...{ clock, config, failed, hooks: this.#hooks, log: this.log },
       directory: () => this.#directory,
     };
@@ -155,6 +155,7 @@ export class NodeServer {
       ...{ self: config.nodeId, version, limits: config.limits, clock, random: systemRandom },
       otherLimits: { ...shownHttp1Limits(limits), ...admissionLimits, ...programLimits },
       onBug: bugs.report,
+      responses: context.shared.responses,
       standbyFailure: () => this.#following.failure,
     };
     this.store = new PromptStore(

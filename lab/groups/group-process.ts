@@ -96,7 +96,6 @@ export class GroupProcess {
     this.life = life;
     this.#hardware = hardware;
     this.#world = world;
-    this.#shared = new SharedResources(world.options.limits);
     this.random = {
       fraction: () => random.float(),
       bytes: (count) => Uint8Array.from({ length: count }, () => random.below(256)),
@@ -104,6 +103,7 @@ export class GroupProcess {
     const clock = hardware.clock.port(life.enter);
     const network = this.#network();
     const table = new CatalogTable(() => this.replicas.follow());
+    this.#shared = new SharedResources(world.options.limits, clock);
     this.clock = clock;
     this.network = network;
     this.limits = world.options.limits;
@@ -314,6 +314,7 @@ export class GroupProcess {
     });
     const ofStore: NodeStoreOptions = {
       ...{ self, version: "", limits, clock, plan: [], random: this.random, failed: life.fatal },
+      responses: shared.responses,
       identityOf: (peer) => wiring.network.identityOf(peer),
       emptyRevision: () => wiring.emptyRevision?.() ?? 0,
     };

@@ -87,6 +87,7 @@ export function queueLimits(bytes: number): Partial<Limits> {
   return {
     pendingWriteBytesMax: share(defaultLimits.pendingWriteBytesMax),
     uncommittedBytesMax: share(defaultLimits.uncommittedBytesMax),
+    responseBytesMax: share(defaultLimits.responseBytesMax),
     inflightBytesMax: Math.max(defaultLimits.appendBytesMax, share(defaultLimits.inflightBytesMax)),
   };
 }

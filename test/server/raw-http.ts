@@ -20,6 +20,8 @@ import { notStandby } from "../../server/store/standby.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { noKeyspaces } from "../../server/store/keyspaces.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
+import { defaultLimits } from "../../server/limits.ts";
+import { ResponseBudget } from "../../server/store/response-budget.ts";
 import { MapStore } from "./map-store.ts";
 import { untilHolds } from "./until-holds.ts";
 
@@ -99,6 +101,7 @@ export function optionsOf(store: MapStore, options: Partial<HttpOptions> = {}): 
     version: "1.2.3",
     wallMs: () => store.timeMs,
     jobs: { time: () => ({ ms: store.timeMs, isRecent: true }), random: systemRandom },
+    responses: new ResponseBudget(defaultLimits, systemClock),
     page: async () => testPage,
     hosts: new Set(["localhost", "127.0.0.1"]),
     origins: new Set(["https://friend.example"]),
@@ -135,6 +138,7 @@ export function listenOptions(store: MapStore, options: ServeOptions = {}): List
     hostname: "127.0.0.1",
     port,
     clock: systemClock,
+    responses: given.responses,
     limits,
     ...(admission === undefined ? {} : { admission }),
   };

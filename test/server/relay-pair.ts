@@ -2,6 +2,7 @@
 
 import { SimClock } from "../../lab/world/clock.ts";
 import { SimTime } from "../../lab/world/time.ts";
+import { defaultLimits } from "../../server/limits.ts";
 import type { PeerMessage } from "../../server/peer-message.ts";
 import type { Network } from "../../server/ports.ts";
 import { assert } from "../../server/raft/assert.ts";
@@ -11,6 +12,7 @@ import { decodePeerMessage, PeerEncoder } from "../../server/replica/peers/peer-
 import type { RelayLimits } from "../../server/replica/relay/relay-limits.ts";
 import { Relay, type RelayedRequest, type RelayResult } from "../../server/replica/relay/relay.ts";
 import type { ExecuteRelayed } from "../../server/replica/relay/relayed.ts";
+import { ResponseBudget } from "../../server/store/response-budget.ts";
 import { Random } from "../raft/random.ts";
 
 /** The delay of each copy of a message: none if it is lost. "full": the outbox refuses it. */
@@ -33,6 +35,7 @@ const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resol
 export class RelayEnd {
   readonly id: NodeId;
   relay: Relay;
+  responses!: ResponseBudget;
   execute: ExecuteRelayed = () => null;
   /** While it is frozen, the node runs no timers, and messages to it wait. */
   #frozen: (() => void)[] | null = null;
@@ -88,7 +91,9 @@ export class RelayEnd {
         this.timers++;
         return start(ms, run);
       };
+    this.responses = new ResponseBudget(defaultLimits, clock);
     return new Relay({
+      responses: this.responses,
       clock: {
         ...clock,
         after: counted((ms, run) => clock.after(ms, run)),

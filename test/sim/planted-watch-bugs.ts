@@ -144,7 +144,7 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   {
     name: "watch: what stood there before is never told",
     file: watcher,
-    find: "const before = this.wantsBefore && revisionsBefore !== null ? this.#rowBefore(change) : null;",
+    find: "const before = this.#rowBefore(change);",
     replace: "const before = null;",
   },
   {

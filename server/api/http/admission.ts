@@ -56,11 +56,22 @@ export function laneOf({ method, target }: Asked, isData: boolean): Lane | null 
 
 /**
  * Whether the delay of a request says how long the queue is. Local reads do not wait in the queue, and
- * listings are slow without one, so reads with parameters are not measured.
+ * listings are slow without one, so reads with parameters are not measured. A large response may have waited for memory.
  */
-function isMeasured({ target }: Asked, lane: Lane, status: number): boolean {
+function isMeasured({ target }: Asked, { lane, status, isLarge }: EndedRequest): boolean {
+  if (isLarge) return false;
   if (lane === "write") return status < 300;
   return (status < 400 || status === 404) && !target.includes("?");
+}
+
+interface EndedRequest {
+  readonly lane: Lane;
+  readonly status: number;
+  /** Its response is not small. */
+  readonly isLarge: boolean;
+  readonly nowMs: number;
+  /** The time since the request was complete. */
+  readonly ms: number;
 }
 
 /** Tells which paths are those of data. */
@@ -158,13 +169,10 @@ export class Admission {
   }
 
   /** A request has ended for which `limit.began` was called. */
-  ended(
-    limit: AdmissionLimit,
-    asked: Asked,
-    { lane, status, nowMs, ms }: { lane: Lane; status: number; nowMs: number; ms: number },
-  ) {
+  ended(limit: AdmissionLimit, asked: Asked, request: EndedRequest) {
+    const { nowMs, ms } = request;
     this.#pace.answered(nowMs);
-    limit.ended(nowMs, isMeasured(asked, lane, status) ? ms : null);
+    limit.ended(nowMs, isMeasured(asked, request) ? ms : null);
   }
 }
 

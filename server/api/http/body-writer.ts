@@ -23,9 +23,9 @@ export class BodyWriter {
 
   /**
    * Resolves when the whole body is written, or the writer is cancelled. Rejects if the source fails. At most about
-   * `waitingBytesMax` bytes wait for the client.
+   * `waitingBytesMax` bytes wait for the client. `wrote` is called after each part.
    */
-  async write(waitingBytesMax: number): Promise<void> {
+  async write(waitingBytesMax: number, wrote: () => void): Promise<void> {
     const source = this.#source;
     const isChunked = this.#framing === "chunks";
     const over = (): void => {
@@ -39,6 +39,7 @@ export class BodyWriter {
         // An empty chunk would end the body.
         if (part.value.byteLength === 0) continue;
         this.#target.write(isChunked ? encodeBodyChunk(part.value) : part.value);
+        wrote();
         if (this.#target.waitingBytes > waitingBytesMax) await this.#drain();
       }
     } catch (error) {

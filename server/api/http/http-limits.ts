@@ -27,8 +27,6 @@ const defaults = {
   readingBytesMax: 64 << 20,
   /** Maximum bytes of a streamed answer that wait for a slow client. */
   streamWaitingBytesMax: 256 << 10,
-  /** If more bytes of answers wait on one HTTP/2 connection, its new requests are rejected. */
-  answersWaitingBytesMax: 64 << 20,
   /** Maximum input that is discarded after the last answer, so that a client that still sends can read the answer. */
   lingerBytesMax: 32 << 20,
   /** Time between two checks of the timeouts. The timeouts below are multiples of it. */

@@ -17,7 +17,7 @@ import type { ConnectionServices, HttpConnection } from "./connection.ts";
 import { parseHttp2Head } from "./http2-head.ts";
 import { Http2Progress } from "./http2-progress.ts";
 import { Http2Stream } from "./http2-stream.ts";
-import { malformedRequest, noPlace, unreadAnswers } from "./rejections.ts";
+import { malformedRequest, noPlace } from "./rejections.ts";
 
 const endStreamFlag = 1;
 
@@ -46,8 +46,6 @@ export class Http2Connection implements SocketEvents, HttpConnection {
   readonly #session: ServerHttp2Session;
   readonly #requests = new Set<Http2Stream>();
   readonly #progress = new Http2Progress();
-  /** Bytes of answers that wait for the client. */
-  #answerBytes = 0;
   /** Sweeps since the last request began. */
   #sweeps = 0;
   /** Sweeps since the client last took something from the socket. */
@@ -109,23 +107,20 @@ export class Http2Connection implements SocketEvents, HttpConnection {
     const isStranger = head === null || services.isStranger(head);
     // The module limits the open streams. Requests whose stream the client has reset count until they are answered.
     const isFull = this.#requests.size >= 2 * services.limits.streamsMax;
-    const isUnread = this.#answerBytes > services.limits.answersWaitingBytesMax;
-    const hasPlace = !isFull && !isUnread && services.takesRequest(isStranger);
+    const hasPlace = !isFull && services.takesRequest(isStranger);
     const ended = (over: Http2Stream): void => {
       this.#requests.delete(over);
       if (hasPlace) services.requestEnded(isStranger);
     };
-    const channel = new Http2Stream(head, { stream, services, socket, holds: this.#holds, ended });
+    const channel = new Http2Stream(head, { stream, services, socket, ended });
     const { request } = channel;
     this.#requests.add(channel);
     this.#sweeps = 0;
-    if (!hasPlace) request.reject(isUnread ? unreadAnswers : tooMany);
+    if (!hasPlace) request.reject(tooMany);
     else if (parsed.ok) request.begin(null);
     else request.reject(malformedRequest(parsed.detail, parsed.status));
     if (services.isDraining) this.drain();
   }
-
-  readonly #holds = (bytes: number): number => (this.#answerBytes += bytes);
 
   get isIdle(): boolean {
     return this.#requests.size === 0 && this.#socket.waitingBytes === 0;

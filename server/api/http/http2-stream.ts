@@ -13,23 +13,17 @@ export interface Http2StreamOptions {
   readonly stream: ServerHttp2Stream;
   readonly services: ConnectionServices;
   readonly socket: Pick<StreamSocket, "remote">;
-  /** Adds to the bytes of answers that wait on the connection, and returns their sum. */
-  readonly holds: (bytes: number) => number;
   /** Called once, when the stream is closed and the routes have answered. */
   readonly ended: (stream: Http2Stream) => void;
 }
 
 const lineEnd = /[\r\n]/;
-/** Requests that begin together all pass `answersWaitingBytesMax`. Their answers may exceed it by this factor. */
-const crowdedFactor = 4;
 
 export class Http2Stream implements Channel {
   readonly isShared = true;
   readonly request: HttpRequest;
   readonly #options: Http2StreamOptions;
   readonly #stream: ServerHttp2Stream;
-  /** Null after the end of the request. */
-  #answerBytes: number | null = 0;
   /** The stream itself cannot tell: that of a HEAD counts as finished from its start. */
   #isWritten = false;
   /** Input on which the answer does not depend. */
@@ -45,10 +39,7 @@ export class Http2Stream implements Channel {
     this.request = request;
     stream.on("error", () => {});
     stream.on("close", () => request.closed());
-    stream.on("drain", () => {
-      this.#hold(stream.writableLength);
-      request.drained();
-    });
+    stream.on("drain", () => request.drained());
     stream.on("data", (chunk: Buffer) => this.#received(chunk));
     // A stream that the client has reset ends too, though its body is incomplete.
     stream.on("end", () => this.#isOpen && request.receive(null));
@@ -68,17 +59,6 @@ export class Http2Stream implements Channel {
 
   get waitingBytes(): number {
     return this.#stream.writableLength;
-  }
-
-  get isCrowded(): boolean {
-    const { holds, services } = this.#options;
-    return holds(0) > crowdedFactor * services.limits.answersWaitingBytesMax;
-  }
-
-  #hold(bytes: number): void {
-    if (this.#answerBytes === null) return;
-    this.#options.holds(bytes - this.#answerBytes);
-    this.#answerBytes = bytes;
   }
 
   #received(chunk: Buffer): void {
@@ -117,15 +97,12 @@ export class Http2Stream implements Channel {
     stream.respond(headers, { endStream: isEmpty });
     if (isEmpty) return null;
     if (body instanceof ReadableStream) return new BodyWriter(this, body, "length");
-    this.#hold(bytes);
     stream.end(body);
     return null;
   }
 
   write(bytes: Uint8Array): void {
-    if (!this.#isOpen) return;
-    this.#stream.write(bytes);
-    this.#hold(this.#stream.writableLength);
+    if (this.#isOpen) this.#stream.write(bytes);
   }
 
   written(): void {
@@ -139,8 +116,6 @@ export class Http2Stream implements Channel {
   }
 
   over(): void {
-    this.#hold(0);
-    this.#answerBytes = null;
     this.#options.ended(this);
   }
 

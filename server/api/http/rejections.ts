@@ -39,7 +39,3 @@ export const lateRequest = (limitMs: number): HttpAnswer =>
 /** The server has no place for a connection, or for a request on a connection of HTTP/2. */
 export const noPlace = (detail: string): HttpAnswer =>
   problemAnswer({ ok: false, code: "overloaded", detail }, { write: true, status: 503 });
-
-export const unreadAnswers = noPlace(
-  "too many answers wait on this connection; read them, and retry",
-);

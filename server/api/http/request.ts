@@ -9,9 +9,9 @@
  *                        +---------------------------------------------+
  *                          malformed, late, or rejected for overload
  *
- * A request holds memory for its body, a place in its lane (`admission.ts`), and the source of a streamed answer. It
- * returns each of them once, however it ends. A request that the routes execute holds them until the routes have answered,
- * even if its client has left.
+ * A request holds memory for its body, a place in its lane (`admission.ts`), the source of a streamed answer, and a part
+ * of the budget of responses. It returns each of them once, however it ends. A request that the routes execute holds them
+ * until the routes have answered, even if its client has left.
  *
  * No method throws. An exception is a bug, and ends only this request: the client gets status 500 with a true outcome, or
  * the answer is truncated if it has begun.
@@ -26,15 +26,15 @@ import type { BodyWriter } from "./body-writer.ts";
 import type { Head } from "./head.ts";
 import type { Http1Limits, SharedRoom } from "./http-limits.ts";
 import { problemAnswer } from "./problem.ts";
-import {
-  bodyTooLarge,
-  lateRequest,
-  malformedRequest,
-  overloadedByBodies,
-  unreadAnswers,
-} from "./rejections.ts";
+import { bodyTooLarge, lateRequest, malformedRequest, overloadedByBodies } from "./rejections.ts";
 import { must } from "../../raft/assert.ts";
 import { bugFailure, isCutOff, type Failure } from "../../store/failure.ts";
+import {
+  smallResponseBytesMax,
+  tinyResponseBytesMax,
+  type ResponseBudget,
+  type ResponseHold,
+} from "../../store/response-budget.ts";
 
 /** The part of the server that a request uses. */
 export interface RequestServices {
@@ -43,6 +43,7 @@ export interface RequestServices {
   readonly admission: Admission | null;
   /** For large bodies. */
   readonly bodyMemory: Pick<SharedRoom, "reserve" | "release">;
+  readonly responses: ResponseBudget;
   /** Number of requests that are not over. */
   openRequests: number;
   bodyBytesMax(head: Head): number;
@@ -86,8 +87,6 @@ export interface Channel {
   readonly isShared: boolean;
   /** Bytes of the answer that the client has not taken. */
   readonly waitingBytes: number;
-  /** Too many answers wait on the connection, and no read may add one. */
-  readonly isCrowded?: boolean;
   /** Prepares for the body of `head`, and sends `100 Continue` if the client waits for it. */
   expectBody(head: Head, bytesMax: number): BodyReader;
   /** Begins the answer. Returns the writer of its body if that is streamed, or null if the answer is complete. */
@@ -104,6 +103,10 @@ type Phase = "new" | "body" | "resting" | "executing" | "sending" | "over";
 
 const nothing = Buffer.alloc(0);
 const emptyBody = new Uint8Array(0);
+
+/** About the bytes of a body. 0 for a stream. */
+const lengthOf = (answer: AnyAnswer): number =>
+  answer instanceof Response ? 0 : (answer.body?.length ?? 0);
 
 export class HttpRequest implements Requester, RestingClient {
   readonly #services: RequestServices;
@@ -127,6 +130,8 @@ export class HttpRequest implements Requester, RestingClient {
   #reader: BodyReader | null = null;
   #writer: BodyWriter | null = null;
   #reservedBytes = 0;
+  /** Made when the response has to wait for the client. Most responses leave at once. */
+  #hold: ResponseHold | null = null;
   #isStranger: boolean | null = null;
   /** Sweeps since the phase began, or since the client last read something. */
   #sweeps = 0;
@@ -308,10 +313,7 @@ export class HttpRequest implements Requester, RestingClient {
 
   #answerLate(answer: AnyAnswer): void {
     try {
-      const head = this.#knownHead;
-      const isDropped = this.#channel.isCrowded === true && !isWrite(head.method, head.target);
-      if (isDropped && answer instanceof Response) this.#cancel(answer.body);
-      this.#answer(isDropped ? this.#services.readable(head, unreadAnswers) : answer);
+      this.#answer(answer);
     } catch (error) {
       this.#fail(error);
     }
@@ -320,7 +322,10 @@ export class HttpRequest implements Requester, RestingClient {
   #answer(answer: AnyAnswer): void {
     let writer: BodyWriter | null = null;
     try {
-      this.#settle(answer.status);
+      this.#settle(
+        answer.status,
+        answer instanceof Response || lengthOf(answer) > smallResponseBytesMax,
+      );
       if (!this.#isClosed) {
         this.#services.answered(this.head, answer.status, this.receivedMs);
         writer = this.#channel.send(this, answer);
@@ -335,25 +340,37 @@ export class HttpRequest implements Requester, RestingClient {
     }
     this.#phase = "sending";
     this.#sweeps = 0;
-    if (writer === null) this.#channel.written(this);
-    else void this.#stream(writer);
+    if (writer !== null) return void this.#stream(writer);
+    // The last unsent byte keeps the whole response in memory.
+    if (this.#channel.waitingBytes > 0)
+      this.#holdBytes(Math.max(this.#channel.waitingBytes, lengthOf(answer)));
+    this.#channel.written(this);
+  }
+
+  #holdBytes(bytes: number): void {
+    if (this.#phase !== "sending" || (this.#hold === null && bytes <= tinyResponseBytesMax)) return;
+    this.#hold ??= this.#services.responses.hold(() => this.#cutOff());
+    this.#hold.set(bytes);
   }
 
   /** Returns the memory of the body, and the place in the lane. */
-  #settle(status: number): void {
+  #settle(status: number, isLarge = false): void {
     this.#release(0);
     const lane = this.#lane;
     if (!this.#isInFlight || lane === null || this.#limit === null) return;
     this.#isInFlight = false;
     const nowMs = this.#services.nowMs();
     const ms = nowMs - this.receivedMs;
-    this.#services.admission?.ended(this.#limit, this.#knownHead, { lane, status, nowMs, ms });
+    const ended = { lane, status, isLarge, nowMs, ms };
+    this.#services.admission?.ended(this.#limit, this.#knownHead, ended);
   }
 
   async #stream(writer: BodyWriter): Promise<void> {
     this.#writer = writer;
     try {
-      await writer.write(this.#services.limits.streamWaitingBytesMax);
+      await writer.write(this.#services.limits.streamWaitingBytesMax, () =>
+        this.#holdBytes(this.#channel.waitingBytes),
+      );
       this.#writer = null;
       if (!this.#isClosed) this.#channel.written(this);
     } catch (error) {
@@ -369,8 +386,14 @@ export class HttpRequest implements Requester, RestingClient {
 
   /** The client has taken everything that was written. */
   drained(): void {
-    if (this.#phase === "sending") this.#sweeps = 0;
+    if (this.#phase === "sending") this.#advanced();
+    this.#holdBytes(this.#channel.waitingBytes);
     this.#writer?.drained();
+  }
+
+  #advanced(): void {
+    this.#sweeps = 0;
+    this.#hold?.advanced();
   }
 
   // ------------------------------------------------------------------ time limits and the end
@@ -383,7 +406,9 @@ export class HttpRequest implements Requester, RestingClient {
       this.reject(lateRequest(limits.bodySweeps * limits.sweepMs));
     } else if (this.#phase === "sending") {
       const { waitingBytes } = this.#channel;
-      if (isRead || waitingBytes === 0 || waitingBytes < this.#lastWaitingBytes) this.#sweeps = 0;
+      if (isRead || waitingBytes === 0 || waitingBytes < this.#lastWaitingBytes) this.#advanced();
+      // HTTP/2 reports no drain after a small write.
+      if (waitingBytes === 0) this.#hold?.set(0);
       this.#lastWaitingBytes = waitingBytes;
       if (this.#sweeps > limits.stuckSweeps) this.#cutOff();
     }
@@ -440,6 +465,7 @@ export class HttpRequest implements Requester, RestingClient {
     if (this.#phase === "over") return;
     this.#phase = "over";
     this.#services.openRequests--;
+    this.#hold?.set(0);
     try {
       this.#channel.over?.();
       this.#settle(500);

@@ -22,7 +22,8 @@
  * because they cost less. `fetch` uses the standard classes `Request` and `Response`. It gets the operations that may
  * answer with a stream, and most requests that have no operation.
  *
- * The server limits what a client can occupy: connections, memory for bodies, and time (`http-limits.ts`).
+ * The server limits what a client can occupy: connections, memory for bodies, and time (`http-limits.ts`). Responses that
+ * wait for their clients count against the budget of the node (`server/store/response-budget.ts`).
  *
  * The runtimes' own servers are not used. `Bun.serve` passes on only a parsed URL, in which
  * `/v1/kv/a/%2e%2e/b` has become `/v1/kv/b`, another key. `node:http` on Bun costs more than all other work of
@@ -35,6 +36,8 @@ import type { Admission } from "./admission.ts";
 import type { AdmissionLimit } from "./admission-limit.ts";
 import type { HttpAnswer, Requester } from "./answer.ts";
 import { type Failure, badRequest } from "../../store/failure.ts";
+import { ResponseBudget } from "../../store/response-budget.ts";
+import { defaultLimits } from "../../limits.ts";
 import type { Clock, Timer } from "../../ports.ts";
 import type { Head } from "./head.ts";
 import { type Http1Limits, http1Limits, SharedRoom } from "./http-limits.ts";
@@ -102,6 +105,8 @@ export interface ListenOptions {
   /** If missing, every request is admitted. */
   readonly admission?: Admission;
   readonly limits?: Partial<Http1Limits>;
+  /** The budget of the whole node. Default: the server has one of its own. */
+  readonly responses?: ResponseBudget;
 }
 
 export interface Listener {
@@ -147,6 +152,7 @@ class HttpServer implements Http2Services, Listener {
   readonly limits: Http1Limits;
   readonly admission: Admission | null;
   readonly bodyMemory: SharedRoom;
+  readonly responses: ResponseBudget;
   readonly #options: ListenOptions;
   readonly #connections = new Map<HttpConnection, RuntimeSocket>();
   /** Requests on HTTP/2 connections. */
@@ -170,6 +176,7 @@ class HttpServer implements Http2Services, Listener {
     this.limits = { ...http1Limits, ...options.limits };
     this.admission = options.admission ?? null;
     this.bodyMemory = new SharedRoom(this.limits.readingBytesMax);
+    this.responses = options.responses ?? new ResponseBudget(defaultLimits, options.clock);
     this.#streams = new SharedRoom(this.limits.connectionsMax);
     this.date = this.#dateText();
     this.#sweeper = options.clock.every(this.limits.sweepMs, () => this.#sweep());

@@ -4,6 +4,7 @@ import type { Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Failure } from "../../store/failure.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
+import type { ResponseBudget } from "../../store/response-budget.ts";
 import type { ClusterGuardOptions } from "../access/cluster-guard.ts";
 import type { Gate } from "../access/gate.ts";
 import type { WebGuardOptions } from "../access/web-guard.ts";
@@ -22,6 +23,7 @@ export interface NodeFacts extends ClusterGuardOptions {
   wallMs(): number;
   /** The time by which jobs are due, and random numbers for their ids. */
   readonly jobs: JobSurroundings;
+  readonly responses: ResponseBudget;
 }
 
 export interface JobSurroundings {

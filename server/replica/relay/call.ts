@@ -38,6 +38,8 @@ export class RelayCall extends RelayExchange {
   #isSent = false;
   #collecting: Collecting | null = null;
   #stream: ReadableStreamDefaultController<Uint8Array> | null = null;
+  /** The last part of the stream has arrived. */
+  #isStreamComplete = false;
   readonly #onAbort = (): void => this.abort();
 
   constructor(session: RelaySession<RelayCall>, id: number, options: RelayCallOptions) {
@@ -89,7 +91,10 @@ export class RelayCall extends RelayExchange {
   #collect(head: RelayAnswerHead): void {
     const body = new CollectedBody(head.bodyBytes);
     if (body.add(head.data) === "invalid") return this.abort();
-    const begin = (): void => this.grant(this.session.line.limits.windowBytes);
+    const begin = (): void => {
+      this.hold.set(head.bodyBytes);
+      this.grant(this.session.line.limits.windowBytes);
+    };
     const turn = { bytes: head.bodyBytes, begin };
     this.#collecting = { head, body, turn };
     this.#options.answers.add(turn);
@@ -104,8 +109,15 @@ export class RelayCall extends RelayExchange {
         start: (controller) => {
           this.#stream = controller;
         },
-        pull: (controller) => this.grant(controller.desiredSize ?? 0),
-        cancel: () => this.abort(),
+        pull: (controller) => {
+          this.hold.advanced();
+          this.grant(controller.desiredSize ?? 0);
+          this.#holdQueue();
+        },
+        cancel: () => {
+          this.#dropStream();
+          this.abort();
+        },
       },
       { highWaterMark: windowBytes, size: (chunk) => chunk?.byteLength ?? 0 },
     );
@@ -113,14 +125,35 @@ export class RelayCall extends RelayExchange {
 
   protected take(data: Uint8Array): void {
     if (this.#collecting !== null) return this.#takeCollected(this.#collecting, data);
-    if (data.byteLength > 0) return this.#stream?.enqueue(data);
-    this.#finish();
-    this.#stream?.close();
+    if (data.byteLength > 0) this.#stream?.enqueue(data);
+    else this.#isStreamComplete = this.#finish();
+    this.#holdQueue();
+  }
+
+  /** The stream is closed only when its queue is empty, because a closed stream does not report further reads. */
+  #holdQueue(): void {
+    if (this.#stream === null) return;
+    const queuedBytes = this.session.line.limits.windowBytes - (this.#stream.desiredSize ?? 0);
+    this.hold.set(queuedBytes);
+    if (this.#isStreamComplete && queuedBytes === 0) this.#dropStream()?.close();
+  }
+
+  #dropStream(): ReadableStreamDefaultController<Uint8Array> | null {
+    const stream = this.#stream;
+    this.#stream = null;
+    this.hold.set(0);
+    return stream;
+  }
+
+  protected override cutOff(): void {
+    this.abort();
+    this.#dropStream()?.error(new RelayBroken());
   }
 
   #takeCollected({ head, body }: Collecting, data: Uint8Array): void {
     const whole = body.add(data);
     if (whole === "invalid") return this.abort();
+    this.hold.advanced();
     if (whole === "more") return this.grant(this.session.line.limits.windowBytes);
     this.#answer(head, whole);
     this.#finish();
@@ -136,14 +169,17 @@ export class RelayCall extends RelayExchange {
   fail(kind: "rejected" | "broken"): void {
     if (!this.#finish()) return;
     this.#options.order.resolve({ kind });
-    this.#stream?.error(new RelayBroken());
+    this.#dropStream()?.error(new RelayBroken());
   }
 
   #finish(): boolean {
     if (!this.end()) return false;
     const { order, answers, ended } = this.#options;
     order.signal.removeEventListener("abort", this.#onAbort);
-    if (this.#collecting !== null) answers.remove(this.#collecting.turn);
+    if (this.#collecting !== null) {
+      this.hold.set(0);
+      answers.remove(this.#collecting.turn);
+    }
     this.#collecting = null;
     ended();
     return true;

@@ -6,12 +6,15 @@
  */
 
 import type { ExchangeProgress, RelayContent, RelayPart } from "../../relay-message.ts";
+import type { ResponseHold } from "../../store/response-budget.ts";
 import type { RelaySession } from "./session.ts";
 
 export const noBodyBytes: Uint8Array = new Uint8Array(0);
 
 export abstract class RelayExchange {
   readonly id: number;
+  /** The bytes of the response that are on this side. */
+  protected readonly hold: ResponseHold;
   protected readonly session: RelaySession<RelayExchange>;
   #isOver = false;
   /** Ticks since the last sign that the other side goes on, and that no message of it is missing. */
@@ -40,6 +43,7 @@ export abstract class RelayExchange {
   constructor(session: RelaySession<RelayExchange>, id: number) {
     this.session = session;
     this.id = id;
+    this.hold = session.line.responses.hold(() => this.cutOff());
   }
 
   /** Gets the next bytes of the other body after its head. No bytes end a stream. */
@@ -48,6 +52,11 @@ export abstract class RelayExchange {
   protected abstract drained(): void;
   /** Ends the exchange before it is complete, and tells the other side. Does nothing if it is over. */
   abstract abort(): void;
+
+  /** Drops the bytes of `hold`, because memory is short. */
+  protected cutOff(): void {
+    this.abort();
+  }
 
   protected get isOver(): boolean {
     return this.#isOver;
@@ -176,6 +185,7 @@ export abstract class RelayExchange {
     if (sent <= this.#receivedMessages) this.#quietTicks = 0;
     if (credit <= this.#credit) return;
     this.#credit = credit;
+    this.hold.advanced();
     this.pump();
   }
 

@@ -11,7 +11,7 @@ import type { RelaySession } from "./session.ts";
 export interface ExecutionOptions {
   readonly execute: ExecuteRelayed;
   readonly onBug: (error: unknown) => void;
-  /** The open executions of this node, and the bytes that they hold. Each execution counts itself. */
+  /** The open executions of this node, and the bytes of their requests. Each execution counts itself. */
   readonly load: RelayLoad;
 }
 
@@ -41,17 +41,12 @@ export class RelayExecution extends RelayExchange {
   /** `bytes` is the size of the whole request. */
   start(bytes: number): void {
     const { data, bodyBytes } = this.#head;
-    this.#options.load.add(this.#head.group, 1, 0);
-    this.#hold(bytes);
+    this.#bytes = bytes;
+    this.#options.load.add(this.#head.group, 1, bytes);
     this.receivedHead(data);
     if (data.byteLength === bodyBytes) return this.#execute(data);
     this.#collected = new CollectedBody(bodyBytes);
     this.take(data);
-  }
-
-  #hold(bytes: number): void {
-    this.#bytes += bytes;
-    this.#options.load.add(this.#head.group, 0, bytes);
   }
 
   protected take(data: Uint8Array): void {
@@ -102,7 +97,7 @@ export class RelayExecution extends RelayExchange {
     // The caller would close the connection, with the messages of all groups.
     assert(Number.isInteger(status) && status >= 200 && status <= 599, "an answer has a status");
     const bytes = body === null || isStream ? noBodyBytes : body;
-    this.#hold(bytes.byteLength);
+    this.hold.set(bytes.byteLength);
     this.writeHead(bytes, (data) => ({
       kind: "answer",
       session: this.session.id,
@@ -116,6 +111,7 @@ export class RelayExecution extends RelayExchange {
   }
 
   protected drained(): void {
+    this.hold.set(0);
     if (this.#source === null) this.#finish();
     else this.#readNext(this.#source).catch((error: unknown) => this.#failed(error));
   }
@@ -125,6 +121,7 @@ export class RelayExecution extends RelayExchange {
     if (this.isOver) return;
     if (next.done) this.#source = null;
     else if (next.value.byteLength === 0) return this.drained();
+    this.hold.set(next.value?.byteLength ?? 0);
     this.write(next.value ?? noBodyBytes);
   }
 
@@ -145,8 +142,8 @@ export class RelayExecution extends RelayExchange {
 
   #finish(): boolean {
     if (!this.end()) return false;
-    this.#options.load.add(this.#head.group, -1, 0);
-    this.#hold(-this.#bytes);
+    this.#options.load.add(this.#head.group, -1, -this.#bytes);
+    this.hold.set(0);
     return true;
   }
 }

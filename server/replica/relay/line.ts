@@ -3,6 +3,7 @@
 import type { Clock, Network, Random, Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { RelayContent } from "../../relay-message.ts";
+import type { ResponseBudget } from "../../store/response-budget.ts";
 import type { RelayLimits } from "./relay-limits.ts";
 
 export interface RelayLineOptions {
@@ -10,6 +11,7 @@ export interface RelayLineOptions {
   readonly random: Random;
   readonly network: Network;
   readonly limits: RelayLimits;
+  readonly responses: ResponseBudget;
   /** Returns true if further ticks are needed. */
   readonly tick: () => boolean;
 }
@@ -17,6 +19,7 @@ export interface RelayLineOptions {
 export class RelayLine {
   readonly clock: Clock;
   readonly limits: RelayLimits;
+  readonly responses: ResponseBudget;
   readonly #options: RelayLineOptions;
   #ticker: Timer | null = null;
   #isFlushDue = false;
@@ -25,6 +28,7 @@ export class RelayLine {
     this.#options = options;
     this.clock = options.clock;
     this.limits = options.limits;
+    this.responses = options.responses;
   }
 
   isConnected(peer: NodeId): boolean {

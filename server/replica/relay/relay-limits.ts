@@ -3,10 +3,10 @@
 const defaults = {
   /** Maximum open exchanges of a node as caller, and as executor. Further requests are rejected. */
   exchangesMax: 10_000,
-  /** Maximum bytes of these requests. An executor also counts the answers that it has not sent yet. */
+  /** Maximum bytes of these requests. */
   requestsBytesMax: 64 << 20,
   /** Maximum bytes of the answers that a caller collects from parts. Further answers wait. One may be larger. */
-  answersBytesMax: 64 << 20,
+  answersBytesMax: 8 << 20,
   /** Maximum bytes of a body in one message. */
   partBytesMax: 64 << 10,
   /** Maximum bytes of a body that are on their way, or that wait for the reader of a stream. */

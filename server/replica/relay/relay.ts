@@ -22,10 +22,12 @@
  * A process has one relay for its whole life.
  */
 
+import { defaultLimits } from "../../limits.ts";
 import type { Clock, Network, Random } from "../../ports.ts";
 import { unreachable } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { RelayMessage } from "../../relay-message.ts";
+import { ResponseBudget } from "../../store/response-budget.ts";
 import { RelayCaller } from "./caller.ts";
 import { RelayExecutor } from "./executor.ts";
 import { RelayLine } from "./line.ts";
@@ -42,6 +44,8 @@ export interface RelayOptions {
   readonly onBug: (error: unknown) => void;
   readonly execute: ExecuteRelayed;
   readonly limits?: Partial<RelayLimits>;
+  /** The budget of the whole node. Default: the relay has one of its own. */
+  readonly responses?: ResponseBudget;
 }
 
 export class Relay {
@@ -51,12 +55,13 @@ export class Relay {
   readonly #caller: RelayCaller;
   readonly #executor: RelayExecutor;
 
-  constructor({ clock, random, network, onBug, execute, limits }: RelayOptions) {
+  constructor({ clock, random, network, onBug, execute, limits, responses }: RelayOptions) {
     this.#line = new RelayLine({
       clock,
       random,
       network,
       limits: { ...defaultRelayLimits, ...limits },
+      responses: responses ?? new ResponseBudget(defaultLimits, clock),
       tick: () => this.#tick(),
     });
     this.#caller = new RelayCaller(this.#line);

@@ -16,7 +16,7 @@ import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
 import { isHidden } from "../../state/keys/hidden-rows.ts";
 import { rangeOf } from "../../store/options.ts";
 import type { SavedHistory, StateMachine } from "../../state/keys/port.ts";
-import { Watches, type Opened, type WatchLimits } from "../watch/watches.ts";
+import { Watches, type Opened, type SharedByWatches, type WatchLimits } from "../watch/watches.ts";
 import type { Watched } from "../watch/watch-index.ts";
 import type { WatchAnswer, WatchBatches, WatchOptions } from "../../store/watching.ts";
 import type { WatchEnd, Watcher } from "../watch/watcher.ts";
@@ -42,7 +42,7 @@ export function watchesOf(
     readonly limits: WatchLimits;
     readonly savedHistory?: SavedHistory | null;
     readonly stored?: HistoryStore;
-    readonly shared?: { readonly watcherCount: number };
+    readonly shared?: SharedByWatches;
     /** Follows the tokens in the state. */
     readonly tokens?: RowFollower | undefined;
     /** Follows the catalog in the state. */

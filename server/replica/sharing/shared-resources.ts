@@ -4,7 +4,7 @@
  * The limits of a node were made for one Raft group. With 64 replicas, 64 times these limits would not fit into a machine.
  * So the replicas of a process, including group 0, share them in one of three ways:
  *
- *   - a *pool*   any replica may use what the others leave: waiting writes (`write-pool.ts`), watchers, the history on disk
+ *   - a *pool*   any replica may use what the others leave: waiting writes (`write-pool.ts`), responses, watchers, the history on disk
  *   - a *part*   each replica gets an equal part, which changes with their number: caches and buffers (`parts.ts`)
  *   - a *turn*   one replica at a time sends a snapshot, and one receives one (`snapshot-turns.ts`)
  *
@@ -12,6 +12,8 @@
  */
 
 import type { Limits } from "../../limits.ts";
+import type { Clock } from "../../ports.ts";
+import { ResponseBudget } from "../../store/response-budget.ts";
 import { cachePartOf, limitsOfOne } from "./parts.ts";
 import { TurnQueue } from "./snapshot-turns.ts";
 import { WritePool } from "./write-pool.ts";
@@ -28,16 +30,18 @@ export class SharedResources {
   /** The limits of each replica. They change with the number of replicas, so read them when they are needed. */
   readonly limits: Limits;
   readonly writes: WritePool;
+  readonly responses: ResponseBudget;
   readonly snapshotTurns: { readonly sending: TurnQueue; readonly receiving: TurnQueue };
   readonly #whole: Limits;
   readonly #sharers = new Set<Sharer>();
   #cachePart = 1;
 
   /** `limits` are those of the whole node. */
-  constructor(limits: Limits) {
+  constructor(limits: Limits, clock: Clock) {
     this.#whole = limits;
     this.limits = { ...limits };
     this.writes = new WritePool(limits.pendingWriteBytesMax, () => this.#sharers.size);
+    this.responses = new ResponseBudget(limits, clock);
     this.snapshotTurns = { sending: new TurnQueue(limits), receiving: new TurnQueue(limits) };
   }
 

@@ -7,6 +7,8 @@
  * A watcher that starts at an earlier revision begins with a scan, and switches to the queue at the end of the history.
  * If the queue is full, it goes back to scanning. If its next change is no longer in memory, it reads the history on disk,
  * from the last change that its client has, and returns to a scan when it has reached the changes in memory.
+ *
+ * A batch keeps within the allowance of the budget of responses. If its first change exceeds it, the watcher waits for room.
  */
 
 import { index, type Index } from "../../raft/entry.ts";
@@ -19,6 +21,7 @@ import {
 } from "../../state/history/port.ts";
 import type { RetainedChange, ChangeHistory } from "./change-history.ts";
 import { isWatched, rangesOf, type Watched } from "./watch-index.ts";
+import type { ResponseBudget } from "../../store/response-budget.ts";
 import type { ChangeEvent, WatchEvent } from "../../store/watching.ts";
 
 /**
@@ -48,6 +51,7 @@ export interface WatcherOptions {
   readonly wantsBefore: boolean;
   readonly history: ChangeHistory;
   readonly stored: HistoryStore | null;
+  readonly responses: Pick<ResponseBudget, "allowance" | "spend" | "whenRoom">;
   readonly appliedIndex: () => Index;
   readonly limits: WatcherLimits;
   /** The changes after this revision are watched. */
@@ -79,6 +83,10 @@ export class Watcher {
   #owedProgress: "atEnd" | "now" | null = "atEnd";
   /** The client waits for the next batch. */
   #waiting: ((batch: WatchBatch) => void) | null = null;
+  /** Ends the wait for room. Null if the watcher does not wait for room. */
+  #stopAwaitingRoom: (() => void) | null = null;
+  /** Maximum bytes of the batch that is being made. */
+  #allowance = 0;
   #end: WatchEnd | null = null;
   bug: unknown = null;
 
@@ -145,6 +153,8 @@ export class Watcher {
 
   #turnToDisk(): void {
     const { watched, wantsBefore, limits } = this.#options;
+    // The last change of a batch may exceed `bytesMax`.
+    const bytesMax = (): number => Math.min(limits.batchBytesMax, this.#allowance / 2);
     this.#queue = [];
     this.#scanPlace = null;
     this.#selection ??= {
@@ -152,7 +162,9 @@ export class Watcher {
       has: (key) => isWatched(watched, key),
       wantsBefore,
       countMax: batchEventsMax,
-      bytesMax: limits.batchBytesMax,
+      get bytesMax() {
+        return bytesMax();
+      },
     };
   }
 
@@ -167,6 +179,7 @@ export class Watcher {
     this.#queue = [];
     this.#scanPlace = null;
     this.#selection = null;
+    this.#stopAwaitingRoom?.();
     this.#options.onClose(this);
     this.deliver();
   }
@@ -181,16 +194,24 @@ export class Watcher {
     this.#deliver(true);
   }
 
-  #deliver(hasTurn: boolean): void {
+  /** Returns the events that the client gets meanwhile. */
+  #awaitRoom(): WatchEvent[] {
+    this.#stopAwaitingRoom ??= this.#options.responses.whenRoom(() => {
+      this.#stopAwaitingRoom = null;
+      this.#deliver(true, Infinity);
+    });
+    return this.#progressOfSearch();
+  }
+
+  #deliver(hasTurn: boolean, allowance?: number): void {
     const resolve = this.#waiting;
     if (resolve === null) return;
+    this.#allowance = allowance ?? this.#options.responses.allowance;
     let batch: WatchBatch;
     // The caller may be a timer for all watchers, and its exception would end the process.
     try {
       if (this.#end === null) this.check();
-      const selection = this.#selection;
-      batch =
-        this.#end ?? (selection === null ? this.#take() : this.#takeStored(selection, hasTurn));
+      batch = this.#end ?? this.#nextEvents(hasTurn);
     } catch (error) {
       if (error instanceof HistoryUnreadable) return this.finish("unreadable");
       this.bug = error;
@@ -201,13 +222,24 @@ export class Watcher {
     resolve(batch);
   }
 
+  #nextEvents(hasTurn: boolean): WatchEvent[] {
+    if (this.#stopAwaitingRoom !== null) return this.#awaitRoom();
+    return this.#selection === null ? this.#take() : this.#takeStored(this.#selection, hasTurn);
+  }
+
   #takeStored(selection: ChangeSelection, hasTurn: boolean): WatchEvent[] {
-    const { stored, awaitTurn } = this.#options;
+    const { stored, responses, awaitTurn } = this.#options;
     const place: ChangePlace = { revision: this.#toldRevision, count: this.#toldCount };
     const mayRead = hasTurn && stored?.isBehind === false;
     const found = mayRead ? stored.reader.changesAfter(place, selection) : undefined;
     if (found === undefined || found.changes.length === 0) awaitTurn(this);
     if (found === undefined) return this.#progressOfSearch();
+    let bytes = 0;
+    for (const { key, row, rowBefore } of found.changes) {
+      bytes += key.length + (row?.value.byteLength ?? 0) + (rowBefore?.value.byteLength ?? 0);
+    }
+    responses.spend(bytes);
+    if (bytes > this.#allowance) return this.#awaitRoom();
     this.#toldRevision = found.next.revision;
     this.#toldCount = found.next.count;
     return found.changes.map(({ type, key, row, revision, isLast, rowBefore, revisionsBefore }) => {
@@ -215,7 +247,7 @@ export class Watcher {
     });
   }
 
-  /** A search without a match may take so long that a client would take the node for silent, and begin it again. */
+  /** A search without a match, or a wait for room, may take so long that a client would take the node for silent, and begin it again. */
   #progressOfSearch(): WatchEvent[] {
     if (this.#owedProgress !== "now" || this.#toldCount > 0) return [];
     this.#owedProgress = "atEnd";
@@ -223,7 +255,7 @@ export class Watcher {
   }
 
   #take(): WatchEvent[] {
-    const { history, limits, appliedIndex, continueLater } = this.#options;
+    const { history, limits, responses, appliedIndex, continueLater } = this.#options;
     // The old rows of the newest changes may not be on the disk yet.
     if (this.wantsBefore && this.#options.stored?.isBehind === true) {
       continueLater(this);
@@ -231,19 +263,22 @@ export class Watcher {
     }
     const events: WatchEvent[] = [];
     let bytes = 0;
-    const add = (change: RetainedChange, hasMore: boolean): void => {
-      const event = this.#eventOf(change, hasMore);
-      events.push(event);
+    /** The next change does not fit into the allowance. */
+    let lacksRoom = false;
+    const add = (change: RetainedChange, hasMore: boolean): boolean => {
+      const before = this.#rowBefore(change);
       // The size of a change includes its old row only if that was read with it.
-      bytes +=
-        change.bytes + (change.rowBefore === null ? (event.before?.value.byteLength ?? 0) : 0);
+      bytes += change.bytes + (change.rowBefore === null ? (before?.value.byteLength ?? 0) : 0);
+      lacksRoom = bytes > this.#allowance;
+      if (!lacksRoom) events.push(this.#eventOf(change, before, hasMore));
+      return !lacksRoom;
     };
-    const isFull = (): boolean => events.length >= batchEventsMax || bytes >= limits.batchBytesMax;
+    const isFull = (): boolean =>
+      lacksRoom || events.length >= batchEventsMax || bytes >= limits.batchBytesMax;
     let taken = 0;
     while (taken < this.#queue.length && !isFull()) {
       const change = history.at(this.#queue[taken] as number);
-      taken++;
-      add(change, this.#hasMoreInQueue(taken, change));
+      if (add(change, this.#hasMoreInQueue(taken + 1, change))) taken++;
     }
     this.#queue.splice(0, taken);
     for (
@@ -257,13 +292,16 @@ export class Watcher {
       }
       if (steps === limits.scanMax) {
         continueLater(this);
-        return events;
+        break;
       }
       const change = history.at(this.#scanPlace);
-      this.#scanPlace++;
-      if (!isWatched(this.watched, change.key)) continue;
-      add(change, this.#hasMoreFrom(this.#scanPlace, change));
+      const isWanted = isWatched(this.watched, change.key);
+      if (!isWanted || add(change, this.#hasMoreFrom(this.#scanPlace + 1, change)))
+        this.#scanPlace++;
     }
+    // A change that does not fit costs nothing, unless its old row was read from the disk.
+    if (events.length > 0 || this.wantsBefore) responses.spend(bytes);
+    if (lacksRoom && events.length === 0) return this.#awaitRoom();
     if (this.#queue.length > 0 || this.#scanPlace !== null) return events;
     this.#toldRevision = appliedIndex();
     if (this.#owedProgress !== null)
@@ -290,16 +328,16 @@ export class Watcher {
     return false;
   }
 
-  #eventOf(change: RetainedChange, hasMore: boolean): ChangeEvent {
+  #eventOf(change: RetainedChange, before: Row | null, hasMore: boolean): ChangeEvent {
     const { type, key, row, revision, revisionsBefore } = change;
     if (!hasMore) this.#toldRevision = revision;
     this.#toldCount = hasMore ? this.#toldCount + 1 : 0;
-    const before = this.wantsBefore && revisionsBefore !== null ? this.#rowBefore(change) : null;
     return { type, key, row, revision, isLast: !hasMore, before, revisionsBefore };
   }
 
   #rowBefore(change: RetainedChange): Row | null {
     const { history, stored } = this.#options;
+    if (!this.wantsBefore || change.revisionsBefore === null) return null;
     const row = history.rowBefore(change);
     if (row !== null || stored === null || change.revision <= stored.floor) return row;
     return stored.reader.rowAt(index(change.revision - 1), change.key) ?? null;

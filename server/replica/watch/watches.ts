@@ -8,7 +8,8 @@
  *      entry changes a key twice, the history has one change: from the state before the entry to the state after it.
  *   3. The index finds the watchers of the key (`watch-index.ts`). A watcher notes only the *place* of the change in
  *      the history (`watcher.ts`), so a slow client costs no memory.
- *   4. After the turn, each waiting client gets its changes in one batch.
+ *   4. After the turn, each waiting client gets its changes in one batch. A large batch waits until the budget of
+ *      responses has room (`server/store/response-budget.ts`).
  *
  * Each change also goes into the history on disk (`server/state/history/port.ts`), which reaches much further back. A
  * watcher that is behind the changes in memory reads from there until it has caught up. A watcher that falls behind both
@@ -20,11 +21,12 @@
 
 import type { Clock, Timer } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
-import type { Limits } from "../../limits.ts";
+import { defaultLimits, type Limits } from "../../limits.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { ChangeSink, RowChanged } from "../../state/keys/changes.ts";
+import { ResponseBudget } from "../../store/response-budget.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { restoreHistory, saveHistory } from "./history-rows.ts";
 import type { SavedHistory } from "../../state/keys/port.ts";
@@ -34,7 +36,7 @@ import { Watcher, type WatchEnd, type WatcherLimits } from "./watcher.ts";
 
 export type WatchLimits = Pick<
   Limits,
-  "watchersMax" | "watchChangesMax" | "watchBytesMax" | "watchProgressMs"
+  "watchersMax" | "watchChangesMax" | "watchBytesMax" | "watchProgressMs" | "historyBytesMax"
 >;
 
 export const defaultWatcherLimits: WatcherLimits = {
@@ -46,8 +48,17 @@ export const defaultWatcherLimits: WatcherLimits = {
 /** Locks and jobs wait with watchers too. So programs that may only watch, such as web pages, get this part. */
 const crowdShare = 0.8;
 
+/** If the node has no history on disk, the old rows of one entry may take this many times `watchBytesMax`. */
+const onlyCopyFactor = 8;
+
 /** Time between two searches for watchers that have fallen behind the history. */
 const checkMs = 1_000;
+
+export interface SharedByWatches {
+  /** The watchers of all replicas of the node, because they share `watchersMax`. */
+  readonly watcherCount: number;
+  readonly responses?: ResponseBudget;
+}
 
 export interface WatchesOptions {
   readonly clock: Clock;
@@ -60,8 +71,8 @@ export interface WatchesOptions {
   readonly savedHistory?: SavedHistory | null;
   /** The history on disk. It ends at `appliedIndex`. Default: no history on disk. */
   readonly stored?: HistoryStore;
-  /** Counts the watchers of all replicas of the node, because they share `watchersMax`. Default: there are no others. */
-  readonly shared?: { readonly watcherCount: number };
+  /** Default: the node has no other replicas and no other responses. */
+  readonly shared?: SharedByWatches;
 }
 
 /**
@@ -85,6 +96,7 @@ export class Watches implements ChangeSink {
   readonly stored: HistoryStore | null;
   readonly #options: WatchesOptions;
   readonly #history: ChangeHistory;
+  readonly #responses: ResponseBudget;
   readonly #index = new WatchIndex<Watcher>();
   readonly #all = new Set<Watcher>();
   /** Watchers with new changes for a client that waits. */
@@ -95,6 +107,8 @@ export class Watches implements ChangeSink {
   readonly #waiting = new Set<Waiting>();
   /** Changes of the entry that is being applied. */
   readonly #entry: RowChanged[] = [];
+  /** Bytes of the old rows in `#entry`. */
+  #entryBeforeBytes = 0;
   #appliedIndex: Index;
   /** Number of watchers that want the old rows. */
   #wantingBefore = 0;
@@ -117,6 +131,7 @@ export class Watches implements ChangeSink {
     };
     this.#options = options;
     this.stored = options.stored ?? null;
+    this.#responses = options.shared?.responses ?? new ResponseBudget(defaultLimits, clock);
     this.#appliedIndex = appliedIndex;
     // With the history of another state, changes between the two states would be missing.
     const isUsable = savedHistory?.appliedIndex === appliedIndex;
@@ -196,6 +211,7 @@ export class Watches implements ChangeSink {
       wantsBefore,
       history: this.#history,
       stored: this.stored,
+      responses: this.#responses,
       appliedIndex: () => this.#appliedIndex,
       limits: watcherLimits,
       since: index(since ?? this.#appliedIndex),
@@ -237,9 +253,15 @@ export class Watches implements ChangeSink {
     return this.#isWantedBefore(key) || this.stored?.wantsRow(key, revisions) === true;
   }
 
-  /** Whether a watcher of this key wants its old rows. */
+  /**
+   * Whether the old row of this key stays in memory for a watcher. An entry may delete thousands of large rows, so that ends
+   * at a limit. The watcher reads further old rows from the history on disk, as fast as its client takes them.
+   */
   #isWantedBefore(key: string): boolean {
     if (this.#wantingBefore === 0) return false;
+    const { watchBytesMax, historyBytesMax } = this.#options.limits;
+    const bytesMax = watchBytesMax * (historyBytesMax === 0 ? onlyCopyFactor : 1);
+    if (this.#entryBeforeBytes >= bytesMax) return false;
     let isWanted = false;
     this.#index.each(key, ({ wantsBefore }) => (isWanted ||= wantsBefore));
     return isWanted;
@@ -248,8 +270,8 @@ export class Watches implements ChangeSink {
   changed(change: RowChanged): void {
     const { key, rowBefore } = change;
     if (rowBefore !== null && this.stored?.wantsRow(key, rowBefore)) this.stored.keepRow(rowBefore);
-    // An entry may delete thousands of large rows, so they stay in memory only for a watcher.
     const isNeeded = rowBefore === null || this.#isWantedBefore(key);
+    if (isNeeded && rowBefore !== null) this.#entryBeforeBytes += rowBefore.value.byteLength;
     this.#entry.push(isNeeded ? change : { ...change, rowBefore: null });
     this.keys.changed(change);
   }
@@ -273,6 +295,7 @@ export class Watches implements ChangeSink {
         if (isWatched) this.#index.each(change.key, this.#found);
       }
       this.#entry.length = 0;
+      this.#entryBeforeBytes = 0;
       this.#history.trim();
     }
     if (this.#waiting.size > 0) this.#scheduleFlush();
@@ -281,6 +304,7 @@ export class Watches implements ChangeSink {
   replaced(appliedIndex: Index): void {
     this.#appliedIndex = appliedIndex;
     this.#entry.length = 0;
+    this.#entryBeforeBytes = 0;
     this.keys.restart();
     this.#endAll("replaced");
     this.#history.restart(appliedIndex);

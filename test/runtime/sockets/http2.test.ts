@@ -115,44 +115,6 @@ test("many large answers at a time all arrive", async () => {
   for (const { status, text } of gets) assert.equal([status, text.length], [200, 1 << 20]);
 });
 
-test("while too many answers wait on a connection, its new requests are rejected", async () => {
-  const { listener, store } = await start({ answersWaitingBytesMax: 100_000 });
-  await store.put("a", new Uint8Array(1 << 20));
-  const client = new Client(listener);
-  const unread = client.open("/v1/kv/a");
-  unread.stream.pause();
-  await untilHolds("the answer has begun", () => unread.status === 200);
-  const rejected = await client.ask("/livez");
-  assert.is(rejected.status, 503);
-  assert.match(rejected.text, '"outcome":"not_applied"');
-  unread.stream.resume();
-  await untilHolds("the answer was read", () => unread.isClosed && listener.openRequests === 0);
-  assert.is((await client.ask("/livez")).status, 200);
-});
-
-test("unread lists count as waiting answers, and reads that began together are bounded too", async () => {
-  const { listener, store } = await start({ answersWaitingBytesMax: 100_000 });
-  await store.put("a", new Uint8Array(1 << 20));
-  // A node answers waiting lists in separate turns.
-  const list = store.list.bind(store);
-  let turn = Promise.resolve();
-  store.list = (options) => {
-    turn = turn.then(() => new Promise((resolve) => setImmediate(resolve)));
-    return turn.then(() => list(options));
-  };
-  for (const path of ["/v1/kv?prefix=a", "/v1/kv/a"]) {
-    const client = new Client(listener);
-    const reads = Array.from({ length: 20 }, () => client.open(path));
-    for (const { stream } of reads) stream.pause();
-    await untilHolds("the answers have begun", () => reads.every(({ status }) => status > 0));
-    assert.is(reads[0]?.status, 200, path);
-    assert.is(reads.at(-1)?.status, 503, path);
-    for (const { stream } of reads) stream.resume();
-    await untilHolds("the answers were read", () => listener.openRequests === 0);
-    assert.is((await client.ask(path)).status, 200);
-  }
-});
-
 test("`:authority` is checked like the Host header", async () => {
   const { listener } = await start();
   const foreign = { ":authority": "evil.example" };

@@ -16,7 +16,7 @@ test("waiting for a slow client leaves nothing on the source, which may live for
   const body = { getReader: () => ({ read, closed }) } as unknown as ReadableStream<Uint8Array>;
   const target = { waitingBytes: 1, write: () => queueMicrotask(() => writer.drained()) };
   const writer: BodyWriter = new BodyWriter(target, body, "length");
-  await writer.write(0);
+  await writer.write(0, () => {});
   assert.is(reactions, 1);
 });
 

@@ -5,7 +5,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Http1Connection, type ConnectionServices } from "../../../server/api/http/connection.ts";
 import { http1Limits, shownHttp1Limits } from "../../../server/api/http/http-limits.ts";
+import { defaultLimits } from "../../../server/limits.ts";
 import type { StreamSocket } from "../../../server/socket/socket.ts";
+import { ResponseBudget } from "../../../server/store/response-budget.ts";
+import { VirtualTime } from "../simulated-nodes.ts";
 
 const request = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
 
@@ -34,6 +37,7 @@ function connected() {
     date: "",
     isDraining: false,
     admission: null,
+    responses: new ResponseBudget(defaultLimits, new VirtualTime().clock()),
     bodyMemory: { reserve: () => true, release() {} },
     isStranger: () => false,
     answer: () => ({ status: 200, headers: {}, body: null }),

@@ -183,6 +183,23 @@ test("large answers take turns if they do not fit into memory together", async (
   );
 });
 
+test("both nodes count the bytes of a stream that waits for its reader, also after its last part", async () => {
+  const source = new Source();
+  const { pair } = await serving(() => source.stream);
+  const sent = pair.send({ method: "GET" });
+  const held = () => [pair.executor.responses.bytes, pair.caller.responses.bytes];
+  source.controller.enqueue(pattern(windowBytes + partBytesMax));
+  source.controller.close();
+  await pair.run(100);
+  assert.equal(held(), [windowBytes + partBytesMax, windowBytes]);
+  const reader = (bodyOf(sent) as ReadableStream<Uint8Array>).getReader();
+  for (let part = 0; part < 3; part++) await reader.read();
+  await pair.run(100);
+  assert.equal([...held(), pair.caller.relay.open.calls], [0, 2 * partBytesMax, 0]);
+  await reader.cancel();
+  assert.equal(held(), [0, 0]);
+});
+
 test("a long poll and an idle stream last while both nodes live", async () => {
   const source = new Source();
   const late = Promise.withResolvers<Body>();

@@ -27,7 +27,7 @@ interface Transfer {
 /** One group for each pair of a leader and a follower. Each follower has just started, and needs a snapshot. */
 function laggingGroups(pairs: readonly (readonly [number, number])[]) {
   const time = new VirtualTime();
-  const machines = [1, 2, 3].map(() => new SharedResources(limits));
+  const machines = [1, 2, 3].map(() => new SharedResources(limits, time.clock()));
   const sharedBy = (id: NodeId): SharedResources => must(machines[id - 1], "there are three");
   const groups = pairs.map(([leader, follower], count) => {
     const [from, to] = [nodeId(leader), nodeId(follower)];

@@ -25,6 +25,7 @@ const limits = {
   watchChangesMax: 60,
   watchBytesMax: 1 << 20,
   watchProgressMs: 5_000,
+  historyBytesMax: 0,
 };
 
 /** A node, and the one that is started in its place. */

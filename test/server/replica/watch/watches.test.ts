@@ -25,6 +25,7 @@ const limits: WatchLimits = {
   watchChangesMax: 1_000,
   watchBytesMax: 1 << 20,
   watchProgressMs: 5_000,
+  historyBytesMax: 0,
 };
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
