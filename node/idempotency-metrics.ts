@@ -1,4 +1,4 @@
-/** The metrics of idempotency keys: how many are stored, and how far back they and their large results reach. */
+/** The metrics of idempotency keys: how many are stored, their size, and how far back they and their large results reach. */
 
 import { gauge, type Metric, type Sample } from "../server/api/metrics/metrics.ts";
 import type { Node } from "../server/replica/loop/node.ts";
@@ -6,6 +6,7 @@ import {
   dayLife,
   requestCount,
   shortLife,
+  storedBytes,
   type RequestLife,
   type RequestQueue,
 } from "../server/state/keys/stored-requests.ts";
@@ -24,6 +25,11 @@ export function idempotencyMetrics(node: Pick<Node, "machine" | "logTime">): Met
       "kv_idempotency_keys",
       "Stored idempotency keys.",
       each(({ keys }) => requestCount(requests, keys)),
+    ),
+    gauge(
+      "kv_idempotency_bytes",
+      "About the bytes that stored idempotency keys and their results take in the database.",
+      each((life) => storedBytes(requests, life)),
     ),
     gauge(
       "kv_idempotency_oldest_key_seconds",

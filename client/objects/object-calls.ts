@@ -185,14 +185,14 @@ export class ObjectCalls {
       }
       throw this.#tooBusy();
     } catch (error) {
-      const isCause = isImpossible(error);
+      const isCause = isImpossible(error) || lacksSpace(error);
       if (isCause && count > 1) {
         // One of the calls is the reason. It must not concern the others.
         this.#alone = Math.min(count, this.#waiting.length);
         return;
       }
       this.#alone = isCause ? Math.max(0, this.#alone - 1) : 0;
-      if (isCause) this.#failFirst(this.#impossible(error));
+      if (isImpossible(error)) this.#failFirst(this.#impossible(error));
       else this.#reject(count, error);
     }
   }
@@ -217,6 +217,8 @@ export class ObjectCalls {
     try {
       await this.#turn.begin(waitMs);
     } catch (error) {
+      // The calls may free space, and can succeed without a turn.
+      if (lacksSpace(error)) return;
       throw KvError.is(error, "conflict") ? this.#tooBusy(error) : error;
     }
   }
@@ -292,14 +294,21 @@ export class ObjectCalls {
   async #commit(batch: ObjectBatch, isNewest: boolean): Promise<number | null> {
     const { run, conditions, operations } = batch;
     const { key, revision } = run;
-    if (operations.length === 0) {
-      return isNewest || (await this.#isCurrent({ key, revision }, conditions)) ? revision : null;
+    const confirmed = async (): Promise<number | null> =>
+      (await this.#isCurrent({ key, revision }, conditions)) ? revision : null;
+    if (operations.length === 0) return isNewest ? revision : confirmed();
+    let committed;
+    try {
+      committed = await this.#host.kv
+        .txn()
+        .when({ key, revision }, this.#turn.condition, ...conditions)
+        .do(...operations)
+        .commit();
+    } catch (error) {
+      // Calls that have changed nothing may run again, so they are answered even if their results cannot be stored.
+      if (lacksSpace(error) && run.operations.length === 0) return confirmed();
+      throw error;
     }
-    const committed = await this.#host.kv
-      .txn()
-      .when({ key, revision }, this.#turn.condition, ...conditions)
-      .do(...operations)
-      .commit();
     if (!committed.succeeded) return null;
     if (run.isDeleted) return 0;
     return run.isChanged ? committed.revision : revision;
@@ -316,6 +325,10 @@ export class ObjectCalls {
     return succeeded;
   }
 }
+
+/** Whether the nodes have no room for this transaction. They still accept one that frees space. */
+const lacksSpace = (error: unknown): boolean =>
+  KvError.is(error, "no_space") && error.outcome === "not_applied";
 
 /** Whether the nodes would refuse this transaction every time. */
 const isImpossible = (error: unknown): error is KvError =>

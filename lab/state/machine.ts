@@ -24,11 +24,11 @@ import type { QueryResult, CommandResult, Query } from "../../server/state/comma
 import type { Row } from "../../server/state/commands/row.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import type {
-  RequestEnds,
+  RequestReader,
   RequestRecord,
   ResultLimits,
 } from "../../server/state/keys/stored-requests.ts";
-import { rowOf, type RowReader } from "../../server/state/keys/rows.ts";
+import { rowOf, type RowState } from "../../server/state/keys/rows.ts";
 import type {
   AppliedState,
   RowBatch,
@@ -313,7 +313,7 @@ export class SimMachine implements StateMachine {
     return answerQuery(this.#reader(), query, this.applied.appliedIndex);
   }
 
-  get requests(): RequestEnds {
+  get requests(): RequestReader {
     return this.#requests;
   }
 
@@ -322,7 +322,7 @@ export class SimMachine implements StateMachine {
     return before === undefined ? (this.#rows.get(key) ?? null) : before;
   }
 
-  readRows<T>(read: (rows: RowReader) => T): T {
+  readRows<T>(read: (rows: RowState) => T): T {
     return read(this.#reader());
   }
 

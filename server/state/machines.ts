@@ -14,7 +14,7 @@
  */
 
 import { decodeCatalogCommand, runCatalogCommand } from "./catalog/catalog-command.ts";
-import { isNewerCommand, isOnce, takesRoom } from "./commands/command-codec.ts";
+import { hasDayKey, isNewerCommand, isOnce, takesRoom } from "./commands/command-codec.ts";
 import {
   commandHeaderBytes,
   machineIn,
@@ -34,6 +34,13 @@ import { commandOf, NewerEntry } from "./keys/newer-entry.ts";
 import { executeOnce } from "./keys/once.ts";
 import type { Rows } from "./keys/rows.ts";
 import type { RequestStore } from "./keys/stored-requests.ts";
+import {
+  addsData,
+  effectOfWrite,
+  noEffect,
+  type EffectState,
+  type WriteEffect,
+} from "./keys/write-effect.ts";
 import { treeLimits, type TreeLimits } from "./series/pending-values.ts";
 import { runSeriesCommand } from "./series/series.ts";
 
@@ -54,8 +61,8 @@ interface Machine {
   readonly execute: (state: MachineState, entry: LogEntry) => CommandResult;
   /** Whether only a later version knows the command that begins at `start`. */
   readonly isNewer: (data: Uint8Array, start: number) => boolean;
-  /** Whether the command can make the data larger. It is rejected while disk space is low. */
-  readonly takesRoom: (command: Uint8Array) => boolean;
+  /** What a request would do to the size of the data. Only a chain of batches has more than one command. */
+  readonly effectOf: (state: EffectState, commands: readonly Uint8Array[]) => WriteEffect;
   /** Whether executing the command twice has the effect of executing it once. */
   readonly isRepeatable: (command: Uint8Array) => boolean;
 }
@@ -70,9 +77,13 @@ const keys: Machine = {
     return execute(watched, requests, { command, entry, remembersCodes, keepsKeys });
   },
   isNewer: isNewerCommand,
-  takesRoom,
+  effectOf: (state, commands) =>
+    commands.some(takesRoom) ? effectOfWrite(state, commands) : noEffect,
   isRepeatable,
 };
+
+/** About the bytes that the deletion of a series stores if it has an idempotency key. */
+const keyedDeleteBytes = 256;
 
 const series: Machine = {
   execute({ rows, requests, configuration, seriesTree = treeLimits }, entry) {
@@ -98,7 +109,12 @@ const series: Machine = {
     }
   },
   isNewer: (data, start) => seriesOperationIn(data, start) === "newer",
-  takesRoom: (command) => seriesOperationIn(command) !== "delete",
+  effectOf(_, commands) {
+    if (commands.some((command) => seriesOperationIn(command) !== "delete")) return addsData;
+    const growthBytes = commands.filter((command) => isOnce(command, 0)).length * keyedDeleteBytes;
+    const sizes = { growthBytes, writtenBytes: growthBytes };
+    return { ...noEffect, ...sizes, hasDayKey: commands.some(hasDayKey) };
+  },
   isRepeatable(command) {
     const operation = seriesOperationIn(command);
     return isOnce(command, 0) || operation === "delete" || operation === "lengthen";
@@ -109,7 +125,7 @@ const catalog: Machine = {
   execute: ({ watched }, entry) => runCatalogCommand(watched, entry),
   isNewer: (data, start) => decodeCatalogCommand(data, start) === "newer",
   // The rows are small, and to delete a keyspace is a way to free a disk.
-  takesRoom: () => false,
+  effectOf: () => noEffect,
   isRepeatable: () => false,
 };
 

@@ -38,8 +38,8 @@ import type {
   StateRecovery,
   StateView,
 } from "../../server/state/keys/port.ts";
-import type { RequestEnds } from "../../server/state/keys/stored-requests.ts";
-import type { RowReader } from "../../server/state/keys/rows.ts";
+import type { RequestReader } from "../../server/state/keys/stored-requests.ts";
+import type { RowState } from "../../server/state/keys/rows.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import type { FileDamage } from "../disk/disk.ts";
 import { replaceLarge } from "../disk/large-file.ts";
@@ -181,7 +181,7 @@ export class KeyValueStore implements StateMachine {
     return current.readRows(() => current.rows.flushedRow(key));
   }
 
-  readRows<T>(read: (rows: RowReader) => T): T {
+  readRows<T>(read: (rows: RowState) => T): T {
     return this.#state.current.readRows(read);
   }
 
@@ -197,7 +197,7 @@ export class KeyValueStore implements StateMachine {
     return this.#state.current.read((rows) => rows.deadlines.count);
   }
 
-  get requests(): RequestEnds {
+  get requests(): RequestReader {
     return this.#state.current.requests;
   }
 

@@ -5,7 +5,7 @@ import { defaultLimits } from "../../server/limits.ts";
 import { index, term } from "../../server/raft/entry.ts";
 import type { PastNode } from "../../server/replica/requests/past-reads.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
-import type { RowReader } from "../../server/state/keys/rows.ts";
+import type { RowState } from "../../server/state/keys/rows.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";
 import { Random } from "../raft/random.ts";
 
@@ -13,7 +13,7 @@ const noTimer = () => ({ cancel() {} });
 const stoppedClock = { monotonicMs: () => 0, wallMs: () => 0, after: noTimer, every: noTimer };
 
 /** `recorder` must get every change of `rows`. */
-export function memoryHistory(rows: RowReader, now: () => { revision: number; timeMs: number }) {
+export function memoryHistory(rows: RowState, now: () => { revision: number; timeMs: number }) {
   const machine = {
     get applied() {
       const { revision, timeMs: appliedTimeMs } = now();
@@ -22,7 +22,7 @@ export function memoryHistory(rows: RowReader, now: () => { revision: number; ti
     },
     entryChainMark: 0,
     flushedRow: () => null,
-    readRows: <T>(read: (reader: RowReader) => T) => read(rows),
+    readRows: <T>(read: (reader: RowState) => T) => read(rows),
   };
   const limits = defaultLimits;
   const history = new HistoryFiles({

@@ -1,12 +1,13 @@
 /** A state machine with its rows in a map. It survives a crash, as one on disk does. */
 
 import { MapRequests } from "../../lab/state/map-requests.ts";
+import { MapRows } from "../../lab/state/map-rows.ts";
 import { assert } from "../../server/raft/assert.ts";
 import { decodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
 import { commandOf } from "../../server/state/keys/newer-entry.ts";
 import type { LeaseContent } from "../../server/state/keys/leased-keys.ts";
-import type { RowReader } from "../../server/state/keys/rows.ts";
+import type { RowState } from "../../server/state/keys/rows.ts";
 import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import type {
   QueryResult,
@@ -83,8 +84,9 @@ export class MemoryMachine implements StateMachine {
     return null;
   }
 
-  readRows<T>(_read: (rows: RowReader) => T): T {
-    throw new Error("nobody reads at a revision here");
+  readRows<T>(read: (rows: RowState) => T): T {
+    const rows = [...this.rows].map(([key, row]) => ({ key, contentType: null, ...row }));
+    return read(new MapRows(new Map(rows.map((row) => [row.key, row]))));
   }
 
   /** Its rows have no leases. */

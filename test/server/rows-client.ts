@@ -106,7 +106,7 @@ export class RowsClient implements DenoBase {
   readonly #requests = new MapRequests();
   /** Answers everything, while it is set. */
   failure: Failure | null = null;
-  /** While it is set, commands that take room are rejected, as with a full disk. */
+  /** While it is set, chains and commands that can take room are rejected, as by a released node with a low disk. */
   isFull = false;
   /** Rows of a listing at the most, as if they were long. */
   pageRowsMax = Infinity;
@@ -328,8 +328,9 @@ export class RowsClient implements DenoBase {
     this.writes += 1;
     if (this.failure !== null) return this.failure;
     if (options.signal?.aborted) return { ...nothingToWatch, outcome: "not_applied" };
+    const isChain = command.op === "batch" && command.hasNext;
+    if (this.isFull && (isChain || takesRoom(encodeCommand(command)))) return noSpace;
     const logged = commandForLog(command, options, true);
-    if (this.isFull && takesRoom(encodeCommand(logged))) return noSpace;
     const result = executedIn(this.#execute(logged));
     return result.ok ? answerOf(result.result) : result;
   }

@@ -117,7 +117,7 @@ export class JobQueues {
       store,
       claiming: this.#claiming,
       now: () => this.#now(),
-      fail: (queue, token, state) => this.#fail(queue, token, state, {}),
+      fail: (queue, token, state) => this.#failOrPostpone(queue, token, state),
       below: (count) => this.#below(count),
       seenMax,
     });
@@ -224,7 +224,7 @@ export class JobQueues {
     this.#claiming.add(due.key);
     try {
       if (isUsedUp(before)) {
-        const failed = await this.#fail(queue, from, before, {});
+        const failed = await this.#failOrPostpone(queue, from, before);
         return failed.ok || failed.code === "conflict" ? null : failed;
       }
       const to = this.#tokenAfter(from, leaseMs);
@@ -353,6 +353,14 @@ export class JobQueues {
     if (!value.ok) return notApplied(value);
     const about = { token, state, found: value.row, nowMs: this.#options.time().ms };
     return this.#moved(queue, lastMoveOf(queue, about), once);
+  }
+
+  /** A job that fails into several keys needs space. Without it the job waits, so that it holds up no other job. */
+  async #failOrPostpone(queue: string, token: string, state: JobState): Promise<MovedAnswer> {
+    const failed = await this.#fail(queue, token, state, {});
+    if (failed.ok || failed.code !== "no_space") return failed;
+    const to = this.#tokenAfter(token, pauseMsDefault);
+    return this.#moved(queue, moveOf(queue, { from: token, to, state }), {});
   }
 
   async #moved(

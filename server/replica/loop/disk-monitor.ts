@@ -3,7 +3,7 @@
  * rejects writes while any voter has too little space, because every voter has to store what is committed.
  *
  *   - ok     writes are accepted
- *   - low    less is free than the watermark: only commands that free space are accepted, such as deletes
+ *   - low    less is free than the watermark: only commands that add no data are accepted (`space-reserve.ts`)
  *   - full   something could not be written: every command is rejected
  *
  * A delete with an idempotency key stores that key. If the leader itself has less than half of the watermark, it
@@ -20,20 +20,14 @@ import type { DiskSpace } from "../../ports.ts";
 import { assert, unreachable } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
-import { isActive } from "../../state/keys/known-features.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
-import { hasDayKey } from "../../state/commands/command-codec.ts";
-import type { MachineNumber } from "../../state/commands/command-header.ts";
-import { machines } from "../../state/machines.ts";
+import { reserveBytesMax, type Shortage } from "./space-reserve.ts";
 
 export interface DiskMonitorOptions {
   readonly self: NodeId;
   readonly space: DiskSpace;
   readonly limits: Limits;
-  readonly machine: Pick<
-    StateMachine,
-    "stateBytes" | "unsyncedBytes" | "reusableBytes" | "applied"
-  >;
+  readonly machine: Pick<StateMachine, "stateBytes" | "unsyncedBytes" | "reusableBytes">;
   readonly history?: Pick<HistoryStore, "bytes" | "fit">;
   readonly warn: (text: string) => void;
 }
@@ -49,6 +43,8 @@ const watermarkPart = 1 / 8;
 const reservePart = 1 / 32;
 /** To end `low`, this many times the watermark must be free. Otherwise the node would switch back and forth. */
 const easedFactor = 1.25;
+/** While the disk is low, writes that add no data may store this part of the watermark, and at most half of what is free. */
+const growthPart = 1 / 4;
 /** Below this part of the watermark, no key with a day's life is stored. */
 const scarcePart = 1 / 2;
 /** The history leaves this many times the watermark free. */
@@ -148,32 +144,17 @@ export class DiskMonitor {
     this.#reports.set(from, { room, atMs: nowMs });
   }
 
-  /**
-   * Returns a function that tells whether a command must be rejected because a voter has too little space.
-   * Null if every command is accepted.
-   */
-  rejectionRule(
-    voters: readonly NodeId[],
-    nowMs: number,
-  ): ((command: Uint8Array, machine: MachineNumber) => boolean) | null {
+  /** "full" if every command is rejected. Null if this node and all of `voters` have enough space. */
+  shortage(voters: readonly NodeId[], nowMs: number): Shortage | "full" | null {
     const room = this.#worstAmong(voters, nowMs);
-    switch (room) {
-      case "ok":
-        return null;
-      case "low":
-        return (command, machine) =>
-          machines[machine].takesRoom(command) || (hasDayKey(command) && this.#rejectsDayKeys);
-      case "full":
-        return () => true;
-      default:
-        return unreachable(room);
-    }
-  }
-
-  /** Before the feature, no key can state a short life, and the size of all stored requests is limited. */
-  get #rejectsDayKeys(): boolean {
-    const { configuration } = this.#options.machine.applied;
-    return this.#isScarce && isActive(configuration, "lasting-requests");
+    if (room !== "low") return room === "ok" ? null : room;
+    const leftBytes = this.#freeBytes + this.#options.machine.reusableBytes;
+    return {
+      reserveBytes: Math.min(reserveBytesMax, this.#neededBytes * growthPart, leftBytes / 2),
+      allowedBytes: 0,
+      rejectsOverwrites: true,
+      isScarce: this.#isScarce,
+    };
   }
 
   /** The least space that this node or one of `voters` has reported. Old reports do not count. */

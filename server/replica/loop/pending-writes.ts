@@ -208,12 +208,14 @@ export class PendingWrites {
     }
   }
 
-  /** Rejects each waiting write for which `isRejected` returns true. */
-  rejectWhere(isRejected: CommandTest, reason: LackOfRoom): void {
-    for (const write of this.#waiting) {
-      if (isRejected(write.command, write.machine)) this.#reject(write, reason);
-    }
-    this.#waiting = this.#waiting.filter((write) => !write.settled);
+  /** The writes that `takeWaiting` would return. */
+  get waiting(): readonly PendingWrite[] {
+    return this.#waiting.filter((write) => !write.settled);
+  }
+
+  /** Rejects a waiting write. */
+  rejectForRoom(write: PendingWrite, reason: LackOfRoom): void {
+    this.#reject(write, reason);
   }
 
   /** Rejects all waiting writes, because this node is no longer a member. Clients should ask another node. */

@@ -1,5 +1,5 @@
 /**
- * The quota of a replica. While its data is larger, a leader rejects commands that can add data, and accepts deletes.
+ * The quota of a replica. While its data is larger, a leader rejects commands that add data (`space-reserve.ts`).
  *
  * The size is that of the database, with indexes and stored idempotency keys, plus new rows that are still in memory.
  * What an overwrite or a delete changes is known only after a flush. So near the quota a replica flushes at once.
@@ -7,6 +7,7 @@
  */
 
 import type { StateMachine } from "../../state/keys/port.ts";
+import { reserveBytesMax, type Shortage } from "./space-reserve.ts";
 
 export interface QuotaOptions {
   readonly machine: Pick<StateMachine, "dataBytes" | "unflushedBytes">;
@@ -15,6 +16,10 @@ export interface QuotaOptions {
 
 /** A flush adds at most about this many bytes to the database for each byte of entries. */
 const growthFactor = 2;
+
+/** The reserve is this part of the quota, but at least `reserveBytesMin`. */
+const reservePart = 1 / 8;
+const reserveBytesMin = 4 << 20;
 
 export class Quota {
   readonly #options: QuotaOptions;
@@ -28,12 +33,19 @@ export class Quota {
     return this.#options.quotaBytes?.() ?? null;
   }
 
-  get isExceeded(): boolean {
+  /** Null unless the data is larger than the quota. */
+  get shortage(): Shortage | null {
     const { bytes } = this;
-    return bytes !== null && this.#options.machine.dataBytes > bytes;
+    if (bytes === null || this.#options.machine.dataBytes <= bytes) return null;
+    return {
+      reserveBytes: Math.min(reserveBytesMax, Math.max(reserveBytesMin, bytes * reservePart)),
+      allowedBytes: bytes,
+      rejectsOverwrites: false,
+      isScarce: false,
+    };
   }
 
-  /** Whether a flush could change `isExceeded`. */
+  /** Whether a flush could change `shortage`. */
   get needsFlush(): boolean {
     const { bytes } = this;
     if (bytes === null) return false;

@@ -10,12 +10,17 @@ import type { LogTime } from "./log-time.ts";
 import type { ForwardRefused } from "../../peer-message.ts";
 import {
   isLackOfRoom,
-  type CommandTest,
   type LackOfRoom,
   type PendingWrite,
   type PendingWrites,
 } from "./pending-writes.ts";
 import type { Quota } from "./quota.ts";
+import {
+  SpaceReserve,
+  type OfferedWrite,
+  type ReserveState,
+  type Shortage,
+} from "./space-reserve.ts";
 import type { Clock, Network } from "../../ports.ts";
 import { must } from "../../raft/assert.ts";
 import type { LogEntry, NodeId, Term } from "../../raft/entry.ts";
@@ -40,6 +45,7 @@ export interface WriteRouterOptions {
   readonly writes: PendingWrites;
   readonly disk: DiskMonitor;
   readonly quota: Quota;
+  readonly machine: ReserveState;
   readonly logTime: LogTime;
 }
 
@@ -50,6 +56,12 @@ export interface AppliedEntries {
   readonly nowMs: number;
 }
 
+interface FoundShortage {
+  readonly reason: LackOfRoom;
+  /** "full" rejects every command. */
+  readonly shortage: Shortage | "full";
+}
+
 export class WriteRouter {
   readonly #options: WriteRouterOptions;
   readonly #seenForwards = new SeenForwards();
@@ -57,6 +69,9 @@ export class WriteRouter {
   #isHeldBack = false;
   /** The term of the newest leader that this node knew. */
   #leaderTerm: Term | null = null;
+  /** The reserve of each shortage that this node has found as the leader in `#reservesTerm`. */
+  readonly #reserves = new Map<LackOfRoom, SpaceReserve>();
+  #reservesTerm: Term | null = null;
 
   constructor(options: WriteRouterOptions) {
     this.#options = options;
@@ -103,11 +118,16 @@ export class WriteRouter {
     const { role } = this.#options.raft;
     if (role.kind !== "leader" || role.transfer !== null) return;
     const timeMs = this.#options.logTime.nowMs(role.logTimeMs);
-    const rule = this.#rejectionRule();
-    if (rule) this.#options.writes.rejectWhere(rule.isRejected, rule.reason);
+    const shortages = this.#shortages();
+    if (shortages.length > 0) {
+      const pending = this.#options.writes;
+      this.#admit(pending.waiting, shortages, (rejected, reason) => {
+        for (const write of rejected) pending.rejectForRoom(write, reason);
+      });
+    }
     const { writes, frames } = this.#options.writes.takeWaiting();
     if (frames.length === 0) return;
-    const proposed = this.#options.raft.propose(frames.map((data) => ({ data, timeMs })));
+    const proposed = this.#propose(frames, timeMs);
     if (proposed.ok) {
       this.#options.writes.proposed(writes, proposed.firstIndex, proposed.term);
       return;
@@ -116,17 +136,47 @@ export class WriteRouter {
     this.#isHeldBack = true;
   }
 
-  /** Null if there is room for every command. A disk with little space rejects all that the quota does. */
-  #rejectionRule(): { readonly isRejected: CommandTest; readonly reason: LackOfRoom } | null {
+  #propose(frames: readonly Uint8Array[], timeMs: number): ReturnType<Raft["propose"]> {
+    const { raft } = this.#options;
+    const proposed = raft.propose(frames.map((data) => ({ data, timeMs })));
+    for (const reserve of this.#reserves.values()) reserve.proposed(raft.log.lastIndex);
+    return proposed;
+  }
+
+  /** Empty if there is room for every command. Also empty unless this node leads, because its data may be out of date. */
+  #shortages(): readonly FoundShortage[] {
     const { disk, quota, raft, clock } = this.#options;
-    const isRejected = disk.rejectionRule(raft.voters, clock.monotonicMs());
-    if (isRejected) return { isRejected, reason: "noSpace" };
-    // The data of another node than the leader may be out of date.
-    if (raft.role.kind !== "leader" || !quota.isExceeded) return null;
-    return {
-      isRejected: (command, machine) => machines[machine].takesRoom(command),
-      reason: "overQuota",
+    if (raft.role.kind !== "leader") return [];
+    if (raft.term !== this.#reservesTerm) this.#reserves.clear();
+    this.#reservesTerm = raft.term;
+    const found: FoundShortage[] = [];
+    const note = (reason: LackOfRoom, shortage: Shortage | "full" | null): void => {
+      if (shortage === null) this.#reserves.delete(reason);
+      else found.push({ reason, shortage });
     };
+    note("noSpace", disk.shortage(raft.voters, clock.monotonicMs()));
+    note("overQuota", quota.shortage);
+    return found;
+  }
+
+  /** Returns the writes that every shortage admits, and passes the others to `reject`. */
+  #admit<Write extends OfferedWrite>(
+    offered: readonly Write[],
+    shortages: readonly FoundShortage[],
+    reject: (writes: readonly Write[], reason: LackOfRoom) => void,
+  ): readonly Write[] {
+    const { machine, raft } = this.#options;
+    const { lastIndex } = raft.log;
+    let writes = offered;
+    for (const { reason, shortage } of shortages) {
+      const reserve = this.#reserves.get(reason) ?? new SpaceReserve(machine, lastIndex);
+      this.#reserves.set(reason, reserve);
+      const accepted = shortage === "full" ? [] : reserve.admit(writes, shortage, lastIndex);
+      const rejected = writes.filter((_, at) => accepted[at] !== true);
+      if (rejected.length > 0) reject(rejected, reason);
+      writes = writes.filter((_, at) => accepted[at] === true);
+    }
+    return writes;
   }
 
   #forwardWaiting(leaderId: NodeId): void {
@@ -180,17 +230,28 @@ export class WriteRouter {
     );
     if (newer.length > 0) this.reject(from, "notLeader", newer);
     const all = newer.length === 0 ? heard : heard.filter((frame) => !newer.includes(frame));
-    const rule = this.#rejectionRule();
-    const hasNoRoom = (frame: Uint8Array): boolean =>
-      rule?.isRejected(commandBytes(frame), machineIn(frame)) ?? false;
-    const fresh = rule ? all.filter((frame) => !hasNoRoom(frame)) : all;
-    if (rule && fresh.length < all.length) this.reject(from, rule.reason, all.filter(hasNoRoom));
+    const fresh = this.#withRoom(from, all);
     if (fresh.length === 0) return;
     const { role } = this.#options.raft;
     const timeMs = role.kind === "leader" ? this.#options.logTime.nowMs(role.logTimeMs) : 0;
-    const proposed = this.#options.raft.propose(fresh.map((data) => ({ data, timeMs })));
+    const proposed = this.#propose(fresh, timeMs);
     if (proposed.ok) return;
     this.reject(from, proposed.error === "overloaded" ? "overloaded" : "notLeader", fresh);
+  }
+
+  /** Returns the forwarded commands for which there is room, and rejects the others. */
+  #withRoom(from: NodeId, frames: readonly Uint8Array[]): readonly Uint8Array[] {
+    const shortages = this.#shortages();
+    if (shortages.length === 0) return frames;
+    const offered = frames.map((frame) => ({
+      frame,
+      command: commandBytes(frame),
+      machine: machineIn(frame),
+    }));
+    const framesOf = (writes: readonly { frame: Uint8Array }[]) => writes.map(({ frame }) => frame);
+    return framesOf(
+      this.#admit(offered, shortages, (writes, why) => this.reject(from, why, framesOf(writes))),
+    );
   }
 
   /** Tells `to` that this node does not take the forwarded commands, so none of them is applied. */

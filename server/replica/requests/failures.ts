@@ -5,6 +5,8 @@ import type { Node } from "../loop/node.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
 import { unreachable } from "../../raft/assert.ts";
+import { requestUse } from "../../state/keys/stored-requests.ts";
+import { spaceUseText } from "../../store/format/space-use.ts";
 
 const doubted: Failure = {
   ok: false,
@@ -42,6 +44,12 @@ export function noLeader(node: Node | null): Failure {
   return { ok: false, code: "no_leader", detail, retryAfterSeconds: 1 };
 }
 
+const reserveNote =
+  "a write that adds only a lock or an idempotency key is rejected when the reserve for these is used up";
+
+const spaceUseAt = ({ machine, logTime }: Node): string =>
+  spaceUseText(machine.dataBytes, requestUse(machine.requests, logTime.ms));
+
 export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): Failure {
   const { error, outcome } = answer;
   switch (error) {
@@ -60,15 +68,15 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): F
     case "noSpace": {
       const detail =
         "a node's disk is nearly full, so nothing was written: free space there, or delete keys " +
-        "(disk in /v1/status shows which node)";
+        `(disk in /v1/status shows which node); in this replica, ${spaceUseAt(node)}; ${reserveNote}`;
       return { ok: false, code: "no_space", detail, outcome };
     }
     case "overQuota": {
       const { quotaBytes } = node.info;
       const quota = quotaBytes === null ? "its quota" : `its quota of ${quotaBytes} bytes`;
       const detail =
-        `the data is larger than ${quota}, so nothing was written: delete keys, or raise the quota ` +
-        "with kv keyspace set NAME --max-bytes SIZE";
+        `the data is larger than ${quota}, so nothing was written: ${spaceUseAt(node)}; delete keys, ` +
+        `finish jobs, or raise the quota with kv keyspace set NAME --max-bytes SIZE; ${reserveNote}`;
       return { ok: false, code: "no_space", detail, outcome };
     }
     case "doubted":

@@ -19,6 +19,7 @@
  */
 
 import { batchCode, encodeBatch, readBatchCommand } from "./batch-codec.ts";
+import type { BatchCommand } from "./batch.ts";
 import {
   fingerprintBytes,
   requestKeyBytesMax,
@@ -32,7 +33,7 @@ import {
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./row.ts";
 import { denoCode, encodeDenoWrite, readDenoWrite } from "./deno-codec.ts";
 import { fieldBytes, int64Bytes, isKey, Reader, textFieldBytes, Writer } from "./msgpack.ts";
-import { isReadOperation, type TransactionOperation } from "./transaction.ts";
+import type { TransactionOperation } from "./transaction.ts";
 import { encodeTransaction, readTransaction, transactionCode } from "./transaction-codec.ts";
 
 const putCode = 1;
@@ -86,32 +87,31 @@ const hasOperations = (code: number | undefined): boolean =>
 
 /** Operations that cannot make the data larger. */
 const roomless: ReadonlySet<TransactionOperation["op"]> = new Set([
-  ...(["delete", "deleteRange", "getdel"] as const),
-  ...(["get", "range", "revision"] as const),
+  ...(["delete", "deleteRange", "getdel", "leaseRevoke", "leave"] as const),
+  ...(["get", "range", "revision", "leaseRenew"] as const),
 ]);
 
-/**
- * Whether the command can make the data larger. Such a command is rejected while disk space is low. An idempotency
- * key is stored with its result, so a command with a key takes room unless it can delete something.
- */
+/** Whether the command can make the data larger, on some rows. An idempotency key is stored, so it takes room. */
 export function takesRoom(data: Uint8Array): boolean {
-  const hasKey = isOnce(data, 0);
-  const start = hasKey ? readOnce(data, 0).commandStart : 0;
-  const code = data[start + 1];
-  if (data[start] === 0x92) return code !== deleteCode && code !== expireCode;
+  const code = data[1];
+  if (data[0] === 0x92) return code !== deleteCode && code !== expireCode;
   if (!hasOperations(code)) return true;
-  const command = decodePlain(data, start);
-  if (command.op === "deno") {
-    const { mutations } = command;
-    return (hasKey && mutations.length === 0) || mutations.some(({ op }) => op !== "delete");
-  }
-  // A later entry of the chain may take room. If only that one were rejected, the request would be half executed.
-  if (command.op === "batch" && command.hasNext) return true;
+  const command = decodePlain(data, 0);
+  if (command.op === "deno") return command.mutations.some(({ op }) => op !== "delete");
   if (command.op !== "transaction" && command.op !== "batch") return true;
   const transactions = command.op === "batch" ? command.transactions : [command];
   const operations = transactions.flatMap(({ then, otherwise }) => [...then, ...otherwise]);
-  if (hasKey && operations.every(isReadOperation)) return true;
   return operations.some(({ op }) => !roomless.has(op));
+}
+
+/** The place of a batch in its chain. Null for other commands, and for a batch without a key, which is in no chain. */
+export function batchIn(
+  data: Uint8Array,
+): (Pick<BatchCommand, "after" | "hasNext"> & Pick<OnceCommand, "requestKey">) | null {
+  if (!isOnce(data, 0) || data[readOnce(data, 0).commandStart + 1] !== batchCode) return null;
+  const once = decodeCommand(data);
+  if (once.op !== "once" || once.command.op !== "batch") return null;
+  return { requestKey: once.requestKey, after: once.command.after, hasNext: once.command.hasNext };
 }
 
 /** Whether the command of any machine has an idempotency key that does not state a short life. */

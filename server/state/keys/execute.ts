@@ -90,7 +90,7 @@ function putWithTtl(rows: Rows, command: PutCommand, revision: Index): CommandRe
   return { op: "put", created: put.created, revision };
 }
 
-function executePlain(
+export function executePlain(
   rows: Rows,
   command: PlainCommand,
   { revision, isOnce }: { readonly revision: Index; readonly isOnce: boolean },

@@ -32,8 +32,8 @@ import type { Configuration } from "../../raft/configuration.ts";
 import type { LogEntry, Index, Term } from "../../raft/entry.ts";
 import type { ChangeSink } from "./changes.ts";
 import type { LeaseContent } from "./leased-keys.ts";
-import type { RequestEnds } from "./stored-requests.ts";
-import type { RowReader } from "./rows.ts";
+import type { RequestReader } from "./stored-requests.ts";
+import type { RowState } from "./rows.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
 export interface AppliedState {
@@ -142,14 +142,14 @@ export interface StateMachine {
   readonly deadlineCount: number;
   /** The feature `twin-indexes` is in force, but the database has no second copies of its indexes yet. */
   readonly lacksTwins: boolean;
-  /** The oldest and the newest stored requests. Valid until the next entry is applied. */
-  readonly requests: RequestEnds;
+  /** The stored requests. Valid until the next entry is applied. */
+  readonly requests: RequestReader;
   /** Answers a query from the applied state. */
   lookup(query: Query): QueryResult;
   /** The row as it was when the last flush began, or when the state was opened or installed. */
   flushedRow(key: string): Row | null;
   /** Calls `read` with the applied rows, for reads that are no `Query`. */
-  readRows<T>(read: (rows: RowReader) => T): T;
+  readRows<T>(read: (rows: RowState) => T): T;
   /** Describes the rows that are attached to a lease. */
   leaseContent(lease: number): LeaseContent;
   digest(): StateDigest;

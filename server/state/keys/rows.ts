@@ -91,6 +91,9 @@ export interface Rows extends RowReader {
   timeMs: number;
 }
 
+/** The parts of `Rows` that change nothing. */
+export type RowState = RowReader & Readonly<Pick<Rows, "deadlines" | "leased" | "timeMs">>;
+
 /** The rows of a state machine. A change looks up the old row anyway, so it can tell others of it at no cost. */
 export interface MachineRows extends Rows {
   put(row: NewRow, revision: Index, beforeChange?: BeforeChange): RowRevisions | null;
@@ -165,6 +168,11 @@ export class Overlay implements Rows {
 
   constructor(base: Rows) {
     this.#base = base;
+  }
+
+  /** The new row of each changed key. Null if the row was deleted. */
+  get changes(): ReadonlyMap<string, Row | null> {
+    return this.#changes;
   }
 
   revisions(key: string): RowRevisions | null {

@@ -90,10 +90,13 @@ export interface ResultLimits {
   readonly requestsBytesMax: number;
 }
 
-export interface RequestStore extends RequestEnds {
-  readonly limits: ResultLimits;
+export interface RequestReader extends RequestEnds {
   /** The newest request with this key. */
   find(key: string): RequestRecord | null;
+}
+
+export interface RequestStore extends RequestReader {
+  readonly limits: ResultLimits;
   /** The record with this number. Null if it was deleted. */
   at(number: number): RequestRecord | null;
   /** `record` must have the next number of its queue or, if the queue is empty, any higher one. */
@@ -121,4 +124,46 @@ export function nextRequestEndMs(requests: RequestEnds): number {
     endMs = Math.min(endMs, (requests.oldest(each)?.timeMs ?? Infinity) + each.lifeMs);
   }
   return endMs;
+}
+
+/** In the database, a record takes about this many bytes more than `requestBytes`, and its key is in two indexes. */
+const indexedRequestBytes = 64;
+
+/** About the bytes that the records of a life take in the database. */
+export function storedBytes(requests: RequestEnds, { keys, results }: RequestLife): number {
+  let bytes = requestCount(requests, keys) * indexedRequestBytes;
+  for (const queue of [keys, results]) {
+    const count = requestCount(requests, queue);
+    const later =
+      (requests.newest(queue)?.bytesEver ?? 0) - (requests.oldest(queue)?.bytesEver ?? 0);
+    // The marks do not tell the bytes of the oldest record, so it counts as an average one.
+    if (count > 0) bytes += count === 1 ? requestOverheadBytes : (later * count) / (count - 1);
+  }
+  return Math.round(bytes);
+}
+
+/** The space that idempotency keys and their results take. */
+export interface RequestUse {
+  readonly count: number;
+  /** An estimate. */
+  readonly bytes: number;
+  /** The time until the life of the first key ends, and until that of the last one does. */
+  readonly firstFreeMs: number;
+  readonly allFreeMs: number;
+}
+
+/** Null if no key is stored. `timeMs` is the log time. */
+export function requestUse(requests: RequestEnds, timeMs: number): RequestUse | null {
+  const count = requestCount(requests, dayLife.keys) + requestCount(requests, shortLife.keys);
+  if (count === 0) return null;
+  const ends = requestQueues.map(
+    (each) => (requests.newest(each)?.timeMs ?? -Infinity) + each.lifeMs,
+  );
+  const until = (endMs: number): number => Math.max(0, Math.ceil(endMs - timeMs));
+  return {
+    count,
+    bytes: storedBytes(requests, dayLife) + storedBytes(requests, shortLife),
+    firstFreeMs: until(nextRequestEndMs(requests)),
+    allFreeMs: until(Math.max(...ends)),
+  };
 }

@@ -148,12 +148,12 @@ test("an entry of a chain is executed only after the one before it, and then onc
   assert.equal(run(late, requestKeptMs), outOfOrder);
 });
 
-test("a full disk lets a batch of deletes pass, but no chain", () => {
+test("a batch of deletes takes no room", () => {
   const deletes = [remove("a"), ifExists("b", remove("b"))];
-  const all = [batch(deletes), batch([...deletes, put("c")]), batch(deletes, { hasNext: true })];
+  const all = [batch(deletes), batch([...deletes, put("c")])];
   assert.equal(
-    all.map((each) => takesRoom(encodeCommand(once("r", each)))),
-    [false, true, true],
+    all.map((each) => takesRoom(encodeCommand(each))),
+    [false, true],
   );
 });
 

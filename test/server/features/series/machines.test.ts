@@ -19,6 +19,7 @@ import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
 import { RowsMachine } from "../../rows-machine.ts";
 import { SimulatedNodes } from "../../simulated-nodes.ts";
 import { untilSettled, storeOf } from "../../simulated-store.ts";
+import { MemoryMachine } from "../../memory-machine.ts";
 
 const bucket = { count: 3, min: -1, max: 2.5, sum: 2, squares: 8.25 };
 const commands: readonly SeriesCommand[] = [
@@ -46,7 +47,10 @@ test("commands for series survive their encoding", () => {
 test("the machines know which commands take room and which can be repeated", () => {
   const { series } = machineNumbers;
   const bytes = commands.map(encodeSeriesCommand);
-  assert.equal(bytes.map(machines[series].takesRoom), [false, true, true]);
+  const purposes = bytes.map(
+    (each) => machines[series].effectOf(new MemoryMachine(), [each]).purpose,
+  );
+  assert.equal(purposes, ["neutral", "adds", "adds"]);
   assert.equal(bytes.map(machines[series].isRepeatable), [true, true, false]);
   assert.equal(
     [bytes[1], Uint8Array.of(0x93, 99, 0xc0, 0xc0)].map((each) =>

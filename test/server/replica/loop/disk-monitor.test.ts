@@ -6,11 +6,12 @@ import { defaultLimits } from "../../../../server/limits.ts";
 import { configuration } from "../../../../server/raft/configuration.ts";
 import { nodeId } from "../../../../server/raft/entry.ts";
 import { DiskMonitor } from "../../../../server/replica/loop/disk-monitor.ts";
+import { SpaceReserve } from "../../../../server/replica/loop/space-reserve.ts";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
 import { machineNumbers } from "../../../../server/state/commands/command-header.ts";
 import type { Command, PlainCommand } from "../../../../server/state/commands/command.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
-import type { AppliedState } from "../../../../server/state/keys/port.ts";
+import { MemoryMachine } from "../../memory-machine.ts";
 
 const self = nodeId(1);
 const remove = { op: "delete", key: "k" } as const;
@@ -27,11 +28,12 @@ function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Co
   const members = [
     { id: self, role: "voter", raft: "a:1", http: "a:2", incarnation: "0" },
   ] as const;
-  const applied = { configuration: configuration(members, { features }) } as AppliedState;
+  const machine = new MemoryMachine();
+  machine.applied = { ...machine.applied, configuration: configuration(members, { features }) };
   const disk = new DiskMonitor({
     self,
     limits: defaultLimits,
-    machine: { stateBytes: 0, unsyncedBytes: 0, reusableBytes: 0, applied },
+    machine,
     space: {
       measure: () => ({ freeBytes, totalBytes: 2 ** 40 }),
       reserve: () => "reserved",
@@ -39,8 +41,13 @@ function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Co
     },
     warn: () => {},
   });
-  const rule = disk.rejectionRule([self], 0);
-  return (command) => rule?.(encodeCommand(command), machineNumbers.keys) ?? false;
+  const shortage = disk.shortage([self], 0);
+  if (shortage === null || shortage === "full") return () => shortage === "full";
+  const { appliedIndex } = machine.applied;
+  return (command) => {
+    const write = { command: encodeCommand(command), machine: machineNumbers.keys };
+    return !new SpaceReserve(machine, appliedIndex).admit([write], shortage, appliedIndex)[0];
+  };
 }
 
 test("on a low disk, a transaction that only reads is rejected if its result would be stored", () => {

@@ -1,0 +1,25 @@
+/** What fills the space of a shard, as a rejected write and `kv keyspace show` say it. */
+
+import type { RequestUse } from "../../state/keys/stored-requests.ts";
+import { byteSizeText } from "./byte-size.ts";
+import { counted } from "./counted.ts";
+
+/** `dataBytes` is the size that a quota counts. */
+export function spaceUseText(dataBytes: number, requests: RequestUse | null): string {
+  if (requests === null) return `keys and values take ${byteSizeText(dataBytes)}`;
+  // The bytes of the requests are an estimate.
+  const bytes = Math.min(dataBytes, requests.bytes);
+  const [first, last] = [timeText(requests.firstFreeMs), timeText(requests.allFreeMs)];
+  const when = first === last ? `in ${last}` : `in ${first} to ${last}`;
+  const keys = counted(requests.count, "idempotency key takes", "idempotency keys take");
+  return (
+    `keys and values take about ${byteSizeText(dataBytes - bytes)}, and ${keys} about ` +
+    `${byteSizeText(bytes)}, which is free again ${when}`
+  );
+}
+
+/** Rounds up to minutes or hours. */
+function timeText(ms: number): string {
+  const minutes = Math.max(1, Math.ceil(ms / 60_000));
+  return minutes <= 120 ? `${minutes} min` : `${Math.ceil(minutes / 60)} h`;
+}
