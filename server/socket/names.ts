@@ -9,18 +9,27 @@ import { lookup } from "node:dns/promises";
 export type LookUp = (host: string) => Promise<readonly string[]>;
 
 /**
- * Lookups in progress, by host. Calls for one host share a lookup, because each lookup occupies a thread
- * of the runtime until the name server answers.
+ * Each lookup occupies a thread of the runtime until the name server answers, and syncs of the disk need these threads too. So
+ * calls for one host share a lookup, and at most `runningMax` lookups run at once.
  */
-const pending = new Map<string, Promise<readonly string[]>>();
+export function limitedLookUp(resolve: LookUp, runningMax: number): LookUp {
+  const pending = new Map<string, Promise<readonly string[]>>();
+  const waiting: (() => void)[] = [];
+  const inTurn: LookUp = async (host) => {
+    if (pending.size >= runningMax) await new Promise<void>((begin) => waiting.push(begin));
+    const addresses = await resolve(host);
+    pending.delete(host);
+    waiting.shift()?.();
+    return addresses;
+  };
+  return (host) => {
+    const addresses = pending.get(host) ?? inTurn(host);
+    pending.set(host, addresses);
+    return addresses;
+  };
+}
 
-export const lookUp: LookUp = (host) => {
-  const shared = pending.get(host);
-  if (shared) return shared;
-  const addresses = addressesOf(host).finally(() => pending.delete(host));
-  pending.set(host, addresses);
-  return addresses;
-};
+export const lookUp: LookUp = limitedLookUp(addressesOf, 4);
 
 async function addressesOf(host: string): Promise<readonly string[]> {
   try {

@@ -1,9 +1,11 @@
 /**
  * Syncs a file on another thread.
  *
- * The runtime has few such threads: four on Node.js, and one for each core on Bun, or `UV_THREADPOOL_SIZE`. A sync of a
- * large file can take seconds. So once a log is synced here, other syncs wait in a queue and leave half of the threads
- * to the logs.
+ * The pool of the runtime has few threads: four on Node.js, and one for each core on Bun, or `UV_THREADPOOL_SIZE`. Other code
+ * of the process can occupy all of them, so logs are synced on threads of their own (`sync-threads.ts`).
+ *
+ * The executable runs no other code and has a large pool, so it saves the memory of these threads. A sync of a large file can
+ * take seconds. So once a log is synced in the pool, other syncs wait in a queue and leave half of the threads to the logs.
  *
  * On Deno, `fdatasync` of `node:fs` works on a duplicate of the descriptor and closes it. That drops
  * SQLite's locks on the file (see `held-files.ts`), so there the function of the C library is called
@@ -11,7 +13,7 @@
  */
 
 import { fdatasync, fdatasyncSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { SyncThreads } from "./sync-threads.ts";
 
 /** Calls `done` after the sync. The call may come before the function returns. */
 export type BackgroundSync = (descriptor: number, done: (error: Error | null) => void) => void;
@@ -61,16 +63,25 @@ export class SyncQueue {
   };
 }
 
-const queue = new SyncQueue(syncOnThread, () => {
-  const given = Number(process.env["UV_THREADPOOL_SIZE"]);
-  if (given >= 1) return given;
-  return "Bun" in globalThis ? availableParallelism() : 4;
-});
+/** The number of syncs that may run at once. */
+const threadCount = (): number => Math.max(4, Number(process.env["UV_THREADPOOL_SIZE"]) || 0);
+
+const queue = new SyncQueue(syncOnThread, threadCount);
+/** Null until the first sync of a log, or `syncLogsInPool`. */
+let logSync: BackgroundSync | null = null;
+
+/** Call it if only kv uses the thread pool, and `UV_THREADPOOL_SIZE` was set when the process started. */
+export function syncLogsInPool(): void {
+  logSync = queue.urgently;
+}
 
 /** For a sync that no request waits for. */
 export const syncInBackground: BackgroundSync = queue.inTurn;
 /** For the sync of a log. */
-export const syncUrgently: BackgroundSync = queue.urgently;
+export const syncUrgently: BackgroundSync = (descriptor, done) => {
+  logSync ??= new SyncThreads({ threadsMax: threadCount(), syncAtOnce }).sync;
+  logSync(descriptor, done);
+};
 
 /** Null before the first sync. */
 let denoSync: BackgroundSync | null = null;

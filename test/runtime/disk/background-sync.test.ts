@@ -1,15 +1,17 @@
 /** Syncs of the log on another thread, with the files of the system. */
 
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, mkdtempSync, open as openInPool, openSync, rmSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
+import { Worker } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index } from "../../../server/raft/entry.ts";
 import { SyncQueue } from "../../../storage/disk/background-sync.ts";
 import { DiskError, type DiskFile } from "../../../storage/disk/disk.ts";
 import { NodeDisk } from "../../../storage/disk/node-disk.ts";
+import { SyncThreads } from "../../../storage/disk/sync-threads.ts";
 import { RaftLog } from "../../../storage/log/raft-log.ts";
 import { SyncedNote } from "../../../storage/log/synced-note.ts";
 import { all, entries } from "../../storage/log-scene.ts";
@@ -128,6 +130,59 @@ test("once a log is synced in the background, other syncs use at most half of th
   running.get(2)?.(null);
   running.get(3)?.(null);
   assert.equal([...running.keys()], [10, 11, 4, 5]);
+});
+
+test("a log is synced while other work occupies every thread of the runtime's pool", async () => {
+  if (process.platform !== "linux") return;
+  const path = join(root, "without-writer");
+  execFileSync("mkfifo", [path]);
+  // Opening a pipe for reading blocks until it has a writer.
+  const blocked = Array.from(
+    { length: 64 + 4 * availableParallelism() },
+    () =>
+      new Promise((resolve) => openInPool(path, "r", (_, reader) => resolve(closeSync(reader)))),
+  );
+  const file = disk.open(join(root, "beside-busy-pool"), "create");
+  const late = Promise.withResolvers<"late">();
+  const deadline = setTimeout(() => late.resolve("late"), 20_000);
+  const result = await Promise.race([syncOf(file), late.promise]);
+  clearTimeout(deadline);
+  const writer = openSync(path, "r+");
+  await Promise.all(blocked);
+  closeSync(writer);
+  file.close();
+  assert.is(result, null);
+});
+
+test("a thread takes over from the event loop, and reports the code of a failed sync", async () => {
+  if (process.platform !== "linux") return;
+  const path = join(root, "pipe-for-thread");
+  execFileSync("mkfifo", [path]);
+  const [pipe, file] = [openSync(path, "r+"), openSync(join(root, "for-thread"), "w")];
+  const blocking = new Error("on the event loop");
+  const threads = new SyncThreads({ threadsMax: 1, syncAtOnce: (_, done) => done(blocking) });
+  const sync = (descriptor: number) =>
+    new Promise<NodeJS.ErrnoException | null>((resolve) => threads.sync(descriptor, resolve));
+  const endMs = performance.now() + 30_000;
+  while ((await sync(file)) === blocking) assert.ok(performance.now() < endMs, "a thread starts");
+  const [failed, synced] = await Promise.all([sync(pipe), sync(file)]);
+  assert.equal([failed?.code, synced], ["EINVAL", null]);
+  for (const descriptor of [pipe, file]) closeSync(descriptor);
+});
+
+test("a sync fails if its thread ends, and later syncs run on the event loop", async () => {
+  const program = `const { parentPort } = require("node:worker_threads");
+    parentPort.on("message", () => process.exit());
+    parentPort.postMessage(null);`;
+  const threads = new SyncThreads({
+    threadsMax: 1,
+    syncAtOnce: (_, done) => done(null),
+    startWorker: () => new Worker(program, { eval: true }),
+  });
+  const sync = () => new Promise<Error | null>((resolve) => threads.sync(0, resolve));
+  const endMs = performance.now() + 30_000;
+  while ((await sync()) === null) assert.ok(performance.now() < endMs, "a sync fails");
+  assert.is(await sync(), null);
 });
 
 test.run();
