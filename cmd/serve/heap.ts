@@ -5,7 +5,11 @@
  *
  * The new process also gets more threads for background syncs. Bun has one for each core, but these threads only wait for
  * the disk, and each replica of a node may need one. They are started when they are needed.
+ *
+ * Bun closes all descriptors above 2 in this step. So a node that is given one, as in `--secret-file <(command)`, keeps its process.
  */
+
+import { syncLogsInPool } from "../../storage/disk/background-sync.ts";
 
 const variable = "BUN_JSC_forceRAMSize";
 /** The memory that the garbage collector shall reckon with. It is no limit: the heap may become larger. */
@@ -16,11 +20,23 @@ const threads = 16;
 /** Executables are started with their own files under this path. */
 const embeddedPath = "/$bunfs/";
 
+const descriptorPath = /\/(?:dev|proc\/[\w-]+)\/fd\/\d/;
+
+/** Whether an argument or a variable of kv names an inherited descriptor. */
+export function namesDescriptor(words: readonly string[], env: NodeJS.ProcessEnv): boolean {
+  const values = Object.keys(env).flatMap((name) =>
+    name.startsWith("KV_") ? [env[name] ?? ""] : [],
+  );
+  return [...words, ...values].some((text) => descriptorPath.test(text));
+}
+
 /** Returns if the setting is there already, or if it is not possible here. */
 export function useSmallHeap(): void {
   const { env, execPath, argv } = process;
   if (!("Bun" in globalThis) || !Bun.main.startsWith(embeddedPath)) return;
+  if (Number(env["UV_THREADPOOL_SIZE"]) >= threads) syncLogsInPool();
   if (env[variable] !== undefined || process.execve === undefined) return;
+  if (namesDescriptor(argv.slice(2), env)) return;
   try {
     process.execve(execPath, [execPath, ...argv.slice(2)], {
       UV_THREADPOOL_SIZE: String(threads),

@@ -18,6 +18,7 @@ import { type LogFormat, type LogLevel, createLog, type Log } from "../../node/p
 import { unknownVariables } from "../../node/config/environment.ts";
 import { exitCodes, StartError } from "../../node/process/exit.ts";
 import { lifelineVariable, localTokenVariable } from "../../node/process/input.ts";
+import { pipesVariable, pipeTextsForNodes } from "../../node/process/private-file.ts";
 import { endsWithTerminal, signalled } from "../process/signals.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { requireRuntime } from "../../node/process/version.ts";
@@ -155,7 +156,12 @@ class LocalCluster {
     const child = spawn(program, [...before, ...words], {
       // Standard input is a lifeline: the node stops if this process ends, even if it is killed.
       stdio: ["pipe", "ignore", "pipe"],
-      env: { ...process.env, [lifelineVariable]: "stdin", [localTokenVariable]: token },
+      env: {
+        ...process.env,
+        [lifelineVariable]: "stdin",
+        [localTokenVariable]: token,
+        [pipesVariable]: pipeTextsForNodes(),
+      },
       detached: true,
     });
     child.stdin.on("error", () => {});

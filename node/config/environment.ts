@@ -5,6 +5,7 @@ import { connectionFlags, keyspaceFlags } from "./endpoints.ts";
 import { variableOf, type Environment } from "./flag.ts";
 import { nodeFlags } from "./node-flags.ts";
 import { lifelineVariable, localTokenVariable } from "../process/input.ts";
+import { pipesVariable } from "../process/private-file.ts";
 
 /** The environment at the start of the process. Commands that kv runs get it unchanged. */
 export const givenEnvironment: NodeJS.ProcessEnv = { ...process.env };
@@ -27,7 +28,7 @@ export function ignoreProxies(): void {
 
 const variables: readonly string[] = [
   ...Object.keys({ ...nodeFlags, ...connectionFlags, ...keyspaceFlags }).map(variableOf),
-  ...["KV_SECRET", "KV_TOKEN", lifelineVariable, localTokenVariable],
+  ...["KV_SECRET", "KV_TOKEN", lifelineVariable, localTokenVariable, pipesVariable],
   // kv sets these for a command that runs while a lock is held. The command may run kv.
   ...["KV_LOCK_TOKEN", "KV_LOCK_LEASE", "KV_ELECTION_TOKEN", "KV_ELECTION_LEASE"],
 ];

@@ -16,7 +16,7 @@ export function readPrivateFile(
   platform: string = process.platform,
 ): string {
   const text = readGivenFile(path, from);
-  if (platform === "win32") return text;
+  if (platform === "win32" || inheritedText(path) !== undefined) return text;
   const { mode, uid } = statSync(path);
   if ((mode & (uid === 0 ? 0o004 : 0o044)) === 0) return text;
   const problem = `${from}: other users can read ${path}`;
@@ -26,11 +26,30 @@ export function readPrivateFile(
   return text;
 }
 
+/** `kv cluster` passes the texts of its pipes to its nodes in this variable. */
+export const pipesVariable = "KV_LOCAL_PIPES";
+
+/** The texts of the pipes that were read, by path. A second read would find a pipe empty, or wait for a writer. */
+const pipeTexts = new Map<string, string>();
+
+export const pipeTextsForNodes = (): string => JSON.stringify([...pipeTexts]);
+
+/** The text of a pipe that `kv cluster` has read for this node. The path may not exist in this process. */
+function inheritedText(path: string): string | undefined {
+  const texts = JSON.parse(process.env[pipesVariable] ?? "[]") as [path: string, text: string][];
+  return new Map(texts).get(path);
+}
+
 /** Throws a `UsageError` that begins with `from`, the flag or variable, if the file cannot be read. */
 export function readGivenFile(path: string, from: string): string {
   if (path === "") throw new UsageError(`${from} is empty; name a readable file`);
   try {
-    return readFileSync(path, "utf8");
+    const known = pipeTexts.get(path) ?? inheritedText(path);
+    if (known !== undefined) return known;
+    const text = readFileSync(path, "utf8");
+    const stats = statSync(path);
+    if (stats.isFIFO() || stats.isSocket()) pipeTexts.set(path, text);
+    return text;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new UsageError(`${from}: ${path} cannot be read (${code}); name a readable file`);

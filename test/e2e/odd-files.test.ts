@@ -5,8 +5,10 @@ import { dirname } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { skipped } from "../harness/skipped.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster, formationMs } from "./cluster.ts";
+import { commandLineOf } from "./executable.ts";
 import { whyNoInjection } from "./injection.ts";
+import { KvProcess } from "./process.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
 
@@ -53,5 +55,40 @@ scenario(
     for (const at of written) assert.is((await node.get(`large${at}`)).status, 200, `large${at}`);
   },
 );
+
+/** Runs a command with `--secret-file <(…)`. */
+const withPipedSecret = ["bash", "-c", 'exec "$@" --secret-file <(echo 0123456789abcdef0123)', "-"];
+
+scenario(
+  "a secret from a pipe: the node starts, and keeps it when it reads its files again",
+  async (scope) => {
+    const cluster = await Cluster.prepare(scope, { size: 1 });
+    const node = cluster.node(1);
+    node.wrapper = withPipedSecret;
+    node.start();
+    await node.mustPut("k", "v");
+    node.process.signal("SIGHUP");
+    await until("the files are read again", 10_000, () => node.process.stderr.includes("SIGHUP"));
+    await node.stop();
+    assert.not.match(node.process.stderr, /was not replaced/);
+  },
+);
+
+scenario("a secret from a pipe reaches the nodes of `kv cluster`", async (scope) => {
+  const cluster = await Cluster.prepare(scope, { size: 1 });
+  const words = [
+    "cluster",
+    "--no-repl",
+    "--cluster",
+    cluster.spec,
+    "--data-dir",
+    cluster.dataDirectory,
+  ];
+  const command = [...withPipedSecret, ...commandLineOf("executable"), ...words];
+  const all = new KvProcess(scope, { name: "kv cluster", command });
+  await until("the node serves", formationMs, () => cluster.node(1).isReady());
+  all.signal("SIGTERM");
+  assert.is((await all.endsWithin(10_000)).code, 0);
+});
 
 test.run();
