@@ -47,7 +47,7 @@ import type { DirectPort } from "./requests/direct.ts";
 import { Connections } from "./keyspaces/connections.ts";
 import { nameOfDefault } from "./keyspaces/keyspace-name.ts";
 import type { ShardMap } from "./keyspaces/shard-map.ts";
-import type { ShardLayout } from "./values/shard-key.ts";
+import { shardOfKey, type ShardLayout } from "./values/shard-key.ts";
 import { type Entry, entryOfJson } from "./values/entry.ts";
 import { errorWith, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
@@ -100,6 +100,7 @@ import { TypedStore } from "./typed-store.ts";
 import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import type { EntryVersions } from "./keys/versions.ts";
 import { type Change, watch, type WatchSelection } from "./watch/watch.ts";
+import { WatchStarts, type OnlyShard } from "./watch/watch-start.ts";
 import type { RequestChannel, RequestPort, Requests } from "./requests/port.ts";
 
 export type { RawRequest, Reply } from "./requests/call.ts";
@@ -184,6 +185,7 @@ export function connect(
 interface OneShard {
   readonly whole: Client;
   readonly channel: RequestChannel;
+  readonly onlyShard: OnlyShard;
 }
 
 /**
@@ -202,7 +204,10 @@ export class Client {
   /** Null for the keyspace `default`. */
   readonly #map: ShardMap | null;
   readonly #requests: Requests;
+  /** The writes of this channel do not wait for watches to begin. */
   readonly #channel: RequestChannel;
+  readonly #onlyShard: OnlyShard;
+  readonly #watchStarts: WatchStarts;
   readonly #sender: RequestSender;
   readonly #port: RequestPort;
   readonly #closing = new AbortController();
@@ -242,9 +247,12 @@ export class Client {
         ? connections.requestsOf(this.#keyspace, this.#signal)
         : { channel: part.channel, map: part.whole.#map };
     this.#map = map;
-    this.#requests = channel.requests;
     this.#channel = channel;
-    this.#sender = new RequestSender(channel, connections);
+    this.#onlyShard = part?.onlyShard ?? (() => null);
+    this.#watchStarts = part === null ? this.#newWatchStarts() : part.whole.#watchStarts;
+    const afterWatches = this.#watchStarts.before(channel, this.#onlyShard);
+    this.#requests = afterWatches.requests;
+    this.#sender = new RequestSender(afterWatches, connections);
     const port: RequestPort = {
       request: (request, asked) => this.#sender.request(request, asked),
       read: (request, asked) => this.#sender.read(request, asked),
@@ -267,6 +275,15 @@ export class Client {
     this.cluster = new ClusterAdmin(() => (isDefault ? this : this.keyspace(nameOfDefault)), warn);
   }
 
+  #newWatchStarts(): WatchStarts {
+    const map = this.#map;
+    return new WatchStarts({
+      layout: () => this.layout,
+      findLayout: async () => map?.findLayout(),
+      requestsOf: (shard) => (map?.channelsOfShards()[shard] ?? this.#channel).requests,
+    });
+  }
+
   /**
    * Returns the client of a keyspace, which uses the connections and options of this one. It sends nothing. A name gives
    * the same client until that is closed. Throws `bad_request` if the name is invalid.
@@ -287,7 +304,7 @@ export class Client {
    */
   shardOf(key: string): Client {
     const text = textOfKey(wellFormed(key, "key"));
-    return this.#shardWith(this.#map?.channelOfKey(text));
+    return this.#shardWith((layout) => shardOfKey(text, layout), this.#map?.channelOfKey(text));
   }
 
   /** Asks how many shards the keyspace has, and resolves to a client of each. These clients fail after it was deleted. */
@@ -298,13 +315,12 @@ export class Client {
   }
 
   #shards(): Client[] {
-    return (
-      this.#map?.channelsOfShards().map((each) => this.#shardWith(each)) ?? [this.#shardWith()]
-    );
+    const channels = this.#map?.channelsOfShards() ?? [this.#channel];
+    return channels.map((channel, shard) => this.#shardWith(() => shard, channel));
   }
 
-  #shardWith(channel = this.#channel): Client {
-    return new Client([], { keyspace: this.#keyspace }, { whole: this.#whole, channel });
+  #shardWith(onlyShard: OnlyShard, channel = this.#channel): Client {
+    return new Client([], { keyspace: this.#keyspace }, { whole: this.#whole, channel, onlyShard });
   }
 
   /** Returns the status of one node, with its view of the cluster. */
@@ -455,8 +471,8 @@ export class Client {
   }
 
   /**
-   * Yields every change once and in order, also if the leader changes or connections break. The watch begins
-   * with the first `next()`. To miss no change before that, give `since`. It ends only with an error.
+   * Yields every change once and in order, also if the leader changes or connections break. Without `since`, the watch
+   * begins before the later writes of this client, and at the latest with the first `next()`. It ends only with an error.
    */
   watch(selection: WatchSelection, options: CallOptions = {}): AsyncGenerator<Change, void> {
     checkSelection(selection);
@@ -465,7 +481,7 @@ export class Client {
     checkOptions("watch", options, this.#warn);
     const { signal } = options;
     return watch(
-      this.#requests,
+      { requests: this.#requests, starts: this.#watchStarts, onlyShard: this.#onlyShard },
       optionsAtCall(selection),
       signal ? [this.#signal, signal] : [this.#signal],
     );

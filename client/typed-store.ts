@@ -200,16 +200,22 @@ export class TypedStore<T> {
     selection: WatchSelection = {},
     options: CallOptions = {},
   ): AsyncGenerator<TypedChange<T> & ValueOfType<T>, void> {
-    const [given, how] = [optionsAtCall(selection), optionsAtCall(options)];
-    const where = Array.isArray(given?.since) ? { ...given, since: [...given.since] } : given;
-    return stoppable((stop) => this.#changes(where, how, stop));
+    return stoppable((stop) => {
+      try {
+        const changes = this.#watch(selection, options);
+        stop.addEventListener("abort", () => void changes.return());
+        return this.#changes(() => changes);
+      } catch (error) {
+        // The first `next()` reports a wrong argument.
+        return this.#changes(() => {
+          throw error;
+        });
+      }
+    });
   }
 
-  async *#changes(
-    selection: WatchSelection,
-    options: CallOptions,
-    stop: AbortSignal,
-  ): AsyncGenerator<TypedChange<T> & ValueOfType<T>, void> {
+  #watch(given: WatchSelection, options: CallOptions): AsyncGenerator<Change, void> {
+    const selection = optionsAtCall(given);
     checkSelection(selection);
     checkOptions("the selection of watch", selection, this.#warn);
     const { since, prev, signal } = selection;
@@ -217,9 +223,13 @@ export class TypedStore<T> {
       "key" in selection ? { key: this.#prefix + selection.key } : this.#within(selection);
     // A watch leaves out the fields that are undefined.
     const asked = { ...where, since, signal, prev: prev === true } as WatchSelection;
-    const changes = this.#client.watch(asked, options);
-    stop.addEventListener("abort", () => void changes.return());
-    for await (const change of changes) {
+    return this.#client.watch(asked, optionsAtCall(options));
+  }
+
+  async *#changes(
+    changes: () => AsyncGenerator<Change, void>,
+  ): AsyncGenerator<TypedChange<T> & ValueOfType<T>, void> {
+    for await (const change of changes()) {
       const { type, key, value, revision, last, prev: before } = change;
       const fields = { type, key: key.slice(this.#prefix.length), revision, last };
       const old = before === undefined ? {} : { prev: this.#typed(before) };

@@ -85,7 +85,7 @@ export class ShardMap {
   channelOfKey(key: string): RequestChannel {
     const sendOnce: Sending = async (call, send) => {
       const beganMs = performance.now();
-      if (this.layout === null && this.#loadedId !== this.#route.id) await this.load(call);
+      if (this.#lacksLayout) await this.load(call);
       const { id, layout } = this.#route;
       const shard = layout === null ? undefined : shardOfKey(key, layout);
       return this.#sendTo({ id, shard })({ ...call, spentMs: performance.now() - beganMs }, send);
@@ -105,6 +105,16 @@ export class ShardMap {
     return Array.from({ length: layout?.shards ?? 1 }, (_, shard) =>
       this.#channelBy(this.#sendTo({ id, shard: layout === null ? undefined : shard })),
     );
+  }
+
+  /** Whether the keyspace may have shards that the client does not know. */
+  get #lacksLayout(): boolean {
+    return this.layout === null && this.#loadedId !== this.#route.id;
+  }
+
+  /** Asks for the map, unless the client knows whether the keyspace has shards. */
+  async findLayout(): Promise<void> {
+    if (this.#lacksLayout) await this.#load();
   }
 
   /** Asks for the map. An error has the outcome that `call` has if it is not sent. */

@@ -102,6 +102,19 @@ export class WatchPlaces {
     return change === null ? null : { ...change, revisions: this.#revisions };
   }
 
+  /** Moves the places back to the revisions that are older than them. Returns whether a place has moved. */
+  rewind(revisions: readonly number[]): boolean {
+    const places = this.#places;
+    let hasMoved = false;
+    for (const revision of revisions) {
+      const place = places[places.length === 1 ? 0 : shardOfRevision(revision)];
+      if (place?.revision === undefined || place.revision <= revision) continue;
+      place.revision = revision;
+      hasMoved = true;
+    }
+    return hasMoved;
+  }
+
   /** Called before each connection. */
   begin(): void {
     for (const place of this.#places) place.begin();

@@ -14,25 +14,36 @@
  *      `compacted`. A mirror then lists all keys again.
  *
  * A node merges the changes of several shards into one stream. Steps 2 and 3 then hold for each shard.
+ *
+ * A watch without `since` begins before the later writes of its client (`watch-start.ts`).
  */
 
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
-import { badArgument, decoded } from "../values/error.ts";
+import { badArgument, decoded, isOutage } from "../values/error.ts";
 import { areRevisions } from "../keys/listing.ts";
 import { follow } from "./line-stream.ts";
 import { inspectMethod, printed, valueFields } from "../values/print.ts";
 import type { Requests } from "../requests/port.ts";
-import { wellFormed } from "../requests/request-parts.ts";
+import { likelyShardOf } from "../requests/likely-shard.ts";
+import { jsonOf, notOfNode } from "../requests/reply.ts";
+import { queryText, selectionParameters, wellFormed } from "../requests/request-parts.ts";
 import { stoppable } from "./stoppable.ts";
 import { WatchPlaces, type ChangeJson } from "./watch-place.ts";
+import type {
+  OnlyShard,
+  PendingWatch,
+  StartResult,
+  WatchStart,
+  WatchStarts,
+} from "./watch-start.ts";
 import type { Selection } from "../values/selection.ts";
 
 export type WatchSelection = (
   | { readonly key: string }
   | { readonly prefix?: string; readonly start?: string; readonly end?: string }
 ) & {
-  /** Begin after this revision, or after the `revisions` of a listing or a change. Default: with the changes from now on. */
+  /** Begin after this revision, or after the `revisions` of a listing or a change. Default: before the later writes of this client. */
   readonly since?: number | readonly number[];
   /** Whether each change has the previous entry of the key. */
   readonly prev?: boolean;
@@ -102,12 +113,19 @@ export class Change {
   }
 }
 
+export interface WatchPort {
+  readonly requests: Requests;
+  readonly starts: WatchStarts;
+  /** The shard of the client. */
+  readonly onlyShard: OnlyShard;
+}
+
 /**
  * Ends only with an error: `compacted` if the nodes have forgotten the changes after `since`, `aborted` if one
  * of the signals aborts. Leaving the loop over it closes the connection.
  */
 export function watch(
-  requests: Requests,
+  port: WatchPort,
   selection: WatchSelection,
   outer: readonly AbortSignal[],
 ): AsyncGenerator<Change, void> {
@@ -120,30 +138,103 @@ export function watch(
   }
   // The program may change its list of revisions before the watch begins.
   const place = new WatchPlaces(selection.since);
-  return stoppable((stop) => changesOf(requests, { selection, place }, [...outer, stop]));
+  const { signal } = selection;
+  return stoppable((stop) => {
+    const signals = signal === undefined ? [...outer, stop] : [...outer, stop, signal];
+    const start =
+      since === undefined ? port.starts.add(pending(port, { selection, place, signals })) : null;
+    stop.addEventListener("abort", () => start?.end());
+    return changesOf(port.requests, { selection, place, signals }, start);
+  });
 }
+
+interface Watch {
+  readonly selection: WatchSelection;
+  readonly place: WatchPlaces;
+  readonly signals: readonly AbortSignal[];
+}
+
+/** Stands for the first line of a connection that begins after a write which the watch must return. */
+const tooLate = Symbol("too late");
 
 async function* changesOf(
   requests: Requests,
-  { selection, place }: { readonly selection: WatchSelection; readonly place: WatchPlaces },
-  outer: readonly AbortSignal[],
+  { selection, place, signals }: Watch,
+  start: WatchStart | null,
 ): AsyncGenerator<Change, void> {
-  const { signal } = selection;
-  const signals = signal === undefined ? outer : [...outer, signal];
+  let started: StartResult | undefined;
+  let isLate = false;
   const reader = {
     path: () => watchPath(selection, place),
     pin: place.pin,
     readsShards: true,
     begin: () => place.begin(),
-    read: (json: Readonly<Record<string, unknown>>) => place.next(json),
+    read: (json: Readonly<Record<string, unknown>>) => {
+      if (isLate) return null;
+      const change = place.next(json);
+      if (start === null || started !== undefined) return change;
+      started = start.connected();
+      isLate = started.failure !== null || place.rewind(started.marks);
+      return isLate ? tooLate : change;
+    },
   };
-  for await (const changes of follow(requests, reader, signals)) {
-    for (const change of changes) {
-      yield new Change(change);
-      // `follow` throws the error.
-      if (signals.some(({ aborted }) => aborted)) break;
+  try {
+    for (; ; isLate = false) {
+      for await (const changes of follow(requests, reader, signals)) {
+        if (started?.failure) throw started.failure.error;
+        if (isLate) break;
+        for (const change of changes) {
+          if (change !== tooLate) yield new Change(change);
+          // `follow` throws the error.
+          if (signals.some(({ aborted }) => aborted)) break;
+        }
+      }
     }
+  } finally {
+    start?.end();
   }
+}
+
+function pending(port: WatchPort, watched: Watch): PendingWatch {
+  const { selection, signals } = watched;
+  const shardOfKeys: OnlyShard = (layout) =>
+    likelyShardOf({ path: watchPath(selection, { revision: undefined }) }, layout);
+  return {
+    signals,
+    onlyShard: (layout) => port.onlyShard(layout) ?? shardOfKeys(layout),
+    // A list needs no place among the watchers of a node. But a token may have only the right to watch.
+    readMark: (requests) =>
+      revisionOfList(requests, watched).catch((error: unknown) => {
+        if (isOutage(error)) throw error;
+        return revisionOfWatch(requests, watched);
+      }),
+  };
+}
+
+async function revisionOfList(requests: Requests, { selection, place }: Watch): Promise<number> {
+  const { key, ...range } = selection as Selection & { readonly key?: string };
+  // No key lies between a key and the same key with the smallest character behind it.
+  const keys = key === undefined ? selectionParameters(range) : { start: key, end: `${key}\u0001` };
+  const path = `/v1/kv${queryText({ ...keys, keys: "true", limit: "1" })}`;
+  const read = { method: "GET", write: false, repeatable: true } as const;
+  const { revision } = jsonOf(await requests.ask({ ...read, path, pin: place.pin }));
+  if (typeof revision !== "number") throw notOfNode();
+  return revision;
+}
+
+async function revisionOfWatch(
+  requests: Requests,
+  { selection, place, signals }: Watch,
+): Promise<number> {
+  const reader = {
+    path: () => watchPath(selection, { revision: undefined }),
+    pin: place.pin,
+    read: ({ revision }: Readonly<Record<string, unknown>>) => Number(revision),
+  };
+  for await (const [revision] of follow(requests, reader, signals)) {
+    if (revision !== undefined) return revision;
+  }
+  throw notOfNode();
 }
 
 export function watchPath(
