@@ -87,7 +87,9 @@ const recoverCommand = subcommand({
   example: "kv recover --nodeid 2",
   async run({ flags }) {
     const { recover } = await import("./recover.ts");
+    const { askMemberOverHttp } = await import("./other-copies.ts");
     return recover({
+      askMember: askMemberOverHttp,
       dataDir: dataDirOf(flags),
       nodeId: survivorOf(settingsOf(flags).given("nodeid")),
       isForced: flags.force === true,

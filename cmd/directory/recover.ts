@@ -8,6 +8,7 @@ import { nodeId } from "../../server/raft/entry.ts";
 import { DirectoryLock } from "../../storage/directory/directory-lock.ts";
 import { checkGroup, type Finding, type GroupCheck } from "../../storage/directory/group-check.ts";
 import { readIdentity, type Identity } from "../../storage/directory/identity.ts";
+import { compareWithOthers, type AskMember } from "./other-copies.ts";
 import { advised } from "./check.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { becomeCluster } from "../../node/directory/new-cluster.ts";
@@ -23,6 +24,8 @@ export interface RecoverOptions {
   readonly nodeId: number;
   readonly dataDir: string;
   readonly isForced: boolean;
+  /** Asks the other members whether they still run. Default: none is asked. */
+  readonly askMember?: AskMember;
 }
 
 export async function recover(options: RecoverOptions): Promise<Report> {
@@ -38,7 +41,17 @@ export async function recover(options: RecoverOptions): Promise<Report> {
       const found = checkGroup(groupIn(place, identity));
       if (found.configuration) refuseNewerFeatures(found.configuration);
       const own = requireRecoverable(identity, found);
-      const warning = [...warningOf(identity, found), ...missingKeyspaces(place, identity, found)];
+      const { lastIndex = 0, lastTerm = 0 } = found.log ?? {};
+      const others = membersIn(identity, found).filter(({ id }) => id !== identity.nodeId);
+      const compared = await compareWithOthers(
+        { place, identity, others, last: { index: lastIndex, term: lastTerm } },
+        options.askMember ?? (async () => null),
+      );
+      const warning = [
+        ...warningOf(identity, found),
+        ...compared,
+        ...missingKeyspaces(place, identity, found),
+      ];
       if (!options.isForced) {
         const lines = [
           ...warning,
@@ -83,8 +96,8 @@ function missingKeyspaces(place: DiskPlace, identity: Identity, found: GroupChec
   if (lines.length === 0) return [];
   const names = keyspaces.map(({ name }) => name).join(", ");
   return [
-    `MISSING in the new cluster until they are restored: the keyspaces ${names}. When you delete ` +
-      "the directory of another node, leave group-1 and above in it. When this node runs:",
+    `MISSING in the new cluster until they are restored: the keyspaces ${names}. When you move ` +
+      "the directory of another node away, leave group-1 and above in place. When this node runs:",
     ...lines,
   ];
 }
@@ -153,8 +166,8 @@ function warningOf(identity: Identity, found: GroupCheck): string[] {
         `node ${id}. It is not known whether there are any.`,
       `If one of nodes ${others.join(", ")} can be read, compare the last entries of the logs with kv check. ` +
         `Recover the node whose last entry has the higher term, or in one term the higher number.`,
-      `Nodes ${others.join(", ")} cannot return with their data. Delete their directories, and add them to ` +
-        `the new cluster as new members.`,
+      `Nodes ${others.join(", ")} cannot return with their data. Stop them, move their directories to another ` +
+        `place, and add them to the new cluster as new members. Keep those directories until you know that nothing is missing.`,
     );
   }
   if (last > applied) {

@@ -168,14 +168,17 @@ scenario(
     const { clusterId } = await survivor.status();
     await survivor.kill();
     const remembered = await remember(await cluster.leader());
+    const words = ["recover", "--nodeid", String(survivor.id), "--data-dir", cluster.dataDirectory];
+    const needless = await kvElsewhere(scope, ...words);
+    assert.match(needless.stdout, /^STILL SERVING: node \d runs/m);
     await cluster.killAll();
     const dead = join(scope.temporaryDirectory(), "dead");
     cpSync(leader.directory, dead, { recursive: true });
-    const words = ["recover", "--nodeid", String(survivor.id), "--data-dir", cluster.dataDirectory];
     const before = contents(cluster.dataDirectory);
     const asked = await kvElsewhere(scope, ...words);
     assert.is(asked.code, 2, asked.stderr);
     assert.match(asked.stdout, /LOST FOR GOOD/);
+    assert.match(asked.stdout, /^NEWER COPY: the log in \S+ ends with entry \d+ of term/m);
     assert.match(asked.stdout, /Nothing was changed/);
     assert.equal(contents(cluster.dataDirectory), before);
     const forced = await kvElsewhere(scope, ...words, "--force");
