@@ -14,7 +14,7 @@ import { readIdentity } from "../../storage/directory/identity.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
 import { compareNodes, type ComparedNode } from "./comparison.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
-import { adviceAlone, adviceToKeepReplicas } from "../../node/directory/directory-errors.ts";
+import { adviceAlone, adviceToStartEmpty } from "../../node/directory/directory-errors.ts";
 import {
   adviceForReplica,
   groupDirectory,
@@ -183,8 +183,6 @@ export function advised({ path, detail, isRepairedAtStart }: Finding, hasPeers: 
 function adviceFor(path: string, isRepairedAtStart: boolean, hasPeers: boolean): string {
   if (isRepairedAtStart) return "start the node, which repairs it";
   if (!hasPeers) return `no other node has the data: ${adviceAlone(path)}`;
-  if (/(?:identity|hard-state)$/.test(path)) {
-    return `delete the directory of this node and start it; the other nodes send it all data${adviceToKeepReplicas(path)}`;
-  }
+  if (/(?:identity|hard-state)$/.test(path)) return adviceToStartEmpty(path);
   return "start the node while the others run; they send it the lost data";
 }

@@ -1,6 +1,6 @@
 /** Compares the data of stopped nodes. The replicas of one group have equal data at each entry of the log. */
 
-import { adviceToKeepReplicas } from "../../node/directory/directory-errors.ts";
+import { adviceToStartEmpty } from "../../node/directory/directory-errors.ts";
 import { digestAt } from "../../storage/directory/digest-at.ts";
 import type { CheckedState, GroupCheckOptions } from "../../storage/directory/group-check.ts";
 import { NoRoomForCopy } from "../../storage/directory/state-copy.ts";
@@ -75,7 +75,6 @@ function differences(sides: readonly (readonly string[])[], at: number): string[
 }
 
 function adviceIfWrong(path: string): string {
-  const sent = "the other nodes send it all data";
-  if (/\/group-\d+$/.test(path)) return `delete it and start its node; ${sent}`;
-  return `delete its directory and start it; ${sent}${adviceToKeepReplicas(`${path}/identity`)}`;
+  if (!/\/group-\d+$/.test(path)) return adviceToStartEmpty(`${path}/identity`);
+  return "move it out of the data directory and start its node; the other nodes send it all data";
 }

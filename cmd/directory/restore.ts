@@ -226,7 +226,9 @@ async function makeNode(making: Making, { id, incarnation }: Member): Promise<vo
 
 function requireEmpty(disk: Disk, path: string): void {
   if (!disk.exists(path) || disk.list(path).length === 0) return;
-  throw new StartError(`${path} is not empty; use another --data-dir, or delete it`);
+  throw new StartError(
+    `${path} is not empty; it may have newer data than the backup; use another --data-dir, or move it to another place`,
+  );
 }
 
 /** Restores the backup from standard input. */

@@ -86,7 +86,9 @@ async function answerTo(
     return shown(answerIn(await changed(nodesAt(endpoints), action, word)), standbyText);
   const nodes = nodesAt(endpoints, { timeoutMs: promotionMs });
   const force = isForced ? "" : undefined;
-  return shown(answerIn(await sendOperation(nodes, promoteStandby, { force })), promotedText);
+  const promoted = answerIn(await sendOperation(nodes, promoteStandby, { force }));
+  if (promoted.warning !== undefined) printStderr(`warning: ${promoted.warning}`);
+  return shown(promoted, promotedText);
 }
 
 const shown = <T>(json: T, text: (json: T) => string) => ({ json, text: text(json) });

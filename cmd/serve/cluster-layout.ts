@@ -56,7 +56,8 @@ export function clusterLayout(given: LayoutFlagValues, settings: NodeSettings): 
   const leftOut = all.slice(count).filter(hasDirectory);
   if (leftOut.length > 0) {
     const names = leftOut.map(({ id }) => `node-${id}`).join(", ");
-    const advice = "first remove each with kv member remove, and delete its directory";
+    const advice =
+      "first remove each with kv member remove, and move its directory to another place";
     throw new UsageError(`--nodes ${count} leaves out ${names} in ${directory}; ${advice}`);
   }
   const members = all.slice(0, count);

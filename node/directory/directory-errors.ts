@@ -16,14 +16,16 @@ import { whyNotWritable } from "../process/permission.ts";
 function adviceFor({ path, isRepairable }: FileDamage, hasPeers: boolean): string {
   if (isRepairable === false) return "start the node with the version of kv that wrote the file";
   if (!hasPeers) return `no other node has the data: ${adviceAlone(path)}`;
-  return (
-    "delete the directory of this node and start it; the other nodes send it all data while a " +
-    `majority is running${adviceToKeepReplicas(path)}`
-  );
+  return adviceToStartEmpty(path);
 }
 
-/** What to add to the advice to delete the directory of the node that has `file`. Empty if it has no replicas. */
-export function adviceToKeepReplicas(file: string): string {
+/** How the node that has `file` gets its data again. Its directory may be the newest copy, so the advice keeps it. */
+export const adviceToStartEmpty = (file: string): string =>
+  "move the directory of this node to another place and start the node; the other nodes send it all data while a " +
+  `majority is running; keep the old directory until then${adviceToKeepReplicas(file)}`;
+
+/** Empty if the node that has `file` has no replicas. */
+function adviceToKeepReplicas(file: string): string {
   const [, path] = /^(.*)\/(?:identity$|group-0\/)/.exec(file) ?? [];
   const disk = new NodeDisk();
   if (path === undefined || !disk.exists(path) || replicaGroupsIn(disk, path).length === 0)

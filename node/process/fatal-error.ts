@@ -56,7 +56,7 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
   if (error instanceof CommitLost) {
     const advice =
       "the node stops and keeps its files, which may have the only copy; read them with `kv recover` " +
-      "on a copy of the directory, then delete the directory and start the node";
+      "on a copy of the directory, then move identity and group-0 out of the directory, and start the node";
     return { line: `kv: ${error.message}; ${advice}`, code: exitCodes.damaged };
   }
   if (error instanceof NewerEntry) {

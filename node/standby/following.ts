@@ -67,7 +67,8 @@ const openingMs = 5_000;
 const isOff: Failure = {
   ok: false,
   code: "conflict",
-  detail: "the following was ended with kv standby off; delete the data directory to follow again",
+  detail:
+    "the following was ended with kv standby off; to follow again, start the node with another --data-dir",
   outcome: "not_applied",
 };
 const isIncomplete: Failure = {
@@ -179,7 +180,7 @@ export class Following implements StandbyPort {
     if (promotedFrom === undefined || config.discard === clusterId) return true;
     log.warn(
       `--follow is ignored: this node was promoted and is cluster ${clusterId}; remove the flag, ` +
-        `or add --discard ${clusterId} to delete its data`,
+        `or add --discard ${clusterId} to lose all writes since the promotion for good`,
     );
     return false;
   }
@@ -216,7 +217,7 @@ export class Following implements StandbyPort {
     // The replica of a member may vote, and may have entries that were never committed.
     if (clusterId === null && directory.replicas.groups().length > 0)
       throw new StartError(
-        `${this.#options.config.directory} has replicas of keyspaces from an earlier node; delete its directories group-N, or use another --data-dir`,
+        `${this.#options.config.directory} has replicas of keyspaces from an earlier node, which may be the only copies; use another --data-dir, or move its directories group-N to another place`,
       );
     if (clusterId === null || isDiscarded) {
       const source = await this.#find(settings.addresses);
@@ -400,8 +401,8 @@ export class Following implements StandbyPort {
   async promote(isForced: boolean): Promise<Result<Promoted>> {
     if (this.#standby === null) return notStandby;
     await untilTrue(() => this.#shards?.isSettled !== false, openingMs);
-    const obstacle = isForced ? null : await this.#obstacle();
-    if (obstacle !== null) return obstacle;
+    const lack = await this.#lackOfSource();
+    if (lack !== null && !isForced) return this.#stillAnswering(lack.text);
     // While the source was asked, another request may have promoted this node, or its files may be replaced.
     const shards = this.#shards;
     if (shards === null) return notStandby;
@@ -429,11 +430,14 @@ export class Following implements StandbyPort {
       clusterId,
       revision,
       ...(missingKeyspaces.length > 0 && { missingKeyspaces }),
+      ...(lack?.mayLose === true && {
+        warning: `${lack.text}; stop the source, and keep its data directories`,
+      }),
     };
   }
 
-  /** Null if no node of the source answers. */
-  async #obstacle(): Promise<Failure | null> {
+  /** Compares this node with its source. Null if no node of the source answers. */
+  async #lackOfSource(): Promise<{ readonly text: string; readonly mayLose: boolean } | null> {
     const answers: (FormedSource | SourceProblem)[] = [];
     const asked = this.#addresses.map(async (address) => {
       answers.push(await this.#source.info(address));
@@ -460,9 +464,14 @@ export class Following implements StandbyPort {
         : `at least ${lacked}; the lag of ${[...unknown].join(", ")} is unknown`;
     const has =
       revisions.length > 0 ? `has ${count}` : `does not say what this node lacks (${refusals[0]})`;
+    const mayLose = missing > 0 || unknown.size > 0 || revisions.length === 0;
+    return { text: `the source still answers, and ${has}`, mayLose };
+  }
+
+  #stillAnswering(lack: string): Failure {
     const names = this.#shards?.missing ?? [];
     const detail =
-      `the source still answers, and ${has}; ` +
+      `${lack}; ` +
       (names.length > 0 ? `${lackOfStandby(names)}; ` : "") +
       "both would accept writes: stop the source first, or promote with --force";
     return { ok: false, code: "conflict", detail, outcome: "not_applied" };

@@ -75,6 +75,7 @@ export const membersJson = namedObject("Members", {
     frozenList(nodeIdField),
     "With `drained`: the nodes that get no replicas.",
   ),
+  warning: optionalField(v.string(), "After a forced removal: the data that may be lost."),
 });
 export type MemberList = ValueOf<typeof membersJson>;
 export type MembersAnswer = Result<MemberList>;

@@ -168,5 +168,9 @@ export const promotedJson = v.object({
   clusterId: v.string(),
   revision: documented(indexField, "The last entry of the source that the new cluster has."),
   missingKeyspaces,
+  warning: optionalField(
+    v.string(),
+    "With `force`: the source may have entries that the new cluster lacks.",
+  ),
 });
 export type Promoted = ValueOf<typeof promotedJson>;

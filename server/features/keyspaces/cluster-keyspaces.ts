@@ -39,6 +39,7 @@ import { keyspaceInfo, keyspaceNamed, movesBetween } from "./catalog-views.ts";
 import {
   keyspacesOn,
   lackText,
+  lossWithout,
   removalObstacle,
   replacementObstacle,
   withDeletion,
@@ -271,6 +272,7 @@ export class ClusterKeyspaces implements KeyspacePort {
     const failure = await this.#refresh();
     if (failure !== null) return notApplied(failure);
     const wasDrained = nodeIn(this.topology(), id)?.isDrained ?? true;
+    const loss = lossWithout(this.#catalog, this.topology(), id);
     const answer = await this.#checked(
       () => this.#removalObstacle(id, isForced),
       (newest) => this.#marked(newest, id, true),
@@ -284,7 +286,9 @@ export class ClusterKeyspaces implements KeyspacePort {
     }
     if (!answer.ok && answer.outcome !== "unknown" && !wasDrained && this.#hasFeature)
       await this.#plan((newest) => this.#marked(newest, id, false));
-    return answer;
+    if (!answer.ok || loss === null) return answer;
+    const warning = `${loss}; stop node ${id} if it still runs, and keep its directories group-1 and above`;
+    return { ...answer, warning };
   }
 
   /** A record would bring the feature into force, so a cluster without keyspaces gets none. */

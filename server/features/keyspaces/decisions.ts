@@ -174,13 +174,36 @@ export const keyspacesOn = (catalog: Catalog, topology: Topology, id: NodeId): s
     .filter((shard) => shard.wanted.includes(id) || recordOn(shard, id)?.isRetired === false)
     .map((shard) => nameOfShard(catalog, shard));
 
+/** What the keyspaces lose with the replicas of the node, besides a copy that the other replicas make again. Null if nothing. */
+export function lossWithout(catalog: Catalog, topology: Topology, id: NodeId): string | null {
+  const hurt = liveShards(catalog, topology).flatMap((shard) => {
+    const left = shard.voters.filter(({ node }) => node !== id && votesOn(shard, node));
+    const up = left.filter(({ node }) => nodeIn(topology, node)?.isUp);
+    if (!votesOn(shard, id) || 2 * up.length > shard.voters.length) return [];
+    const isLost = 2 * left.length <= shard.voters.length;
+    const kind = left.length === 0 ? "only" : isLost ? "lost" : "down";
+    return [{ name: nameOfShard(catalog, shard), kind } as const];
+  });
+  const parts = [...groupedBy(hurt, ({ kind }) => kind)].map(([kind, own]) => {
+    const names = keyspacesPhrase(own.map(({ name }) => name));
+    if (kind === "only") return `node ${id} has the only copy of data in ${names}`;
+    const newest = `node ${id} may have the newest copy of data in ${names}`;
+    return kind === "lost"
+      ? `${newest}, and without it only kv keyspace restore gives that data a majority`
+      : `${newest}, and other replicas of that data are down`;
+  });
+  return parts.length === 0 ? null : parts.join("; ");
+}
+
+const withLoss = (advice: string, loss: string | null): string =>
+  loss === null ? advice : `${advice}; ${loss}`;
+
 /** Why the member must not be removed without force. */
 export function removalObstacle(catalog: Catalog, topology: Topology, id: NodeId): Failure | null {
   const names = keyspacesOn(catalog, topology, id);
   if (names.length === 0 || nodeIn(topology, id) === undefined) return null;
-  return conflict(
-    `node ${id} has replicas of ${keyspacesPhrase(names)}; move them with kv member drain ${id}, or abandon them with --force`,
-  );
+  const advice = `node ${id} has replicas of ${keyspacesPhrase(names)}; move them with kv member drain ${id}, or abandon them with --force`;
+  return conflict(withLoss(advice, lossWithout(catalog, topology, id)));
 }
 
 /**
@@ -207,10 +230,10 @@ export function replacementObstacle(
   });
   if (needing.length === 0) return null;
   const names = keyspacesPhrase(needing.map((shard) => nameOfShard(catalog, shard)));
-  return conflict(
+  const advice =
     `without node ${id}, too few replicas of ${names} are left to copy the data; start the nodes that are down, ` +
-      `or let other drains and replacements end, or move the replicas with kv member drain ${id}, or abandon them with kv member remove ${id} --force`,
-  );
+    `or let other drains and replacements end, or move the replicas with kv member drain ${id}, or abandon them with kv member remove ${id} --force`;
+  return conflict(withLoss(advice, lossWithout(catalog, topology, id)));
 }
 
 /** Replaces the wanted nodes that are no members, as far as there are others. */

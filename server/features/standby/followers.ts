@@ -216,6 +216,6 @@ function problemOf(
   if (known === after.term) return null;
   const detail =
     `entry ${after.index} has term ${known} here, and term ${after.term} on the standby, so each has entries that ` +
-    "the other lacks; promote the standby to keep its entries, or delete its data directory to follow this cluster";
+    "the other lacks; promote the standby to keep its entries, or give it another --data-dir to follow this cluster";
   return { ok: false, code: "conflict", detail };
 }

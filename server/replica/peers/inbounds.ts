@@ -78,7 +78,7 @@ export class Inbounds {
     if (!this.#copied.has(id) || !this.#isAlive(first)) return null;
     const detail =
       `node ${id} is connected already, from ${first.host}, and answers. ` +
-      `Another process runs with a copy of its data directory: stop it, and delete the copy`;
+      `Another process runs with a copy of its data directory: stop one of them, and keep both directories until you know which is newer`;
     return { reason: "self", detail };
   }
 

@@ -130,7 +130,7 @@ scenario("a node that has to start anew keeps the only replica of a keyspace", a
   const path = `${scene.dataDir}/node-2`;
   await scene.nodeOf(2).stop();
   writeFileSync(`${path}/identity`, "damaged");
-  const advice = /delete the directory of this node.*; leave its directories group-1 and above/;
+  const advice = /move the directory of this node.*; leave its directories group-1 and above/;
   assert.match((await check(path)).lines.join("\n"), advice);
   assert.match(await scene.startAgain(2).then(String, String), advice);
   for (const name of ["identity", "group-0"]) rmSync(`${path}/${name}`, { recursive: true });

@@ -122,10 +122,19 @@ scenario("a restore waits until a removed node has stopped serving", async (scop
   await scene.nodeOf(1).kv.keyspace("shop").put("k", "old");
   const file = await backupOf(scope, server);
   await scene.nodeOf(3).stop();
-  await until("node 3 is removed", settleMs, async () => {
-    await type(server, "member remove 3 --force");
-    return server.running?.node.configurations.committed.members.length === 2;
+  const only = "node 3 has the only copy of data in keyspaces mail, shop";
+  await until("the rejection names the loss", settleMs, async () =>
+    (await type(server, "member remove 3")).includes(only),
+  );
+  const removed = await until("node 3 is removed", settleMs, async () => {
+    const answer = await server.store.changeMembers({
+      kind: "remove",
+      id: nodeId(3),
+      isForced: true,
+    });
+    return answer.ok && answer;
   });
+  assert.match(removed.warning ?? "", `${only}; stop node 3 if it still runs, and keep`);
   await untilLost(server);
   const ask = async () => {
     const body = JSON.stringify({ upload: "u", force: true, dryRun: true });

@@ -50,6 +50,8 @@ scenario("a standby names a keyspace that does not fit, and an unknown lag", asy
     (await ask("POST /v1/standby/promote")).text,
     /has at least \d+ entr.* lacks; the lag of mail is unknown;/,
   );
+  const { warning } = (await ask("POST /v1/standby/promote?force")).json();
+  assert.match(String(warning), /has at least \d+ entr.* lacks; .* keep its data directories/);
 });
 
 scenario("a promoted standby is not drained because a node of its source was", async (scope) => {
