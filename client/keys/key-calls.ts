@@ -6,6 +6,7 @@
 
 import { additionUse, CallOrder, textOfKey, type Use } from "./call-order.ts";
 import type { Written } from "./batch.ts";
+import { fetchCount } from "./count.ts";
 import { deleteSelected } from "./delete-range.ts";
 import { isDotKey } from "./dot-keys.ts";
 import { KeyedWrites } from "./keyed-writes.ts";
@@ -39,8 +40,7 @@ import {
   type WriteCallOptions,
 } from "../requests/options.ts";
 import { checkOptions } from "../requests/option-names.ts";
-import { jsonOf, notOfNode } from "../requests/reply.ts";
-import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
+import { notOfNode } from "../requests/reply.ts";
 import { bytesOf, type Value } from "../values/bytes.ts";
 import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
@@ -241,13 +241,8 @@ export class KeyCalls {
   }
 
   count(selection: Selection & GetOptions): Promise<number> {
-    return this.#onRange(selection, "look", selection, async () => {
-      const parameters = { ...selectionParameters(selection), ...readParameters(selection) };
-      const path = `/v1/kv${queryText({ ...parameters, count: "true" })}`;
-      const { count } = jsonOf(await this.#port.read({ path }, selection));
-      if (typeof count !== "number") throw notOfNode();
-      return count;
-    });
+    const send = () => fetchCount(this.#port.read, selection);
+    return this.#onRange(selection, "look", selection, send);
   }
 
   deleteRange(

@@ -35,6 +35,7 @@ import { ShardMap } from "./shard-map.ts";
 
 /** Default timeout. A node holds a request for a shorter time, and its answer says more than a timeout. */
 const timeoutMsDefault = 10_000;
+const longReadTimeoutMsDefault = 300_000;
 
 export interface ConnectionsOptions {
   /** The way to a node in the same process. */
@@ -94,6 +95,13 @@ export class Connections<C> {
       eachNodeOnce: this.eachNodeOnce,
       discovery: options.discover === false ? null : new Discovery(connection),
       timeoutMs: this.timeoutMs,
+      longReadTimeoutMs: Math.max(
+        this.timeoutMs,
+        millisecondsOf(
+          options.longReadTimeout ?? options.timeout ?? longReadTimeoutMsDefault,
+          "longReadTimeout",
+        ),
+      ),
     };
   }
 

@@ -19,6 +19,8 @@ export interface Exchange {
   readonly isAnswering: boolean;
   /** The connection may be an old one, which has died without a sign. */
   readonly mayBeStale: boolean;
+  /** The time since the last sign of life of the node. Only a long read knows it (`long-read.ts`). */
+  readonly silentMs?: number;
   giveUp(): void;
 }
 
@@ -48,16 +50,19 @@ export class FetchExchange implements Exchange {
   /** `fetch` does not tell which connection it uses. */
   readonly mayBeStale = true;
   readonly #given = new AbortController();
+  readonly #onData: (() => void) | undefined;
   #isAnswering = false;
 
-  /** `url` is the origin of the node. */
+  /** `url` is the origin of the node. `onData` is called for each part of the body. */
   constructor(
     url: string,
     request: PlainRequest,
-    options: Pick<Ways, "fetch" | "signal"> & Omit<DirectOptions, "repeatable">,
+    options: Pick<Ways, "fetch" | "signal"> &
+      Omit<DirectOptions, "repeatable"> & { readonly onData?: (() => void) | undefined },
   ) {
     const { fetch, timeoutMs, connectMs, needsNewConnection } = options;
     this.url = url;
+    this.#onData = options.onData;
     const signal = AbortSignal.any([options.signal, this.#given.signal]);
     const init = {
       ...requestInit(request, signal),
@@ -82,20 +87,22 @@ export class FetchExchange implements Exchange {
     const response = await fetch(url, init);
     this.#isAnswering = true;
     const { status, headers } = response;
-    return { status, headers, bytes: await bytesOf(response) };
+    return { status, headers, bytes: await bytesOf(response, this.#onData) };
   }
 }
 
-async function bytesOf(response: Response): Promise<Uint8Array> {
+async function bytesOf(response: Response, onData?: () => void): Promise<Uint8Array> {
   const length = response.headers.get("content-length");
   const isKnown = length !== null && Number(length) <= answerBytesMax;
-  if (isKnown || response.body === null) return new Uint8Array(await response.arrayBuffer());
+  const isReadAtOnce = isKnown && onData === undefined;
+  if (isReadAtOnce || response.body === null) return new Uint8Array(await response.arrayBuffer());
   const chunks: Uint8Array[] = [];
   let count = 0;
   const reader = response.body.getReader();
   for (;;) {
     const { done, value } = await reader.read();
     if (done) break;
+    onData?.();
     chunks.push(value);
     count += value.length;
     if (count <= answerBytesMax) continue;

@@ -4,7 +4,10 @@ import { KvError } from "../values/error.ts";
 import { after } from "../values/time.ts";
 
 export class Limit {
-  readonly #endMs: number;
+  readonly #startMs = performance.now();
+  #endMs: number;
+  #extension: "none" | "growing" | "final" = "none";
+  #deadline: AbortController | null = null;
   readonly #others: readonly AbortSignal[];
   /** Null until it is needed. Most calls end without it, and it takes longer to make than the rest of a call. */
   #signal: AbortSignal | null = null;
@@ -14,16 +17,36 @@ export class Limit {
 
   constructor(ms: number, ...others: readonly (AbortSignal | undefined)[]) {
     this.#others = others.filter((each) => each !== undefined);
-    this.#endMs = performance.now() + ms;
+    this.#endMs = this.#startMs + ms;
   }
 
   /** Aborts when the time is over, or when one of the given signals aborts. */
   get signal(): AbortSignal {
     if (this.#signal !== null) return this.#signal;
-    const deadline = new AbortController();
-    this.#cancel = after(Math.max(0, this.leftMs), () => deadline.abort());
-    this.#signal = AbortSignal.any([deadline.signal, ...this.#others]);
+    this.#deadline = new AbortController();
+    this.#setTimer();
+    this.#signal = AbortSignal.any([this.#deadline.signal, ...this.#others]);
     return this.#signal;
+  }
+
+  /** Lets the time end `ms` from now, but at most `totalMsMax` after the start of the call. It never ends earlier than before. */
+  extend(ms: number, totalMsMax: number): void {
+    const endMs = Math.min(performance.now() + ms, this.#startMs + totalMsMax);
+    if (this.#extension === "final" || endMs <= this.#endMs) return;
+    this.#extension = "growing";
+    this.#endMs = endMs;
+    this.#setTimer();
+  }
+
+  /** If the time was extended already, `extend` has no further effect. */
+  stopExtending(): void {
+    if (this.#extension === "growing") this.#extension = "final";
+  }
+
+  #setTimer(): void {
+    const deadline = this.#deadline;
+    this.#cancel();
+    if (deadline !== null) this.#cancel = after(Math.max(0, this.leftMs), () => deadline.abort());
   }
 
   get isOver(): boolean {
@@ -44,6 +67,7 @@ export class Limit {
 
   /** Releases the timer. */
   end(): void {
+    this.#extension = "final";
     this.#cancel();
   }
 }

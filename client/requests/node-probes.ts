@@ -5,6 +5,8 @@
  *   1. While a node holds a request or a stream of this client, it is asked for `/readyz` once a second.
  *   2. If it has given no good answer for three seconds, all these requests are ended. They go on with another node.
  *
+ * A long read asks for single probes (`long-read.ts`).
+ *
  * Time is counted in ticks of a timer, not by a clock. So a program that blocks its event loop does not blame the node.
  */
 
@@ -36,6 +38,8 @@ export class NodeProbes {
   readonly #keyspace: RequestRoute | null;
   readonly #shard: number | undefined;
   readonly #nodes = new Map<string, Probed>();
+  /** The single probes in flight, by origin. */
+  readonly #single = new Map<string, Promise<boolean>>();
 
   /** A keyspace may be ready although `default` is not, and one shard although another is not. */
   constructor(ways: Ways, keyspace: RequestRoute | null, shard?: number) {
@@ -49,6 +53,18 @@ export class NodeProbes {
     const node = this.#nodes.get(url) ?? this.#begin(url);
     node.held.add(leave);
     return () => void node.held.delete(leave);
+  }
+
+  /** Resolves to whether the node says that it is ready. Calls at the same time share one request. */
+  isReady(url: string): Promise<boolean> {
+    const asked =
+      this.#single.get(url) ??
+      this.#send(url, silentTicks * tickMs).ended.then((ended) => {
+        this.#single.delete(url);
+        return !("sent" in ended) && ended.status < 500;
+      });
+    this.#single.set(url, asked);
+    return asked;
   }
 
   /** Another call has found the node silent. If a probe is overdue as well, no further ticks are needed. */
@@ -70,10 +86,14 @@ export class NodeProbes {
     if (node.ticks >= probeTicks && node.probe === null) void this.#probe(url, node);
   }
 
-  async #probe(url: string, node: Probed): Promise<void> {
+  #send(url: string, timeoutMs: number): Exchange {
     const path = this.#keyspace?.pathOf("/readyz", this.#shard) ?? "/readyz";
     const request = { method: "GET", path, headers: this.#keyspace?.probeHeaders() ?? {} };
-    node.probe = beginExchange(this.#ways, url, request, { repeatable: true, timeoutMs: Infinity });
+    return beginExchange(this.#ways, url, request, { repeatable: true, timeoutMs });
+  }
+
+  async #probe(url: string, node: Probed): Promise<void> {
+    node.probe = this.#send(url, Infinity);
     const ended = await node.probe.ended;
     node.probe = null;
     if (isGood(ended)) node.ticks = 0;

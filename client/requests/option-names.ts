@@ -64,7 +64,7 @@ export const optionNames = {
   ...{ ...ofKeyWrites, ...ofKeyReads, ...ofOtherWrites },
   connect: [
     ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),
-    ...(["warn", "onRequest", "fetch", "keyspace"] as const),
+    ...(["warn", "onRequest", "fetch", "keyspace", "longReadTimeout"] as const),
   ],
   "the selection of watch": [...range, ...call, "key", "since", "prev"],
   leader: call,

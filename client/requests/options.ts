@@ -14,6 +14,11 @@ export interface ConnectOptions {
   /** The maximum time of one call, including all retries. Default: 10 s. */
   readonly timeout?: Duration;
   /**
+   * The maximum time for a page of a list, a part of a count, or a read of the history, while its node shows that it is
+   * running. Default: `timeout` if that is given, otherwise 5 min.
+   */
+  readonly longReadTimeout?: Duration;
+  /**
    * Sent as a bearer token. A function is called before the first request, and again when a node refuses its
    * token. So a program goes on with a new token without a restart.
    */

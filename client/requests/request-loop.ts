@@ -16,6 +16,8 @@
  * next node is asked as well, and the first result counts. So a frozen node costs one turn, and a slow node
  * still has all of the time.
  *
+ * A list or a count may be slow on a healthy node. Its turn lasts while the node shows signs of life (`long-read.ts`).
+ *
  * Other files of this folder do parts of this:
  *
  *   endpoints.ts       which addresses can be asked, and in which order
@@ -43,6 +45,7 @@ import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
 import { sendingMsOf } from "./idempotency-key.ts";
 import { HistoryGaps, withMoreHistory } from "./history-gaps.ts";
 import { Limit } from "./limit.ts";
+import { isLongRead, LongRead } from "./long-read.ts";
 import { LongestHistory } from "./longest-history.ts";
 import { Misses, type Miss } from "./misses.ts";
 import { NodeProbes } from "./node-probes.ts";
@@ -54,6 +57,8 @@ import { Verdicts, type VerdictsOptions } from "./verdicts.ts";
 
 export interface RequestLoopOptions extends Ways, VerdictsOptions {
   readonly timeoutMs: number;
+  /** The maximum time of a long read whose node shows signs of life. */
+  readonly longReadTimeoutMs: number;
   readonly eachNodeOnce: boolean;
   readonly token: TokenSource;
   /** The shard whose nodes `endpoints` prefers. */
@@ -231,7 +236,8 @@ export class RequestLoop {
   async #askEach(call: Call, progress: Progress): Promise<Reply | null> {
     const { limit, misses, gaps, eachNodeOnce, timeoutMs } = progress;
     const { endpoints } = this.#options;
-    const isParallel = eachNodeOnce && mayOverlap(call);
+    const isLong = isLongRead(call);
+    const isParallel = (eachNodeOnce || isLong) && mayOverlap(call);
     const staleMs = Math.max(shareMsLeastOf(call), timeoutMs / connectionsTriedMax);
     const turnMs = Math.min(turnMsMax, Math.ceil(timeoutMs / endpoints.count));
     const asked = new Set<string>();
@@ -249,10 +255,13 @@ export class RequestLoop {
         const hasMore = endpoints.candidates().some((each) => !asked.has(each));
         const isDoubted: boolean =
           !hasMore && mayOverlap(call) && !isHeld(call) && newest.mayBeStale;
-        const patienceMs = isDoubted ? staleMs : hasMore && isParallel ? turnMs : null;
+        const silentMsMax = isLong ? turnMsMax : turnMs;
+        const patienceMs = isDoubted ? staleMs : hasMore && isParallel ? silentMsMax : null;
         // If there is a result already, a silent node has only one turn to give a better one.
         const hasResult = longest.reply !== null;
-        const exchange = await firstEnded(running, hasResult ? turnMsMax : patienceMs);
+        const exchange = await (isLong && !hasResult
+          ? firstEndedWhileAlive(running, patienceMs)
+          : firstEnded(running, hasResult ? turnMsMax : patienceMs));
         if (exchange === null) {
           asksNext = [...running].every(({ isAnswering }) => !isAnswering);
           if (hasResult && asksNext && !hasMore) break;
@@ -279,6 +288,8 @@ export class RequestLoop {
           continue;
         }
         misses.add(got);
+        // Otherwise nodes that hold a read and then reject it would keep the call going.
+        if (got.silence === null) limit.stopExtending();
         if (got.lacksMethod === true && !hasMore) await this.#options.discovery?.finish();
         if (got.passing) continue;
         if (got.silence !== null) throw misses.errorAfter(limit);
@@ -306,7 +317,8 @@ export class RequestLoop {
 
   #send(url: string, call: Call, round: Round): Exchange {
     const { limit, misses, eachNodeOnce, timeoutMs, asked, running, turnMs } = round;
-    const { endpoints, fetch, direct } = this.#options;
+    const { endpoints, fetch, direct, longReadTimeoutMs } = this.#options;
+    const isFirst = asked.size === 0;
     const left = Math.max(1, endpoints.countBeside(asked));
     const needsNewConnection = asked.has(url) || misses.wasSilent(url);
     asked.add(url);
@@ -328,6 +340,21 @@ export class RequestLoop {
     const isOnce = !repeatable || call.isExclusive === true;
     const connectMs = isOnce && left > 1 ? turnMs : undefined;
     const shareMs = mayLeave ? times.shareMs + times.waitMs : Infinity;
+    if (isLongRead(call)) {
+      const way = { connectMs, needsNewConnection, timeoutMs: Infinity };
+      return new LongRead({
+        send: (onData) =>
+          (isPlain(call) ? direct?.ask(url, request, { ...way, repeatable }) : null) ??
+          new FetchExchange(url, request, { ...way, fetch, signal: limit.signal, onData }),
+        probe: async () => this.#probes?.isReady(url) ?? true,
+        // A node that is told how long it may wait for a revision uses all of that time.
+        onLife: () => call.timing === undefined && limit.extend(timeoutMs, longReadTimeoutMs),
+        trustedMs:
+          isFirst && this.#probes !== null ? Math.min(timeoutMs, longReadTimeoutMs / 2) : Infinity,
+        limit,
+        shareMs,
+      });
+    }
     if (isPlain(call)) {
       const bounds = { repeatable, connectMs, needsNewConnection, isUncut: call.isUncut === true };
       const exchange =
@@ -492,6 +519,20 @@ async function firstEnded(
   const first = await Promise.race([...ends, turn]);
   cancel();
   return first;
+}
+
+/** The first of the long reads that has ended. Null if all their nodes have been silent for `silentMsMax`. */
+async function firstEndedWhileAlive(
+  running: ReadonlySet<Exchange>,
+  silentMsMax: number | null,
+): Promise<Exchange | null> {
+  if (silentMsMax === null) return firstEnded(running, null);
+  for (let waitMs = silentMsMax; waitMs > 0;) {
+    const first = await firstEnded(running, waitMs);
+    if (first !== null) return first;
+    waitMs = silentMsMax - Math.min(...[...running].map(({ silentMs = Infinity }) => silentMs));
+  }
+  return null;
 }
 
 /** `left`: the number of nodes that have not been asked in this round. */

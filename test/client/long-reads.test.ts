@@ -1,0 +1,144 @@
+/** Lists and counts on nodes that are slow, frozen or older, in simulated time. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { ConnectOptions } from "../../client/client.ts";
+import { SimulatedGlobals } from "../../lab/simulated-globals.ts";
+import { StoryWaits } from "../../lab/story-waits.ts";
+import { SeededRandom } from "../../lab/world/random.ts";
+import { SimTime } from "../../lab/world/time.ts";
+import { kvErrorOf } from "./errors.ts";
+import { fakeClient, problem, type Handler } from "./fake-server.ts";
+import { allOf } from "./store.ts";
+
+const never = new Promise<Response>(() => {});
+const counted = (count: number, cursor?: string): Response =>
+  Response.json({ count, cursor, revision: 1 });
+const later = (ms: number, response: () => Response): Promise<Response> =>
+  new Promise((resolve) => setTimeout(() => resolve(response()), ms));
+
+/** Counts on two nodes. Returns the number or the error, the time, and the hosts that have got the count. */
+async function countWith(handler: Handler, options: ConnectOptions = {}) {
+  const time = new SimTime();
+  const globals = new SimulatedGlobals(new StoryWaits(time), new SeededRandom(1));
+  globals.install();
+  const defaults = { discover: false, timeout: undefined } as unknown as ConnectOptions;
+  const { kv, asked } = fakeClient(handler, { ...defaults, ...options });
+  try {
+    const results: (number | string)[] = [];
+    void kv.count().then(
+      (count) => results.push(count),
+      (error) => results.push(String(error)),
+    );
+    for (;;) {
+      await new Promise(setImmediate);
+      if (results.length > 0) break;
+      assert.ok(time.step(1_000_000), "the call ends");
+    }
+    const hosts = asked.flatMap(({ origin, path }) =>
+      path === "/readyz" ? [] : [origin.slice(7, 10)],
+    );
+    return { result: results[0], ms: time.nowMs, hosts };
+  } finally {
+    kv.close();
+    globals.restore();
+  }
+}
+
+const alive =
+  (read: Handler): Handler =>
+  (request, turn) =>
+    request.path === "/readyz" ? new Response("ready") : read(request, turn);
+
+for (const eachNodeOnce of [false, true]) {
+  const how = eachNodeOnce ? "with `eachNodeOnce`" : "by default";
+
+  test(`${how}, a slow read is not sent again to a healthy node`, async () => {
+    const { result, hosts } = await countWith(
+      alive(() => later(9_000, () => counted(7))),
+      { eachNodeOnce },
+    );
+    assert.equal([result, hosts], [7, ["one"]]);
+  });
+
+  test(`${how}, a read may take longer than a call, and gets only one more request`, async () => {
+    const { result, ms, hosts } = await countWith(
+      alive(() => later(60_000, () => counted(7))),
+      { eachNodeOnce },
+    );
+    assert.equal([result, ms, hosts], [7, 60_000, ["one", "two"]]);
+  });
+
+  test(`${how}, a frozen node costs a read about a second, also in the middle of a response`, async () => {
+    const begun = (): Response =>
+      new Response(new ReadableStream({ start: (body) => body.enqueue(Uint8Array.of(123)) }));
+    for (const frozen of [() => never, begun]) {
+      const handler: Handler = ({ origin, path }) =>
+        origin.includes("two") ? counted(7) : path === "/readyz" ? never : frozen();
+      const { result, ms } = await countWith(handler, { eachNodeOnce, timeout: "30s" });
+      assert.is(result, 7);
+      assert.ok(ms <= 1_250, `${ms} ms`);
+    }
+  });
+}
+
+test("a read succeeds if only its connection has died", async () => {
+  const { result } = await countWith(alive((_, turn) => (turn === 1 ? never : counted(7))));
+  assert.is(result, 7);
+});
+
+test("a given timeout holds, and the error says that the node is running", async () => {
+  for (const [options, endMs] of [
+    [{ timeout: "4s" }, 4_000],
+    [{ timeout: "4s", longReadTimeout: "20s" }, 20_000],
+  ] as const) {
+    const { result, ms } = await countWith(
+      alive(() => never),
+      options,
+    );
+    assert.is(ms, endMs);
+    assert.match(
+      String(result),
+      "the node is running, but has not finished the read in time; retry",
+    );
+  }
+});
+
+test("a read fails in the time of a call if all nodes are frozen, or hold it and reject it", async () => {
+  const frozen = await countWith(() => never);
+  assert.is(frozen.ms, 10_000);
+  assert.match(String(frozen.result), "check that the nodes are running");
+  const held = await countWith(alive(() => later(4_000, () => problem(503, "stale"))));
+  assert.ok(held.ms <= 15_000, `${held.ms} ms`);
+});
+
+test("a count adds up its parts", async () => {
+  const parts = [counted(3, "YQ"), counted(0, "Yg"), counted(4)];
+  const { kv, asked } = fakeClient(() => parts.shift() ?? never);
+  assert.is(await kv.count(), 7);
+  assert.equal(
+    asked.map(({ path }) => /cursor=(\w+)/.exec(path)?.[1]),
+    [undefined, "YQ", "Yg"],
+  );
+});
+
+test("a count begins again as a whole if it meets an older node", async () => {
+  const older = problem(400, "bad_request", { field: "partial" });
+  const parts = [counted(3, "YQ"), older, counted(7), problem(400, "bad_request")];
+  const { kv, asked } = fakeClient(() => parts.shift() ?? never);
+  assert.is(await kv.count(), 7);
+  assert.is(asked.at(-1)?.path, "/v1/kv?count=true");
+  assert.is((await kvErrorOf(kv.count())).code, "bad_request");
+});
+
+test("a listing goes on after empty pages", async () => {
+  const pages = [
+    { rows: [], cursor: "YQ" },
+    { rows: [], cursor: "Yg" },
+    { rows: [{ key: "c", revision: 1 }] },
+  ];
+  const { kv } = fakeClient(() => Response.json({ ...pages.shift(), revision: 1 }));
+  assert.equal(await allOf(kv.keys({ limit: 1 })), ["c"]);
+});
+
+test.run();
