@@ -45,6 +45,7 @@ import {
   isConditional,
   rangeOf,
   type AtomicOperation,
+  type CountOptions,
   type DeleteRowsOptions,
   type KeyHistoryOptions,
   type ListRowsOptions,
@@ -359,7 +360,7 @@ export class NodeStore implements Store, DenoBase {
     return this.#ranges.list(options);
   }
 
-  count(options: RowSelection & ReadOptions): Promise<CountAnswer> {
+  count(options: CountOptions): Promise<CountAnswer> {
     return this.#ranges.count(options);
   }
 

@@ -15,6 +15,7 @@ import { staleFailure, type Failure } from "../store/failure.ts";
 import type {
   Abortable,
   AtomicOperation,
+  CountOptions,
   DeleteRowsOptions,
   KeyHistoryOptions,
   ListRowsOptions,
@@ -219,7 +220,7 @@ export class OwnedStore implements Store {
     return whileKnown(options, this.#store.list(options));
   }
 
-  count(options: RowSelection & ReadOptions) {
+  count(options: CountOptions) {
     return whileKnown(options, this.#store.count(options));
   }
 

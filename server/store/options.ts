@@ -92,6 +92,18 @@ export interface ListRowsOptions extends ReadOptions, RowSelection {
   readonly keysOnly?: boolean;
   /** Keys that contain this text after `prefix` are grouped. Each group is one of `prefixes`. */
   readonly delimiter?: string;
+  /**
+   * Where the page may end after a bounded amount of work. It may then be short or empty, although `more` is true. Pages of
+   * shards can be merged only if they end `outside-groups`. Default: the page is empty only at the end of the listing.
+   */
+  readonly earlyEnd?: "anywhere" | "outside-groups";
+}
+
+export interface CountOptions extends ReadOptions, RowSelection {
+  /** The count may end after a bounded amount of work. Its answer then has `next`. */
+  readonly isPartial?: boolean;
+  /** `next` of the part before. */
+  readonly from?: string;
 }
 
 /** The result of a query on the state machine, and the revision at which it was made. */

@@ -32,6 +32,7 @@ import {
 } from "./field.ts";
 import type {
   AtomicOperation,
+  CountOptions,
   DeleteRowsOptions,
   KeyHistoryOptions,
   ListRowsOptions,
@@ -71,7 +72,7 @@ export interface Store extends ClusterPort {
   getMany(keys: readonly string[]): Promise<GetManyAnswer>;
   delete(key: string, options?: WriteOptions): Promise<DeleteAnswer>;
   list(options: ListRowsOptions): Promise<ListAnswer>;
-  count(options: RowSelection & ReadOptions): Promise<CountAnswer>;
+  count(options: CountOptions): Promise<CountAnswer>;
   /** The versions of a key that the history of this node has, the newest first. */
   history(key: string, options?: KeyHistoryOptions): Promise<KeyHistoryAnswer>;
   atomic(operation: AtomicOperation, options?: WriteOptions): Promise<AtomicAnswer>;
@@ -118,7 +119,7 @@ export type ListAnswer = Result<
     /** With `delimiter`: what the keys of each group begin with. */
     readonly prefixes: readonly string[];
     readonly more: boolean;
-    /** The last key or prefix of the page. Null if the page is empty. */
+    /** The last key or prefix of the page. If the page is empty: the place at which it has ended early, or null. */
     readonly last: string | null;
     /** The revision of the data that was read. */
     readonly revision: Index;
@@ -142,7 +143,14 @@ export type KeyHistoryAnswer = Result<
  * A large range is counted in parts. Without `revision`, rows that are written in the meantime may or may not be
  * counted.
  */
-export type CountAnswer = Result<ReadMeta & { readonly count: number; readonly revision: Index }>;
+export type CountAnswer = Result<
+  ReadMeta & {
+    readonly count: number;
+    readonly revision: Index;
+    /** Only if a partial count has ended early: the place at which it continues. */
+    readonly next?: string;
+  }
+>;
 
 /** Fails with `conflict` if an operation is impossible for the current values. Then nothing is executed. */
 export type TransactionAnswer = Result<{

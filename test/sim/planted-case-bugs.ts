@@ -127,7 +127,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "listings: a delimiter within the prefix makes a group",
-    file: listing,
+    file: "server/state/keys/page-place.ts",
     find: "const at = key.indexOf(delimiter, prefix.length);",
     replace: "const at = key.indexOf(delimiter);",
   },

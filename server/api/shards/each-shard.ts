@@ -6,6 +6,7 @@
  *
  *     each-shard.ts     sends the requests, and reads their answers
  *     merged-page.ts    makes one page of a listing
+ *     merged-count.ts   adds up the counts
  *     merged-watch.ts   makes one stream of changes (`server/features/keys/`)
  *
  * An operation takes part by its `overShards`. If one shard fails, the request fails and names this shard. A merged answer
@@ -48,8 +49,8 @@ export async function onEachShard(
 /** The differences between the request of the client and a read of one shard. */
 export interface ShardRead {
   readonly path?: string;
-  /** Replaces parameters of the client. Undefined values change nothing. */
-  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
+  /** Replaces parameters of the client. Undefined values change nothing, and null removes the parameter. */
+  readonly query?: Readonly<Record<string, string | number | boolean | null | undefined>>;
   /** Replaces headers of the client. Names are in lower case. */
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -58,7 +59,8 @@ export function readOfShard(shard: number, call: Arrived, read: ShardRead): Arri
   const { path = pathOf(call.target), query = {} } = read;
   const parameters = new URLSearchParams(queryOf(call.target));
   for (const [name, value] of Object.entries(query)) {
-    if (value !== undefined) parameters.set(name, String(value));
+    if (value === null) parameters.delete(name);
+    else if (value !== undefined) parameters.set(name, String(value));
   }
   if (shardOfRevision(Number(parameters.get("min_revision"))) !== shard) {
     parameters.delete("min_revision");
@@ -138,24 +140,6 @@ export function mergedMeta(parts: readonly ShardMeta[]): MergedMeta {
     ageMs: ages.includes(Infinity) ? null : Math.max(...ages),
     revisions: parts.map(({ revision }) => revision),
   };
-}
-
-/** Adds up the `count` of all shards. */
-export async function mergedCount(
-  shards: AllShards,
-  call: Arrived,
-): Promise<Result<MergedMeta & { readonly count: number }>> {
-  const parts: ShardMeta[] = [];
-  let count = 0;
-  const read = async (shard: number): Promise<Failure | null> => {
-    const part = await jsonOfShard(shards, shard, readOfShard(shard, call, {}));
-    if (!part.ok) return part;
-    parts[shard] = part.meta;
-    count += (part.json as { readonly count: number }).count;
-    return null;
-  };
-  const failure = unfitRead(shards, call) ?? (await onEachShard(shardNumbers(shards), read));
-  return failure ?? { ok: true, ...mergedMeta(parts), count };
 }
 
 /** Sends a deletion to all shards. If one fails, others may have executed it. */

@@ -40,6 +40,8 @@ export interface PageQuestion<Json, Item> {
   readonly after: string | null;
   readonly limit: number;
   readonly reverse?: boolean;
+  /** The page may be empty before the end of the listing. */
+  readonly mayBeEmpty?: boolean;
   readonly entriesOf: (json: Json) => PageEntry<Item>[];
   /** Makes the request for a shard. Names beyond `last` are not needed. */
   readonly read?: (shard: number, last: string | null) => ShardRead;
@@ -129,7 +131,9 @@ class PageMaker<Json extends ShardPage, Item> {
     this.#parts[shard] = part.meta;
     if (json.cursor !== undefined) {
       const end = lastOfCursor(json.cursor);
-      if (share < 1 && entries.length < whole) this.#shareEnds.set(shard, end);
+      // An empty page has ended because of its work, and a larger share would not change that.
+      const isShareFull = share < 1 && entries.length > 0 && entries.length < whole;
+      if (isShareFull) this.#shareEnds.set(shard, end);
       else if (this.#isBeforeLast(end)) this.#last = end;
     }
     this.#merge(shard, entries);
@@ -173,7 +177,7 @@ class PageMaker<Json extends ShardPage, Item> {
   }
 }
 
-/** The page is empty only at the end of the listing. */
+/** Without `mayBeEmpty`, the page is empty only at the end of the listing. */
 export async function mergedPage<Json extends ShardPage, Item>(
   shards: AllShards,
   call: Arrived,
@@ -181,7 +185,8 @@ export async function mergedPage<Json extends ShardPage, Item>(
 ): Promise<Result<MergedPage<Item>>> {
   const page = unfitRead(shards, call) ?? (await new PageMaker(shards, call, question).make());
   if (!page.ok || page.entries.length > 0 || page.last === null) return page;
-  // All entries were deleted while the page was made.
+  if (question.mayBeEmpty === true) return page;
+  // A shard has skipped many deleted rows, or all entries were deleted while the page was made.
   return mergedPage(shards, call, { ...question, after: page.last });
 }
 

@@ -113,6 +113,9 @@ interface ShardRequest extends Pick<KeyspaceRequest, "call" | "path" | "refuse">
 type Choice = Exclude<ShardChoice, "any"> | "map";
 
 const { signal: never } = new AbortController();
+/** A count and a read at a revision may have much work. They end this long after their client has disconnected. */
+const longReadGraceMs = 1_000;
+const longReadQuery = /[?&](?:count|revision)(?:[=&]|$)/;
 
 export class KeyspaceRequests {
   readonly relay: Relay;
@@ -343,7 +346,7 @@ export class KeyspaceRequests {
     const relayed = { group, method, target, address, isTrusted, ...relayedContentOf(call) };
     // A short request is answered even if its client has closed its direction of the connection.
     const isShort = laneOf(relayed, routes.resourceOf(target).isData) !== null;
-    const signal = isShort ? never : requester.disconnectSignal();
+    const signal = isShort ? this.#signalOfShort(call) : requester.disconnectSignal();
     const shard = (): Shard | null => {
       const now = catalog.table.shard(group);
       return now?.isDeleted === false ? now : null;
@@ -367,6 +370,16 @@ export class KeyspaceRequests {
     if (result.kind === "unknown") return refuse(brokenRelay(place));
     const isDeleted = catalog.table.find(path.name) === null;
     return refuse(isDeleted ? unknownKeyspace(path.name) : unservedShard(place));
+  }
+
+  #signalOfShort({ head, target, requester }: Arrived): AbortSignal {
+    if (head.method !== "GET" || !longReadQuery.test(target)) return never;
+    const gone = requester.disconnectSignal();
+    const later = new AbortController();
+    const begin = (): void => void this.#options.clock.after(longReadGraceMs, () => later.abort());
+    if (gone.aborted) begin();
+    else gone.addEventListener("abort", begin, { once: true });
+    return later.signal;
   }
 
   /** Returns null if another node has to execute the request. */

@@ -4,14 +4,20 @@ import { Buffer } from "node:buffer";
 import { shardKeyOfSelection } from "../../../client/values/shard-key.ts";
 import type { Arrived } from "../../api/operations/operation.ts";
 import type { AllShards } from "../../api/operations/shard-concern.ts";
-import { mergedCount } from "../../api/shards/each-shard.ts";
+import { mergedCount } from "../../api/shards/merged-count.ts";
 import { mergedPage } from "../../api/shards/merged-page.ts";
 import { defaultLimits } from "../../limits.ts";
 import { afterKey, afterPrefix, compareKeys } from "../../state/commands/key-range.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import type { Result } from "../../store/failure.ts";
 import { rowOfJson, type JsonRow } from "../../store/format/json-row.ts";
-import type { ListRowsOptions, ReadMeta, Revised, RowSelection } from "../../store/options.ts";
+import type {
+  CountOptions,
+  ListRowsOptions,
+  ReadMeta,
+  Revised,
+  RowSelection,
+} from "../../store/options.ts";
 import type { ListAnswer } from "../../store/store.ts";
 
 export type SourcePage = Omit<Extract<ListAnswer, { readonly ok: true }>, "revision"> & Revised;
@@ -19,7 +25,9 @@ export type SourcePage = Omit<Extract<ListAnswer, { readonly ok: true }>, "revis
 /** A store, or all shards. */
 export interface RowSource {
   list(options: ListRowsOptions): Promise<Result<SourcePage>>;
-  count(options: ListRowsOptions): Promise<Result<ReadMeta & Revised & { readonly count: number }>>;
+  count(
+    options: CountOptions,
+  ): Promise<Result<ReadMeta & Revised & { readonly count: number; readonly next?: string }>>;
 }
 
 interface ListingJson {
@@ -47,7 +55,7 @@ export function mergedRows(shards: AllShards, call: Arrived): RowSource {
   /** The revisions of the first page. A later local page may come from another replica, which must not be older. */
   let first: readonly number[] | undefined;
   return {
-    count: () => mergedCount(shards, call),
+    count: ({ from }) => mergedCount(shards, call, from),
     async list(options) {
       const { prefix, keysOnly: keys, after = null, reverse = false } = options;
       const { limit = defaultLimits.listRowsDefault } = options;
@@ -58,7 +66,9 @@ export function mergedRows(shards: AllShards, call: Arrived): RowSource {
         const query = { prefix, keys, min_revision: first?.[shard], ...(isWide && bounds) };
         return { path: "/v1/kv", query };
       };
-      const page = await mergedPage(shards, call, { after, limit, reverse, entriesOf, read });
+      const mayBeEmpty = options.earlyEnd !== undefined;
+      const question = { after, limit, reverse, mayBeEmpty, entriesOf, read };
+      const page = await mergedPage(shards, call, question);
       if (!page.ok) return page;
       const { entries, last, ...meta } = page;
       if (options.level === "local") first ??= meta.revisions;

@@ -2,24 +2,28 @@
  * Listings, counts and reads of the history. They may touch millions of rows, so they run in steps, and the node does its other work between
  * the steps. At most `runningMax` run at the same time, because each may hold some megabytes. The others
  * wait for a slot. A read waits for the leader, or for a revision, before it takes its slot, so that it delays no other.
+ *
+ * A caller that can continue with a cursor gets a page, or a part of a count, after at most `partStepsMax` steps. For other
+ * callers the read goes on until it has its result, or until the client has gone.
  */
 
 import { Buffer } from "node:buffer";
 import type { ListQuery, Query } from "../../state/commands/command.ts";
-import type { KeyRange } from "../../state/commands/key-range.ts";
+import { compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
 import type { Row } from "../../state/commands/row.ts";
+import { placeBefore } from "../../state/keys/page-place.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import { assert } from "../../raft/assert.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import {
   rangeOf,
+  type CountOptions,
   type KeyHistoryOptions,
   type ListRowsOptions,
   type QueryAnswer,
   type ReadMeta,
   type ReadOptions,
-  type RowSelection,
 } from "../../store/options.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import type { ReadMeter, RoomWait } from "../../store/response-budget.ts";
@@ -49,6 +53,8 @@ export interface RangeReadsOptions {
 export type PastRead<T> = (past: PastNode, meter: ReadMeter) => Result<T>;
 
 const runningMax = 2;
+/** A step takes 10 to 40 ms. A page of 10,000 rows that have all changed since its revision needs 22 steps. */
+const partStepsMax = 24;
 const behindPauseMs = 10;
 const abortedRead: Failure = { ok: false, code: "timeout", detail: "the client has disconnected" };
 /** A query that reads nothing: no key has a NUL. */
@@ -66,7 +72,7 @@ export class RangeReads {
   async list(options: ListRowsOptions): Promise<ListAnswer> {
     const { limits } = this.#options;
     const { after = null, limit = limits.listRowsDefault, delimiter, prefix = "" } = options;
-    const { keysOnly = false, reverse = false, signal } = options;
+    const { keysOnly = false, reverse = false, signal, earlyEnd } = options;
     const invalid = this.#invalidLimit(limit);
     if (invalid !== null) return invalid;
     const bytesMax = Math.min(limits.listBytesMax, options.bytesMax ?? Infinity);
@@ -74,7 +80,7 @@ export class RangeReads {
     const shape = { after, reverse, limit, keysOnly, bytesMax, groups };
     const query = { type: "list", range: rangeOf(options), ...shape } as const;
     return this.#inSlot(options, (local) =>
-      this.#list(query, { ...local, ...(signal && { signal }) }),
+      this.#list(query, { ...local, ...(signal && { signal }), ...(earlyEnd && { earlyEnd }) }),
     );
   }
 
@@ -179,7 +185,7 @@ export class RangeReads {
    */
   async #list(
     query: ListQuery,
-    options: ReadOptions,
+    options: ReadOptions & Pick<ListRowsOptions, "earlyEnd">,
     goneMax = this.#options.limits.listGoneMax,
   ): Promise<ListAnswer> {
     const first = await this.#step({ ...query, goneMax }, options);
@@ -189,16 +195,26 @@ export class RangeReads {
     let { more, last, rest } = first.answer;
     let bytesLeft = query.bytesMax - bytesOf(rows);
     const isPast = options.revision !== undefined;
-    while (rest !== null && bytesLeft > 0) {
+    const mayEndInGroup = options.earlyEnd === "anywhere";
+    const pageGoneMax = partStepsMax * this.#options.limits.listGoneMax;
+    for (let gone = goneMax; rest !== null && bytesLeft > 0; gone += goneMax) {
       const limit = query.limit - rows.length - prefixes.length;
       if (limit === 0) break;
-      if (isPast && options.signal?.aborted) return abortedRead;
+      const isLong = gone >= pageGoneMax;
+      if (isLong && options.earlyEnd !== undefined) {
+        last ??= placeBefore(rest, query, mayEndInGroup);
+        if (last !== null) break;
+      }
+      if (isAbandoned(options, isLong)) return abortedRead;
       await (isPast && last === null ? this.#giveWay() : delay(this.#options.clock, 0));
       const asked = { ...query, range: rest, after: null, limit, bytesMax: bytesLeft, goneMax };
       const next = await this.#step(asked, stepOf(options), query.bytesMax - bytesLeft);
       if (!next.ok) return next;
       assert(next.answer.type === "list", "the result is that of a list");
-      if (next.revision !== first.revision) return this.#list(query, options, Infinity);
+      if (next.revision !== first.revision) {
+        const mayEnd = mayEndInGroup || (options.earlyEnd !== undefined && query.groups === null);
+        return this.#list(query, options, mayEnd ? pageGoneMax : Infinity);
+      }
       rows.push(...next.answer.rows);
       prefixes.push(...next.answer.prefixes);
       bytesLeft -= bytesOf(next.answer.rows);
@@ -209,17 +225,19 @@ export class RangeReads {
     return { ok: true, ...first.meta, rows, prefixes, more, last, revision: first.revision };
   }
 
-  async count(options: RowSelection & ReadOptions): Promise<CountAnswer> {
+  async count(options: CountOptions): Promise<CountAnswer> {
     return this.#inSlot(options, (local) => this.#count(options, local));
   }
 
   /** The first step reads as `local` says. Without a revision, rows that change between two steps may be missed. */
-  async #count(options: RowSelection & ReadOptions, local: ReadOptions): Promise<CountAnswer> {
+  async #count(options: CountOptions, local: ReadOptions): Promise<CountAnswer> {
     const { countRowsMax: limit, listGoneMax: goneMax } = this.#options.limits;
     let range: KeyRange | null = rangeOf(options);
+    const { from = range.start } = options;
+    if (compareKeys(from, range.start) > 0) range = { ...range, start: from };
     let first: (ReadMeta & { readonly revision: Index }) | null = null;
     let count = 0;
-    while (range !== null && (first === null || !options.signal?.aborted)) {
+    for (let steps = 1; range !== null; steps++) {
       const level: ReadOptions = first === null ? local : stepOf(options);
       const answer = await this.#step({ type: "count", range, limit, goneMax }, level);
       if (!answer.ok) return answer;
@@ -227,13 +245,21 @@ export class RangeReads {
       first ??= { ...answer.meta, revision: answer.revision };
       count += answer.answer.count;
       range = answer.answer.rest;
-      if (range !== null) await this.#giveWay();
+      if (range === null) break;
+      const isLong = steps >= partStepsMax;
+      if (isLong && options.isPartial === true)
+        return { ok: true, ...first, count, next: range.start };
+      if (isAbandoned(options, isLong)) return abortedRead;
+      await this.#giveWay();
     }
     assert(first !== null, "a range was counted");
-    if (range !== null && options.revision !== undefined) return abortedRead;
     return { ok: true, ...first, count };
   }
 }
+
+/** A client that has closed its direction of the connection may still read, so it gets a short read of the newest rows. */
+const isAbandoned = ({ signal, revision }: ReadOptions, isLong: boolean): boolean =>
+  signal?.aborted === true && (isLong || revision !== undefined);
 
 /** The options for each step of a read. */
 const stepOf = ({ revision }: ReadOptions): ReadOptions =>

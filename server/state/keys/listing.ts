@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import type { CountResult, CountQuery, ListResult, ListQuery } from "../commands/command.ts";
 import type { Row } from "../commands/row.ts";
 import { afterKey, afterPrefix, compareKeys, type KeyRange } from "../commands/key-range.ts";
+import { groupOf, keyInGroupOf } from "./page-place.ts";
 import { ScanEffort, type RowReader } from "./rows.ts";
 
 export function list(reader: RowReader, query: ListQuery): ListResult {
@@ -27,10 +28,12 @@ function listGroups(
   query: ListQuery,
   groups: NonNullable<ListQuery["groups"]>,
 ): ListResult {
-  const { range, limit, reverse, keysOnly } = query;
+  const { limit, reverse, keysOnly } = query;
   const answer = new ListMaker(query);
   const effort = effortOf(query);
-  let last = query.after;
+  const skipped = query.after === null ? null : keyInGroupOf(query.after);
+  const range = skipped === null ? query.range : rangeBehind(query.range, skipped, reverse);
+  let last = skipped === null ? query.after : null;
   for (;;) {
     const group = last === null ? null : groupOf(last, groups);
     const left = last === null ? range : rangeBehind(range, group ?? last, reverse, group !== null);
@@ -47,15 +50,6 @@ function listGroups(
     if (effort.isSpent) return answer.made(true, rangeBehind(range, found, reverse, true));
     last = found;
   }
-}
-
-function groupOf(
-  key: string,
-  { prefix, delimiter }: NonNullable<ListQuery["groups"]>,
-): string | null {
-  if (!key.startsWith(prefix)) return null;
-  const at = key.indexOf(delimiter, prefix.length);
-  return at < 0 ? null : key.slice(0, at + delimiter.length);
 }
 
 /** The part of `range` that comes after `key`, or after all keys that begin with it. */

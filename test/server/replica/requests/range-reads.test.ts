@@ -33,11 +33,11 @@ function endless(): { reads: RangeReads; steps: () => number } {
   return { reads, steps: () => steps };
 }
 
-test("a count whose client has disconnected ends after its first step", async () => {
+test("a count whose client has disconnected fails after one part", async () => {
   const { reads, steps } = endless();
   const answer = await reads.count({ signal: AbortSignal.abort() });
-  assert.is(answer.ok && answer.count, 1);
-  assert.is(steps(), 1);
+  assert.is(answer.ok, false);
+  assert.is(steps(), 24);
 });
 
 test("long reads at a revision let other reads pass, and end with their clients", async () => {
