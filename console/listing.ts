@@ -19,8 +19,19 @@ export interface ListedKeys {
   readonly cursor?: string;
 }
 
-export const entriesFrom = (selection: QueryParameters, signal: AbortSignal): Promise<ListedKeys> =>
-  askNode<ListedKeys>(withQuery(dataPath("/v1/kv"), selection), { signal });
+/** A node may end a page before it has found a key. The result is empty only at the end of the listing. */
+export async function entriesFrom(
+  selection: QueryParameters,
+  signal: AbortSignal,
+): Promise<ListedKeys> {
+  const path = dataPath("/v1/kv");
+  for (let asked = selection; ;) {
+    const page = await askNode<ListedKeys>(withQuery(path, asked), { signal });
+    const { rows, prefixes = [], cursor } = page;
+    if (cursor === undefined || rows.length + prefixes.length > 0) return page;
+    asked = { ...selection, cursor };
+  }
+}
 
 /** The rows have no values. */
 export const keysFrom = (selection: QueryParameters, signal: AbortSignal): Promise<ListedKeys> =>

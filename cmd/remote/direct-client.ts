@@ -6,7 +6,10 @@ import { HttpTransport } from "../../node/outbound/http-transport.ts";
 
 export function directClient(
   endpoints: readonly string[],
-  options: Pick<ConnectOptions, "timeout" | "idempotencyKeys" | "eachNodeOnce" | "keyspace"> = {},
+  options: Pick<
+    ConnectOptions,
+    "timeout" | "longReadTimeout" | "idempotencyKeys" | "eachNodeOnce" | "keyspace"
+  > = {},
   { fetch }: Pick<HttpTransport, "fetch"> = new HttpTransport(),
 ): Client {
   const token = accessToken();

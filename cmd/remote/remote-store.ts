@@ -51,6 +51,8 @@ import { watchRemote, watchRemoteLeaders } from "./remote-watch.ts";
 export interface RemoteOptions {
   /** The maximum time of one call, over all nodes that are asked. Default: 10 s. */
   readonly timeoutMs?: number;
+  /** The maximum time of a page or of a part of a count, while its node is running. Default: `timeoutMs`, or 5 min without it. */
+  readonly longReadTimeoutMs?: number;
   /** Whether writes get idempotency keys, so that they pass by a frozen node. Default: true. */
   readonly idempotencyKeys?: boolean;
   /** False: the nodes are asked again until the time is over. Default: true. */
@@ -61,6 +63,7 @@ export interface RemoteOptions {
   readonly fetch?: Fetch;
   /** Sends the requests, in place of a new client. */
   readonly client?: Client;
+  readonly showProgress?: CommandStore["showProgress"];
 }
 
 export class RemoteStore implements CommandStore {
@@ -68,6 +71,7 @@ export class RemoteStore implements CommandStore {
     watchLeaders: (name, { signal }) => watchRemoteLeaders(this.#kv, name, signal),
   };
   readonly random = systemRandom;
+  readonly showProgress: CommandStore["showProgress"];
   readonly #kv: Client;
   readonly #transport = new HttpTransport();
 
@@ -76,6 +80,8 @@ export class RemoteStore implements CommandStore {
     endpoints: readonly string[],
     {
       timeoutMs,
+      longReadTimeoutMs,
+      showProgress,
       idempotencyKeys,
       eachNodeOnce = true,
       keyspace,
@@ -86,8 +92,9 @@ export class RemoteStore implements CommandStore {
     const options = {
       eachNodeOnce,
       keyspace,
-      ...definedIn({ timeout: timeoutMs, idempotencyKeys }),
+      ...definedIn({ timeout: timeoutMs, longReadTimeout: longReadTimeoutMs, idempotencyKeys }),
     };
+    this.showProgress = showProgress;
     this.#kv = client ?? directClient(endpoints, options, fetch ? { fetch } : this.#transport);
   }
 

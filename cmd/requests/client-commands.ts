@@ -38,6 +38,8 @@ import type { CommandWords } from "./child-command.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
+import { ReadProgress } from "./read-progress.ts";
+import { confirmWholeDeletion } from "./whole-deletion.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { runStream, untilInterrupted } from "./watch.ts";
 import { OutputError, printStderr, write } from "../../node/process/output.ts";
@@ -134,10 +136,16 @@ async function runClientCommand(
   if (name === "compact") process.exit(await askEach({ endpoints, keyspace }, command, mode));
   if (held !== null)
     return hold(command, held, { endpoints, keyspace, mode, flags: options.flags });
-  const store = new RemoteStore(endpoints, { keyspace });
+  await confirmWholeDeletion(command, keyspace);
+  const progress = new ReadProgress(mode);
+  const store = new RemoteStore(endpoints, {
+    keyspace,
+    showProgress: (said) => progress.show(said),
+  });
   const tell = mode === "json" ? undefined : printStderr;
   const upload = { endpoints, file: text("file"), source: text("from-keyspace"), tell };
   const answer = await (restoreOf(command, upload) ?? answerOf(store, command, mode));
+  progress.clear();
   if (answer === null) process.exit(exitCodes.done);
   if (!answer.ok) refuse(answer, mode);
   const { isTTY, columns } = process.stdout;

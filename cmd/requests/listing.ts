@@ -2,6 +2,7 @@
 
 import { printStderr, write } from "../../node/process/output.ts";
 import {
+  isSearching,
   listingJson,
   listingPages,
   pageRenderer,
@@ -14,6 +15,7 @@ import type { Failure } from "../../server/store/failure.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
+import { ReadProgress } from "./read-progress.ts";
 
 /** Returns null after the last row, or if the reader of the output is gone. */
 export async function runList(
@@ -22,7 +24,10 @@ export async function runList(
   mode: Mode,
 ): Promise<Failure | null> {
   const textOf = mode === "json" ? jsonRenderer(options) : lineRenderer(mode, options);
+  const progress = new ReadProgress(mode);
   for await (const next of listingPages(store, options)) {
+    if (next.ok && isSearching(next.page)) progress.showSearch(next.page.last);
+    else progress.clear();
     if (!next.ok) return next;
     const text = textOf(next);
     if (text !== "" && !(await write(process.stdout, text))) return null;
@@ -35,7 +40,7 @@ function lineRenderer(mode: Exclude<Mode, "json">, { keysOnly = false }: ListRow
   const columns = process.stdout.isTTY ? process.stdout.columns : null;
   const textOf = pageRenderer(mode, { columns, keysOnly, isData: columns === null });
   return ({ page }: ListPage): string => {
-    const text = textOf(page, page.more);
+    const text = isSearching(page) ? null : textOf(page, page.more);
     return text === null ? "" : `${text}\n`;
   };
 }

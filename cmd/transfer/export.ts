@@ -11,6 +11,7 @@ import type { Status } from "../../server/store/store.ts";
 import { wholeNumber } from "../../node/config/flag-parsers.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
+import { ReadProgress } from "../requests/read-progress.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
@@ -69,6 +70,7 @@ async function runExport(
       }),
   );
   const progress = new TransferProgress(!process.stdout.isTTY);
+  const search = new ReadProgress("text");
   let last = after ?? null;
   let count = 0;
   let leased = 0;
@@ -80,22 +82,28 @@ async function runExport(
       let start = at === 0 ? last : null;
       do {
         const page = await pages.pageAfter(start);
+        start = page.more ? page.last : null;
+        if (page.rows.length === 0) {
+          if (start !== null) search.showSearch(start);
+          continue;
+        }
+        search.clear();
         const rows: Exported[] = [];
         for (const row of page.rows) rows.push(await clock.exported(row));
         if (!(await write(process.stdout, rows.map(lineOf).join("")))) process.exit();
         count += rows.length;
         leased += rows.filter(({ lease }) => lease !== undefined).length;
-        const end = page.last ?? rows.at(-1)?.key;
-        if (end !== undefined) [last, ofLast] = [end, pages];
-        start = page.more ? page.last : null;
+        [last, ofLast] = [rows.at(-1)?.key ?? last, pages];
         progress.show(() => `${counted(count, "key", "keys")} …`);
       } while (start !== null);
     }
   } catch (error) {
+    search.clear();
     progress.end();
     if (!(error instanceof StoreRefused)) throw error;
     throw await stopped(error, { last, count, revision: ofLast?.revision });
   }
+  search.clear();
   progress.end();
   if (shards.some(({ isMixed }) => isMixed)) {
     printStderr(
@@ -106,7 +114,7 @@ async function runExport(
     const belong = counted(leased, "key belongs to a lease", "keys belong to leases");
     printStderr(`kv: ${belong}; an import stores such keys without a time to live`);
   }
-  const left = await leftOut(store, prefix);
+  const left = await leftOut(store, prefix, statuses);
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);
   printStderr(`(${counted(count, "key", "keys")})`);
   process.exit(exitCodes.done);
@@ -168,10 +176,13 @@ async function stopped(
 }
 
 /** The data below `prefix` that is not in keys. A node does not tell which databases of Deno KV it has. */
-async function leftOut(store: RemoteStore, prefix: string): Promise<string[]> {
-  const answer = await store.status();
+async function leftOut(
+  store: RemoteStore,
+  prefix: string,
+  statuses: readonly Status[],
+): Promise<string[]> {
   const has = (feature: string): boolean =>
-    !answer.ok || answer.status.features?.includes(feature) === true;
+    statuses.some(({ features }) => features?.includes(feature) === true);
   const firstName = { names: true, prefix, limit: 1 };
   const series = has("series") ? await sendOperation(store, readSeriesNames, firstName) : null;
   const isOfDeno =

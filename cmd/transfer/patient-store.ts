@@ -8,6 +8,7 @@ import { RemoteStore } from "../remote/remote-store.ts";
 
 /** An election takes a second or two, and a restart of a node some seconds. */
 const timeoutMs = 30_000;
+const longReadTimeoutMs = 300_000;
 /** A node that is silent for this long is asked last. */
 const silentMs = 1_000;
 
@@ -28,6 +29,7 @@ export async function patientStore({
   const those = (isWanted: boolean): string[] =>
     endpoints.filter((_, at) => answers[at]?.ok === isWanted);
   const ordered = [...those(true), ...those(false)];
-  const { store } = await requireKeyspace(ordered, { keyspace, timeoutMs, eachNodeOnce: false });
+  const options = { keyspace, timeoutMs, longReadTimeoutMs, eachNodeOnce: false };
+  const { store } = await requireKeyspace(ordered, options);
   return { store, statuses };
 }

@@ -22,5 +22,6 @@ export class TransferProgress {
   /** Removes the row, so that the next line begins at its start. */
   end(): void {
     if (this.#isShown && this.#shownMs > 0) process.stderr.write(eraseRow);
+    this.#shownMs = 0;
   }
 }

@@ -19,7 +19,7 @@ import type { DeclaredQuestion } from "../parse/declared-words.ts";
 import { parseLine, type ReplCommand } from "../parse/parser.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { UsedKeyspace } from "./keyspace.ts";
-import { listReply, printPages } from "./listing.ts";
+import { firstFoundPage, listReply, printPages } from "./listing.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReply } from "../render/reply-text.ts";
 import { defaultSettings, type ExecuteOptions } from "./options.ts";
@@ -134,7 +134,7 @@ export async function ask(
   if (command.run !== undefined) return command.run(store, values, signal, tell);
   const rows = command.listing?.(values);
   assert(rows !== undefined, "a command has `run`, `listing` or `follow`");
-  const answer = await store.list({ ...rows, ...(signal && { signal }) });
+  const answer = await firstFoundPage(store, { ...rows, ...(signal && { signal }) });
   return answer.ok ? listReply(rows, answer) : answer;
 }
 

@@ -39,6 +39,25 @@ const instantOverShards: Failure = {
   detail: "--one-instant concerns one shard; use a prefix with a whole shard key, or kv export",
 };
 
+/** Whether the node has ended the page before it has found anything. The listing continues after `last`. */
+export const isSearching = (page: ListedPage): page is ListedPage & { readonly last: string } =>
+  page.more && page.last !== null && page.rows.length + page.prefixes.length === 0;
+
+/** The first page that is not empty, or the last page. It has the revision at which the search has begun. */
+export async function firstFoundPage(
+  store: CommandStore,
+  options: PagedListOptions,
+): Promise<ListedPage | Failure> {
+  const first = await store.list(options);
+  if (!first.ok) return first;
+  const { revision, revisions } = first;
+  const at = options.oneInstant === true && revisions === undefined ? { revision } : {};
+  let page: ListedPage | Failure = first;
+  while (page.ok && isSearching(page))
+    page = await store.list({ ...options, ...at, after: page.last });
+  return page.ok ? { ...page, revision, ...(revisions && { revisions }) } : page;
+}
+
 /** Ends after the last row, after `options.limit` rows, or with a failure. */
 export async function* listingPages(
   store: CommandStore,
@@ -91,8 +110,9 @@ export async function printPages(
 ): Promise<ReplyForms | Failure> {
   const { keysOnly = false } = options;
   const textOf = pageRenderer(mode, { columns, keysOnly });
-  for await (const next of listingPages(store, options)) {
+  for await (const next of listingPages(store, { ...options, ...(signal && { signal }) })) {
     if (!next.ok) return next;
+    if (isSearching(next.page)) continue;
     const text = textOf(next.page, !next.isLast);
     if (next.isLast) return reply(() => text, null, { remark: renderCounts(next.listed) });
     if (signal?.aborted === true) break;

@@ -3,14 +3,15 @@
 import * as v from "valibot";
 import type { StreamLine } from "../../api/operations/command.ts";
 import { booleanField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
-import { limitField } from "../../api/operations/listing-fields.ts";
+import { lastOfCursor, limitField } from "../../api/operations/listing-fields.ts";
 import { revisionField } from "../../api/operations/read-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
 import { shardByShard, revisionsOfParts } from "../../store/shard-by-shard.ts";
-import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
+import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { withTraits } from "../../store/field.ts";
+import { counted } from "../../store/format/counted.ts";
 import { eventJson } from "../../store/format/event-json.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderListedValue, shorten } from "../../store/format/terminal-text.ts";
@@ -95,10 +96,35 @@ export const countCommand = keyCommand({
   check: boundsProblem,
   isWrite: false,
   async run(store, values, signal) {
-    const sent = await sendOperation(store, countRange, { ...values, count: true }, { signal });
+    const ask: AskCount = (part) =>
+      sendOperation(store, countRange, { ...values, ...part, count: true }, { signal });
+    const inParts = await countInParts(ask, store.showProgress);
+    // A node of an older version counts only the whole range.
+    const sent = !inParts.ok && inParts.field === "partial" ? await ask({}) : inParts;
     return sent.ok ? reply(() => String(sent.answer.count), sent.answer) : sent;
   },
 });
+
+type SentCount = Result<{
+  readonly answer: { readonly count: number; readonly cursor?: string | undefined };
+}>;
+type AskCount = (part: { readonly partial?: true; readonly cursor?: string }) => Promise<SentCount>;
+
+/** The result has the revisions of the first part. */
+async function countInParts(ask: AskCount, show: CommandStore["showProgress"]): Promise<SentCount> {
+  const first = await ask({ partial: true });
+  if (!first.ok) return first;
+  const { cursor: _, ...whole } = first.answer;
+  let { count, cursor } = first.answer;
+  while (cursor !== undefined) {
+    show?.(`counting, ${counted(count, "key", "keys")} so far`);
+    const next = await ask({ partial: true, cursor: lastOfCursor(cursor) });
+    if (!next.ok) return next;
+    count += next.answer.count;
+    cursor = next.answer.cursor;
+  }
+  return { ok: true, answer: { ...whole, count } };
+}
 
 const limitOverShards: Failure = {
   ok: false,
@@ -115,15 +141,27 @@ export const delrangeCommand = keyCommand({
     usage: "delrange [prefix]",
     help: "Delete all keys with a prefix, or from --start to --end",
   },
-  fields: { ...rangeFields, limit: v.optional(limitField), ...onceField },
+  fields: {
+    ...rangeFields,
+    all: v.optional(booleanField),
+    limit: v.optional(limitField),
+    ...onceField,
+  },
   words: ["prefix"],
-  flags: { ...boundFlags, ...limitFlag, ...onceFlag },
-  check: ({ prefix, start, end }) =>
-    (prefix ?? start ?? end) === undefined
-      ? { problem: ["delrange needs a prefix", "for example: delrange user/"] }
-      : boundsProblem({ start, end }),
+  flags: { ...boundFlags, all: "Delete all keys of the keyspace", ...limitFlag, ...onceFlag },
+  check({ prefix, start, end, all }) {
+    if (all !== true) {
+      return (prefix ?? start ?? end) === undefined
+        ? { problem: ["delrange needs a prefix", "for example: delrange user/"] }
+        : boundsProblem({ start, end });
+    }
+    if ((prefix ?? "") === "" && (start ?? end) === undefined) return null;
+    const detail = "--all cannot be combined with a prefix, --start or --end";
+    return { at: "all", problem: [detail, "use one of them"] };
+  },
   isWrite: true,
-  async run(store, { limit, idempotencyKey, ...selection }, signal) {
+  async run(store, { limit, idempotencyKey, all, ...bounds }, signal) {
+    const selection = all === true ? { prefix: "" } : bounds;
     const options = definedIn({ limit, idempotencyKey, signal });
     const deleteIn = async (part: CommandStore) =>
       // The first keys of each shard are not the first keys of the range.

@@ -1,0 +1,35 @@
+/**
+ * `kv delrange ""` deletes all keys, and so does `kv delrange "$PREFIX"` if the variable is not set. Scripts may rely on it,
+ * so the command still deletes. But it asks first at a terminal, and prints a warning anywhere else.
+ */
+
+import { createInterface } from "node:readline";
+import { exitCodes, StartError } from "../../node/process/exit.ts";
+import { printStderr } from "../../node/process/output.ts";
+import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
+
+/** Throws a `StartError` if the user does not agree. */
+export async function confirmWholeDeletion(
+  { command, values }: DeclaredQuestion,
+  keyspace: string,
+): Promise<void> {
+  const { all, prefix, start, end, limit } = values;
+  const selectsAll = prefix === "" && start === undefined && end === undefined;
+  if (command.name !== "delrange" || all === true || !selectsAll) return;
+  const fact = `an empty prefix selects all keys of the keyspace ${keyspace}`;
+  if (!process.stdin.isTTY || !process.stderr.isTTY) {
+    return printStderr(`kv: warning: ${fact}; if you mean that, use kv delrange --all`);
+  }
+  const which = typeof limit === "number" ? `the first ${limit}` : "them all";
+  const answer = await lineAfter(`kv: ${fact}. Delete ${which}? [y/N] `);
+  if (/^y(?:es)?$/i.test(answer.trim())) return;
+  const advice = "give a prefix, or use --all to delete all keys without this question";
+  throw new StartError(`nothing was deleted; ${advice}`, exitCodes.refused);
+}
+
+/** Empty if the input ends first. */
+async function lineAfter(question: string): Promise<string> {
+  process.stderr.write(question);
+  for await (const line of createInterface({ input: process.stdin, terminal: false })) return line;
+  return "";
+}
