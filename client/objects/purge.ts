@@ -43,7 +43,8 @@ export async function deleteObject(
     .txn()
     .do({ op: "get", key: recordKey(place) }, ...objectDeletionOf(place, nowMs))
     // The nodes reject this range if the rows lie on several shards. The tombstone could never be removed then.
-    .do({ op: "range", prefix: `${kind}/${id}/`, limit: 1 })
+    // It is not read, because the value of a row would be stored with the idempotency key, and take its space again.
+    .do({ op: "deleteRange", prefix: `${kind}/${id}/`, limit: 1 })
     .commit(options);
   const [first] = results;
   const expiry = first?.op === "get" && first.entry ? pendingCallOf(first.entry) : null;

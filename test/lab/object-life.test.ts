@@ -15,6 +15,7 @@ import { object } from "../../client/objects/object.ts";
 import { purgeStep } from "../../client/objects/purge.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { kvErrorOf } from "../client/errors.ts";
+import { relayedClient } from "./relayed-client.ts";
 
 const book = object(
   "book",
@@ -330,6 +331,20 @@ test("a deletion changes nothing if the rows of an object cannot have its shard 
     const { code, outcome } = await kvErrorOf(kv.objects(book).delete("a"));
     const left = (await all(kv.list({ prefix: "book/" }))).map((entry) => entry.text());
     assert.equal([code, outcome, left], ["cross_shard", "not_applied", ["{}"]]);
+  }));
+
+test("no response of a deletion has a row, because it is stored with its idempotency key", () =>
+  simulate({ nodes: 1, seeds: 1 }, async (lab) => {
+    await lab.kv.put("book/a/0", "x".repeat(50_000));
+    const sizes: number[] = [];
+    const { kv } = relayedClient(lab, async (_request, send) => {
+      const response = await send();
+      sizes.push((await response.clone().text()).length);
+      return response;
+    });
+    await kv.objects(book).delete("a");
+    assert.ok(Math.max(...sizes) < 2_000, sizes.join());
+    assert.equal(await all(lab.kv.keys()), []);
   }));
 
 test.run();
