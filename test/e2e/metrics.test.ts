@@ -208,6 +208,7 @@ scenario("idempotency keys are counted by their life", async () => {
   assert.is(metrics.get("kv_index_copies_missing"), 0);
   assert.is(metrics.get('kv_idempotency_keys{life="day"}'), 1);
   assert.is(metrics.get('kv_idempotency_keys{life="short"}'), 2);
+  assert.ok((metrics.get('kv_idempotency_bytes{life="short"}') ?? 0) > 2 * 200);
   assert.ok((metrics.get('kv_idempotency_oldest_key_seconds{life="day"}') ?? Infinity) < 60);
   assert.is(metrics.get('kv_idempotency_oldest_result_seconds{life="day"}'), 0);
 });

@@ -63,7 +63,7 @@ const parts: Readonly<Record<Exclude<WritePurpose, "adds">, number>> = {
   overwrites: 1 / 4,
 };
 /** The removal of a row that is older than the shortage raises the floor by this many bytes. */
-const rowCreditBytes = 1 << 10;
+const rowCreditBytes = 2 << 10;
 
 /** Accepted writes that are not applied yet. */
 interface InFlight {

@@ -13,10 +13,14 @@ export const rowOverheadBytes = 64;
 /** The size of a row with an empty value. */
 export const keySize = (key: string): number => rowOverheadBytes + Buffer.byteLength(key);
 
-export const rowSize = (row: Pick<Row, "key" | "value" | "contentType">): number =>
-  keySize(row.key) +
-  (row.contentType?.length ?? 0) +
-  (dueKeyForm.test(row.key) ? jobStateSize(row.value) : row.value.byteLength);
+export function rowSize(row: Pick<Row, "key" | "value" | "contentType">): number {
+  const typeBytes = row.contentType?.length ?? 0;
+  if (!isJobState(row.key)) return keySize(row.key) + typeBytes + row.value.byteLength;
+  // A program may have written the state without the content type that each step gives it.
+  return (
+    keySize(row.key) + Math.max(typeBytes, "application/json".length) + jobStateSize(row.value)
+  );
+}
 
 // ------------------------------------------------------------------ jobs: `commands/job-rows.ts`
 

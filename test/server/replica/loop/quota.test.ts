@@ -203,6 +203,7 @@ test("above the quota, a write is accepted unless it makes the data larger", () 
     transactionOf([isMissing], putOf("e", 10_000)),
     doing({ op: "touch", key: "c", ttlMs: 60_000 }),
     forDay(doing({ op: "getdel", key: "c" })),
+    forMinutes({ op: "deno", database: "", checks: [], mutations: [{ op: "delete", key: "k" }] }),
   ];
   for (const [at, each] of accepted.entries()) assert.ok(write(each, follower).ok, `write ${at}`);
   const rejected = [
