@@ -94,12 +94,20 @@ const replicaJson = namedObject("Replica", {
 });
 export type ReplicaInfo = ValueOf<typeof replicaJson>;
 
+const idempotencyKeysJson = namedObject("IdempotencyKeys", {
+  count: natural,
+  bytes: documented(natural, "About their part of the size, with their results."),
+  firstFreeMs: documented(natural, "The time until the life of the first one ends."),
+  allFreeMs: documented(natural, "The time until the life of the last one ends."),
+});
+
 const shardJson = namedObject("Shard", {
   shard: natural,
   group: documented(natural, "The replicas are in directories named `group-` and this number."),
   leader: v.nullable(nodeIdField),
   hasMajority: v.boolean(),
   keys: optionalField(natural, "For one of several shards, once its leader has counted them."),
+  idempotencyKeys: optionalField(idempotencyKeysJson, "Left out if the leader stores none."),
   replicas: frozenList(replicaJson),
 });
 export type ShardInfo = ValueOf<typeof shardJson>;

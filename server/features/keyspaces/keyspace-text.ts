@@ -4,6 +4,7 @@ import { lastEntryText } from "../../state/catalog/last-entry.ts";
 import { byteSizeText } from "../../store/format/byte-size.ts";
 import { counted } from "../../store/format/counted.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
+import { freeAgainText, spaceUseText } from "../../store/format/space-use.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
 import type {
   KeyspaceDetails,
@@ -109,6 +110,12 @@ function oneOfShards(info: ShardInfo, quota: number | null): string {
   return [head, ...odd.map(replicaLine)].join("\n");
 }
 
+/** Says what fills the quota of a shard, if that is more than its keys and values. */
+function spaceLines(info: ShardInfo, quota: number | null): string[] {
+  if (quota === null || info.idempotencyKeys === undefined) return [];
+  return [`  ${spaceUseText(bytesOfShard(info) ?? 0, info.idempotencyKeys)}`];
+}
+
 /** A follower of a busy shard lacks up to about this many entries. */
 const usualLagMax = 1_000;
 
@@ -117,6 +124,7 @@ export function detailsReply(details: KeyspaceDetails, shardKey?: string): Reply
   const { maxBytes, shardCount = 1, shardDepth, shards } = details;
   const quota = maxBytes && Math.floor(maxBytes / shardCount);
   const hasLast = shards.some(({ replicas }) => replicas.some((each) => lastEntryOf(each)));
+  const hasRequests = quota !== null && shards.some((each) => each.idempotencyKeys);
   const table = () => ({
     header: [
       "shard",
@@ -128,21 +136,24 @@ export function detailsReply(details: KeyspaceDetails, shardKey?: string): Reply
       "quota",
       ...(shardCount > 1 ? ["keys"] : []),
       ...(hasLast ? ["log"] : []),
+      ...(hasRequests ? ["idempotency keys"] : []),
     ],
-    rows: shards.flatMap(({ shard, keys, replicas }) =>
+    rows: shards.flatMap(({ shard, keys, idempotencyKeys: use, replicas }) =>
       replicas.map((replica) => {
         const { node, zone, role, lag, bytes } = replica;
         return [
           ...[`${shard}`, `${node}`, renderLine(zone ?? ""), role, `${lag ?? ""}`],
           ...[sizeOf(bytes), sizeOf(quota), ...(shardCount > 1 ? [`${keys ?? ""}`] : [])],
           ...(hasLast ? [lastEntryOf(replica) ?? ""] : []),
+          ...(hasRequests ? [use ? `${sizeOf(use.bytes)}, ${freeAgainText(use)}` : ""] : []),
         ];
       }),
     ),
   });
-  const lines = shards.flatMap((each) =>
-    shardCount > 1 ? oneOfShards(each, quota) : shardLines(each),
-  );
+  const lines = shards.flatMap((each) => [
+    ...(shardCount > 1 ? [oneOfShards(each, quota)] : shardLines(each)),
+    ...spaceLines(each, quota),
+  ]);
   const [skew, usual] = [skewOf(details), keyspaceReply(details)];
   const warning = skew && renderLine(`warning: ${skewText(skew, shardDepth ?? 1, shardKey)}`);
   const text = () => [keyspaceLine(details), ...lines].join("\n");

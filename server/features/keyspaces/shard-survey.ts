@@ -119,7 +119,20 @@ export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
     };
   });
   const keys = led?.keys !== undefined && { keys: led.keys };
-  return { ...place, leader, hasMajority: hasMajority(survey, shard), ...keys, replicas };
+  return {
+    ...place,
+    leader,
+    hasMajority: hasMajority(survey, shard),
+    ...keys,
+    ...idempotencyKeysOf(led),
+    replicas,
+  };
+}
+
+function idempotencyKeysOf(report: ReplicaReport | undefined): Pick<ShardInfo, "idempotencyKeys"> {
+  if (report?.requests === undefined) return {};
+  const [count, bytes, firstFreeMs, allFreeMs] = report.requests;
+  return { idempotencyKeys: { count, bytes, firstFreeMs, allFreeMs } };
 }
 
 export function pendingMoves(survey: ShardSurvey): PendingMove[] {

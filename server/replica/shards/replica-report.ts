@@ -3,6 +3,7 @@
 import * as v from "valibot";
 import { decodeJson, shaped } from "../../peer-json.ts";
 import type { LastEntry } from "../../state/catalog/last-entry.ts";
+import { requestUse } from "../../state/keys/stored-requests.ts";
 import type { Node } from "../loop/node.ts";
 import type { Replicas, RunningReplica } from "./replicas.ts";
 
@@ -19,6 +20,8 @@ const replicaShape = v.object({
   commitIndex: count,
   /** From the leader of one of several shards, once it has counted them. */
   keys: v.optional(count),
+  /** From a leader with idempotency keys: the fields of `RequestUse`, without their names to keep the report small. */
+  requests: v.optional(v.tuple([count, count, count, count])),
   /** From a leader: the other members, each with the last index that it has. */
   matches: v.optional(v.array(v.tuple([count, count]))),
   /** The end of its log. An earlier version leaves it out. */
@@ -63,13 +66,19 @@ export function reportOfReplicas(
   };
 }
 
-function reportOf(group: number, { configuration, info, leadership }: Node): ReplicaReport {
+function reportOf(group: number, node: Node): ReplicaReport {
+  const { configuration, info, leadership } = node;
   const { role, term, leaderId } = leadership;
   const { commitIndex, dataBytes: bytes, isCaughtUp } = info;
   const report = { group, role, term, isCaughtUp, bytes, commitIndex, last: lastEntryOf(info) };
   if (role !== "leader") return report;
   const others = configuration.members.filter(({ id }) => id !== leaderId);
-  return { ...report, matches: others.map(({ id }) => [id, info.matchIndex(id) ?? 0]) };
+  const use = requestUse(node.machine.requests, node.logTime.ms);
+  return {
+    ...report,
+    ...(use !== null && { requests: [use.count, use.bytes, use.firstFreeMs, use.allFreeMs] }),
+    matches: others.map(({ id }) => [id, info.matchIndex(id) ?? 0]),
+  };
 }
 
 export const lastEntryOf = ({ lastLogIndex, lastLogTerm }: Node["info"]): LastEntry => ({

@@ -9,13 +9,16 @@ export function spaceUseText(dataBytes: number, requests: RequestUse | null): st
   if (requests === null) return `keys and values take ${byteSizeText(dataBytes)}`;
   // The bytes of the requests are an estimate.
   const bytes = Math.min(dataBytes, requests.bytes);
-  const [first, last] = [timeText(requests.firstFreeMs), timeText(requests.allFreeMs)];
-  const when = first === last ? `in ${last}` : `in ${first} to ${last}`;
   const keys = counted(requests.count, "idempotency key takes", "idempotency keys take");
   return (
     `keys and values take about ${byteSizeText(dataBytes - bytes)}, and ${keys} about ` +
-    `${byteSizeText(bytes)}, which is free again ${when}`
+    `${byteSizeText(bytes)}, which is ${freeAgainText(requests)}`
   );
+}
+
+export function freeAgainText({ firstFreeMs, allFreeMs }: RequestUse): string {
+  const [first, last] = [timeText(firstFreeMs), timeText(allFreeMs)];
+  return `free again in ${first === last ? last : `${first} to ${last}`}`;
 }
 
 /** Rounds up to minutes or hours. */

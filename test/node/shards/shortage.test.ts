@@ -3,8 +3,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, KvError, type Client } from "../../../client/client.ts";
+import { jsonOf } from "../../../client/requests/reply.ts";
 import { object, serve } from "../../../node/service/service.ts";
+import { detailsReply } from "../../../server/features/keyspaces/keyspace-text.ts";
 import { must } from "../../../server/raft/assert.ts";
+import type { KeyspaceDetails } from "../../../server/store/keyspaces.ts";
+import { jobToken, rowsOfJob } from "../../../server/state/commands/job-rows.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { startMembers } from "../embedded-nodes.ts";
@@ -84,6 +88,14 @@ for (const [name, begin] of Object.entries(shortages)) {
     for (const id of ids) await kv.remote(session, id).fill(5_000);
     const jobs = relayed.jobs("mail/out");
     await Promise.all(Array.from({ length: 100 }, (_, at) => jobs.add(`${at}`, { retry: [0] })));
+    // This job has no try left, and its failure needs more than the reserve of the quota allows.
+    const keysIfFailed = [..."abcde"].map((end) => `big/out/${end}`);
+    const state = { attempt: 1, retryMs: [], keysIfFailed };
+    const value = new Uint8Array(500_000);
+    for (const row of rowsOfJob("big/out", jobToken(1, "a"), { state, value, contentType: null })) {
+      await kv.put(row.key, row.value);
+    }
+    await kv.jobs("big/out").add("behind");
     const lease = await relayed.shardOf("leased/a").lease("1m");
     await relayed.put("leased/a", "1", { lease: lease.id });
     await Promise.all(["k/a/1", "k/a/2"].map((key) => kv.put(key, "1")));
@@ -105,6 +117,10 @@ for (const [name, begin] of Object.entries(shortages)) {
     await relayed.shardOf("leased/a").request(renewal, { idempotencyKey: false });
     await lease.end();
     await (await relayed.lock("deploy")).release();
+
+    const behind = await relayed.jobs("big/out").take();
+    assert.is(behind?.text(), "behind");
+    await behind?.finish();
 
     const stop = new AbortController();
     const tries: string[] = [];
@@ -140,7 +156,14 @@ for (const [name, begin] of Object.entries(shortages)) {
     for (let call = 0; call < 10; call++) {
       assert.is((await kv.remote(session, "read").report()).length, 500_000);
     }
-    assert.is(await codeOf(relayed.put("new/last", "1")), "no_space");
+    const rejection = await relayed.put("new/last", "1").catch((error: unknown) => error);
+    const use =
+      /keys and values take about .* idempotency keys take about .* free again in .*10 min/;
+    assert.match(String(rejection), use);
+    const shown = await clients.admin.request({ method: "GET", path: "/v1/keyspaces/shop" });
+    const { text, table } = detailsReply(jsonOf(shown) as unknown as KeyspaceDetails);
+    assert.match(text(null) ?? "", use);
+    assert.match(table?.().rows[0]?.at(-1) ?? "", /B, free again in .*10 min$/);
   });
 }
 
