@@ -34,7 +34,7 @@ import { HttpService } from "./http-service.ts";
 import { warnOfAccess } from "./access-warnings.ts";
 import { keepClosed } from "./closed-clusters.ts";
 import { connectionsWithin } from "./process/descriptors.ts";
-import { StartError } from "./process/exit.ts";
+import { DirectoryRemoved } from "./process/exit.ts";
 import { createLog, type Log } from "./process/log.ts";
 import { becomeCluster } from "./directory/new-cluster.ts";
 import { NodeDirectory } from "./directory/node-directory.ts";
@@ -404,7 +404,7 @@ export class NodeServer {
     // A node of an earlier version adds advice of its own, which would delete the replicas.
     const detail = `${reason.replace(": delete it to join as a new member", "")}: ${advice}`;
     if (!this.#hasServed) {
-      this.#options.failed(new StartError(`${this.#config.directory}: ${detail}`));
+      this.#options.failed(new DirectoryRemoved(`${this.#config.directory}: ${detail}`));
       return;
     }
     if (!this.#isRemoved) this.log.warn(`${detail}; this node stops`);

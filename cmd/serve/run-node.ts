@@ -9,7 +9,7 @@ import { lineBytesMax } from "../../repl/parse/words.ts";
 import { nodePrompt } from "../../repl/repl.ts";
 import { unknownVariables } from "../../node/config/environment.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
-import { endAtOnce, exitCodes } from "../../node/process/exit.ts";
+import { DirectoryRemoved, endAtOnce, exitCodes } from "../../node/process/exit.ts";
 import { reportFatal } from "../../node/process/fatal-error.ts";
 import { lifelineEnd } from "../../node/process/input.ts";
 import { endsWithTerminal, signalled } from "../process/signals.ts";
@@ -31,7 +31,8 @@ export async function runNode(config: NodeConfig): Promise<void> {
     // Ends the process at once, with one line and without closing files. No further answer may be sent.
     failed: (error) => {
       prompt.close();
-      endAtOnce(reportFatal(error, config.logFormat));
+      const code = reportFatal(error, config.logFormat);
+      endAtOnce(error instanceof DirectoryRemoved ? config.removedExitCode : code);
     },
   });
   try {

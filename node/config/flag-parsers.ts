@@ -24,6 +24,12 @@ export function wholeNumber(min: number): Parser<number> {
   };
 }
 
+/** Shells give the codes above 125 meanings of their own. */
+export const parseExitCode: Parser<number> = ({ text, from }) => {
+  if (/^\d{1,3}$/.test(text) && Number(text) <= 125) return Number(text);
+  throw new UsageError(`${from} ${text} is not an exit code from 0 to 125`);
+};
+
 /** Applies `parse` to each part of a list that is separated by commas. */
 export function listOf(parse: Parser<string>): Parser<string[]> {
   return ({ text, from }) => text.split(",").map((part) => parse({ text: part.trim(), from }));

@@ -14,6 +14,7 @@ import {
   listOf,
   oneOf,
   parseHostName,
+  parseExitCode,
   parseListen,
   parseOrigin,
   parseZone,
@@ -212,6 +213,15 @@ export const nodeFlags = {
   open: {
     help: "Let requests without a token do everything (or KV_OPEN=1)",
     field: "isOpen",
+    isPerNode: true,
+  },
+  "removed-exit-code": {
+    value: "N",
+    help: "Exit code of a start with a directory that the cluster has removed",
+    default: "1",
+    parse: parseExitCode,
+    field: "removedExitCode",
+    option: null,
     isPerNode: true,
   },
   "no-repl": { help: "Serve without a prompt (or KV_NO_REPL=1)", option: null },

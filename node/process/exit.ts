@@ -76,12 +76,15 @@ export class StartError extends Error {
   }
 }
 
+/** The node was started with a directory that its cluster has removed. */
+export class DirectoryRemoved extends StartError {}
+
 /**
  * Ends the process without closing anything. `process.exit` of Bun closes the databases. After a failed
  * sync, SQLite would then assume that the database is complete, and delete the write-ahead log that is
  * needed to repair it.
  */
-export function endAtOnce(code: ExitCode): never {
+export function endAtOnce(code: number): never {
   if (process.versions["bun"] !== undefined) callExit(code);
   process.exit(code);
 }
@@ -95,7 +98,7 @@ const systemLibraries: readonly string[] = [
 ];
 
 /** Calls `_exit` of the C library. Returns if the library has another name. */
-function callExit(code: ExitCode): void {
+function callExit(code: number): void {
   const { dlopen } = createRequire(import.meta.url)("bun:ffi") as typeof ffi;
   for (const library of systemLibraries) {
     try {

@@ -37,6 +37,8 @@ scenario("a directory that was healed over does not come back", async (scope) =>
   const ending = await three.process.endsWithin(10_000);
   assert.is(ending.code, 1);
   assert.match(three.process.errorLines.at(-1) ?? "", /removed from cluster .* cannot join again/);
+  three.start({ flags: ["--removed-exit-code", "6"] });
+  assert.is((await three.process.endsWithin(10_000)).code, 6);
   three.wipe();
   three.start();
   await healed(cluster, three);

@@ -35,6 +35,13 @@ test("a secret that systemd copies is replaced with restarts", () => {
   assertSaid("docs/deployment.md", /LoadCredential/, /systemctl restart kv/);
 });
 
+test("systemd does not restart a removed node", () => {
+  const unit = textOf("deploy/kv.service");
+  const [, code = "none"] = /^Environment=KV_REMOVED_EXIT_CODE=(\d+)$/m.exec(unit) ?? [];
+  assert.match(unit, /^Restart=on-failure$/m);
+  assert.ok(/^RestartPreventExitStatus=(.*)$/m.exec(unit)?.[1]?.split(" ").includes(code));
+});
+
 test("the README says when a cluster is open", () => {
   assertSaid("README.md", /API is open/, /network .*`--open`/);
 });
