@@ -27,7 +27,7 @@ function outcomeOf(failure: Failure, write: boolean): Failure["outcome"] {
   return failure.code === "timeout" || failure.code === "internal" ? "unknown" : "not_applied";
 }
 
-/** The answer for `failure`. It has a `Retry-After`, in whole seconds, with status 429 and 503. */
+/** The answer for `failure`. It has a `Retry-After`, in whole seconds, with status 429 and 503, and for a conflict that ends by itself. */
 export function problemAnswer(failure: Failure, options: ProblemOptions = {}): HttpAnswer {
   const status = options.status ?? httpStatusOf(failure.code);
   const headers: Record<string, string> = {
@@ -38,7 +38,8 @@ export function problemAnswer(failure: Failure, options: ProblemOptions = {}): H
     ...options.headers,
   };
   if (status === 401) headers["WWW-Authenticate"] = "Bearer";
-  if (status === 503 || status === 429) {
+  const passes = status === 409 && failure.retryAfterSeconds !== undefined;
+  if (status === 503 || status === 429 || passes) {
     const seconds = failure.retryAfterSeconds ?? retryAfterSecondsDefault;
     headers["Retry-After"] = String(Math.max(1, Math.ceil(seconds)));
   }

@@ -139,9 +139,11 @@ scenario("a restore waits until a removed node has stopped serving", async (scop
   const ask = async () => {
     const body = JSON.stringify({ upload: "u", force: true, dryRun: true });
     const headers = { "Content-Type": "application/json" };
-    return (await scene.ask(2, "POST /v1/keyspaces/shop/restore", { headers, body })).text;
+    return scene.ask(2, "POST /v1/keyspaces/shop/restore", { headers, body });
   };
-  assert.match(await ask(), /former node 3 may be disconnected and still serve keyspace shop/);
+  const { text, headers } = await ask();
+  assert.ok(Number(headers["retry-after"]) > 1, "the response names the time");
+  assert.match(text, /former node 3 may be disconnected and still serve keyspace shop/);
   assert.match(
     await restoreAt(server, "mail", { file, force: true, oldNodesStopped: true }),
     /is restored/,
