@@ -27,6 +27,7 @@ import type { SqliteDriver } from "../../storage/sqlite/port.ts";
 import { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { systemRandom } from "../process/system.ts";
 import { damagedError, explainDiskError } from "./directory-errors.ts";
+import { adviseToDeleteSpare } from "./spare-paths.ts";
 
 export interface OpenedGroup extends GroupFiles<KeyValueStore> {
   readonly space: DiskSpace;
@@ -87,7 +88,7 @@ export class GroupDirectory {
       this.#files = this.#open(formed, opening);
       return this.#files;
     } catch (error) {
-      throw explainDiskError(this.#place.path, error);
+      throw adviseToDeleteSpare(explainDiskError(this.#place.path, error));
     }
   }
 
@@ -159,7 +160,7 @@ export class GroupDirectory {
       this.#history = new HistoryFiles({ ...options, limits, disk, directory, machine });
       return this.#history;
     } catch (error) {
-      throw explainDiskError(path, error);
+      throw adviseToDeleteSpare(explainDiskError(path, error));
     }
   }
 

@@ -89,7 +89,9 @@ export function diskErrorIn(
     return { path: error.path, what: error.detail, code: error.code };
   // Some files of the database are accessed without SQLite, and throw errors of the system.
   if (!(error instanceof Error)) return null;
-  const { code, syscall, path } = error as NodeJS.ErrnoException;
+  const { code: given, syscall, path } = error as NodeJS.ErrnoException;
+  // `rmSync` reports a directory in the place of a file as ERR_FS_EISDIR.
+  const code = given?.replace(/^ERR_FS_/, "");
   if (code === undefined || syscall === undefined || !/^E[A-Z]+$/.test(code)) return null;
   return { path: path ?? "a file", what: `${syscall}: ${code}`, code };
 }

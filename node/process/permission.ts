@@ -31,7 +31,12 @@ function ownerOf(denied: string, path: string): string {
   const what = found === path ? "it" : found;
   const own = process.getuid?.();
   if (stat === undefined || own === undefined) return `${what} is not writable for this user`;
-  if (stat.uid === own) return `${what} is read-only; make it writable`;
+  if (stat.uid === own) {
+    // A directory must also be searchable.
+    const readBits = stat.isDirectory() ? 0o500 : 0o400;
+    if ((stat.mode & readBits) === readBits) return `${what} is read-only; make it writable`;
+    return `${what} is not readable; run chmod u+rwX ${found}`;
+  }
   return `${what} belongs to user ${stat.uid}, and kv runs as user ${own}; run kv as that user`;
 }
 

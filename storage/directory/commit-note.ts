@@ -3,13 +3,14 @@
  * but it may be many seconds older. With the note, a node notices after a crash that a leader lacks a committed
  * entry (`server/replica/loop/lost-commit.ts`).
  *
- * Raft does not need the note. So it is never synced, and a missing or damaged one is ignored.
+ * Raft does not need the note. So it is never synced, and a missing, damaged or unusable one is replaced.
  */
 
 import { crc32 } from "node:zlib";
 import type { CommitStore, CommittedEntry } from "../../server/ports.ts";
 import { index, term } from "../../server/raft/entry.ts";
-import { isFullDisk, readSmallFile, writeFully, type Disk } from "../disk/disk.ts";
+import { isFullDisk, readSmallFile, type Disk } from "../disk/disk.ts";
+import { overwriteDispensable, usingDispensable } from "../disk/dispensable-file.ts";
 
 /** The note always has this length, so that a write replaces all of it. */
 const noteBytes = 64;
@@ -24,7 +25,9 @@ export class CommitNote implements CommitStore {
   }
 
   read(): CommittedEntry | null {
-    const bytes = readSmallFile(this.#disk, this.#path, noteBytes);
+    const bytes = usingDispensable(this.#disk, this.#path, () =>
+      readSmallFile(this.#disk, this.#path, noteBytes),
+    );
     const [text = "", checksum] = bytes?.toString().split("\n") ?? [];
     if (text === "" || checksum !== String(crc32(text))) return null;
     const [at = 0, of = 0] = text.split(" ").map(Number);
@@ -35,15 +38,7 @@ export class CommitNote implements CommitStore {
     const text = `${entry.index} ${entry.term}`;
     const bytes = Buffer.from(`${text}\n${crc32(text)}\n`.padEnd(noteBytes));
     try {
-      const file = this.#disk.open(
-        this.#path,
-        this.#disk.exists(this.#path) ? "readWrite" : "create",
-      );
-      try {
-        writeFully(file, 0, bytes);
-      } finally {
-        file.close();
-      }
+      overwriteDispensable(this.#disk, this.#path, bytes);
     } catch (error) {
       // The older note is still true.
       if (!isFullDisk(error)) throw error;

@@ -11,6 +11,7 @@ import {
   type Configuration,
 } from "../../server/raft/configuration.ts";
 import { isFullDisk, readSmallFile, replaceFile, type Disk } from "../disk/disk.ts";
+import { usingDispensable } from "../disk/dispensable-file.ts";
 
 const bytesMax = 1 << 17;
 
@@ -64,7 +65,9 @@ export class MemberNote {
   }
 
   #read(): Configuration | null {
-    const bytes = readSmallFile(this.#disk, this.#path, bytesMax);
+    const bytes = usingDispensable(this.#disk, this.#path, () =>
+      readSmallFile(this.#disk, this.#path, bytesMax),
+    );
     if (bytes === null) return null;
     const [text = "", checksum] = bytes.toString().split("\n");
     if (text === "" || checksum !== String(crc32(text))) return null;

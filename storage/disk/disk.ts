@@ -142,10 +142,13 @@ export function readFully(
 export function readSmallFile(disk: Disk, path: string, bytesMax: number): Buffer | null {
   if (!disk.exists(path)) return null;
   const file = disk.open(path, "read");
-  const bytes = Buffer.alloc(Math.min(file.size(), bytesMax));
-  readFully(file, 0, bytes);
-  file.close();
-  return bytes;
+  try {
+    const bytes = Buffer.alloc(Math.min(file.size(), bytesMax));
+    readFully(file, 0, bytes);
+    return bytes;
+  } finally {
+    file.close();
+  }
 }
 
 /** Replaces a file, so that a crash leaves the old content or the new one. The caller syncs the directory. */

@@ -6,6 +6,7 @@
 
 import type { DiskSpace } from "../../server/ports.ts";
 import { DiskError, writeFully, type Disk } from "./disk.ts";
+import { usingDispensable } from "./dispensable-file.ts";
 
 const stepBytes = 1 << 20;
 
@@ -28,7 +29,7 @@ export class ReservedSpace implements DiskSpace {
 
   reserve(bytes: number): "reserved" | "full" {
     if (this.#isReserved || bytes === 0) return "reserved";
-    if (this.#sizeFound() !== bytes) {
+    if (usingDispensable(this.#disk, this.#path, () => this.#sizeFound()) !== bytes) {
       this.release();
       if (!this.#write(bytes)) return "full";
     }

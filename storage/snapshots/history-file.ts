@@ -15,6 +15,7 @@ import type {
   StateDigest,
 } from "../../server/state/keys/port.ts";
 import { DiskError, type Disk } from "../disk/disk.ts";
+import { usingDispensable } from "../disk/dispensable-file.ts";
 import { ChunkReader, ChunkWriter, FileSource, type ByteSource } from "./chunk-file.ts";
 import { decodeRows, encodeRows } from "./format.ts";
 
@@ -74,8 +75,9 @@ export class HistoryFile {
   take(digest: StateDigest): SavedHistory | null {
     const { disk, directory } = this.#options;
     if (!disk.exists(this.#path)) return null;
-    const saved = this.#read(digest);
-    disk.remove(this.#path);
+    const read = () => (disk.exists(this.#path) ? this.#read(digest) : null);
+    const saved = usingDispensable(disk, this.#path, read);
+    if (disk.exists(this.#path)) disk.remove(this.#path);
     disk.syncDirectory(directory);
     return saved;
   }
