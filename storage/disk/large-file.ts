@@ -3,12 +3,19 @@
  * and the syncs of the log would have to wait.
  */
 
-import { close, closeSync, fstat, ftruncate, openSync, rmSync } from "node:fs";
+import { close, closeSync, fstat, fstatSync, ftruncate, openSync, rmSync } from "node:fs";
 import { syncInBackground } from "./background-sync.ts";
 import { closeKeepingLocks } from "./held-files.ts";
 
 /** Bytes that are freed at a time. Other disk operations run in between. */
 const stepBytes = 64 << 20;
+
+/**
+ * Each file that is freed in the background needs a descriptor, and the histories of a node can delete hundreds at once. Beyond
+ * this number, a file that needs no steps is freed at once.
+ */
+const freeingMax = 16;
+let freeingCount = 0;
 
 /**
  * Removes the file if it exists. Its name is free when this returns. Its space is freed in the background.
@@ -42,7 +49,12 @@ export function replaceLarge(path: string, replace: () => void): void {
  * rest.
  */
 export function freeInSteps(fd: number): void {
-  const finish = (): void => close(fd, () => {});
+  if (freeingCount >= freeingMax && fstatSync(fd).size <= stepBytes) {
+    closeSync(fd);
+    return;
+  }
+  freeingCount++;
+  const finish = (): void => close(fd, () => freeingCount--);
   fstat(fd, (error, stats) => {
     // The file still has another name (a hard link), so its content must stay.
     if (error === null && stats.nlink === 0) cut(fd, stats.size, finish);

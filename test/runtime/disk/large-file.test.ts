@@ -5,6 +5,7 @@ import {
   existsSync,
   mkdtempSync,
   openSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -83,6 +84,16 @@ test("a writer that waits for the disk can continue without a further write", as
   writeBack.wrote(32 << 20);
   await until(() => !writeBack.isBehind);
   writeBack.close();
+});
+
+test("hundreds of files that are removed at once take few descriptors", () => {
+  const count = (): number => readdirSync("/dev/fd").length;
+  const before = count();
+  for (let at = 0; at < 300; at++) {
+    writeFileSync(join(directory, "one-of-many"), "bytes");
+    removeLarge(join(directory, "one-of-many"));
+  }
+  assert.ok(count() - before <= 16, `${count() - before} descriptors`);
 });
 
 test.run();
