@@ -17,7 +17,7 @@ import { MemberNote } from "../../storage/directory/member-note.ts";
 import { groupDirectory } from "../../storage/directory/replica-directories.ts";
 import { setStateAside } from "../../storage/directory/set-aside.ts";
 import { closeQuietly } from "../../storage/disk/closing-on-error.ts";
-import type { Disk } from "../../storage/disk/disk.ts";
+import type { Disk, DiskFile } from "../../storage/disk/disk.ts";
 import { ownerOf } from "../../storage/disk/owner.ts";
 import { HistoryFiles, type HistoryFilesOptions } from "../../storage/history/history-files.ts";
 import { BackupFiles } from "../../storage/snapshots/backup-files.ts";
@@ -62,6 +62,9 @@ interface GroupOwner {
   /** Whether the node is a standby. */
   readonly hasSource: () => boolean;
 }
+
+/** The open files of all histories. The limit of descriptors is that of the process. */
+const readFiles = new Map<string, DiskFile>();
 
 export class GroupDirectory {
   /** The directory of the node. */
@@ -157,7 +160,8 @@ export class GroupDirectory {
     try {
       const directory = `${this.path}/history`;
       const { limits } = options.shared;
-      this.#history = new HistoryFiles({ ...options, limits, disk, directory, machine });
+      const files = { disk, directory, readFiles, timesPath: `${directory}-times` };
+      this.#history = new HistoryFiles({ ...options, ...files, limits, machine });
       return this.#history;
     } catch (error) {
       throw adviseToDeleteSpare(explainDiskError(path, error));

@@ -2,7 +2,7 @@
 
 import { readSystemFile } from "./system-file.ts";
 
-/** Descriptors that are reserved for the log, the database, the other nodes and the runtime. */
+/** Descriptors that are reserved for the log, the database, the reads of all histories, the other nodes and the runtime. */
 const reservedMax = 128;
 /** Further descriptors for each replica of a shard, with a snapshot under way, and for each member after the usual ones. */
 const [perReplica, perMember, usualMembers] = [12, 2, 16];

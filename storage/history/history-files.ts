@@ -27,11 +27,12 @@ import type { RowChanged } from "../../server/state/keys/changes.ts";
 import { isHidden } from "../../server/state/keys/hidden-rows.ts";
 import type { StateMachine } from "../../server/state/keys/port.ts";
 import { DiskError } from "../disk/disk.ts";
+import { ChangeTimes } from "./change-times.ts";
 import { EntryRecords } from "./entry-records.ts";
 import { HistoryDamaged, type HistoryPlace } from "./record-file.ts";
 import { floorFileName, recoverHistory } from "./recovery.ts";
 import { SegmentReader, type ReadHistory } from "./segment-reader.ts";
-import { HistorySegment, type HistoryMark } from "./segment.ts";
+import { HistorySegment, type HistoryMark, type StatePoint } from "./segment.ts";
 import { TouchedKeys } from "./touched-keys.ts";
 
 export interface HistoryFilesOptions extends Pick<HistoryPlace, "disk" | "directory"> {
@@ -46,6 +47,10 @@ export interface HistoryFilesOptions extends Pick<HistoryPlace, "disk" | "direct
   };
   /** Divides the maximum size among the replicas of the node. Default: there are no others. */
   readonly shared?: { historyBytesMax(bytesMax: number, ownBytes: number): number };
+  /** The histories of a process share the limit of open files through this map. Default: a map of its own. */
+  readonly readFiles?: HistoryPlace["readFiles"];
+  /** The file of `change-times.ts`. Without it, changes that are applied again after a crash count as new. */
+  readonly timesPath?: string;
   readonly wallMs: () => number;
   readonly warn: (text: string) => void;
 }
@@ -70,6 +75,8 @@ interface Generation {
   /** Rows up to this revision are not in the generation. */
   readonly after: Index;
   readonly beganMs: number;
+  /** If an earlier process has applied its changes, it ends at this revision, with their period. Otherwise infinite. */
+  readonly rebuiltThrough: number;
   readonly touched: TouchedKeys;
   /** Bytes of its sealed segments. */
   sealedBytes: number;
@@ -79,6 +86,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   readonly reader: SegmentReader = new SegmentReader(this);
   readonly #options: HistoryFilesOptions;
   readonly #place: HistoryPlace;
+  readonly #times: ChangeTimes | null;
   #segments: HistorySegment[];
   /** Bytes of the sealed segments. */
   #sealedBytes: number;
@@ -109,12 +117,14 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
 
   /** Opens the history that leads to the state of the machine, or begins an empty one. */
   constructor(options: HistoryFilesOptions) {
-    const { disk, directory, limits } = options;
+    const { disk, directory, limits, readFiles = new Map(), timesPath: path } = options;
     this.#options = options;
-    this.#place = { disk, directory, readFiles: new Map() };
+    this.#place = { disk, directory, readFiles };
+    const periodMs = limits.historyMs * generationAgePart;
+    this.#times = path === undefined ? null : new ChangeTimes({ disk, path, periodMs });
     this.#bytesMax = limits.historyBytesMax;
     const { segments, compacted } = disk.exists(directory)
-      ? recoverHistory(this.#place, this.#mark())
+      ? recoverHistory(this.#place, this.#point())
       : { segments: [], compacted: null };
     this.#segments = segments;
     this.#sealedBytes = bytesOf(segments);
@@ -192,6 +202,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     this.#lastApplied = revision;
     if (changes.length === 0 && records.isEmpty) return;
     this.#lastChange = revision;
+    if (isRecording) this.#times?.note(revision, this.#options.wallMs());
     if (!isRecording) this.#deleteAll(revision);
     else if (records.owed.size === 0 && !this.isBehind) this.#add({ revision, changes, records });
     else {
@@ -261,7 +272,13 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     const { disk, directory, wallMs } = this.#options;
     const after = this.#end;
     if (this.#segments.length === 0) disk.makeDirectory(directory);
-    this.#generation ??= { after, beganMs: wallMs(), touched: new TouchedKeys(), sealedBytes: 0 };
+    this.#generation ??= {
+      after,
+      beganMs: wallMs(),
+      rebuiltThrough: this.#times?.earlierStampOf(after + 1)?.[0] ?? Infinity,
+      touched: new TouchedKeys(),
+      sealedBytes: 0,
+    };
     this.#open = new HistorySegment(this.#place, { generation: this.#generation.after, after });
     this.#segments.push(this.#open);
     return this.#open;
@@ -269,7 +286,10 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
 
   #sealIfFull({ file, changeCount }: HistorySegment): void {
     const generationBytes = (this.#generation?.sealedBytes ?? 0) + file.bytes;
-    if (generationBytes >= this.#bytesMax * generationSizePart) this.#endGeneration();
+    if (this.#lastChange >= (this.#generation?.rebuiltThrough ?? Infinity)) {
+      this.#endGeneration();
+      this.#trim(this.#lastChange);
+    } else if (generationBytes >= this.#bytesMax * generationSizePart) this.#endGeneration();
     else if (
       file.bytes >= segmentBytes ||
       changeCount >= this.#options.limits.historySegmentChanges
@@ -294,8 +314,12 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   }
 
   #mark(): HistoryMark {
-    const { machine, wallMs } = this.#options;
-    return { revision: this.appliedIndex, entryChain: machine.entryChainMark, wallMs: wallMs() };
+    const wallMs = this.#times?.earlierStampOf(this.#lastChange)?.[1] ?? this.#options.wallMs();
+    return { ...this.#point(), wallMs };
+  }
+
+  #point(): StatePoint {
+    return { revision: this.appliedIndex, entryChain: this.#options.machine.entryChainMark };
   }
 
   /** The history lacks a change up to `revision`, so all of it is useless. It stays empty until the next `fit`. */
@@ -324,6 +348,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
       this.#writeFailed(error, this.appliedIndex);
     }
     this.#trim(this.#lastChange);
+    this.#times?.tick();
     this.reader.rest();
   }
 
@@ -342,6 +367,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
   restart(): void {
     this.#lastApplied = this.#lastChange = this.#flushedIndex = this.appliedIndex;
     this.#deleteAll(this.appliedIndex);
+    this.#times?.clear();
   }
 
   readFailed(error: unknown): unknown {

@@ -37,13 +37,16 @@ const scanBytes = 256 << 10;
 /** A longer record is damaged. */
 const recordBytesMax = 8 << 20;
 
-/** Maximum files that stay open after a read. Opening a file costs more than reading a record, but there are hundreds. */
+/**
+ * Maximum files that stay open after a read, in all histories that share `readFiles`. Opening a file costs more than reading a
+ * record, but there are hundreds. `node/process/descriptors.ts` reserves the descriptors.
+ */
 const readFilesMax = 32;
 
 export interface HistoryPlace {
   readonly disk: Disk;
   readonly directory: string;
-  /** The files that are open for reading, by path. `rest` closes them. */
+  /** The files that are open for reading, by path, also those of other histories. `rest` closes them. */
   readonly readFiles: Map<string, DiskFile>;
 }
 

@@ -31,7 +31,7 @@ export interface StatePoint {
 }
 
 export interface HistoryMark extends StatePoint {
-  /** The time of the system clock when the mark was written. */
+  /** The time of the system clock when the mark was written, or for rebuilt changes when they were first applied. */
   readonly wallMs: number;
 }
 
@@ -70,7 +70,8 @@ export class HistorySegment implements SegmentName {
     this.file = new RecordFile(place, fileName(name), bytes);
   }
 
-  static #existing(place: HistoryPlace, name: SegmentName): HistorySegment {
+  /** Reads only the size of the file. */
+  static existing(place: HistoryPlace, name: SegmentName): HistorySegment {
     const file = place.disk.open(`${place.directory}/${fileName(name)}`, "read");
     const bytes = file.size();
     file.close();
@@ -79,7 +80,7 @@ export class HistorySegment implements SegmentName {
 
   /** Reads only the end of the file. Throws `HistoryDamaged` if it is not the end of a sealed segment. */
   static openSealed(place: HistoryPlace, name: SegmentName): HistorySegment {
-    const segment = HistorySegment.#existing(place, name);
+    const segment = HistorySegment.existing(place, name);
     const { file } = segment;
     const offset = Number(file.readJson(Math.max(0, file.bytes - lastRecordBytes), "end"));
     const { mark, blocks } = file.readJson(offset, "end") as SegmentEnd;
@@ -90,7 +91,7 @@ export class HistorySegment implements SegmentName {
 
   /** Deletes the records after the mark of `point`, and seals the segment there. Null if it has no such mark. */
   static sealAt(place: HistoryPlace, name: SegmentName, point: StatePoint): HistorySegment | null {
-    const segment = HistorySegment.#existing(place, name);
+    const segment = HistorySegment.existing(place, name);
     for (const [offset, { kind, body }] of segment.file.scan()) {
       if (isRowKind(kind)) segment.#note(readRowBody(kind, body), offset);
       if (kind !== "mark") continue;

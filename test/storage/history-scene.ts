@@ -21,7 +21,7 @@ import {
   type TransactionOperation,
 } from "../../server/state/commands/transaction.ts";
 import type { ChangeEvent } from "../../server/store/watching.ts";
-import { HistoryFiles } from "../../storage/history/history-files.ts";
+import { HistoryFiles, type HistoryFilesOptions } from "../../storage/history/history-files.ts";
 import { Random } from "../raft/random.ts";
 
 const formed = configuration([
@@ -60,7 +60,15 @@ export class HistoryScene {
 
   readonly #shared: SharedResources | undefined;
 
-  constructor(limits: Partial<Limits> = {}, seed = 1, shared?: SharedResources) {
+  readonly #options: Partial<HistoryFilesOptions>;
+
+  constructor(
+    limits: Partial<Limits> = {},
+    seed = 1,
+    shared?: SharedResources,
+    options: Partial<HistoryFilesOptions> = {},
+  ) {
+    this.#options = options;
     this.#shared = shared;
     this.#random = new Random(seed);
     this.disk = new SimDisk(this.#random);
@@ -85,6 +93,7 @@ export class HistoryScene {
     if (keepsHistory) {
       this.history = new HistoryFiles({
         ...{ disk, directory: historyDirectory, machine, limits, ...shared },
+        ...this.#options,
         wallMs: () => this.wallMs,
         warn: (text) => this.warnings.push(text),
       });
