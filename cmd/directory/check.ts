@@ -9,8 +9,10 @@ import {
   type Finding,
   type FoundLog,
   type GroupCheck,
+  type GroupCheckOptions,
 } from "../../storage/directory/group-check.ts";
 import { readIdentity } from "../../storage/directory/identity.ts";
+import { checkHistoryFiles } from "../../storage/history/history-check.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
 import { compareNodes, type ComparedNode } from "./comparison.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
@@ -103,13 +105,15 @@ function checkFirstGroup(place: DiskPlace, { lines, whole }: Progress): number {
   const members = checked.configuration ?? configuration(identity.members);
   const hasPeers = hasOtherVoter(members, identity.nodeId);
   for (const finding of checked.findings) lines.push(advised(finding, hasPeers));
+  const ofHistory = historyLines(options, checked);
+  lines.push(...ofHistory);
   if (checked.findings.length === 0) {
     const { clusterId } = identity;
     const { state } = checked;
-    lines.push(`${path}: no damage: ${summary(checked)}`);
+    if (ofHistory.length === 0) lines.push(`${path}: no damage: ${summary(checked)}`);
     if (state) whole.push({ path, clusterId, state, group: options });
   }
-  return checked.findings.length;
+  return checked.findings.length + ofHistory.length;
 }
 
 /** Returns the number of findings. */
@@ -135,12 +139,24 @@ function checkReplica(place: DiskPlace, group: number, { lines, whole }: Progres
   const members = checked.configuration ?? configuration(found.members);
   const hasPeers = !isLeftOver && hasOtherVoter(members, found.nodeId);
   for (const finding of findings) lines.push(advisedForReplica(finding, path, hasPeers));
-  if (findings.length > 0) return findings.length;
+  const ofHistory = historyLines(options, checked);
+  lines.push(...ofHistory);
+  if (findings.length > 0) return findings.length + ofHistory.length;
   const origin = isLeftOver ? `; it belongs to cluster ${clusterId}, see kv keyspace restore` : "";
-  lines.push(`${path}: no damage: ${summary(checked)}${origin}`);
+  if (ofHistory.length === 0) lines.push(`${path}: no damage: ${summary(checked)}${origin}`);
   // A replica that has not received its first copy has nothing to compare.
   if (state && state.appliedIndex > 0) whole.push({ path, clusterId, state, group: options });
-  return 0;
+  return ofHistory.length;
+}
+
+/** One line for each damaged file of the history. A node without a usable state keeps no history, so it is not verified. */
+function historyLines({ disk, directory }: GroupCheckOptions, { state }: GroupCheck): string[] {
+  if (state === null) return [];
+  return checkHistoryFiles(disk, `${directory}/history`, state.appliedIndex).map(
+    ({ path, detail, lostThrough }) =>
+      `${path}: ${detail}; the keys are not affected, but this node loses its history up to revision ${lostThrough}; ` +
+      "start the node, which deletes that part when it finds the damage",
+  );
 }
 
 function advisedForReplica(finding: Finding, replica: string, hasPeers: boolean): string {

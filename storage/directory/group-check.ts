@@ -23,6 +23,7 @@ import { segmentFirstIndex } from "../log/segment.ts";
 import { SyncedNote } from "../log/synced-note.ts";
 import { SqliteError, type SqliteDriver } from "../sqlite/port.ts";
 import { appliedState } from "../state/current-state.ts";
+import { hasKeptWal } from "../state/wal-damage.ts";
 import { hashesOf, verifyRows } from "../tables/row-check.ts";
 import { isTruncated, openSchema, ownerIn, walBytes, type StateMeta } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
@@ -277,8 +278,10 @@ function checkState(
       if (term !== null && term > 0) note(path, "it is missing");
       return null;
     }
-    if (isTruncated(path)) throw new StateDamaged(path, "its end is missing");
-    const found = walBytes(path) > 0 ? readCopy() : readInPlace(driver, path, readCopy);
+    const isWalKept = hasKeptWal(path);
+    if (!isWalKept && isTruncated(path)) throw new StateDamaged(path, "its end is missing");
+    const found =
+      walBytes(path) > 0 || isWalKept ? readCopy() : readInPlace(driver, path, readCopy);
     const foreign = foreignDetail(ownership, found.owner);
     if (foreign !== null) throw new StateDamaged(path, foreign);
     return found;
