@@ -40,7 +40,7 @@ export function keptAdvice(catalog: Catalog, kept: KeptDirectory, clusterId: str
 
 /** For a node whose directory the cluster has removed. `groups` are the replicas in that directory. */
 export function removedAdvice(catalog: Catalog, node: NodeId, groups: readonly number[]): string {
-  if (groups.length === 0) return "delete it to join as a new member";
+  if (groups.length === 0) return "move it to another place to join as a new member";
   const shardOf = (group: number) =>
     catalog.shards.find((each) => each.group === group && !each.isDeleted);
   const names = groups.map((group) => {
@@ -53,7 +53,7 @@ export function removedAdvice(catalog: Catalog, node: NodeId, groups: readonly n
   });
   return (
     `keep ${names.join(", ")}, which may be the only or the newest copy; ` +
-    "to join as a new member, delete only identity and group-0, and start the node; " +
+    "to join as a new member, move only identity and group-0 out of the directory, and start the node; " +
     `if kv health then reports a lost shard, run ${commands.join(", or ") || "kv keyspace restore"}`
   );
 }
