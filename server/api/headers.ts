@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import type { RequestHead } from "./http/answer.ts";
 import { parseEntityTags, type TagComparison } from "./http/entity-tags.ts";
-import { type Failure, type Result, badRequest, notImplemented } from "../store/failure.ts";
+import { type Failure, type Result, badRequest } from "../store/failure.ts";
 import type { RowMatch, WriteOptions, ReadMeta, ReadOptions, Revised } from "../store/options.ts";
 import { conditionsMax } from "../state/commands/transaction.ts";
 import { requestKeyBytesMax } from "../state/commands/command.ts";
@@ -93,14 +93,6 @@ export const invalidTags = (name: string): Failure =>
     name,
   );
 
-/** Rejects conditions on a route that does not change a single resource. Null if the request has none. */
-export function refusedConditions({ headers }: RequestHead, advice: string): Failure | null {
-  const name = ["if-match", "if-none-match"].find((each) => headers.has(each));
-  return name === undefined
-    ? null
-    : badRequest(`this request takes no \`${name}\`; ${advice}`, name);
-}
-
 // ------------------------------------------------------------------ `Idempotency-Key`
 
 export type Idempotency = Pick<WriteOptions, "idempotencyKey" | "fingerprint">;
@@ -128,25 +120,6 @@ export function idempotencyOf(
 }
 
 // ------------------------------------------------------------------ others
-
-/**
- * Headers that other servers support and this one does not, with what to use instead. A write that ignored
- * them would not do what its client wants. RFC 9110 §13.1.3 and §13.1.4 tell a server without modification
- * dates to ignore `If-Modified-Since` and `If-Unmodified-Since`, so they are not here.
- */
-const unsupported = [
-  ["if", "use `If-Match` or `If-None-Match`"],
-  ["ttl", "use `X-TTL`"],
-  ["lease", "use `X-Lease`"],
-] as const;
-
-export function unsupportedHeader({ headers }: RequestHead): Failure | null {
-  for (const [name, advice] of unsupported) {
-    if (!headers.has(name)) continue;
-    return notImplemented(`the header \`${name}\` is not supported; ${advice}`, name);
-  }
-  return null;
-}
 
 /** Whether `Accept` names `mediaType`, which is in lower case. */
 export const accepts = ({ headers }: RequestHead, mediaType: string): boolean =>

@@ -32,6 +32,7 @@ const showConsole = operation({
   id: "console",
   summary: "The console, a web page",
   route: "GET /",
+  ignoresParameters: "all",
   access: "public",
   headers: {
     "If-None-Match": documented(v.string(), "304 if the page still has one of these ETags."),
@@ -54,6 +55,7 @@ const checkLive = operation({
   id: "live",
   summary: "Whether the process works",
   route: "GET /livez",
+  ignoresParameters: "all",
   access: "public",
   answer: plainKind("The process works.", v.looseObject({ live: v.boolean() })),
   serve: (_, node) => (node.live() ? plainJson({ live: true }) : problemAnswer(notLive)),
@@ -65,6 +67,7 @@ const checkReady = operation({
   id: "ready",
   summary: "Whether the node has caught up with a leader; 503 if not",
   route: "GET /readyz",
+  ignoresParameters: "unrelated",
   scope: "keyspace",
   shardBy: () => "any",
   access: "public",
@@ -93,6 +96,7 @@ const showVersion = operation({
   id: "version",
   summary: "The version of the program",
   route: "GET /version",
+  ignoresParameters: "all",
   access: "public",
   answer: plainKind("The version.", v.looseObject({ version: v.string() })),
   serve: (_, { version }) => plainJson({ version }),
@@ -102,7 +106,7 @@ const showMetrics = operation({
   id: "metrics",
   summary: "Metrics for Prometheus",
   route: "GET /metrics",
-  isLenient: true,
+  ignoresParameters: "all",
   ownAnswers: { 200: { description: "Text, version 0.0.4.", types: { "text/plain": v.string() } } },
   async run({ operations }) {
     const metrics = await operations.metrics();

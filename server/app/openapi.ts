@@ -11,6 +11,7 @@ const describeApi = operation({
   id: "describe",
   summary: "This document",
   route: "GET /openapi.json",
+  ignoresParameters: "all",
   answer: plainKind("OpenAPI 3.1.", v.looseObject({})),
   handle: ({ node }) => plainJson(openApi(node.version)),
 });

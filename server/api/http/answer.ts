@@ -17,6 +17,8 @@ export interface RequestHead {
     /** Names are case-insensitive. The values of a repeated header are joined by commas. */
     get(name: string): string | null;
     has(name: string): boolean;
+    /** The names in lower case. The check for undeclared headers needs them. */
+    keys?(): Iterable<string>;
     /** Yields names in lower case. The relay needs it. */
     [Symbol.iterator]?(): Iterator<[name: string, value: string]>;
   };

@@ -77,6 +77,11 @@ export class HeaderFields {
     return joined;
   }
 
+  /** The name of each header. */
+  keys(): Iterable<string> {
+    return this.#names;
+  }
+
   isRepeated(name: string): boolean {
     const first = this.#names.indexOf(name);
     return first >= 0 && this.#names.includes(name, first + 1);

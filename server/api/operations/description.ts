@@ -183,7 +183,7 @@ class Description {
       isWrite(methodOf(operation), templateOf(operation)) &&
       operation.refusesKey === undefined &&
       !operation.ignoresKey &&
-      !operation.isLenient;
+      operation.serve === undefined;
     const errors = {
       ...(body && { 415: "The body is not `application/json`." }),
       ...(takesKey && {

@@ -4,9 +4,11 @@
  *   1. `routes.ts` finds the resource of the path.
  *   2. The gate checks the token, and gives the request a port that allows what the token does (`access/gate.ts`).
  *   3. The guards reject requests of foreign web pages, and requests for another cluster.
- *   4. The operation of the method runs (`input.ts`). An exception in it ends only this request.
+ *   4. `undeclared-parts.ts` rejects a request with a parameter, a header or a body that its operation would drop.
+ *   5. The operation of the method runs (`input.ts`). An exception in it ends only this request.
  *
- * Below `/keyspaces/NAME`, step 4 happens on a node with a replica of the keyspace (`keyspace-request.ts`).
+ * Below `/keyspaces/NAME`, step 5 happens on a node with a replica of the keyspace (`keyspace-request.ts`). That node repeats
+ * step 4, because the first node may have an older version.
  */
 
 import { badRequest, bugFailure, type Failure } from "../../store/failure.ts";
@@ -21,9 +23,10 @@ import { isWrite, type HttpAnswer, type RequestHead } from "../http/answer.ts";
 import { methodNotAllowed, problemAnswer } from "../http/problem.ts";
 import type { HttpOptions } from "./http-options.ts";
 import { pathValues, runOperation } from "./input.ts";
-import { answerInKeyspace, meantKeyspace } from "./keyspace-request.ts";
+import { answerInKeyspace, meantKeyspace, missingPrefix } from "./keyspace-request.ts";
 import type { Admitted, Answering, OperationAnswer, Arrived } from "./operation.ts";
 import type { Resource } from "./routes.ts";
+import { undeclaredPart, type RequestSender } from "./undeclared-parts.ts";
 import { withHeaders } from "./with-headers.ts";
 
 const allMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
@@ -76,6 +79,17 @@ function withoutOperation({ operations, failure, prefix }: Resource, call: Arriv
   return methodNotAllowed(method, [...operations.keys()].join(", "));
 }
 
+/** The failure if the operation would drop a part of the request, or null. */
+function droppedPart(resource: Resource, call: Arrived, sender: RequestSender): Failure | null {
+  const operation = resource.operations.get(call.head.method);
+  if (operation === undefined) return null;
+  // A read about the cluster has the same response for the clients of all keyspaces.
+  const isOfCluster = operation.scope === undefined && !isWrite(call.head.method, call.target);
+  const reachesDefault = sender === "client" && call.keyspace === undefined && !isOfCluster;
+  const misdirected = reachesDefault ? missingPrefix(call.head) : null;
+  return misdirected ?? undeclaredPart(operation, call, sender);
+}
+
 function withoutPrefix(call: Arrived): Arrived {
   const keyspace = keyspacePathOf(call.target);
   return keyspace === null ? call : { ...call, target: keyspace.target, keyspace };
@@ -108,7 +122,7 @@ export class HttpDispatcher {
     try {
       if (resource.operations.get(head.method)?.serve) return await this.#served(resource, call);
       const admission = await this.#options.gate.admit(head, target, requester);
-      return await this.#admitted(resource, call, admission);
+      return await this.#admitted(resource, call, admission, "node");
     } catch (error) {
       return bugAnswer(call, error, this.#options);
     }
@@ -119,7 +133,7 @@ export class HttpDispatcher {
     if (prefix?.isUnguarded === true) return problemAnswer(prefix.failure);
     // A method that the path does not support is treated like the first one that it does.
     const { access } = operations.get(call.head.method) ?? operations.values().next().value ?? {};
-    if (access === "own") return this.#served(resource, call);
+    if (access === "own") return this.#rejectionOf(resource, call) ?? this.#served(resource, call);
     if (access === "public" && call.keyspace === undefined) {
       return this.#unlessForeign(resource, call, null);
     }
@@ -131,6 +145,13 @@ export class HttpDispatcher {
     const admission = this.#options.gate.admit(call.head, call.target, call.requester);
     if (!(admission instanceof Promise)) return this.#unlessForeign(resource, call, admission);
     return admission.then((late) => this.#unlessForeign(resource, call, late));
+  }
+
+  /** For an operation with `serve`: the rejection if the operation would drop a part of the request, or null. */
+  #rejectionOf(resource: Resource, call: Arrived): HttpAnswer | null {
+    const dropped = droppedPart(resource, call, "client");
+    if (dropped === null) return null;
+    return resource.operations.get(call.head.method)?.refuse?.(dropped) ?? refusal(call, dropped);
   }
 
   #served(resource: Resource, call: Arrived): Answering {
@@ -152,9 +173,11 @@ export class HttpDispatcher {
 
   #named(resource: Resource, call: Arrived, admission: GateAnswer | null): Answering {
     if (admission === null) {
+      const rejected = this.#rejectionOf(resource, call);
+      if (rejected !== null) return rejected;
       return call.keyspace === undefined ? this.#served(resource, call) : this.#probed(call);
     }
-    const answer = this.#admitted(resource, call, admission);
+    const answer = this.#admitted(resource, call, admission, "client");
     if (!namesCluster(call.target)) return answer;
     // The cluster may form while the request waits.
     return Promise.resolve(answer).then((late) => withHeaders(late, clusterHeaders(this.#options)));
@@ -167,7 +190,12 @@ export class HttpDispatcher {
     return answer ?? refusal(call, noToken);
   }
 
-  #admitted(resource: Resource, call: Arrived, admission: GateAnswer): Answering {
+  #admitted(
+    resource: Resource,
+    call: Arrived,
+    admission: GateAnswer,
+    sender: RequestSender,
+  ): Answering {
     if (!admission.ok) return this.#unauthorized(call, admission);
     const { head, target, body, requester } = call;
     const node = this.#options;
@@ -175,6 +203,8 @@ export class HttpDispatcher {
     if (other !== null) return refusal(call, other);
     if (call.keyspace !== undefined)
       return this.#inKeyspace(resource, call, call.keyspace, admission);
+    const dropped = droppedPart(resource, call, sender);
+    if (dropped !== null) return refusal(call, dropped);
     return answerAdmitted(resource, { head, target, body, requester, port: admission.port, node });
   }
 
@@ -190,6 +220,7 @@ export class HttpDispatcher {
     const isStream = operation?.mayStream === true && call.head.method === "GET";
     const request = {
       ...{ call, path, token, needsReplica: operation !== undefined, operationId: operation?.id },
+      dropped: droppedPart(resource, call, "client"),
       refuse: (failure: Failure) =>
         isStream ? unstreamed(call.head, failure) : refusal(call, failure),
       answerHere: (objects = port.objects) =>

@@ -11,7 +11,7 @@ import {
 } from "../../store/field.ts";
 import { Fields, parseJson, reading } from "../../store/format/json-fields.ts";
 import { decodedPath, pathOf, queryOf } from "../../store/format/key-path.ts";
-import { idempotencyOf, unsupportedHeader } from "../headers.ts";
+import { idempotencyOf } from "../headers.ts";
 import { isWrite, type RequestHead } from "../http/answer.ts";
 import { problemAnswer } from "../http/problem.ts";
 import { parseQuery } from "../query.ts";
@@ -74,13 +74,42 @@ export function targetValues(operation: HttpOperation, target: string): Read {
   return given.ok ? (addQueryValues(path.values, operation, given) ?? path) : given;
 }
 
-function givenQuery(operation: HttpOperation, target: string) {
-  const { query = {}, isLenient = false } = operation;
-  const text = isLenient && operation.query === undefined ? "" : queryOf(target);
+/** The parameters of a request as text, or the failure for one that the operation does not take. */
+export function givenQuery(operation: HttpOperation, target: string) {
+  const { query = {}, ignoresParameters } = operation;
+  const text = queryOf(target);
+  if (text === "") return parseQuery(text, []);
   const listName = Object.entries(query).find(([, field]) => traitsOf(field).isRepeated)?.[0];
   const names = Object.keys(query).filter((name) => name !== listName);
-  const known = operation.ignoresOtherParameters === true ? onlyParameters(text, names) : text;
-  return parseQuery(isLenient ? withoutRepeats(known) : known, names, listName);
+  if (ignoresParameters === undefined) {
+    const given = parseQuery(text, names, listName);
+    return given.ok ? given : withBodyAdvice(given, operation);
+  }
+  const checked = ignoresParameters === "all" ? names : [...names, ...selectingParameters];
+  return parseQuery(firstParameters(text, checked), names);
+}
+
+/** On some route, each of these parameters selects data, or the time at which it is read. */
+const selectingParameters = [
+  ...["keyspace", "keyspaces", "shard", "node", "key", "prefix", "start", "end", "limit", "cursor"],
+  ...["revision", "min_revision", "max_stale", "level", "since", "after", "wait", "watch"],
+];
+
+/** Keeps the first value of each parameter in `names`, and drops all other parameters. */
+function firstParameters(query: string, names: readonly string[]): string {
+  const kept = new URLSearchParams();
+  for (const [name, value] of new URLSearchParams(query)) {
+    if (names.includes(name) && !kept.has(name)) kept.set(name, value);
+  }
+  return kept.toString();
+}
+
+/** Corrects the advice if the unknown parameter is a field of the body. */
+function withBodyAdvice(failure: Failure, { body, query = {} }: HttpOperation): Failure {
+  const { field = "" } = failure;
+  if (!Object.hasOwn(body?.fields ?? {}, field) || Object.hasOwn(query, field)) return failure;
+  const detail = `there is no parameter \`${field}\` here; send it as a field of the JSON body`;
+  return badRequest(detail, field);
 }
 
 function addQueryValues(
@@ -96,19 +125,6 @@ function addQueryValues(
     values[name] = read.value;
   }
   return null;
-}
-
-const onlyParameters = (query: string, names: readonly string[]): string =>
-  query
-    .split("&")
-    .filter((part) => names.some((name) => part.split("=")[0] === name))
-    .join("&");
-
-/** Keeps the first value of each parameter. */
-function withoutRepeats(query: string): string {
-  const given = new URLSearchParams(query);
-  for (const name of new Set(given.keys())) given.set(name, given.get(name) ?? "");
-  return given.toString();
 }
 
 /** Checks the fields of the path. With `onlyFirst`, only those that are checked before the method. */
@@ -163,35 +179,23 @@ const asRead = (call: Admitted): Checked => ({
   call: { ...call, body: noBytes, once: {} },
 });
 
-const takesNoBody = badRequest(
-  "this request takes no body; use only the path and the parameters",
-  "body",
-);
-
 function asWrite(operation: HttpOperation, call: Admitted): Checked {
   const { head, target } = call;
-  const body = operation.ignoresBody === true ? noBytes : call.body;
-  const { refusesKey, isLenient = false } = operation;
+  const body = operation.ignoresEmptyJson === true ? noBytes : call.body;
+  const { refusesKey } = operation;
   if (refusesKey !== undefined && head.headers.has("idempotency-key")) {
     return badRequest(refusesKey, "idempotency-key");
   }
-  const takesBody = operation.body !== undefined || operation.ownBody !== undefined;
-  if (isLenient && !takesBody) return asRead(call);
-  if (isLenient)
-    return body instanceof Uint8Array ? { ok: true, call: { ...call, body, once: {} } } : body;
   const write = writeIn({ head, target, body });
   if (!write.ok) return write;
-  if (!takesBody && write.body.byteLength > 0) return takesNoBody;
   return { ok: true, call: { ...call, body: write.body, once: write.once } };
 }
 
-/** Checks the headers that every write may have, and that its body has arrived. */
+/** Checks the idempotency key of a write, and that its body has arrived. */
 export function writeIn(
   call: Omit<Arrived, "requester">,
 ): Result<Pick<CheckedCall, "body" | "once">> {
   const { head, target, body } = call;
-  const unsupported = unsupportedHeader(head);
-  if (unsupported !== null) return unsupported;
   if (!(body instanceof Uint8Array)) return body;
   const repeated = idempotencyOf(head, { target, body });
   return repeated.ok ? { ok: true, body, once: repeated.idempotency } : repeated;

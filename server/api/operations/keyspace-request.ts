@@ -24,6 +24,8 @@ export interface KeyspaceRequest {
   readonly path: KeyspacePath;
   /** Null if the request needs none. */
   readonly token: KnownToken | null;
+  /** The failure if the operation would drop a part of the request. It is reported if the keyspace exists. */
+  readonly dropped?: Failure | null;
   /** Makes the answer for a failure, in the form of the request's protocol. */
   readonly refuse: (failure: Failure) => OperationAnswer;
   /** Answers with the port of `default`, or with other objects in it. */
@@ -89,6 +91,19 @@ function invalidPrefix({ call, path: { name, shard } }: KeyspaceRequest): Failur
     : invalidValue("x-kv-keyspace", meant, "the number in this header of an answer");
 }
 
+/** Returns the failure if a request without `/keyspaces/NAME` is meant for another keyspace than `default`. */
+export function missingPrefix(head: RequestHead): Failure | null {
+  const meant = meantKeyspace(head);
+  if (meant === null || meant === String(defaultId)) return null;
+  const advice = "to select a keyspace, put /keyspaces/NAME before the path";
+  const field = keyspaceIdHeader.toLowerCase();
+  if (!numberForm.test(meant)) {
+    return badRequest(`\`${field}\` is ${shownValue(meant)}, which is not an id; ${advice}`, field);
+  }
+  const detail = `this path does not belong to the keyspace with the id ${meant}; ${advice}`;
+  return { ok: false, code: "no_keyspace", detail, field };
+}
+
 export function answerInKeyspace(request: KeyspaceRequest, options: HttpOptions): Answering {
   const { path, refuse, answerHere } = request;
   const invalid = invalidPrefix(request);
@@ -96,7 +111,7 @@ export function answerInKeyspace(request: KeyspaceRequest, options: HttpOptions)
   if (path.name !== defaultKeyspace) {
     return options.keyspaces?.answer(request) ?? refuse(unknownKeyspace(path.name));
   }
-  const other = otherKeyspace(request, { id: defaultId, shards: 1 });
+  const other = otherKeyspace(request, { id: defaultId, shards: 1 }) ?? request.dropped ?? null;
   return withHeaders(other === null ? answerHere() : refuse(other), {
     [keyspaceIdHeader]: String(defaultId),
     [shardHeader]: shardHeaderValue(0, options.leaderId?.() ?? null),

@@ -3,13 +3,14 @@
  *
  *     operation({ route, path, query, body, answer, run, command })
  *        │
- *        ├── routes.ts        finds the operation of a request; also `Allow`, the metric label, the body limit, the lane
- *        ├── dispatcher.ts    checks the token and the origin, and calls the operation
- *        ├── input.ts         checks the path, the query and the body by their fields (`store/field.ts`)
- *        ├── shard-concern.ts says which shard a request concerns
- *        ├── answer-kinds.ts  makes the answer of what `run` returns
- *        ├── description.ts   describes it in `/openapi.json`
- *        └── command.ts       the command at the prompt and in a shell, which sends a request (`sending.ts`)
+ *        ├── routes.ts            finds the operation of a request; also `Allow`, the metric label, the body limit, the lane
+ *        ├── dispatcher.ts        checks the token and the origin, and calls the operation
+ *        ├── undeclared-parts.ts  rejects the parameters, headers and bodies that the operation would drop
+ *        ├── input.ts             checks the path, the query and the body by their fields (`store/field.ts`)
+ *        ├── shard-concern.ts     says which shard a request concerns
+ *        ├── answer-kinds.ts      makes the answer of what `run` returns
+ *        ├── description.ts       describes it in `/openapi.json`
+ *        └── command.ts           the command at the prompt and in a shell, which sends a request (`sending.ts`)
  *
  * Each feature lists its declarations in `server/features/NAME/operations.ts`, and `server/app/operations.ts` lists the
  * features. Rights are not declared here: `run` gets a port that allows only what the token of the request does.
@@ -108,8 +109,10 @@ export interface HttpOperation<
   readonly route: `${HttpMethod} /${string}`;
   readonly path?: Path;
   readonly query?: Query;
-  /** The headers that the operation reads itself. */
+  /** The headers that the operation reads itself. The dispatcher rejects other conditions, times to live, leases and `X-KV-` headers. */
   readonly headers?: FieldSet;
+  /** The advice if a request has a condition, a time to live or a lease in a header that `headers` lacks. */
+  readonly inPlaceOfHeaders?: string;
   readonly body?: JsonBody<Body>;
   readonly ownBody?: Content & { readonly isRequired?: boolean };
   readonly answer?: AnswerKind<Answer>;
@@ -130,6 +133,8 @@ export interface HttpOperation<
   serve?(call: Arrived, options: HttpOptions): Answering;
   /** `public` needs neither a token nor a known host. `own` asks the gate and the guards itself. */
   readonly access?: "public" | "own";
+  /** With `access: "own"`: makes the response to a request that the dispatcher rejects. Default: a problem document. */
+  refuse?(failure: Failure): HttpAnswer;
   /** Default: the operation concerns the cluster. */
   readonly scope?: PathScope;
 
@@ -141,12 +146,17 @@ export interface HttpOperation<
   readonly ifUnknownPath?: string;
   /** A command sends the request to one node at a time, because it must not run twice. */
   readonly isExclusive?: boolean;
-  /** Ignores unknown parameters, unsupported headers and an unexpected body, as released versions do. */
-  readonly isLenient?: boolean;
-  /** Ignores the parameters that `query` does not have, because released versions ignore all. */
-  readonly ignoresOtherParameters?: boolean;
-  /** A body is no error, and is no part of the fingerprint of an idempotency key. */
-  readonly ignoresBody?: boolean;
+  /**
+   * For an operation that changes nothing, and whose released versions ignore parameters that `query` lacks. `unrelated` still
+   * rejects those that select data on other routes, such as `revision` and `keyspace`. Of a repeated parameter, the first counts.
+   */
+  readonly ignoresParameters?: "unrelated" | "all";
+  /** Headers that are not rejected, although the OpenAPI document does not name them. */
+  readonly ignoresHeaders?: readonly string[];
+  /** The write takes no body, but accepts one such as `{}`. That body is no part of the fingerprint of an idempotency key. */
+  readonly ignoresEmptyJson?: boolean;
+  /** The write declares no body, and decides itself whether a request may have one. */
+  readonly checksBody?: boolean;
   /** The answer may be a `Response`. */
   readonly mayStream?: boolean;
   /** `HEAD` is not supported, because the headers say nothing about the data. */

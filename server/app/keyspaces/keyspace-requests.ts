@@ -195,6 +195,7 @@ export class KeyspaceRequests {
     const layout = layoutOf(found);
     const other = otherKeyspace(request, { id: found.keyspace.id, shards: layout.shards });
     if (other !== null) return other;
+    if (request.dropped) return request.dropped;
     const { call, path } = request;
     const operation = routes.resourceOf(path.prefix + path.target).operations.get(call.head.method);
     if (operation?.id === showShardMap.id) return "map";

@@ -14,7 +14,7 @@ import { sendOperation } from "../../api/operations/sending.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { isAddressText } from "../../socket/address.ts";
 import { membersJson, type MemberChange, type MemberList } from "../../store/cluster.ts";
-import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
+import { notApplied, type Failure } from "../../store/failure.ts";
 import {
   documented,
   needsWord,
@@ -61,11 +61,11 @@ const listMembers = operation({
   summary: "Lists the members",
   route: "GET /v1/members",
   query: { drained: optionalField(booleanField, "Add the drained nodes, and never answer 304.") },
-  ignoresOtherParameters: true,
+  ignoresParameters: "unrelated",
   headers: {
+    "If-Match": documented(v.string(), "412 if none of these ETags is the current one."),
     "If-None-Match": documented(v.string(), "304 if one of these ETags is the current one."),
   },
-  isLenient: true,
   answer: membersKind(200),
   ownAnswers: { 304: { description: "The members have not changed.", headers: etagHeaders } },
   async run({ store }, { drained }, { head }) {
@@ -109,10 +109,8 @@ const conditionRequired: Failure = {
 };
 
 /** Idempotency keys are remembered with the data, and a change of members is no change of data. */
-const needlessKey = badRequest(
-  "a change of members takes no `Idempotency-Key`; remove it, because `If-Match` keeps it from happening twice",
-  "idempotency-key",
-);
+const needlessKey =
+  "a change of members takes no `Idempotency-Key`; remove it, because `If-Match` keeps it from happening twice";
 
 const ofMember = {
   id: withTraits(
@@ -143,7 +141,7 @@ const changing = {
       { isRequired: true },
     ),
   },
-  isLenient: true,
+  refusesKey: needlessKey,
   isExclusive: true,
   answer: membersKind(200),
   errors: {
@@ -156,7 +154,6 @@ const changing = {
 };
 
 async function change({ head, port: { store } }: CheckedCall, what: MemberChange) {
-  if (head.headers.has("idempotency-key")) return needlessKey;
   const condition = head.headers.get("if-match");
   if (condition === null) return conditionRequired;
   const match = matchOf(condition, "strong");
@@ -208,7 +205,7 @@ const removeMember = operation({
   route: "DELETE /v1/members/{id}",
   path: ofMember,
   query: { force: optionalField(booleanField, "Also if the member has replicas of keyspaces.") },
-  ignoresOtherParameters: true,
+  ignoresEmptyJson: true,
   run: (_, { id, force }, call) =>
     change(call, { kind: "remove", id, ...(force && { isForced: true }) }),
 });
@@ -220,6 +217,7 @@ const promoteMember = operation({
   route: "POST /v1/members/{id}/promote",
   path: ofMember,
   metricLabel: "/v1/members/{id}",
+  ignoresEmptyJson: true,
   run: (_, { id }, call) => change(call, { kind: "promote", id }),
 });
 

@@ -29,7 +29,6 @@ import { traceDeclarations } from "./trace-operations.ts";
 const repeatable = {
   refusesKey:
     "this request takes no `Idempotency-Key`; remove it, because a repeated request has no further effect",
-  isLenient: true,
   errors: { 400: "A field is wrong, or there is an `Idempotency-Key`, which has no effect here." },
 };
 
@@ -95,6 +94,7 @@ const backup = operation({
   route: "GET /v1/backup",
   scope: "shard",
   query: { keyspace: optionalField(v.string(), "Only these keyspaces, such as `default,mail`.") },
+  ignoresParameters: "unrelated",
   mayStream: true,
   // A HEAD would have to make the whole backup.
   lacksHead: true,
@@ -104,7 +104,6 @@ const backup = operation({
       types: { ...answerBytesTypes(sqliteType), ...answerBytesTypes(archiveType) },
     },
   },
-  // Released versions ignore all parameters, so other ones stay allowed.
   async handle({ port, target, keyspace }) {
     const given = new URLSearchParams(queryOf(target)).getAll("keyspace");
     const names = keyspace ? [keyspace.name] : given.flatMap((text) => text.split(","));

@@ -99,7 +99,10 @@ const noHeaders = { get: () => null, has: () => false };
 const served = (action: DenoAction, description: string, types: Record<string, Field>) =>
   ({
     access: "own",
-    isLenient: true,
+    ...(action !== "atomic_write" && { ignoresParameters: "unrelated" as const }),
+    // The clients would repeat a request for ever after a 501.
+    refuse: (failure: Failure) =>
+      denoFailure(failure.code === "not_implemented" ? badRequest(failure.detail) : failure),
     unfitForShards: () => noDenoOnShards,
     serve: (call: Arrived, options: HttpOptions) => answerDeno(call, action, options),
     ownAnswers: {

@@ -13,10 +13,12 @@
  */
 
 import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
+import { problemAnswer } from "../../api/http/problem.ts";
 import { runOperation, targetValues } from "../../api/operations/input.ts";
 import type { Admitted, Arrived, HttpOperation } from "../../api/operations/operation.ts";
 import { addsNoJob } from "../../api/operations/requested-transaction.ts";
 import type { ShardConcern } from "../../api/operations/shard-concern.ts";
+import { undeclaredPart } from "../../api/operations/undeclared-parts.ts";
 import { assert } from "../../raft/assert.ts";
 import { batchPartsMax, fitsInBatch } from "../../state/commands/batch.ts";
 import type { TransactionOperation } from "../../state/commands/transaction.ts";
@@ -92,6 +94,7 @@ function headersOf(given: unknown): RequestHead["headers"] | null {
   return {
     get: (name) => values.get(name.toLowerCase()) ?? null,
     has: (name) => values.has(name.toLowerCase()),
+    keys: () => values.keys(),
   };
 }
 
@@ -133,6 +136,8 @@ export async function answerOfItem(
   { requester, port, node }: Admitted,
 ): Promise<HttpAnswer> {
   const call = { head, target, body, requester, port, node };
+  const dropped = undeclaredPart(operation, call, "client");
+  if (dropped !== null) return problemAnswer(dropped, { write: true });
   const answer = await (operation.handle?.(call) ?? runOperation(operation, call));
   assert(!(answer instanceof Response) && typeof answer.body === "string", "the answer is JSON");
   return answer;

@@ -53,6 +53,7 @@ export const writeBatch = operation({
     "For client libraries. Each item is on another key. An error concerns the whole batch: nothing was executed, " +
     "or with the outcome `unknown` everything may have been.",
   route: "POST /v1/batch",
+  inPlaceOfHeaders: "use the options of the items of /v1/batch/calls",
   ownBody: {
     description: `${lineAndValues}\`["put", KEY, BYTES]\` and \`["delete", KEY]\`.`,
     types: anyBytesTypes,
@@ -82,6 +83,7 @@ export const callBatch = operation({
     "For client libraries. Items on different keys share a log entry. Items on one key are executed in their order, " +
     "each with its own revision. An empty batch only asks whether the cluster takes such batches.",
   route: "POST /v1/batch/calls",
+  inPlaceOfHeaders: "use the options of each item",
   ownBody: { description: `${lineAndValues}${callForms}.`, types: anyBytesTypes, isRequired: true },
   ownAnswers: {
     200: {

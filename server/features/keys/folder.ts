@@ -4,7 +4,6 @@
  */
 
 import * as v from "valibot";
-import { refusedConditions } from "../../api/headers.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { revisedFields } from "../../api/operations/listing-fields.ts";
@@ -110,11 +109,10 @@ export const deleteBelow = operation({
     deletedKind.description,
     namedObject("DeletedFolder", { deleted: natural, ...revisedFields }),
   ),
-  ignoresBody: true,
+  ignoresEmptyJson: true,
+  inPlaceOfHeaders: "it is for a single key",
   overShards: (shards, _, call) => mergedDeletion(shards, call),
-  async run({ store }, { folder: prefix }, { head, once }) {
-    const conditional = refusedConditions(head, "it is for a single key");
-    if (conditional !== null) return conditional;
+  async run({ store }, { folder: prefix }, { once }) {
     const answer = await (once.idempotencyKey === undefined
       ? deleteAll(store, prefix)
       : store.deleteRange({ prefix }, once));

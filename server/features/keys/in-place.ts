@@ -4,7 +4,6 @@
  */
 
 import * as v from "valibot";
-import { refusedConditions } from "../../api/headers.ts";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
@@ -37,7 +36,7 @@ import { queryOf, unsendableKey } from "../../store/format/key-path.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
 import type { AtomicOperation } from "../../store/options.ts";
 import { definedIn, integerField, requestedTtl, ttlHeader, writtenHeaders } from "./fields.ts";
-import { ofOneKey } from "./key.ts";
+import { ofOneKey, unsupportedContent } from "./key.ts";
 import { keyCommand, keyNotFound, type KeyCommandTexts } from "./words.ts";
 
 type Op = AtomicOperation["op"];
@@ -126,12 +125,12 @@ async function runInPlace(
   { head, body, once, port }: CheckedCall,
 ): Promise<HttpAnswer | Failure> {
   const { op, query, takesBody = false } = declared;
-  const conditional = refusedConditions(head, "for a condition use PUT, DELETE or /v1/txn");
-  if (conditional !== null) return conditional;
   if (!takesBody && body.byteLength > 0) {
     const names = ["op", ...Object.keys(query)].join(", ");
     return badRequest(`\`${op}\` takes no body; use parameters: ${names}`, "body");
   }
+  const unsupported = body.byteLength > 0 ? unsupportedContent(head, null) : null;
+  if (unsupported !== null) return unsupported;
   const ttl = requestedTtl(head, values["ttl"] as number | undefined);
   if (!ttl.ok) return ttl;
   if (ttl.value !== undefined && !("ttl" in query)) {
@@ -179,6 +178,8 @@ export function changeInPlace(all: readonly InPlace[]): HttpOperation {
     ...ofOneKey,
     query: { op: documented(v.picklist(names), "The operation."), ...allParameters(all) },
     headers: ttlHeader,
+    inPlaceOfHeaders: "for a condition or a lease use PUT, DELETE or /v1/txn",
+    checksBody: true,
     ownAnswers: {
       200: {
         description: "The new value. `getdel` returns the deleted value.",

@@ -13,7 +13,6 @@ import {
   readCondition,
   type Conditions,
   readHeaders,
-  unsupportedHeader,
   idempotencyOf,
 } from "../../api/headers.ts";
 import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
@@ -172,6 +171,7 @@ export const deleteOperation = operation({
   route: "DELETE /v1/kv/{key}",
   ...ofOneKey,
   headers: conditionHeaders,
+  ignoresEmptyJson: true,
   answer: deletedKind,
   errors: conditionFails,
   handle: withKey(remove, true),
@@ -200,7 +200,7 @@ function put({ head, target, body, port }: Admitted, key: string): Answering {
   const parsed = putValues(queryOf(target));
   if (!parsed.ok) return problemAnswer(parsed, { write: true });
   const contentType = head.headers.get("content-type");
-  const unsupported = unsupportedHeader(head) ?? unsupportedContent(head, contentType);
+  const unsupported = unsupportedContent(head, contentType);
   if (unsupported !== null) return problemAnswer(unsupported, { write: true });
   if (!(body instanceof Uint8Array)) return problemAnswer(body, { write: true });
   const asked = conditionsOf(head);
@@ -262,15 +262,8 @@ const bothTimes = badRequest(
 async function remove({ head, target, body, port }: Admitted, key: string): Promise<HttpAnswer> {
   const parsed = deleteValues(queryOf(target));
   if (!parsed.ok) return problemAnswer(parsed, { write: true });
-  const unsupported = unsupportedHeader(head);
-  if (unsupported !== null) return problemAnswer(unsupported, { write: true });
   const asked = conditionsOf(head);
   if (!asked.ok) return problemAnswer(asked, { write: true });
-  for (const name of ["x-ttl", "x-lease"]) {
-    if (!head.headers.has(name)) continue;
-    const failure = badRequest(`a DELETE takes no \`${name}\`; remove the header`, name);
-    return problemAnswer(failure, { write: true });
-  }
   if (!(body instanceof Uint8Array)) return problemAnswer(body, { write: true });
   const repeated = idempotencyOf(head, { target, body });
   if (!repeated.ok) return problemAnswer(repeated, { write: true });
@@ -420,7 +413,10 @@ function contentTypeOf(row: Row): string {
  * Null if the body can be stored as it is. RFC 9110 §9.3.4: a server must not store a part of a value as the
  * whole. A content encoding is not stored, so a reader could not decode the value.
  */
-function unsupportedContent({ headers }: RequestHead, contentType: string | null): Failure | null {
+export function unsupportedContent(
+  { method, headers }: RequestHead,
+  contentType: string | null,
+): Failure | null {
   if (contentType !== null) {
     if (contentType.length > contentTypeBytesMax || !contentTypeForm.test(contentType)) {
       const form = `1 to ${contentTypeBytesMax} printable ASCII characters`;
@@ -429,7 +425,7 @@ function unsupportedContent({ headers }: RequestHead, contentType: string | null
   }
   if (headers.has("content-range")) {
     return badRequest(
-      "a PUT cannot store a part of a value; send the whole value, without `Content-Range`",
+      `a ${method} cannot store a part of a value; send the whole value, without \`Content-Range\``,
       "content-range",
     );
   }

@@ -9,7 +9,7 @@
  */
 
 import * as v from "valibot";
-import { accepts, readHeaders, refusedConditions, revisionHeaderOf } from "../../api/headers.ts";
+import { accepts, readHeaders, revisionHeaderOf } from "../../api/headers.ts";
 import { guardedHeaders, type HttpAnswer } from "../../api/http/answer.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
@@ -271,17 +271,16 @@ export const deleteRange = operation({
   },
   answer: deletedKind,
   isData: true,
-  ignoresBody: true,
+  ignoresEmptyJson: true,
+  inPlaceOfHeaders: "it is for a single key",
   shardBy: (values) =>
     (values.prefix ?? values.start ?? values.end) === undefined ? unselected : bySelection(values),
-  async run({ store }, { limit, ...bounds }, { head, once }) {
+  async run({ store }, { limit, ...bounds }, { once }) {
     const selected = selectionIn(bounds);
     if (!selected.ok) return selected;
     const { selection } = selected;
     if (Object.keys(selection).length === 0) return unselected;
-    const answer =
-      refusedConditions(head, "it is for a single key") ??
-      (await store.deleteRange(selection, { ...once, ...definedIn({ limit }) }));
+    const answer = await store.deleteRange(selection, { ...once, ...definedIn({ limit }) });
     return answer.ok ? deletedAnswer(answer) : answer;
   },
 });

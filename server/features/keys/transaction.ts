@@ -117,6 +117,7 @@ export const transactOperation = operation({
   id: "transact",
   summary: "Executes a transaction: checks all conditions, and executes one side as a whole",
   route: "POST /v1/txn",
+  inPlaceOfHeaders: "use `if`, `ttl` and `lease` in the transaction",
   ownBody: {
     types: { "application/json": transaction },
     isRequired: true,

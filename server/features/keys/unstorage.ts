@@ -124,5 +124,6 @@ export const unstorageOperations = [
   inBase(item, putOperation),
   inBase(item, deleteOperation),
   keysInBase,
-  inBase(folder, deleteBelow),
+  // The driver sends the `ttl` of its options with `clear` too.
+  { ...inBase(folder, deleteBelow), ignoresHeaders: ["X-TTL"] },
 ];

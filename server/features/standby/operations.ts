@@ -8,6 +8,7 @@ import { unbuffered } from "../../api/http/answer.ts";
 import { plainJson, plainKind } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
+import { objectValues } from "../../api/operations/input.ts";
 import type { CheckedCall } from "../../api/operations/operation.ts";
 import { index, term } from "../../raft/entry.ts";
 import { invalidValue, type Failure } from "../../store/failure.ts";
@@ -32,8 +33,11 @@ import {
   type FollowPosition,
 } from "../../store/standby.ts";
 
-/** A parameter that counts if it is present, whatever its value is. */
+/** A parameter that is a switch. It takes any value, as in released versions. */
 const mark = (text: string) => optionalField(v.unknown(), text);
+
+const isSet = (value: unknown): boolean =>
+  typeof value === "string" && !/^(?:false|0|no|off)$/i.test(value);
 
 // ------------------------------------------------------------------ the log of a source
 
@@ -66,7 +70,7 @@ const streamParameters = {
 };
 
 const streamType = "application/vnd.kv.log";
-const streaming = { isLenient: true, mayStream: true, lacksHead: true, scope: "shard" } as const;
+const streaming = { mayStream: true, lacksHead: true, scope: "shard" } as const;
 
 async function follow(
   { port, requester }: CheckedCall,
@@ -110,7 +114,7 @@ const readLog = operation({
   },
   async run({ operations }, { newest, after, ...given }, call) {
     if (after === undefined) {
-      const found = await operations.source(newest !== undefined);
+      const found = await operations.source(isSet(newest));
       return found.ok ? plainJson(found.source) : found;
     }
     if (given.term === undefined) return invalidValue("term", null, "a whole number");
@@ -143,8 +147,10 @@ const actionSegment = <const Action extends string>(...actions: Action[]): Field
     segment: `(?:${actions.join("|")})`,
   });
 
+/** A change without a body. Released commands send an idempotency key with it. */
+const plainChange = { ignoresKey: true, ignoresEmptyJson: true };
+
 const aboutFollowers = {
-  isLenient: true,
   answer: plainKind(
     "The standbys of this node.",
     v.object({ followers: frozenList(followerJson) }),
@@ -156,11 +162,13 @@ export const listFollowers = operation({
   id: "followers",
   summary: "The standbys that are connected to this node",
   route: "GET /v1/followers",
+  ignoresParameters: "unrelated",
   run: ({ operations }) => operations.followers(),
 });
 
 export const changeFollower = operation({
   ...aboutFollowers,
+  ...plainChange,
   id: "changeFollower",
   summary: "Suspends or resumes a standby at this node, until the node restarts",
   route: "POST /v1/followers/{standby}/{action}",
@@ -177,7 +185,6 @@ export const changeFollower = operation({
 // ------------------------------------------------------------------ a standby
 
 const onStandby = {
-  isLenient: true,
   answer: plainKind("The state of the standby.", standbyJson),
   errors: { 409: "This node is not a standby, or the change is not possible now." },
 };
@@ -187,12 +194,14 @@ export const showStandby = operation({
   id: "standby",
   summary: "On a standby: how far it is",
   route: "GET /v1/standby",
+  ignoresParameters: "unrelated",
   patterns: ["/v1/standby", "/v1/standby/"],
   run: ({ operations }) => operations.standby(),
 });
 
 export const changeStandby = operation({
   ...onStandby,
+  ...plainChange,
   id: "changeStandby",
   summary: "On a standby: suspends or resumes the following, or ends it for good",
   route: "POST /v1/standby/{action}",
@@ -209,24 +218,28 @@ export const limitStandby = operation({
   summary: "On a standby: sets the maximum bytes in a second",
   route: "PUT /v1/standby/rate",
   // `kv standby` of released versions sends the JSON without a content type.
-  ownBody: { types: { "application/json": v.looseObject({ bytes: rateLimit }) } },
+  ownBody: { types: { "application/json": v.object({ bytes: rateLimit }) } },
+  ignoresKey: true,
   async run({ operations }, _, { body }) {
     const json = parseJson(body);
     if (!json.ok) return json;
     const bytes = (json.value as { readonly bytes?: unknown } | null)?.bytes;
     if (!v.is(rateLimit, bytes)) return invalidValue("bytes", bytes ?? "missing", rateForm);
+    const known = objectValues({ bytes: v.unknown() }, json.value);
+    if (!known.ok) return known;
     return operations.changeStandby({ kind: "rate", rateBytes: bytes });
   },
 });
 
 export const promoteStandby = operation({
   ...onStandby,
+  ...plainChange,
   id: "promoteStandby",
   summary: "On a standby: makes it a cluster of its own",
   route: "POST /v1/standby/promote",
   query: { force: mark("Promote even if the source still answers, or keyspaces are missing.") },
   answer: plainKind("The new cluster.", promotedJson),
-  run: ({ operations }, { force }) => operations.promote(force !== undefined),
+  run: ({ operations }, { force }) => operations.promote(isSet(force)),
 });
 
 const otherPaths = (below: string, variables: string, advice: string): Declaration => ({

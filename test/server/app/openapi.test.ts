@@ -107,8 +107,8 @@ test("each operation takes the query parameters that it names, and no others", a
     if (method === "head") continue;
     // What is not read is not looked at: these routes are asked without a query.
     if (own.length === 0 && !["get", "put", "delete"].includes(operation.operationId)) continue;
-    // Released versions ignore every parameter of these operations.
-    if (["members", "removeMember", "ready", "backup"].includes(operation.operationId)) continue;
+    // These operations ignore unrelated parameters, as released versions do.
+    if (["members", "ready", "backup"].includes(operation.operationId)) continue;
     for (const name of names) {
       const isTaken = await takes(method, exampleOf(template), name, own.includes("op"));
       assert.is(isTaken, own.includes(name), `${method} ${template}?${name}`);
