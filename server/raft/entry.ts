@@ -59,3 +59,6 @@ export interface HardState {
   /** The candidate that this node voted for in `term`. A second vote in a term could elect two leaders. */
   readonly vote: NodeId | null;
 }
+
+/** A cluster cannot lose more entries than this with its nodes. So a restored log continues at least this far after its backup. */
+export const lostEntriesMax = 2 ** 32;

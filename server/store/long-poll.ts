@@ -8,13 +8,15 @@
  *   4. If there was no change in time, check that the row is still the one of step 2, and answer "unchanged".
  *
  * A deleted key has no row, so its change can only be found in the history. If the history does not reach back
- * to the revision that the caller knows (`compacted`), a missing row counts as a change.
+ * to the revision that the caller knows (`compacted`), a missing row counts as a change. So does a row that a restore
+ * has brought back, unless it has exactly the revision that the caller knows.
  */
 
 import type { Store, GetAnswer } from "./store.ts";
 import type { Failure } from "./failure.ts";
 import type { ReadOptions } from "./options.ts";
-import type { Index } from "../raft/entry.ts";
+import { lostEntriesMax, type Index } from "../raft/entry.ts";
+import type { Row } from "../state/commands/row.ts";
 import type { WatchBatches } from "./watching.ts";
 
 export interface Wait {
@@ -65,9 +67,9 @@ async function changed(poll: Poll): Promise<WaitedAnswer> {
   const watching = { key, signal, forMs };
   const asked = after === undefined ? watching : { ...watching, since: after };
   let watch = await store.watch(asked);
-  const isForgotten = !watch.ok && watch.code === "compacted";
+  const compacted = !watch.ok && watch.code === "compacted" ? watch : null;
   // The history does not reach back to `after`. If the row still exists, its revision tells whether it changed.
-  if (isForgotten) watch = await store.watch(watching);
+  if (compacted !== null) watch = await store.watch(watching);
   if (!watch.ok) return now(named(watch));
   // Started before the row is read, so that no change is missed in between. It ends with `signal`.
   const hearing = firstChange(watch.batches);
@@ -75,10 +77,7 @@ async function changed(poll: Poll): Promise<WaitedAnswer> {
   hearing.catch(() => {});
   const before = await store.get(key, options);
   if (!before.ok) return now(before);
-  if (after !== undefined) {
-    const isNew = before.row === null ? isForgotten : before.row.revision > after;
-    if (isNew) return now(before);
-  }
+  if (after !== undefined && mayHaveChanged(before.row, after, compacted)) return now(before);
   const heard = await hearing;
   if (heard !== null) return whatCame(poll, heard);
   // Read again, because the age of the first answer is no longer true.
@@ -87,6 +86,14 @@ async function changed(poll: Poll): Promise<WaitedAnswer> {
   const unchanged = { kind: "unchanged", answer } as const;
   if (after === undefined || answer.row !== null) return unchanged;
   return (await whatWasMissed(poll, { after, answer })) ?? unchanged;
+}
+
+/** `compacted` is the failure of a watch from `after`, or null if the history reaches back to `after`. */
+function mayHaveChanged(row: Row | null, after: number, compacted: Failure | null): boolean {
+  if (row === null) return compacted !== null;
+  if (row.revision >= after) return row.revision > after;
+  // Only a restore leaves such a gap. The caller may know a later value, which the restore has undone.
+  return (compacted?.oldestRevision ?? 0) - row.revision >= lostEntriesMax;
 }
 
 /**

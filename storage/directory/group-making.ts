@@ -27,7 +27,14 @@ import {
   type MachineNumber,
 } from "../../server/state/commands/command-header.ts";
 import type { TransactionCommand } from "../../server/state/commands/transaction.ts";
-import { index, nodeId, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
+import {
+  index,
+  lostEntriesMax,
+  nodeId,
+  term,
+  type LogEntry,
+  type Index,
+} from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
 import type {
   AppliedState,
@@ -76,8 +83,6 @@ export interface NewClusterOptions extends GroupOptions {
 /** Bytes of log entries that are read at a time. */
 const applyBytes = 2 << 20;
 
-/** A cluster cannot lose more entries than this with its nodes. */
-const lostEntriesMax = 2 ** 32;
 /**
  * Maximum index that follows from the clock. A wrong clock must not use up all indexes, which end at 2^48 in earlier versions.
  */

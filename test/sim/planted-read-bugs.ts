@@ -52,8 +52,8 @@ export const plantedReadBugs: readonly PlantedBug[] = [
   {
     name: "long poll: what one knows already is a change",
     file: poll,
-    find: "before.row.revision > after;",
-    replace: "before.row.revision >= after;",
+    find: "return row.revision > after;",
+    replace: "return true;",
   },
   {
     name: "long poll: it waits for what comes from now on, whatever one knows",
@@ -64,8 +64,8 @@ export const plantedReadBugs: readonly PlantedBug[] = [
   {
     name: "long poll: that a key has gone is forgotten with the history",
     file: poll,
-    find: "before.row === null ? isForgotten :",
-    replace: "before.row === null ? false :",
+    find: "if (row === null) return compacted !== null;",
+    replace: "if (row === null) return false;",
   },
   {
     name: "long poll: a sign that nothing was left out is a change",

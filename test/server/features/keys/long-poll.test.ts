@@ -12,17 +12,17 @@ import {
   type WaitedAnswer,
 } from "../../../../server/store/long-poll.ts";
 import { must } from "../../../../server/raft/assert.ts";
-import { index } from "../../../../server/raft/entry.ts";
+import { index, lostEntriesMax } from "../../../../server/raft/entry.ts";
 import type { RowChanged } from "../../../../server/state/keys/changes.ts";
 import { openWatch } from "../../../../server/replica/requests/watching.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
 
 /** A key that had a row at revision 10, which has gone by revision 11. */
-function scene() {
+function scene(appliedIndex = 10) {
   const time = new VirtualTime();
   const clock = time.clock();
-  const watches = new Watches({ clock, limits: defaultLimits, appliedIndex: index(10) });
+  const watches = new Watches({ clock, limits: defaultLimits, appliedIndex: index(appliedIndex) });
   const reads: ((answer: GetAnswer) => void)[] = [];
   const store: PolledStore = {
     watch: async (options) => openWatch({ watches, clock }, options),
@@ -57,10 +57,10 @@ function scene() {
       time.run(ms);
       await settle();
     },
-    /** The reads that are under way find no row, and so do those that follow from them. */
-    answer: async (): Promise<void> => {
+    /** The reads that are under way get `found`, by default no row, and so do those that follow from them. */
+    answer: async (found = nothing): Promise<void> => {
       while (reads.length > 0) {
-        must(reads.shift(), "a read is under way")(nothing);
+        must(reads.shift(), "a read is under way")(found);
         await settle();
       }
     },
@@ -119,6 +119,28 @@ test("of a key that was not there and is not, nothing is told", async () => {
   await pass(2_000);
   await answer();
   assert.equal(absent.found, { kind: "unchanged", answer: nothing });
+});
+
+const row = {
+  ...{ key: "k", value: new Uint8Array(), contentType: null },
+  ...{ revision: index(2), createRevision: index(2) },
+};
+const oldRow: GetAnswer = { ok: true, level: "linearizable", row };
+
+test("a value that a restore has brought back is a change after a later revision", async () => {
+  const { poll, pass, answer } = scene(2 + lostEntriesMax);
+  const [later, same] = [poll({ ms: 1_000, after: 3 }), poll({ ms: 1_000, after: 2 })];
+  await pass(10);
+  await answer(oldRow);
+  assert.equal([later.found, same.found], [{ kind: "answer", answer: oldRow }, null]);
+});
+
+test("without a restore, an old value is no change after a compacted revision", async () => {
+  const { poll, pass, answer } = scene();
+  const waiting = poll({ ms: 1_000, after: 3 });
+  await pass(2_000);
+  await answer(oldRow);
+  assert.equal(waiting.found, { kind: "unchanged", answer: oldRow });
 });
 
 test("whoever goes leaves no watcher behind", async () => {
