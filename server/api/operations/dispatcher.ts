@@ -26,7 +26,7 @@ import { pathValues, runOperation } from "./input.ts";
 import { answerInKeyspace, meantKeyspace, missingPrefix } from "./keyspace-request.ts";
 import type { Admitted, Answering, OperationAnswer, Arrived } from "./operation.ts";
 import type { Resource } from "./routes.ts";
-import { undeclaredPart, type RequestSender } from "./undeclared-parts.ts";
+import { undeclaredPart, type RequestSource } from "./undeclared-parts.ts";
 import { withHeaders } from "./with-headers.ts";
 
 const allMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
@@ -80,7 +80,7 @@ function withoutOperation({ operations, failure, prefix }: Resource, call: Arriv
 }
 
 /** The failure if the operation would drop a part of the request, or null. */
-function droppedPart(resource: Resource, call: Arrived, sender: RequestSender): Failure | null {
+function droppedPart(resource: Resource, call: Arrived, sender: RequestSource): Failure | null {
   const operation = resource.operations.get(call.head.method);
   if (operation === undefined) return null;
   // A read about the cluster has the same response for the clients of all keyspaces.
@@ -89,6 +89,9 @@ function droppedPart(resource: Resource, call: Arrived, sender: RequestSender): 
   const misdirected = reachesDefault ? missingPrefix(call.head) : null;
   return misdirected ?? undeclaredPart(operation, call, sender);
 }
+
+const rejection = ({ operations }: Resource, call: Asked, failure: Failure): HttpAnswer =>
+  operations.get(call.head.method)?.refuse?.(failure) ?? refusal(call, failure);
 
 function withoutPrefix(call: Arrived): Arrived {
   const keyspace = keyspacePathOf(call.target);
@@ -150,8 +153,7 @@ export class HttpDispatcher {
   /** For an operation with `serve`: the rejection if the operation would drop a part of the request, or null. */
   #rejectionOf(resource: Resource, call: Arrived): HttpAnswer | null {
     const dropped = droppedPart(resource, call, "client");
-    if (dropped === null) return null;
-    return resource.operations.get(call.head.method)?.refuse?.(dropped) ?? refusal(call, dropped);
+    return dropped === null ? null : rejection(resource, call, dropped);
   }
 
   #served(resource: Resource, call: Arrived): Answering {
@@ -194,7 +196,7 @@ export class HttpDispatcher {
     resource: Resource,
     call: Arrived,
     admission: GateAnswer,
-    sender: RequestSender,
+    sender: RequestSource,
   ): Answering {
     if (!admission.ok) return this.#unauthorized(call, admission);
     const { head, target, body, requester } = call;
@@ -204,7 +206,7 @@ export class HttpDispatcher {
     if (call.keyspace !== undefined)
       return this.#inKeyspace(resource, call, call.keyspace, admission);
     const dropped = droppedPart(resource, call, sender);
-    if (dropped !== null) return refusal(call, dropped);
+    if (dropped !== null) return rejection(resource, call, dropped);
     return answerAdmitted(resource, { head, target, body, requester, port: admission.port, node });
   }
 
@@ -222,7 +224,8 @@ export class HttpDispatcher {
       ...{ call, path, token, needsReplica: operation !== undefined, operationId: operation?.id },
       dropped: droppedPart(resource, call, "client"),
       refuse: (failure: Failure) =>
-        isStream ? unstreamed(call.head, failure) : refusal(call, failure),
+        operation?.refuse?.(failure) ??
+        (isStream ? unstreamed(call.head, failure) : refusal(call, failure)),
       answerHere: (objects = port.objects) =>
         operation?.serve?.(call, node) ??
         answerAdmitted(resource, { ...call, port: { ...port, objects }, node }),

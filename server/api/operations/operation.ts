@@ -133,7 +133,7 @@ export interface HttpOperation<
   serve?(call: Arrived, options: HttpOptions): Answering;
   /** `public` needs neither a token nor a known host. `own` asks the gate and the guards itself. */
   readonly access?: "public" | "own";
-  /** With `access: "own"`: makes the response to a request that the dispatcher rejects. Default: a problem document. */
+  /** For another protocol: the response to a request that is rejected before the operation runs. Default: a problem document. */
   refuse?(failure: Failure): HttpAnswer;
   /** Default: the operation concerns the cluster. */
   readonly scope?: PathScope;
@@ -151,8 +151,8 @@ export interface HttpOperation<
    * rejects those that select data on other routes, such as `revision` and `keyspace`. Of a repeated parameter, the first counts.
    */
   readonly ignoresParameters?: "unrelated" | "all";
-  /** Headers that are not rejected, although the OpenAPI document does not name them. */
-  readonly ignoresHeaders?: readonly string[];
+  /** Headers that the operation accepts, although the OpenAPI document does not name them. */
+  readonly otherHeaders?: readonly string[];
   /** The write takes no body, but accepts one such as `{}`. That body is no part of the fingerprint of an idempotency key. */
   readonly ignoresEmptyJson?: boolean;
   /** The write declares no body, and decides itself whether a request may have one. */

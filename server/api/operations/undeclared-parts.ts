@@ -17,13 +17,13 @@ import type { Arrived, HttpOperation } from "./operation.ts";
 type Request = Pick<Arrived, "head" | "target" | "body">;
 
 /** `node`: a node has checked the request before, and may have added `X-KV-` headers of its own. */
-export type RequestSender = "client" | "node";
+export type RequestSource = "client" | "node";
 
 /** Returns the failure for the first part that the operation would drop, or null if there is none. */
 export function undeclaredPart(
   operation: HttpOperation,
   request: Request,
-  sender: RequestSender,
+  sender: RequestSource,
 ): Failure | null {
   return (
     undeclaredParameter(operation, request.target) ??
@@ -77,7 +77,7 @@ const harmlessInReads: ReadonlySet<string> = new Set([
 function undeclaredHeader(
   operation: HttpOperation,
   head: RequestHead,
-  sender: RequestSender,
+  sender: RequestSource,
 ): Failure | null {
   for (const name of head.headers.keys?.() ?? []) {
     if (!effectiveHeader.test(name) || commonHeaders.has(name)) continue;

@@ -119,11 +119,18 @@ const keysInBase: HttpOperation = {
   },
 };
 
+/** The driver takes every 404 of a read for a missing item, and would hide that the keyspace does not exist. */
+const getItem: HttpOperation = {
+  ...inBase(item, getOperation),
+  refuse: (failure) =>
+    problemAnswer(failure, failure.code === "no_keyspace" ? { status: 400 } : {}),
+};
+
 export const unstorageOperations = [
-  inBase(item, getOperation),
+  getItem,
   inBase(item, putOperation),
   inBase(item, deleteOperation),
   keysInBase,
   // The driver sends the `ttl` of its options with `clear` too.
-  { ...inBase(folder, deleteBelow), ignoresHeaders: ["X-TTL"] },
+  { ...inBase(folder, deleteBelow), otherHeaders: ["X-TTL"] },
 ];

@@ -152,6 +152,17 @@ scenario("sessions, rate limits, Better Auth and unstorage use a keyspace", asyn
   assert.is(await ofDefault.count(), 0);
 });
 
+scenario("unstorage does not take a missing keyspace for a missing item", async () => {
+  const storageIn = (keyspace: string) =>
+    createStorage({
+      driver: httpDriver({ base: `${originOf(1)}/keyspaces/${keyspace}/v1/unstorage/shop` }),
+    });
+  const statusOf = (error: { readonly status: number }) => error.status;
+  assert.is(await storageIn("typo").getItem("absent").catch(statusOf), 400);
+  assert.is(await storageIn("typo").hasItem("absent").catch(statusOf), 400);
+  assert.is(await storageIn("adapters").getItem("absent"), null);
+});
+
 scenario("a write whose relay breaks is executed once, whatever its key is", async () => {
   const { ask, serverOf } = nodes();
   const { group = 0 } = serverOf(3).shards.catalog.table.find("remote")?.shards[0] ?? {};
