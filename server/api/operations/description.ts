@@ -108,13 +108,33 @@ function bodySchema({ component: name, fields }: JsonBody<FieldSet>): Field {
 
 const refOf = (name: string | undefined): string => `#/components/schemas/${name}`;
 
-/** Returns the keywords that `toJsonSchema` omits. Client generators need them. */
-function impliedBy(source: { readonly type: string }, schema: JsonSchema): JsonSchema {
+/** Whether a schema describes a request or a response. */
+type Side = "request" | "response";
+
+/**
+ * Returns the keywords that `toJsonSchema` omits. Client generators need them. A later version may add fields to a response,
+ * and some generators reject unknown fields unless the schema allows them explicitly.
+ */
+function impliedBy(source: { readonly type: string }, schema: JsonSchema, side: Side): JsonSchema {
   if (typeof schema.const === "string") return { type: "string" };
-  if (source.type === "object") return { additionalProperties: false };
-  const isAnyObject =
-    source.type === "loose_object" && Object.keys(schema.properties ?? {}).length === 0;
-  return isAnyObject ? { additionalProperties: true } : {};
+  if (source.type === "object") return { additionalProperties: side === "response" };
+  if (source.type !== "loose_object") return {};
+  const isAnyObject = Object.keys(schema.properties ?? {}).length === 0;
+  return isAnyObject || side === "response" ? { additionalProperties: true } : {};
+}
+
+const int32Max = 2 ** 31 - 1;
+
+/** Adds the size of each number in a part of the document. Without it, generators for Go and Java choose 32 bits, which cannot hold a revision. */
+function withFormats<Part>(part: Part): Part {
+  if (typeof part !== "object" || part === null) return part;
+  if (Array.isArray(part)) return part.map(withFormats) as Part;
+  const { type, maximum = Infinity } = part as JsonSchema;
+  return {
+    ...mapValues(part as Record<string, unknown>, withFormats),
+    ...(type === "integer" && maximum > int32Max && { format: "int64" }),
+    ...(type === "number" && { format: "double" }),
+  } as Part;
 }
 
 /** Tells generated clients which option of a variant an object is. Each option is a component. */
@@ -134,46 +154,59 @@ type Option = v.ObjectSchema<Record<string, v.LiteralSchema<string, undefined>>,
 class Description {
   readonly schemas: Record<string, object> = {};
 
-  schemaOf(field: Field): JsonSchema {
+  schemaOf(field: Field, side: Side): JsonSchema {
     const { $schema: _, ...schema } = toJsonSchema(field, {
       target: "draft-2020-12",
       // Checks that JSON Schema cannot express are left out.
       errorMode: "ignore",
       typeMode: "input",
-      overrideSchema: ({ valibotSchema, jsonSchema }) => this.#final(valibotSchema, jsonSchema),
+      overrideSchema: ({ valibotSchema, jsonSchema }) =>
+        this.#final(valibotSchema, jsonSchema, side),
     });
     return schema;
   }
 
-  #final(source: { readonly type: string }, converted: JsonSchema): JsonSchema {
+  #final(source: { readonly type: string }, converted: JsonSchema, side: Side): JsonSchema {
     const { component: name, jsonSchema } = ownTraits(source);
     const { description, ...own } = converted;
-    const schema = jsonSchema ?? { ...own, ...impliedBy(source, own), ...discriminatorOf(source) };
+    const schema = jsonSchema ?? {
+      ...own,
+      ...impliedBy(source, own, side),
+      ...discriminatorOf(source),
+    };
     const about = description === undefined ? {} : { description };
     if (name === undefined) return { ...schema, ...about };
-    if (!("$ref" in schema)) this.schemas[name] = schema;
+    // A schema that both sides use stays open.
+    const isKept = side === "request" && name in this.schemas;
+    if (!("$ref" in schema) && !isKept) this.schemas[name] = schema;
     return { $ref: refOf(name), ...about };
   }
 
   /** A parameter or a header has its description beside its schema. */
-  #beside(field: Field): object {
-    const { description, ...schema } = this.schemaOf(field);
-    // It is text, which is the first form of a field that has several in JSON.
-    return { description, schema: schema.oneOf?.[0] ?? schema };
+  #beside(field: Field, side: Side): object {
+    const { description, ...schema } = this.schemaOf(field, side);
+    // A field such as a duration has text as its first form, and that text can express the other forms too.
+    const first = schema.oneOf?.[0] as JsonSchema | undefined;
+    return { description, schema: first?.type === "string" ? first : schema };
   }
 
   #parameters(place: string, fields: FieldSet = {}): object[] {
     return Object.entries(fields).map(([name, field]) => {
       const isRequired = place === "header" ? traitsOf(field).isRequired : !isOptional(field);
-      return { name, in: place, ...(isRequired && { required: true }), ...this.#beside(field) };
+      return {
+        name,
+        in: place,
+        ...(isRequired && { required: true }),
+        ...this.#beside(field, "request"),
+      };
     });
   }
 
-  content({ description, types, headers }: Content): object {
+  content({ description, types, headers }: Content, side: Side = "response"): object {
     return {
       description,
-      headers: headers && mapValues(headers, (field) => this.#beside(field)),
-      content: types && mapValues(types, (field) => ({ schema: this.schemaOf(field) })),
+      headers: headers && mapValues(headers, (field) => this.#beside(field, side)),
+      content: types && mapValues(types, (field) => ({ schema: this.schemaOf(field, side) })),
     };
   }
 
@@ -212,7 +245,7 @@ class Description {
         ...this.#parameters("header", { ...operation.headers, ...(takesKey && idempotencyHeader) }),
       ],
       requestBody: requestBody && {
-        ...this.content(requestBody),
+        ...this.content(requestBody, "request"),
         required: body === undefined ? ownBody?.isRequired === true : body.isOptional !== true,
       },
       responses: {
@@ -240,5 +273,5 @@ export function describeOperations(operations: readonly HttpOperation[]) {
   const responses = {
     Problem: description.content({ description: anyProblem, types: problemTypes }),
   };
-  return { paths, schemas: description.schemas, responses };
+  return withFormats({ paths, schemas: description.schemas, responses });
 }

@@ -229,6 +229,58 @@ test("every reference leads somewhere, and every schema is used", async () => {
   assert.equal(unused, []);
 });
 
+type Json = Readonly<Record<string, unknown>>;
+
+/** All objects within `root`, also those that its references lead to. */
+function partsOf(root: unknown, document: Document, found = new Set<Json>()): Set<Json> {
+  if (typeof root !== "object" || root === null || found.has(root as Json)) return found;
+  found.add(root as Json);
+  const { $ref } = root as Json;
+  const steps = typeof $ref === "string" ? $ref.split("/").slice(1) : null;
+  const target = steps?.reduce<unknown>((at, step) => (at as Json)[step], document);
+  for (const part of [target, ...Object.values(root)]) partsOf(part, document, found);
+  return found;
+}
+
+test("a number that may need more than 32 bits has a format", async () => {
+  const document = await documentOf();
+  const formats = new Set<string>();
+  for (const { type, maximum = Infinity, format = "none" } of partsOf(document, document)) {
+    const isLarge = [type].flat().includes("integer") && Number(maximum) >= 2 ** 31;
+    if (isLarge || [type].flat().includes("number"))
+      formats.add(`${String(type)} ${String(format)}`);
+  }
+  assert.equal([...formats].sort(), ["integer int64", "number double"]);
+});
+
+test("responses may have more fields than the document names, and requests may not", async () => {
+  const document = await documentOf();
+  const operations = Object.values(document.paths).flatMap((item) => Object.values(item));
+  const parts = partsOf(
+    operations.map(({ responses }) => responses),
+    document,
+  );
+  const objects = [...parts].filter(({ type }) => type === "object");
+  assert.ok(objects.length > 50);
+  assert.equal(
+    objects.filter(({ additionalProperties }) => !additionalProperties),
+    [],
+  );
+  const { Transaction, Compact } = document.components.schemas as Record<string, Json | undefined>;
+  assert.equal(
+    [Transaction?.["additionalProperties"], Compact?.["additionalProperties"]],
+    [false, false],
+  );
+});
+
+test("`since` of a watch is described as a revision, or as one for each shard", async () => {
+  const { parameters = [] } = (await documentOf()).paths["/v1/watch"]?.["get"] ?? {};
+  const { schema } = parameters.find(({ name }) => name === "since") ?? {};
+  const [one, several] = (schema as { readonly oneOf?: Json[] }).oneOf ?? [];
+  assert.equal([one?.["type"], several?.["type"]], ["integer", "string"]);
+  assert.match("12,140737488355340", new RegExp(String(several?.["pattern"])));
+});
+
 test("operations have names of their own, answers, and their path's parameters", async () => {
   const { openapi, info, paths } = await documentOf();
   assert.is(openapi, "3.1.0");
