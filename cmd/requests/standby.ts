@@ -17,6 +17,8 @@ import {
   lackOfStandby,
   type FollowerInfo,
   type Promoted,
+  fullNameOf,
+  shownNameOf,
   type StandbyInfo,
   type StreamProgress,
 } from "../../server/store/standby.ts";
@@ -147,8 +149,9 @@ async function changedFollowers(
   action: "suspend" | "resume",
 ): Promise<FollowerInfo[]> {
   const known = await followersOf(endpoints);
-  if (!known.some((follower) => follower.name === name)) {
-    const names = [...new Set(known.map((follower) => follower.name))].join(", ") || "none";
+  if (!known.some((follower) => follower.name === name || fullNameOf(follower) === name)) {
+    const names =
+      [...new Set(known.map((follower) => shownNameOf(follower, known)))].join(", ") || "none";
     const detail = `no standby ${name} is connected to these nodes; connected: ${names}`;
     refuse({ ok: false, code: "not_found", detail, outcome: "not_applied" }, "text");
   }
@@ -201,7 +204,7 @@ export const followersText = (followers: readonly FollowerInfo[]): string =>
     : followers
         .map((each) =>
           [
-            each.name,
+            shownNameOf(each, followers),
             each.address ?? "unknown address",
             each.state,
             behind(each),

@@ -13,7 +13,7 @@ import type {
 } from "../../server/features/standby/source.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
 import type { MemberInfo } from "../../server/store/cluster.ts";
-import type { SourceInfo } from "../../server/store/standby.ts";
+import { standbyDirectoryHeader, type SourceInfo } from "../../server/store/standby.ts";
 import { HttpTransport } from "../outbound/http-transport.ts";
 
 export interface HttpSourceOptions {
@@ -186,15 +186,16 @@ export class HttpSource implements Source {
   }
 
   async #get(address: string, target: string, signal: AbortSignal): Promise<Answer> {
-    const { clusterId, token } = this.#options;
+    const { clusterId, directory, token } = this.#options;
     const shard = this.#shard;
     const prefix = shard === null ? "" : `/keyspaces/${shard.name}/shards/${shard.number}`;
     try {
-      const [cluster, text] = [clusterId(), token()];
+      const [cluster, own, text] = [clusterId(), directory(), token()];
       if (text !== null && !(await this.#isProven(address, signal)))
         return { ok: false, code: "wrong_host", detail: `${address} belongs to another cluster` };
       const headers = {
         ...(cluster === null ? {} : { "X-KV-Cluster": cluster }),
+        ...(own === null ? {} : { [standbyDirectoryHeader]: own }),
         ...(text === null ? {} : { Authorization: `Bearer ${text}` }),
         ...(shard === null ? {} : { [keyspaceIdHeader]: String(shard.keyspace) }),
       };

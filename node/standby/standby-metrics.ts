@@ -1,7 +1,12 @@
 /** The metrics of a standby, and those of a node about its standbys. */
 
 import { counter, gauge, type Metric } from "../../server/api/metrics/metrics.ts";
-import type { FollowedShardInfo, FollowerInfo, StandbyInfo } from "../../server/store/standby.ts";
+import {
+  shownNameOf,
+  type FollowedShardInfo,
+  type FollowerInfo,
+  type StandbyInfo,
+} from "../../server/store/standby.ts";
 
 const connected: readonly StandbyInfo["state"][] = ["following", "copying"];
 
@@ -59,6 +64,23 @@ function followedShardMetrics({ shards = [], missingKeyspaces = [] }: StandbyInf
   ];
 }
 
+/**
+ * Prometheus keeps only one of two samples with equal labels. Two streams have one name if their standbys are of an older
+ * version, or if a standby has connected again before its old connection has ended. The later stream then gets a number.
+ */
+function lagSamples(followers: readonly FollowerInfo[]) {
+  const counts = new Map<string, number>();
+  return followers.map((each) => {
+    const { keyspace, shard = 0, lagEntries } = each;
+    const follower = shownNameOf(each, followers);
+    const labels = { follower, ...(keyspace !== undefined && { keyspace, shard }) };
+    const key = JSON.stringify(labels);
+    const connection = (counts.get(key) ?? 0) + 1;
+    counts.set(key, connection);
+    return { labels: { ...labels, ...(connection > 1 && { connection }) }, value: lagEntries };
+  });
+}
+
 export const followerMetrics = (
   followers: readonly FollowerInfo[],
   sentBytes: number,
@@ -66,10 +88,7 @@ export const followerMetrics = (
   gauge(
     "kv_follower_lag_entries",
     "Entries that were not sent to a connected standby yet.",
-    followers.map(({ name, keyspace, shard = 0, lagEntries }) => ({
-      labels: { follower: name, ...(keyspace !== undefined && { keyspace, shard }) },
-      value: lagEntries,
-    })),
+    lagSamples(followers),
   ),
   counter("kv_follower_sent_bytes_total", "Bytes sent to standbys.", sentBytes),
 ];

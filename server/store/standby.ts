@@ -66,6 +66,8 @@ export interface SourceInfo extends Omit<ValueOf<typeof sourceJson>, "members" |
 export type FollowRequest = FollowPosition & {
   /** The name of the standby for operators, such as `standby-1`. */
   readonly name: string;
+  /** The id of the standby's data directory. Standbys of older versions do not send it. */
+  readonly directory?: string | undefined;
   /** The IP address of the standby. Null if it is unknown. */
   readonly address: string | null;
   /** Maximum bytes in a second. Null: no limit. */
@@ -85,6 +87,10 @@ const lagMs = v.nullable(v.number());
 
 export const followerJson = openObject({
   name: v.string(),
+  directory: optionalField(
+    v.string(),
+    "The id of the standby's data directory. It tells standbys of one name apart.",
+  ),
   keyspace: optionalField(v.string(), "Missing for the stream of the keyspace `default`."),
   shard: optionalField(natural, "The shard of `keyspace` that this stream has."),
   address: documented(v.nullish(v.string()), "The IP address of the standby. Null: unknown."),
@@ -96,6 +102,21 @@ export const followerJson = openObject({
   lagMs: documented(lagMs, "Time since it had been sent all. Null: never on this connection."),
 });
 export type FollowerInfo = ValueOf<typeof followerJson>;
+
+/** The header in which a standby sends the id of its data directory. Older sources ignore a header, but reject a parameter. */
+export const standbyDirectoryHeader = "X-KV-Standby-Directory";
+
+/** The name that selects one standby, even if others have the same `--nodeid`: `standby-1.3fa85f64`. */
+export const fullNameOf = ({ name, directory }: Pick<FollowerInfo, "name" | "directory">): string =>
+  directory === undefined ? name : `${name}.${directory.slice(0, 8)}`;
+
+/** The name of a standby among `all`: its full name if another standby has its short one. */
+export function shownNameOf(follower: FollowerInfo, all: readonly FollowerInfo[]): string {
+  const { name, directory } = follower;
+  const isShared = all.some((other) => other.name === name && other.directory !== directory);
+  return isShared ? fullNameOf(follower) : name;
+}
+
 export type FollowersAnswer = Result<{ readonly followers: readonly FollowerInfo[] }>;
 
 /** What a standby does for its operators. On other nodes, every method fails with `conflict`. */

@@ -6,7 +6,12 @@
 import type { Clock, SnapshotStore } from "../../ports.ts";
 import { entryBytes, index, type Index, type Term } from "../../raft/entry.ts";
 import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
-import type { FollowerChange, FollowerInfo, FollowersAnswer } from "../../store/standby.ts";
+import {
+  fullNameOf,
+  type FollowerChange,
+  type FollowerInfo,
+  type FollowersAnswer,
+} from "../../store/standby.ts";
 import { Copies, CopyFeed, type CopyPart } from "./copy-feed.ts";
 import { Feed, type Fed, type FeedSource } from "./feed.ts";
 import { suspendedMessage } from "./marks.ts";
@@ -22,6 +27,8 @@ export interface FollowersOptions {
 export interface FollowerRequest {
   /** A name for operators, such as `standby-1`. */
   readonly name: string;
+  /** The id of the standby's data directory, if the standby has sent it. */
+  readonly directory?: string | undefined;
   /** The IP address of the standby. Null if it is unknown. */
   readonly address: string | null;
   /** Maximum bytes in a second. Null: no limit. */
@@ -62,7 +69,7 @@ const tooManySuspended: Failure = {
   outcome: "not_applied",
 };
 
-interface Connected extends Pick<FollowerRequest, "name" | "address"> {
+interface Connected extends Pick<FollowerRequest, "name" | "directory" | "address"> {
   readonly feed: Feed | CopyFeed;
 }
 
@@ -70,7 +77,7 @@ export class Followers {
   readonly #options: FollowersOptions;
   readonly #copies: Copies;
   readonly #connected = new Set<Connected>();
-  /** Names of the standbys that get no entries until an operator resumes them. */
+  /** Names or full names of the standbys that get no entries until an operator resumes them. */
   readonly #suspended: Set<string>;
   readonly #sent: { bytes: number };
 
@@ -89,7 +96,7 @@ export class Followers {
   /** Starts a stream of the entries after a position. */
   entries(
     after: { readonly index: Index; readonly term: Term },
-    { name, address, rateBytes }: FollowerRequest,
+    { name, directory, address, rateBytes }: FollowerRequest,
   ): Result<{ readonly stream: FollowerStream }> {
     const source = this.#options.source();
     if (source === null) return notFormed;
@@ -99,33 +106,53 @@ export class Followers {
     const { clock } = this.#options;
     const position = { after: after.index, term: after.term };
     const feed = new Feed({ clock, source, ...position, rateBytes });
-    return this.#add({ name, address, feed });
+    return this.#add({ name, directory, address, feed });
   }
 
   /** Starts the transfer of a copy of the whole state. `part` is at the standby already. */
   copy(
     part: CopyPart | null,
-    { name, address, rateBytes }: FollowerRequest,
+    { name, directory, address, rateBytes }: FollowerRequest,
   ): Result<{ readonly stream: FollowerStream }> {
     if (this.#options.source() === null) return notFormed;
     if (this.#connected.size >= followersMax) return tooMany;
-    return this.#add({ name, address, feed: new CopyFeed(this.#copies, { part, rateBytes }) });
+    return this.#add({
+      name,
+      directory,
+      address,
+      feed: new CopyFeed(this.#copies, { part, rateBytes }),
+    });
   }
 
   /** The name need not be connected to this node, because the standby may connect to it later. */
   change({ name, kind }: FollowerChange): FollowersAnswer {
-    if (kind === "resume") this.#suspended.delete(name);
+    if (kind === "resume") this.#resume(name);
     else if (this.#suspended.size >= suspendedMax && !this.#suspended.has(name))
       return tooManySuspended;
     else this.#suspended.add(name);
     return { ok: true, followers: this.list };
   }
 
+  /** A short name also resumes the standbys that were suspended by their full names. */
+  #resume(name: string): void {
+    for (const each of this.#suspended) {
+      if (each === name || each.replace(/\.[0-9a-f]{8}$/, "") === name)
+        this.#suspended.delete(each);
+    }
+  }
+
+  #isSuspended(standby: Pick<Connected, "name" | "directory">): boolean {
+    const suspended = this.#suspended;
+    return (
+      suspended.size > 0 && (suspended.has(standby.name) || suspended.has(fullNameOf(standby)))
+    );
+  }
+
   get list(): readonly FollowerInfo[] {
     const newest = this.#newest;
-    return [...this.#connected].map(({ name, address, feed }) => ({
-      ...{ name, address },
-      state: this.#suspended.has(name)
+    return [...this.#connected].map(({ name, directory, address, feed }) => ({
+      ...{ name, ...(directory !== undefined && { directory }), address },
+      state: this.#isSuspended({ name, directory })
         ? "suspended"
         : feed instanceof Feed
           ? "following"
@@ -165,14 +192,14 @@ export class Followers {
   }
 
   #add(connected: Connected): { readonly ok: true; readonly stream: FollowerStream } {
-    const { name, feed } = connected;
+    const { feed } = connected;
     this.#connected.add(connected);
     const close = (): void => {
       this.#connected.delete(connected);
       feed.end("the connection has ended");
     };
     const next = (done: (fed: Fed) => void): void => {
-      if (this.#suspended.has(name) && this.#connected.has(connected)) {
+      if (this.#isSuspended(connected) && this.#connected.has(connected)) {
         const { clock } = this.#options;
         clock.after(saySuspendedMs, () => {
           // The end of the feed tells why the connection has ended.

@@ -29,6 +29,7 @@ import {
   rateBytesMax,
   rateBytesMin,
   sourceJson,
+  standbyDirectoryHeader,
   standbyJson,
   type FollowPosition,
 } from "../../store/standby.ts";
@@ -70,10 +71,20 @@ const streamParameters = {
 };
 
 const streamType = "application/vnd.kv.log";
-const streaming = { mayStream: true, lacksHead: true, scope: "shard" } as const;
+const streaming = {
+  mayStream: true,
+  lacksHead: true,
+  scope: "shard",
+  otherHeaders: [standbyDirectoryHeader],
+} as const;
+
+const directoryId = v.message(
+  v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/)),
+  "32 hexadecimal digits",
+);
 
 async function follow(
-  { port, requester }: CheckedCall,
+  { head, port, requester }: CheckedCall,
   given: { readonly rate: string | undefined; readonly name: string | undefined },
   position: FollowPosition,
 ): Promise<Response | Failure> {
@@ -81,8 +92,16 @@ async function follow(
   if (!rate.ok) return rate;
   const name = valueOfText(followerName, "name", given.name ?? "unnamed");
   if (!name.ok) return name;
+  const header = standbyDirectoryHeader.toLowerCase();
+  const directory = valueOfText(
+    v.optional(directoryId),
+    header,
+    head.headers.get(header) ?? undefined,
+  );
+  if (!directory.ok) return directory;
   const opened = await port.operations.follow({
     name: name.value,
+    directory: directory.value,
     address: requester.address ?? null,
     rateBytes: rate.value ?? null,
     ...position,
@@ -173,9 +192,15 @@ export const changeFollower = operation({
   summary: "Suspends or resumes a standby at this node, until the node restarts",
   route: "POST /v1/followers/{standby}/{action}",
   path: {
-    standby: withTraits(documented(v.string(), "The name of the standby."), {
-      segment: followerNameForm,
-    }),
+    standby: withTraits(
+      documented(
+        v.string(),
+        "A name selects all standbys that have it. `NAME.ID`, with the first 8 digits of `directory`, selects one.",
+      ),
+      {
+        segment: followerNameForm,
+      },
+    ),
     action: actionSegment("suspend", "resume"),
   },
   run: ({ operations }, { standby, action }) =>
