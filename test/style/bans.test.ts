@@ -28,7 +28,13 @@ const synchronous =
 const bans: readonly Ban[] = [
   { what: "reads a clock", pattern: time, where: /^(?:server|storage|repl)\// },
   { what: "draws a random number", pattern: chance, where: /^(?:server|storage|repl)\// },
-  { what: "sets a timer", pattern: timers, where: /^(?:server|storage)\// },
+  {
+    what: "sets a timer",
+    pattern: timers,
+    where: /^(?:server|storage)\//,
+    // It belongs to the disk of the system, which the simulator replaces.
+    except: /^storage\/disk\/sync-threads\.ts$/,
+  },
   {
     what: "waits",
     pattern: suspension,
