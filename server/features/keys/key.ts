@@ -160,7 +160,7 @@ export const putOperation = operation({
     ...conditionFails,
     404: "There is no such lease.",
     413: "The value is too large.",
-    507: "A disk is full.",
+    507: "A disk is full, or the data is above its quota.",
   },
   handle: withKey(put, true),
 });
