@@ -74,7 +74,14 @@ const keys: Machine = {
     watched.deadlines.isLimited = !isActive(configuration, "unlimited-expiry");
     const remembersCodes = isActive(configuration, "result-codes");
     const keepsKeys = isActive(configuration, "lasting-requests");
-    return execute(watched, requests, { command, entry, remembersCodes, keepsKeys });
+    const hasExactLeases = isActive(configuration, "exact-lease-counts");
+    return execute(watched, requests, {
+      command,
+      entry,
+      remembersCodes,
+      keepsKeys,
+      hasExactLeases,
+    });
   },
   isNewer: isNewerCommand,
   effectOf: (state, commands) =>

@@ -29,12 +29,14 @@ export interface Execution {
   readonly remembersCodes: boolean;
   /** The feature `lasting-requests` is in force: only time deletes an idempotency key. Default: false. */
   readonly keepsKeys?: boolean;
+  /** The feature `exact-lease-counts` is in force. Default: false. */
+  readonly hasExactLeases?: boolean;
 }
 
 export function execute(
   rows: Rows,
   requests: RequestStore,
-  { command, entry, remembersCodes, keepsKeys = false }: Execution,
+  { command, entry, remembersCodes, keepsKeys = false, hasExactLeases = false }: Execution,
 ): CommandResult {
   const { index: revision, timeMs } = entry;
   rows.timeMs = timeMs;
@@ -42,9 +44,10 @@ export function execute(
     const swept = keepsKeys ? sweepRequests(requests, timeMs) : 0;
     return swept === 0 ? expire(rows) : { ...expire(rows), requests: swept };
   }
-  if (command.op !== "once") return executePlain(rows, command, { revision, isOnce: false });
+  if (command.op !== "once")
+    return executePlain(rows, command, { revision, isOnce: false, hasExactLeases });
   const run = (plain: PlainCommand): CommandResult => {
-    const result = executePlain(rows, plain, { revision, isOnce: true });
+    const result = executePlain(rows, plain, { revision, isOnce: true, hasExactLeases });
     return remembersCodes ? result : withSentence(result);
   };
   const after = command.command.op === "batch" ? command.command.after : null;
@@ -90,10 +93,16 @@ function putWithTtl(rows: Rows, command: PutCommand, revision: Index): CommandRe
   return { op: "put", created: put.created, revision };
 }
 
+interface PlainExecution {
+  readonly revision: Index;
+  readonly isOnce: boolean;
+  readonly hasExactLeases: boolean;
+}
+
 export function executePlain(
   rows: Rows,
   command: PlainCommand,
-  { revision, isOnce }: { readonly revision: Index; readonly isOnce: boolean },
+  { revision, isOnce, hasExactLeases }: PlainExecution,
 ): CommandResult {
   switch (command.op) {
     case "put":
@@ -106,9 +115,15 @@ export function executePlain(
         revision,
         resultBytesMax: isOnce ? onceResultBytesMax : resultBytesMax,
         countsKeys: isOnce,
+        hasExactLeases,
       });
     case "batch": {
-      const options = { revision, resultBytesMax: batchResultBytesMax, countsKeys: true };
+      const options = {
+        revision,
+        resultBytesMax: batchResultBytesMax,
+        countsKeys: true,
+        hasExactLeases,
+      };
       const results = command.transactions.map((each) => transact(rows, each, options));
       return { op: "batch", results };
     }

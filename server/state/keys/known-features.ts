@@ -28,6 +28,8 @@ export const knownFeatures = [
   "read-leases",
   /** New values of series are appended in blocks and merged later, and pages are packed. */
   "series-blocks",
+  /** A key that a lease has already does not count again when it is put, so that put succeeds on a full lease. */
+  "exact-lease-counts",
   /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
   "keyspaces",
   /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */

@@ -78,6 +78,20 @@ export function attachProblem(rows: Rows, lease: number): Failed | null {
   return rejected("leasedKeysFull", null, leasedKeysMax);
 }
 
+/** Like `attachProblem`, for a put of `key`. It counts only keys that the lease gains. It needs the feature `exact-lease-counts`. */
+export function putProblem(rows: Rows, lease: number, key: string): Failed | null {
+  const problem = attachProblem(rows, lease);
+  if (problem === null || rows.revisions(leaseKey(lease)) === null) return problem;
+  const before = rows.get(key)?.lease;
+  if (before === lease) return null;
+  // The counts of an overlay are too high after earlier operations of the transaction. Its list of keys is exact.
+  const { leased } = rows;
+  if (leased.countOf(lease) >= leaseKeysMax && leased.keysOf(lease).length >= leaseKeysMax)
+    return problem;
+  if (before !== undefined || leased.count < leasedKeysMax) return null;
+  return rejected("leasedKeysFull", null, leasedKeysMax);
+}
+
 function grant(rows: Rows, ttlMs: number, revision: Index): Failed | null {
   const key = leaseKey(revision);
   if (!hasRoomFor(rows, key)) return tooManyDeadlines;

@@ -17,6 +17,7 @@ import type { KeyRange } from "../commands/key-range.ts";
 import {
   attachProblem,
   hasRoomFor,
+  putProblem,
   rejected,
   runOnLeases,
   tooManyDeadlines,
@@ -139,6 +140,8 @@ interface RunOptions {
   readonly resultBytesMax: number;
   /** Count the keys of the results too. */
   readonly countsKeys: boolean;
+  /** The feature `exact-lease-counts` is in force. Default: false. */
+  readonly hasExactLeases?: boolean;
 }
 
 /** Runs the operations of one transaction, and counts what is left of its limits. */
@@ -148,15 +151,17 @@ class Run {
   readonly #bytesMax: number;
   #bytesLeft: number;
   readonly #countsKeys: boolean;
+  readonly #leaseProblem: typeof putProblem;
   #deletesLeft = rangeRowsMax;
   #readsLeft = rangeRowsMax;
 
-  constructor(rows: Rows, { revision, resultBytesMax, countsKeys }: RunOptions) {
+  constructor(rows: Rows, { revision, resultBytesMax, countsKeys, hasExactLeases }: RunOptions) {
     this.#rows = rows;
     this.#revision = revision;
     this.#bytesMax = resultBytesMax;
     this.#bytesLeft = resultBytesMax;
     this.#countsKeys = countsKeys;
+    this.#leaseProblem = hasExactLeases ? putProblem : attachProblem;
   }
 
   do(operation: TransactionOperation): TransactionOperationResult | Failed {
@@ -165,7 +170,7 @@ class Run {
       case "put": {
         const { key, value, contentType, ttlMs, lease } = operation;
         if (!this.#hasRoomForDeadline(key, ttlMs)) return tooManyDeadlines;
-        const problem = lease === undefined ? null : attachProblem(this.#rows, lease);
+        const problem = lease === undefined ? null : this.#leaseProblem(this.#rows, lease, key);
         if (problem !== null) return problem;
         const row = { key, value, contentType, expiresMs: this.#deadlineAfter(ttlMs), lease };
         const created = this.#rows.put(row, this.#revision) === null;

@@ -18,6 +18,7 @@ import {
   type TransactionOperation,
 } from "../commands/transaction.ts";
 import { executePlain } from "./execute.ts";
+import { isActive } from "./known-features.ts";
 import type { StateMachine } from "./port.ts";
 import {
   isCallResult,
@@ -127,7 +128,8 @@ class Trial {
     const plain = isOnce ? command.command : command;
     if (isOnce && !this.#isExecuted(command)) return this.#note(plain, null);
     const revision = ++this.#revision as Index;
-    const result = executePlain(this.#overlay, plain, { revision, isOnce });
+    const hasExactLeases = isActive(this.#state.applied.configuration, "exact-lease-counts");
+    const result = executePlain(this.#overlay, plain, { revision, isOnce, hasExactLeases });
     this.#note(plain, result);
     if (!isOnce) return;
     this.#requestKeys.push(command.requestKey);

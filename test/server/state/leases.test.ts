@@ -28,6 +28,7 @@ class Scene {
   readonly told: string[] = [];
   revision = 0;
   timeMs = 0;
+  hasExactLeases = true;
   readonly #requests = new MapRequests();
   readonly #watched = new WatchedRows(this.rows, {
     wantsRowBefore: () => false,
@@ -40,7 +41,8 @@ class Scene {
 
   do(command: Command): CommandResult {
     const entry = { index: index(++this.revision), timeMs: this.timeMs };
-    return execute(this.#watched, this.#requests, { command, entry, remembersCodes: true });
+    const features = { remembersCodes: true, hasExactLeases: this.hasExactLeases };
+    return execute(this.#watched, this.#requests, { command, entry, ...features });
   }
 
   run(operation: TransactionOperation, ...conditions: TransactionCondition[]): CommandResult {
@@ -161,6 +163,23 @@ test("a lease has so many keys and no more", () => {
     op: "leaseRevoke",
     deleted: leaseKeysMax,
   });
+});
+
+test("a put that adds no key to a full lease succeeds, once the feature is in force", () => {
+  const scene = new Scene();
+  scene.one({ op: "leaseGrant", ttlMs: 1_000 });
+  for (let at = 0; at < leaseKeysMax; at++) scene.put(`k${at}`, 1);
+  const put = (key: string) =>
+    ({ op: "put", key, value: none, contentType: null, lease: 1 }) as const;
+  const run = (...then: TransactionOperation[]) =>
+    scene.do({ op: "transaction", conditions: [], then, otherwise: [] }).op;
+  const remove = { op: "delete", key: "k3" } as const;
+  assert.is(run(put("k1")), "transaction");
+  assert.is(run(put("k1"), put("k2"), remove, put("new"), put("too many")), "failed");
+  assert.is(run(put("k1"), put("k2"), remove, put("new")), "transaction");
+  assert.is(scene.rows.leased.countOf(1), leaseKeysMax);
+  scene.hasExactLeases = false;
+  assert.is(run(put("k1")), "failed");
 });
 
 test("whoever came first holds the lock, and tokens only grow", () => {
