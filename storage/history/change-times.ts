@@ -9,7 +9,7 @@
 
 import { crc32 } from "node:zlib";
 import type { Index } from "../../server/raft/entry.ts";
-import { DiskError, readSmallFile, type Disk } from "../disk/disk.ts";
+import { DiskError, isFullDisk, readSmallFile, type Disk } from "../disk/disk.ts";
 import { overwriteDispensable } from "../disk/dispensable-file.ts";
 
 /** The changes up to `revision` were applied at `wallMs` or earlier. */
@@ -82,7 +82,7 @@ export class ChangeTimes {
       overwriteDispensable(disk, path, Buffer.from(`${text}\n${crc32(text)}\n`.padEnd(fileBytes)));
     } catch (error) {
       // The older stamps are still true.
-      if (!(error instanceof DiskError)) throw error;
+      if (!isFullDisk(error)) throw error;
     }
   }
 
