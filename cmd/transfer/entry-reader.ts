@@ -7,7 +7,6 @@ import { compareKeys } from "../../server/state/commands/key-range.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
 import { dumpRecord, plainAdvice } from "./dumps.ts";
 import {
-  atLine,
   InputProblem,
   keyNameOf,
   listed,
@@ -44,6 +43,8 @@ export class EntryReader {
   readonly #repeats = new RepeatedKeys();
   /** The field that has given the first time to live. */
   #ttlName = "";
+  /** The field that has given the time to live of the current record. */
+  #lastTtlName = "ttl";
   /** The first time such as `3.600`, which is 3600 in some languages. */
   #doubtfulTime: string | null = null;
   #hasValue: boolean | null = null;
@@ -52,14 +53,14 @@ export class EntryReader {
     this.#options = options;
   }
 
-  /** Null if the key has expired. Throws an `InputProblem`. If the record has no line, the message shows the record. */
-  read({ fields, firstLine: line, isPlain }: InputRecord): Exported | null {
-    if (line !== null) return atLine(line, () => this.#read(fields, isPlain));
+  /** Null if the key has expired. Throws an `InputProblem`. If no line identifies the record, the message has its number and shows it. */
+  read({ fields, firstLine: line, number, isPlain }: InputRecord): Exported | null {
     try {
       return this.#read(fields, isPlain);
     } catch (error) {
       if (!(error instanceof InputProblem)) throw error;
-      throw new InputProblem(null, `${error.message}; see ${shortened(JSON.stringify(fields))}`);
+      const record = `; see record ${number}: ${shortened(JSON.stringify(fields))}`;
+      throw new InputProblem(line, error.message + (number === undefined ? "" : record));
     }
   }
 
@@ -147,7 +148,8 @@ export class EntryReader {
   #lasting(ttl: unknown, ttlMs: unknown): { readonly ttl?: string } {
     if (!isGiven(ttl) && !isGiven(ttlMs)) return {};
     this.#counts.expiring++;
-    this.#ttlName ||= isGiven(ttlMs) ? "ttlMs" : "ttl";
+    this.#lastTtlName = isGiven(ttlMs) ? "ttlMs" : "ttl";
+    this.#ttlName ||= this.#lastTtlName;
     const text = plainText(isGiven(ttlMs) ? ttlMs : ttl);
     if (/^[1-9]\d{0,2}\.\d{3}$/.test(text)) this.#doubtfulTime ??= text;
     if (isGiven(ttlMs)) return { ttl: `${Math.ceil(millisecondsIn("ttlMs", ttlMs))}ms` };
@@ -177,11 +179,20 @@ export class EntryReader {
       ...(isGiven(contentType) && { contentType }),
     };
     const read = transactionOfJson({ then: [operation] });
-    if (!read.ok) throw new InputProblem(null, `is wrong: ${read.detail.replace("then[0].", "")}`);
+    if (!read.ok) throw new InputProblem(null, `is wrong: ${this.#inNamesOfInput(read.detail)}`);
     const put = read.value.then[0] as Put;
     this.#repeats.add(put.key);
     // An export writes null for a value without a type.
     return contentType === undefined ? { ...put, contentType: contentTypeOf(put.value) } : put;
+  }
+
+  /** The message about a field of a `put`, with the name that this field has in the input. */
+  #inNamesOfInput(detail: string): string {
+    const { key = "key", value = "value" } = this.#options.names;
+    const names: Readonly<Record<string, string>> = { key, value, ttl: this.#lastTtlName };
+    return detail.replace(/then\[0\]\.(\w+)/, (_, field: string) =>
+      listed([names[field] ?? field]),
+    );
   }
 }
 

@@ -52,8 +52,9 @@ function whyInvalid(text: string): string {
 
 function objectsIn(list: readonly unknown[]): readonly RecordFields[] {
   if (list.every(isObject)) return list;
-  const other = shortened(JSON.stringify(list.find((each) => !isObject(each))));
-  throw new InputProblem(null, `has an element that is no object: ${other}`);
+  const at = list.findIndex((each) => !isObject(each));
+  const other = shortened(JSON.stringify(list[at]));
+  throw new InputProblem(null, `has an element that is no object: ${other} (record ${at + 1})`);
 }
 
 /** The records in a listing of kv or of etcd. Null if `document` is neither. */

@@ -14,6 +14,8 @@ export interface InputRecord {
   /** The number of the first line, from 1. Null if the input is one JSON document. */
   readonly firstLine: number | null;
   readonly lastLine: number | null;
+  /** The position in a document, or in a line with several records, from 1. */
+  readonly number?: number;
   /** Whether the record is never taken for one of another store. */
   readonly isPlain: boolean;
 }
@@ -73,8 +75,8 @@ export async function* jsonRecords(
   const isRecord = (object: RecordFields): boolean => Object.hasOwn(object, keyNameOf(names));
   if (objects.length === 0 || (isSingle && !objects.some(isRecord))) {
     if (fromLine > 1) throw new InputProblem(null, "is one JSON document; omit --from-line");
-    for (const fields of documentRecords(await joined(start, lines), options)) {
-      yield { fields, firstLine: null, lastLine: null, isPlain };
+    for (const [at, fields] of documentRecords(await joined(start, lines), options).entries()) {
+      yield { fields, number: at + 1, firstLine: null, lastLine: null, isPlain };
     }
     return;
   }
@@ -95,8 +97,9 @@ function recordsIn({ number, text }: Line, options: JsonOptions): InputRecord[] 
   const isRecord = Object.hasOwn(object, keyNameOf(options.names));
   const page = isRecord ? null : atLine(number, () => answerRecords(object, options));
   const { isPlain } = options;
-  return (page ?? [object]).map((fields) => ({
+  return (page ?? [object]).map((fields, at) => ({
     fields,
+    ...(page !== null && { number: at + 1 }),
     firstLine: number,
     lastLine: number,
     isPlain,

@@ -230,8 +230,11 @@ test("wrong input is refused with its line", async () => {
     ],
     ['{"id":"a"}\n{"id":"b"}', /^1 has no field "key".*--key NAME \(there are id\)/],
     ['[{"key":"a"', /^ is not valid JSON/],
-    ['[{"key":"a","value":1},{"key":"b"}]', /^ has no value in "value".*; see \{"key":"b"\}$/],
-    ['{"a":1,"b":null}', /^ has no value in "value".*; see \{"key":"b","value":null\}$/],
+    [
+      '[{"key":"a","value":1},{"key":"b"}]',
+      /^ has no value in "value".*; see record 2: \{"key":"b"\}$/,
+    ],
+    ['{"a":1,"b":null}', /^ has no value in "value".*; see record 2: \{"key":"b","value":null\}$/],
     ["id,name\n1,Ada", /^ has no column "key".*--key NAME.*id,name/],
     ["key,value\na,1\nb,2,3", /^3 has 3 cells for 2 columns/],
     ["key,value,note\na,1", /^2 has 2 cells for 3 columns; add the others/],
@@ -327,6 +330,27 @@ test("a text file is not imported into the ordinary keys if a database is named"
   ).catch((reason: unknown) => reason);
   assert.instance(error, UsageError);
   assert.match((error as Error).message, "--database is for files of Deno KV, and package.json is");
+});
+
+test("a wrong record is named by its number, and its field as the input names it", async () => {
+  const page =
+    '{"rows":[{"key":"a","value":"1"},{"key":"","value":"1"}],"more":false,"revision":1}';
+  const cases = [
+    [
+      '[{"t":"a","n":1},{"t":null,"n":2}]',
+      { key: "t" },
+      /^ is wrong: `t` is null.*; see record 2: /,
+    ],
+    ['{"t":"a","n":1}\n{"t":[],"n":2}', { key: "t" }, /^2 is wrong: `t` is \[\]/],
+    ["t;n\na;1\n;2", { key: "t" }, /^3 is wrong: `t` is empty/],
+    ['[{"key":"a","n":"\\ud800"}]', { value: "n" }, /^ is wrong: `n` .*; see record 1: /],
+    ['[{"key":"a","value":"","ttlMs":-1}]', {}, /^ is wrong: `ttlMs` .*; see record 1: /],
+    ['[{"key":"a","value":""},7]', {}, /no object: 7 \(record 2\)$/],
+    [`${page}\n${page}`, {}, /^1 is wrong: `key` is empty.*; see record 2: /],
+  ] as const;
+  for (const [input, names, expected] of cases) {
+    assert.match(await importProblem(input, names), expected);
+  }
 });
 
 test.run();
