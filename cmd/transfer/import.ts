@@ -9,6 +9,7 @@
 
 import { createReadStream, statSync } from "node:fs";
 import { counted } from "../../server/store/format/counted.ts";
+import type { Failure } from "../../server/store/failure.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
 import { standardInputName } from "../../node/process/input.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
@@ -26,6 +27,7 @@ import { patientStore } from "./patient-store.ts";
 import { PendingCallWriter } from "./pending-calls.ts";
 import { TransferProgress } from "./progress.ts";
 import { TextSource } from "./text-source.ts";
+import { UnfitQueueFilter } from "./unfit-queues.ts";
 import { importFlags, type ImportFlags } from "./import-command.ts";
 
 export interface RecordOptions {
@@ -112,7 +114,7 @@ export async function runImport(
     store === null
       ? new Printer()
       : new JobWriter(store, new BatchWriter(store, store.layout), Date.now);
-  const writer = new PendingCallWriter(batches);
+  const writer = new UnfitQueueFilter(new PendingCallWriter(batches), store?.layout ?? null);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
   const reader = new EntryReader({ names: options.names, wallMs: Date.now });
@@ -156,6 +158,7 @@ export async function runImport(
   const summary = counted(writer.count, "key", "keys");
   if (isDry) printStderr(`(${summary}; nothing was stored)`);
   else await write(process.stdout, `imported ${summary}\n`);
+  if (writer.problem !== null) throw new UsageError(writer.problem);
   process.exit(exitCodes.done);
 }
 
@@ -227,18 +230,27 @@ class Printer implements Batches {
   }
 }
 
-function howToGoOn({ count, line }: Batches): string {
+function howToGoOn({ count, line }: Batches, first = ""): string {
   const done = `${counted(count, "key was", "keys were")} imported`;
-  return `${done}; ${line === null ? "import again" : `continue with --from-line ${line}`}`;
+  return `${done}; ${first}${line === null ? "import again" : `continue with --from-line ${line}`}`;
 }
 
+/** The same input fails again after these errors, unless the user changes something first. */
+const firstSteps: Partial<Record<Failure["code"], string>> = {
+  bad_request: "correct the input, and ",
+  key_too_long: "correct the input, and ",
+  too_large: "correct the input, and ",
+  forbidden: "use a token with this right, and ",
+  no_space: "make room, and ",
+};
+
 const refused = ({ message, failure }: StoreRefused, writer: Batches): StartError =>
-  new StartError(`${message}; ${howToGoOn(writer)}`, exitCodeOf(failure));
+  new StartError(`${message}; ${howToGoOn(writer, firstSteps[failure.code])}`, exitCodeOf(failure));
 
 /** Stores the keys before wrong input, and returns the error for the user. */
 async function explained(
   error: unknown,
-  { shown, writer, isDry }: { shown: string; writer: PendingCallWriter; isDry: boolean },
+  { shown, writer, isDry }: { shown: string; writer: UnfitQueueFilter; isDry: boolean },
 ): Promise<unknown> {
   if (error instanceof StoreRefused) return refused(error, writer);
   const { code, syscall } = error as NodeJS.ErrnoException;

@@ -4,6 +4,7 @@
  * adds the time that remains, and an import makes a new key of it.
  */
 
+import { shardKeyOfPrefix, type ShardLayout } from "../../client/values/shard-key.ts";
 import { countJobs } from "../../server/features/jobs/operations.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { counted } from "../../server/store/format/counted.ts";
@@ -30,6 +31,10 @@ export function jobIn(key: string): JobKey | null {
   const queue = key.slice(0, at);
   return parts === null || queueNameProblem(queue) !== null ? null : { queue, ...parts };
 }
+
+/** Whether a keyspace with this layout can have the queue. `layout` is null without shards. */
+export const fitsLayout = (queue: string, layout: ShardLayout | null): boolean =>
+  layout === null || shardKeyOfPrefix(`${queue}/`, layout.depth) !== null;
 
 /** The time of the log. It is read once for each queue, so that its jobs keep their order. Each shard has a time of its own. */
 export class JobClock {
@@ -67,6 +72,8 @@ function nullIfNoQueue(error: unknown): null {
   throw error;
 }
 
+type JobStore = Pick<CommandStore, "send" | "list"> & { readonly layout: ShardLayout | null };
+
 interface HeldJob extends JobKey {
   readonly entry: Exported;
   readonly line: number | null;
@@ -77,7 +84,7 @@ interface HeldJob extends JobKey {
  * kept, because a second key would make two jobs of it.
  */
 export class JobWriter implements Batches {
-  readonly #store: Pick<CommandStore, "send" | "list">;
+  readonly #store: JobStore;
   readonly #batches: Batches;
   readonly #clock: JobClock;
   readonly #wallMs: () => number;
@@ -85,7 +92,7 @@ export class JobWriter implements Batches {
   /** Jobs that the cluster had already, and jobs whose remaining time is not known. */
   readonly #counts = { kept: 0, untimed: 0 };
 
-  constructor(store: Pick<CommandStore, "send" | "list">, batches: Batches, wallMs: () => number) {
+  constructor(store: JobStore, batches: Batches, wallMs: () => number) {
     this.#store = store;
     this.#batches = batches;
     this.#clock = new JobClock(store);
@@ -103,7 +110,9 @@ export class JobWriter implements Batches {
 
   async add(entry: Exported, line: number | null): Promise<void> {
     const job = jobIn(entry.key);
-    if (job === null) return this.#batches.add(entry, line);
+    // A key is a plain one if the keyspace cannot have its queue.
+    if (job === null || !fitsLayout(job.queue, this.#store.layout))
+      return this.#batches.add(entry, line);
     // The value is a view of a larger buffer, which must not stay in memory.
     this.#held.push({ ...job, entry: { ...entry, value: Uint8Array.from(entry.value) }, line });
   }

@@ -131,6 +131,45 @@ scenario("locks, jobs, traces and the benchmark find their shards", async (scope
 });
 
 scenario(
+  "an import stores no part of a queue that has no whole shard key, and names it",
+  async (scope) => {
+    const job = (queue: string, id: string): object[] => [
+      { key: `${queue}/due/01798288951966-${id}`, value: '{"attempt":0}', dueInMs: -1 },
+      { key: `${queue}/job/${id}`, value: id },
+    ];
+    const plain = ["post/due/01798288951966-x", "post/job/x"].map((key) => ({ key, value: "1" }));
+    const rows = [
+      ...job("post", "a"),
+      ...job("post", "b").toReversed(),
+      ...job("post/eu", "c"),
+      ...plain,
+    ];
+    const file = rows.map(lineOf).join("");
+    const broken = await kv(
+      scope,
+      "import",
+      `${lineOf({ key: "first", value: "" })}${file.split("\n")[0]}\n{`,
+    );
+    assert.match(broken, /^2 kv: .*line 3 .*continue with --from-line 2\n$/);
+    const answer = await kv(scope, "import", file);
+    assert.match(
+      answer,
+      /^2 imported 4 keys\nkv: these queues were not imported: post \(2 jobs\); /,
+    );
+    assert.not.match(answer, "--from-line");
+    assert.is(await kv(scope, "job take post/eu -- cat"), "0 c");
+    const stored = rowsIn(await kv(scope, "export post/")).map(({ key }) => key);
+    assert.equal(
+      stored.toSorted(),
+      plain.map(({ key }) => key),
+    );
+    const renamed = job("post", "a").map(lineOf).join("").replaceAll("post/", "{post}/");
+    assert.match(await kv(scope, "import", renamed), /^0 imported 2 keys/);
+    assert.is(await kv(scope, "job take {post} -- cat"), "0 a");
+  },
+);
+
+scenario(
   "a watch shows the changes of all shards, and continues from their revisions",
   async (scope) => {
     const { revisions } = JSON.parse((await kv(scope, "count w/ -o json")).slice(2)) as {

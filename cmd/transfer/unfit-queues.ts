@@ -1,0 +1,97 @@
+/**
+ * Leaves out the jobs of queues that a keyspace with shards cannot have, because their names have no whole shard key. A job has
+ * two keys, and neither is stored. An export has the key with the due time first, but other input may have the value first.
+ */
+
+import type { ShardLayout } from "../../client/values/shard-key.ts";
+import { jobValueKey } from "../../server/state/commands/job-rows.ts";
+import { counted } from "../../server/store/format/counted.ts";
+import type { Batches } from "./batches.ts";
+import { listed, type Exported } from "./entry.ts";
+import { fitsLayout, jobIn } from "./jobs.ts";
+import type { PendingCallWriter } from "./pending-calls.ts";
+
+/** Maximum bytes of the keys that are held back. Further keys are stored, because memory must not grow with the file. */
+const heldBytesMax = 32 << 20;
+
+export class UnfitQueueFilter implements Batches {
+  readonly #writer: PendingCallWriter;
+  readonly #layout: ShardLayout | null;
+  /** The number of jobs that were left out, by queue. */
+  readonly #queues = new Map<string, number>();
+  /** The keys of the values of these jobs. */
+  readonly #valueKeys = new Set<string>();
+  /** Keys that look like the value of such a job. They are plain keys unless the input has that job too. */
+  readonly #held: { readonly entry: Exported; readonly line: number | null }[] = [];
+  #heldBytes = 0;
+  /** The first line that was left out or held back. An import that began after it could store half of a job. */
+  #firstLine: number | null = null;
+
+  constructor(writer: PendingCallWriter, layout: ShardLayout | null) {
+    this.#writer = writer;
+    this.#layout = layout;
+  }
+
+  get count(): number {
+    return this.#writer.count;
+  }
+
+  get line(): number | null {
+    const { line } = this.#writer;
+    return this.#firstLine === null ? line : Math.min(this.#firstLine, line ?? Infinity);
+  }
+
+  /** The line with which an import continues if all other keys before `line` are stored. Null for a document. */
+  firstLineFor(line: number): number | null {
+    return this.#writer.firstLineFor(Math.min(line, this.#firstLine ?? line));
+  }
+
+  async add(entry: Exported, line: number | null): Promise<void> {
+    if (this.#layout === null) return this.#writer.add(entry, line);
+    if (this.#valueKeys.has(entry.key)) return;
+    const job = jobIn(entry.key);
+    if (job !== null && !fitsLayout(job.queue, this.#layout) && hasJobState(entry)) {
+      this.#queues.set(job.queue, (this.#queues.get(job.queue) ?? 0) + 1);
+      this.#valueKeys.add(jobValueKey(job.queue, job.id));
+    } else if (this.#mayBeValue(entry.key) && this.#heldBytes < heldBytesMax) {
+      this.#heldBytes += entry.key.length + entry.value.length;
+      // The value is a view of a larger buffer, which must not stay in memory.
+      this.#held.push({ entry: { ...entry, value: Uint8Array.from(entry.value) }, line });
+    } else return this.#writer.add(entry, line);
+    this.#firstLine ??= line;
+  }
+
+  #mayBeValue(key: string): boolean {
+    const [, queue] = /^(.+)\/job\/[\w-]{1,64}$/s.exec(key) ?? [];
+    return queue !== undefined && !fitsLayout(queue, this.#layout);
+  }
+
+  flush(): Promise<void> {
+    return this.#writer.flush();
+  }
+
+  /** Stores the rest. Call it at the end of the input. */
+  async finish(): Promise<void> {
+    for (const { entry, line } of this.#held) {
+      if (!this.#valueKeys.has(entry.key)) await this.#writer.add(entry, line);
+    }
+    await this.#writer.finish();
+  }
+
+  /** Says which jobs were left out, and how to import them. Null if there are none. */
+  get problem(): string | null {
+    const [first] = this.#queues.keys();
+    if (first === undefined) return null;
+    const queues = listed(
+      Array.from(this.#queues, ([queue, jobs]) => `${queue} (${counted(jobs, "job", "jobs")})`),
+    );
+    const segments = counted(this.#layout?.depth ?? 0, "segment", "segments");
+    const reason = `in a keyspace with shards, the name of a queue needs ${segments} or a part in braces`;
+    const advice = `rename them in the keys of the file, as from ${first}/due/ and ${first}/job/ to {${first}}/due/ and {${first}}/job/, or use a keyspace without shards`;
+    return `these queues were not imported: ${queues}; ${reason}; ${advice}`;
+  }
+}
+
+/** A plain key may look like that of a job. Exports of older versions have no `dueInMs`. */
+const hasJobState = ({ dueInMs, value }: Exported): boolean =>
+  dueInMs !== undefined || /^\{.*"attempt":\s*\d/s.test(new TextDecoder().decode(value));
