@@ -235,7 +235,7 @@ function howToGoOn({ count, line }: Batches, first = ""): string {
   return `${done}; ${first}${line === null ? "import again" : `continue with --from-line ${line}`}`;
 }
 
-/** The same input fails again after these errors, unless the user changes something first. */
+/** What the user has to do before an import can continue after these errors. */
 const firstSteps: Partial<Record<Failure["code"], string>> = {
   bad_request: "correct the input, and ",
   key_too_long: "correct the input, and ",
