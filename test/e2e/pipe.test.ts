@@ -37,6 +37,12 @@ scenario("the lines are executed and their results come on standard output", asy
   assert.is((await cluster().node(2).get("greeting")).text, "hello world");
 });
 
+scenario("an error is on standard output too, where released scripts read it", async () => {
+  const node = cluster().node(1);
+  assert.match(await run(node, "bogus"), /^error: there is no command bogus/m);
+  assert.not.match(node.process.stderr, "there is no command");
+});
+
 scenario("what is put on one node is got on every other", async () => {
   for (const writer of cluster().nodes) {
     await run(writer, `put from-${writer.id} "by ${writer.id}"`);
