@@ -30,8 +30,8 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a watch goes on in another cluster",
     file: "client/watch/watch.ts",
-    find: "    pin: place.pin,\n",
-    replace: "",
+    find: "    pin: place.pin,\n    readsShards: true,\n",
+    replace: "    readsShards: true,\n",
   },
   {
     name: "a put stores bytes that were written after the call",
