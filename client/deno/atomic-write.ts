@@ -1,5 +1,6 @@
 /** The message `AtomicWrite` of KV Connect, and its answer. */
 
+import type { UnsharedBytes } from "../values/bytes.ts";
 import { bytesIn, field, fieldsIn, hexOf, messageOf, packedIn, packedOf } from "./message.ts";
 import type { MessageField } from "./message.ts";
 import type { StoredValue } from "./stored-value.ts";
@@ -64,7 +65,7 @@ export function enqueueField({
   );
 }
 
-export const denoWriteBytes = ({ absent, sets, enqueues }: DenoWrite): Uint8Array<ArrayBuffer> =>
+export const denoWriteBytes = ({ absent, sets, enqueues }: DenoWrite): UnsharedBytes =>
   messageOf([
     ...absent.map((key) => checkField(key, new Uint8Array())),
     ...sets.map(({ key, expireAtMs, ...stored }) =>

@@ -1,6 +1,6 @@
 /** Messages in the form of Protocol Buffers, as far as the messages of KV Connect need it. */
 
-import { joined } from "../values/bytes.ts";
+import { joined, type UnsharedBytes } from "../values/bytes.ts";
 
 /** A field of a message: a number, or bytes that may be another message. */
 export interface MessageField {
@@ -66,7 +66,7 @@ const varintOf = (value: number): number[] => {
 };
 
 /** Fields that are 0 or empty may be left out. */
-export function messageOf(fields: readonly MessageField[]): Uint8Array<ArrayBuffer> {
+export function messageOf(fields: readonly MessageField[]): UnsharedBytes {
   return joined(
     fields.flatMap(({ number, value }) =>
       typeof value === "number"

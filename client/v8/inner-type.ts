@@ -3,6 +3,8 @@
  * a date. A method of a built-in class shows the inner type, because it throws for every other object.
  */
 
+import type { UnsharedBytes } from "../values/bytes.ts";
+
 const methods = {
   Map: (value: object): unknown => Map.prototype.has.call(value, 0),
   Set: (value: object): unknown => Set.prototype.has.call(value, 0),
@@ -66,5 +68,5 @@ export const viewNameOf = (view: ArrayBufferView): string =>
   Reflect.get(Uint8Array.prototype, Symbol.toStringTag, view) ?? "DataView";
 
 /** A copy of the bytes that a view shows. Throws a `TypeError` if its buffer is detached. */
-export const bytesInView = (view: ArrayBufferView): Uint8Array<ArrayBuffer> =>
+export const bytesInView = (view: ArrayBufferView): UnsharedBytes =>
   new Uint8Array(view.buffer, view.byteOffset, view.byteLength).slice();

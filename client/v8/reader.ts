@@ -1,6 +1,6 @@
 /** Reads values that V8 has written (`writer.ts`), also those of Node.js with its own form of views on a buffer. */
 
-import { strictTextOf } from "../values/bytes.ts";
+import { strictTextOf, type UnsharedBytes } from "../values/bytes.ts";
 import {
   errorsByTag,
   hostViewTags,
@@ -331,7 +331,7 @@ class V8Reader {
   }
 
   /** Returns a copy, whose buffer has nothing else. */
-  #raw(count: number): Uint8Array<ArrayBuffer> {
+  #raw(count: number): UnsharedBytes {
     this.#need(count);
     this.#at += count;
     return new Uint8Array(this.#bytes.subarray(this.#at - count, this.#at));

@@ -6,11 +6,12 @@
  * refer to an earlier object. `reader.ts` reads the format.
  */
 
+import type { UnsharedBytes } from "../values/bytes.ts";
 import { bytesInView, innerTypeOf, viewNameOf } from "./inner-type.ts";
 import { errorsByTag, regExpFlags, v8Version, versionTag, viewsByTag } from "./types.ts";
 
 /** Throws a `TypeError` if the value contains a function, a symbol, or an object that has no written form. */
-export function encodeV8(value: unknown): Uint8Array<ArrayBuffer> {
+export function encodeV8(value: unknown): UnsharedBytes {
   const writer = new V8Writer();
   writer.write(value);
   return writer.done();
@@ -31,7 +32,7 @@ class V8Writer {
     this.#byte(v8Version);
   }
 
-  done(): Uint8Array<ArrayBuffer> {
+  done(): UnsharedBytes {
     return this.#bytes.slice(0, this.#length);
   }
 

@@ -6,6 +6,9 @@ const strict = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
 
 export type Value = string | Uint8Array;
 
+/** Bytes in memory that is not shared. TypeScript before 5.7 cannot name this type with a type argument. */
+export type UnsharedBytes = ReturnType<Uint8Array["slice"]>;
+
 export const bytesOf = (value: Value): Uint8Array =>
   typeof value === "string" ? encoder.encode(value) : value;
 
@@ -13,7 +16,7 @@ export const bytesOf = (value: Value): Uint8Array =>
  * Returns a copy of all pieces, one after the other. It shares no memory with them, because a runtime may use its buffers
  * again, and a small value must not keep a large buffer.
  */
-export function joined(pieces: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+export function joined(pieces: readonly Uint8Array[]): UnsharedBytes {
   const all = new Uint8Array(pieces.reduce((sum, piece) => sum + piece.length, 0));
   let at = 0;
   for (const piece of pieces) {
