@@ -36,6 +36,7 @@
  *   keyspaces/shard-map.ts     which node gets the requests of each shard
  *   cluster.ts                 status, members and backups, for operators
  *   typed-store.ts             the keys under one prefix, with values of one type
+ *   per-request.ts             one client for each request of a Cloudflare Worker
  *   adapters/                  kv as the storage of other libraries
  */
 
@@ -96,10 +97,18 @@ import { KindObjects } from "./objects/kind-objects.ts";
 import type { AnyKind } from "./objects/object-run.ts";
 import type { ObjectsInUse } from "./objects/objects-in-use.ts";
 import { remoteStub, type RemoteStub } from "./objects/remote-stub.ts";
+import { perRequest } from "./per-request.ts";
+import { isCloudflareWorker } from "./sockets/runtime.ts";
 import { TypedStore } from "./typed-store.ts";
 import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import type { EntryVersions } from "./keys/versions.ts";
-import { type Change, watch, type WatchSelection } from "./watch/watch.ts";
+import {
+  type Change,
+  startOfWait,
+  watch,
+  type WatchPort,
+  type WatchSelection,
+} from "./watch/watch.ts";
 import { WatchStarts, type OnlyShard } from "./watch/watch-start.ts";
 import type { RequestChannel, RequestPort, Requests } from "./requests/port.ts";
 
@@ -178,7 +187,19 @@ export function connect(
   endpoints: string | readonly string[],
   options: ConnectOptions = {},
 ): Client {
-  return new Client(endpoints, options);
+  if (!isCloudflareWorker()) return new Client(endpoints, options);
+  const own = optionsAtCall(options);
+  let earlier: Client | null = null;
+  return perRequest(() => {
+    const client = new Client(endpoints, own, earlier === null ? null : { earlier });
+    earlier ??= client;
+    return client;
+  });
+}
+
+/** A client with the same endpoints and options, whose knowledge of the nodes a new client shares. */
+interface EarlierClient {
+  readonly earlier: Client;
 }
 
 /** The client of a keyspace, and the way to one of its shards. */
@@ -224,15 +245,18 @@ export class Client {
   constructor(
     endpoints: string | readonly string[],
     options: ConnectOptions,
-    local: DirectPort | Connections<Client> | OneShard | null = null,
+    local: DirectPort | Connections<Client> | OneShard | EarlierClient | null = null,
   ) {
     const closing = this.#closing.signal;
     const part = local !== null && "whole" in local ? local : null;
-    const from = local !== null && "whole" in local ? local.whole.#connections : local;
+    const isLater = local !== null && "earlier" in local;
+    const earlier = isLater ? local.earlier.#connections : undefined;
+    const way = isLater ? null : local;
+    const from = way !== null && "whole" in way ? way.whole.#connections : way;
     const isShared = from instanceof Connections;
     const connections = isShared
       ? from
-      : new Connections<Client>(endpoints, options, { local: from, closing });
+      : new Connections<Client>(endpoints, options, { local: from, closing, earlier });
     const { warn, timeoutMs, sharesRequests } = connections;
     this.#connections = connections;
     this.#keyspace = options.keyspace ?? nameOfDefault;
@@ -267,12 +291,17 @@ export class Client {
     const keysPort: KeyCallsPort = {
       ...{ ...port, hasIdempotencyKeys: connections.idempotencyKeys, timeoutMs, sharesRequests },
       ask: (call) => this.#requests.ask(call),
+      startWait: (key) => startOfWait(this.#watchPort, key),
     };
     this.#keys = new KeyCalls(keysPort, part === null ? undefined : part.whole.#keys);
     this.series = part?.whole.series ?? new Series(port);
     this.#objects = fetchedObjects(this, warn);
     const isDefault = this.#keyspace === nameOfDefault;
     this.cluster = new ClusterAdmin(() => (isDefault ? this : this.keyspace(nameOfDefault)), warn);
+  }
+
+  get #watchPort(): WatchPort {
+    return { requests: this.#requests, starts: this.#watchStarts, onlyShard: this.#onlyShard };
   }
 
   #newWatchStarts(): WatchStarts {
@@ -481,7 +510,7 @@ export class Client {
     checkOptions("watch", options, this.#warn);
     const { signal } = options;
     return watch(
-      { requests: this.#requests, starts: this.#watchStarts, onlyShard: this.#onlyShard },
+      this.#watchPort,
       optionsAtCall(selection),
       signal ? [this.#signal, signal] : [this.#signal],
     );

@@ -12,7 +12,7 @@ import { isDotKey } from "./dot-keys.ts";
 import { KeyedWrites } from "./keyed-writes.ts";
 import { pagesOf, type Page, type PageOptions } from "./listing.ts";
 import { partsOfKey, partsOfTxn } from "./part-names.ts";
-import { readKey } from "./read-key.ts";
+import { readKey, type WaitStart } from "./read-key.ts";
 import { claimsOf, transactionSender, type TransactionPort } from "./send-transaction.ts";
 import {
   isPlainKey,
@@ -53,7 +53,8 @@ import type { RequestPort } from "../requests/port.ts";
 /** The maximum number of keys that `getMany` reads at the same time, for each shard. They fit into one request. */
 const keysAtOnceMax = 128;
 
-export type KeyCallsPort = RequestPort & Omit<TogetherPort, "read">;
+export type KeyCallsPort = RequestPort &
+  Omit<TogetherPort, "read"> & { readonly startWait: (key: string) => WaitStart };
 
 type ReadOptions = GetOptions & Partial<WaitOptions>;
 
@@ -142,7 +143,8 @@ export class KeyCalls {
       throw badArgument(`\`wait\` cannot be combined with \`revision\`; ${advice}`, "wait");
     }
     if (!isDotKey(key)) {
-      return this.#together.get(key, options) ?? readKey(this.#port.read, key, options);
+      const start = wait !== undefined && after === undefined ? this.#port.startWait(key) : null;
+      return this.#together.get(key, options) ?? readKey(this.#port.read, key, options, start);
     }
     if (wait !== undefined) {
       throw badArgument("`get` cannot wait for the keys `.` and `..`; use `watch`", "key");

@@ -18,16 +18,26 @@ import type { RequestPort } from "../requests/port.ts";
 
 type Read = RequestPort["read"];
 
+/** The start of a wait without `after`. It lies before the later writes of the client (`watch/watch-start.ts`). */
+export interface WaitStart {
+  connected(): {
+    readonly marks: readonly number[];
+    readonly failure: { readonly error: unknown } | null;
+  };
+  end(): void;
+}
+
 /** Resolves to undefined if the key does not exist, and to null if a wait has ended without a change. */
 export async function readKey(
   read: Read,
   key: string,
   options: GetOptions & Partial<WaitOptions>,
+  start: WaitStart | null = null,
 ): Promise<Entry | undefined | null> {
   const { wait } = options;
   const reply = await (wait === undefined
     ? replyFor(read, key, options)
-    : changeOf(read, key, options as WaitOptions));
+    : changeOf(read, { key, start }, options as WaitOptions).finally(() => start?.end()));
   if (reply === undefined) return null;
   if (reply.status === 404) return undefined;
   const revision = revisionOf(reply);
@@ -41,15 +51,24 @@ const replyFor = (read: Read, key: string, options: GetOptions): Promise<Reply> 
   read({ path: keyPath(key) + queryText(readParameters(options)), also: [404] }, options);
 
 /** Resolves to an answer with status 200 or 404, or to undefined if the wait has ended without a change. */
-async function changeOf(read: Read, key: string, options: WaitOptions): Promise<Reply | undefined> {
+async function changeOf(
+  read: Read,
+  { key, start }: { readonly key: string; readonly start: WaitStart | null },
+  options: WaitOptions,
+): Promise<Reply | undefined> {
   let after = options.after?.toString();
   const pin = ClusterPin.ofRevision(options.after);
   const ask = async (part: WaitPart): Promise<Reply | undefined> => {
     const path = keyPath(key) + queryText({ ...recencyParameters(options), after });
     const reply = await read({ path, also: [404, 304], ...part, pin, isWaiting: true }, options);
+    if (reply.status !== 304) return reply;
+    const started = after === undefined ? start?.connected() : undefined;
+    if (started?.failure) throw started.failure.error;
     // A change between two requests must end the wait too.
     after = headerOf(reply, "x-kv-revision") ?? after;
-    return reply.status === 304 ? undefined : reply;
+    const [mark = Infinity] = started?.marks ?? [];
+    if (mark < Number(after)) after = String(mark);
+    return undefined;
   };
   try {
     // Without a revision, a change would be missed while a node is frozen. So the first request only fetches one.

@@ -23,6 +23,7 @@ import { observed } from "../requests/observer.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import type { ConnectOptions } from "../requests/options.ts";
 import type { RequestChannel } from "../requests/port.ts";
+import { rejectingRedirects } from "../requests/redirects.ts";
 import { RequestLoop, type RequestLoopOptions } from "../requests/request-loop.ts";
 import type { Fetch, FetchInit } from "../requests/request-parts.ts";
 import { TokenSource } from "../requests/token.ts";
@@ -42,6 +43,8 @@ export interface ConnectionsOptions {
   readonly local: DirectPort | null;
   /** Aborts when the client that `connect` has returned is closed. */
   readonly closing: AbortSignal;
+  /** Connections with the same addresses and options. The new ones share their knowledge of the nodes, and nothing that waits. */
+  readonly earlier?: Connections<unknown> | undefined;
 }
 
 export class Connections<C> {
@@ -63,12 +66,13 @@ export class Connections<C> {
   constructor(
     addresses: string | readonly string[],
     options: ConnectOptions,
-    { local, closing }: ConnectionsOptions,
+    { local, closing, earlier }: ConnectionsOptions,
   ) {
-    const warn = options.warn ?? ((message) => console.warn(message));
+    const warn = earlier?.warn ?? options.warn ?? ((message) => console.warn(message));
     checkOptions("connect", options, warn);
     if (options.keyspace !== undefined) checkKeyspaceName(options.keyspace);
-    const { onRequest, fetch: own = fetchOfRuntime } = options;
+    const { onRequest, fetch: given = fetchOfRuntime } = options;
+    const own = rejectingRedirects(given);
     const observer = onRequest === undefined ? null : { onRequest, warn };
     const send: Fetch = observer === null ? own : observed(own, observer);
     const hasOwnFetch = options.fetch !== undefined && local === null;
@@ -78,7 +82,10 @@ export class Connections<C> {
       // A browser's `fetch` throws if it is called as a method of another object than the window.
       fetch: (url: string, init: FetchInit) => send(url, init),
       direct: local ?? (hasOwnFetch ? null : DirectRequests.open(observer, signal)),
-      endpoints: new Endpoints(addresses, { nowMs: () => performance.now(), warn }),
+      endpoints:
+        earlier !== undefined
+          ? earlier.#endpoints
+          : new Endpoints(addresses, { nowMs: () => performance.now(), warn }),
       token: new TokenSource(options.token ?? null),
       signal,
     };
@@ -93,7 +100,10 @@ export class Connections<C> {
     this.#ways = {
       ...{ ...connection, isInProcess: this.isInProcess },
       eachNodeOnce: this.eachNodeOnce,
-      discovery: options.discover === false ? null : new Discovery(connection),
+      discovery:
+        options.discover === false
+          ? null
+          : new Discovery(connection, earlier === undefined ? null : earlier.#ways.discovery),
       timeoutMs: this.timeoutMs,
       longReadTimeoutMs: Math.max(
         this.timeoutMs,

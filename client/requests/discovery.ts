@@ -27,22 +27,24 @@ export class Discovery {
   readonly #options: DiscoveryOptions;
   /** The status requests that have no answer yet, by address. */
   readonly #asking = new Map<string, Promise<void>>();
-  #lookedMs = -Infinity;
   #hurriedMs = -Infinity;
-  #refreshedMs = -Infinity;
+  readonly #times: { lookedMs: number; refreshedMs: number };
 
-  constructor(options: DiscoveryOptions) {
+  /** `earlier` has the same endpoints. What it has just asked for is not asked for again. */
+  constructor(options: DiscoveryOptions, earlier: Discovery | null = null) {
     this.#options = options;
+    this.#times =
+      earlier === null ? { lookedMs: -Infinity, refreshedMs: -Infinity } : earlier.#times;
   }
 
   /** Called after every answer. */
   refresh(): void {
     const nowMs = performance.now();
-    if (nowMs - this.#lookedMs < lookMs) return;
+    if (nowMs - this.#times.lookedMs < lookMs) return;
     const { endpoints } = this.#options;
     // A program that makes one call should not have to wait for silent addresses when it ends.
-    const isFirst = this.#lookedMs === -Infinity;
-    this.#lookedMs = nowMs;
+    const isFirst = this.#times.lookedMs === -Infinity;
+    this.#times.lookedMs = nowMs;
     if (!isFirst) this.#askAll(endpoints.doubtful(false));
     this.#refreshMembers(nowMs, refreshMs);
   }
@@ -70,8 +72,8 @@ export class Discovery {
   }
 
   #refreshMembers(nowMs: number, everyMs: number): void {
-    if (nowMs - this.#refreshedMs < everyMs) return;
-    this.#refreshedMs = nowMs;
+    if (nowMs - this.#times.refreshedMs < everyMs) return;
+    this.#times.refreshedMs = nowMs;
     this.#askAll(this.#options.endpoints.candidates().slice(0, 1));
   }
 

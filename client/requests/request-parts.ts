@@ -47,7 +47,8 @@ export function requestInit(
     method,
     headers,
     signal,
-    redirect: "error",
+    // `redirects.ts` rejects the response.
+    redirect: "manual",
     cache: "no-store",
     credentials: "omit",
     ...(body === undefined ? {} : { body: body as BodyInit }),

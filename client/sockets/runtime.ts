@@ -54,10 +54,13 @@ const dispatcherSymbols = ["undici.globalDispatcher.1", "undici.globalDispatcher
   Symbol.for(name),
 );
 
+export const isCloudflareWorker = (): boolean =>
+  runtime.navigator?.userAgent === "Cloudflare-Workers";
+
 /** Null in browsers, and in Node.js before 20.16 and 22.3. */
 export function netOfRuntime(): Net | null {
   // A Cloudflare Worker must not use a connection for two requests that it serves.
-  if (runtime.navigator?.userAgent === "Cloudflare-Workers") return null;
+  if (isCloudflareWorker()) return null;
   return (runtime.process?.getBuiltinModule?.("node:net") as Net | undefined) ?? null;
 }
 

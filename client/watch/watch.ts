@@ -195,6 +195,12 @@ async function* changesOf(
   }
 }
 
+/** Fixes the start of a read that waits for the next change of a key, as that of a watch. */
+export function startOfWait(port: WatchPort, key: string): WatchStart {
+  const place = new WatchPlaces(undefined);
+  return port.starts.add(pending(port, { selection: { key }, place, signals: [] }));
+}
+
 function pending(port: WatchPort, watched: Watch): PendingWatch {
   const { selection, signals } = watched;
   const shardOfKeys: OnlyShard = (layout) =>

@@ -127,4 +127,21 @@ scenario("if the start cannot be read, the write goes on and the watch fails", a
   assert.is((await kvErrorOf(changes.next())).code, "internal");
 });
 
+scenario(
+  "a get that waits without `after` sees a write that overtakes its request",
+  async (scope) => {
+    for (const keyspace of ["default", "shop"]) {
+      const written = Promise.withResolvers<void>();
+      const kv = connected(scope, keyspace, async (url, init) => {
+        if (url.includes("wait=")) await written.promise;
+        return fetch(url, init);
+      });
+      const [, changed] = [kv.put("g/1", "before"), kv.get("g/1", { wait: settleMs })];
+      await kv.put("g/1", "after");
+      written.resolve();
+      assert.is((await changed)?.text(), "after");
+    }
+  },
+);
+
 test.run();

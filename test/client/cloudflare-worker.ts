@@ -1,0 +1,28 @@
+/** A Worker with one client for all requests. Each request makes calls of every kind that can wait for another call. */
+
+import { connect, json, type Client } from "../../client/client.ts";
+import { object } from "../../client/objects/object.ts";
+
+const counter = object("counter", { value: 0 }, { add: (self) => ++self.state.value });
+
+/** Call it outside of all requests. The returned function serves a request, and resolves to what its calls have read. */
+export function workerOf(endpoint: string): (id: string) => Promise<unknown[]> {
+  const kv: Client = connect(endpoint, { token: async () => "any" });
+  const names = kv.keyspace("shop").typed(json<string>(), "name/");
+  const [mail, visits, { series }] = [kv.jobs("mail"), kv.object(counter, "visits"), kv];
+  return async (id) => {
+    const changes = kv.watch({ key: `own/${id}` });
+    await Promise.all([kv.get("shared"), kv.put("shared", id), kv.incr("count")]);
+    const [, , own] = await Promise.all([
+      kv.put(`own/${id}`, "1"),
+      kv.incr(`own/${id}`),
+      kv.get(`own/${id}`),
+    ]);
+    const { value: change } = await changes.next();
+    await changes.return();
+    await Promise.all([names.put("shared", id), names.put(id, id), mail.add(id), visits.add()]);
+    series.count("requests");
+    await series.flush();
+    return [own?.text(), change?.text(), (await names.get(id))?.value];
+  };
+}
