@@ -174,6 +174,10 @@ const soak: Record<string, Program> = {
     summary: "a full history of 1 GB: reads at its oldest revision, watches, memory and kill -9",
     command: ["node", "test/soak/history.ts"],
   },
+  "later-keys": {
+    summary: "kv list, count and export at an old revision, with 700,000 later keys",
+    command: ["node", "test/soak/later-keys.ts"],
+  },
   "many-keys": {
     summary: "5 million keys that expire, with idempotency keys: memory, kill -9, and mass expiry",
     command: ["node", "test/soak/many-keys.ts"],

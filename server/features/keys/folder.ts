@@ -7,6 +7,7 @@ import * as v from "valibot";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { revisedFields } from "../../api/operations/listing-fields.ts";
+import type { Arrived } from "../../api/operations/operation.ts";
 import {
   readOptionsIn,
   recencyHeaders,
@@ -69,17 +70,18 @@ export const keysBelow = operation({
   },
   errors: beyondHistory,
   mayStream: true,
-  run: ({ store }, values) => namesBelow(store, values, ""),
-  overShards: (shards, values, call) => namesBelow(mergedRows(shards, call), values, ""),
+  run: ({ store }, values, { requester }) => namesBelow(store, values, { base: "", requester }),
+  overShards: (shards, values, call) =>
+    namesBelow(mergedRows(shards, call), values, { base: "", requester: call.requester }),
 });
 
 /** Streams the keys without `base`, with which they all begin. If a later page fails, the answer ends without its `]`. */
 export async function namesBelow(
   store: RowSource,
   values: RecencyValues & { readonly folder: string },
-  base: string,
+  { base, requester }: Pick<Arrived, "requester"> & { readonly base: string },
 ): Promise<Response | Failure> {
-  const options = readOptionsIn(values);
+  const options = { ...readOptionsIn(values), signal: requester.disconnectSignal() };
   const pageAfter = (after: string | null) =>
     store.list({ ...options, prefix: values.folder, after, limit: pageKeysMax, keysOnly: true });
   const first = await pageAfter(null);

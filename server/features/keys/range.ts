@@ -1,10 +1,11 @@
 /**
  * `/v1/kv`: many rows, selected by `prefix`, `start` and `end`.
  *
- *     GET                                    a page of rows as JSON, with a `cursor` if there are more
+ *     GET                                    a page of rows as JSON, with a `cursor` if there may be more
  *     GET, Accept: application/x-ndjson      all rows as a stream, one in a line
  *     GET ?revision=N                        the rows as they were at that revision
  *     GET ?count                             only their number
+ *     GET ?count&partial                     the number of some of them, with a `cursor` if there may be more
  *     DELETE                                 deletes them, in one log entry
  */
 
@@ -22,7 +23,7 @@ import {
 } from "../../api/operations/listing-fields.ts";
 import type { Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import { readOptionsIn, recencyHeaders } from "../../api/operations/read-fields.ts";
-import { cursorAfter } from "../../api/query.ts";
+import { cursorAfter, cursorIf } from "../../api/query.ts";
 import { pageBytesIn } from "../../api/shards/merged-page.ts";
 import { defaultLimits } from "../../limits.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
@@ -36,7 +37,13 @@ import {
   type ValuesOf,
 } from "../../store/field.ts";
 import { keyJson, rowJson } from "../../store/format/json-row.ts";
-import type { ListRowsOptions, ReadMeta, ReadOptions, Revised } from "../../store/options.ts";
+import type {
+  CountOptions,
+  ListRowsOptions,
+  ReadMeta,
+  ReadOptions,
+  Revised,
+} from "../../store/options.ts";
 import type { ListAnswer } from "../../store/store.ts";
 import {
   beyondHistory,
@@ -83,19 +90,28 @@ const listing = namedObject("Listing", {
   ...revisedFields,
 });
 
-const countSchema = namedObject("Count", { count: natural, ...revisedFields });
+const countSchema = namedObject("Count", {
+  count: natural,
+  cursor: optionalField(v.string(), "With `partial`: the count continues here."),
+  ...revisedFields,
+});
 
 const listQuery = {
   ...selectionFields,
   ...keyReadFields,
   ...listingFields,
   count: optionalField(booleanField, "Returns only the number of rows."),
+  partial: optionalField(
+    booleanField,
+    "With `count`: the count may end early with a `cursor`. Repeat the request with it, and add up the numbers.",
+  ),
 };
 
 export const listRange = operation({
   id: "list",
   summary: "Lists rows in the order of their keys' bytes",
   description:
+    "A page may be short or empty, and only a page without a `cursor` is the last one. " +
     "With `Accept: application/x-ndjson`, streams all rows, one in a line. For pages of one instant, give the " +
     "`revision` of the first page with each `cursor`.",
   route: "GET /v1/kv",
@@ -126,23 +142,29 @@ async function rowsAnswer(
   const { limit, keys = false, reverse = false, delimiter } = values;
   const selected = selectionIn(values);
   if (!selected.ok) return selected;
+  const signal = requester.disconnectSignal();
+  const read = { ...selected.selection, ...readOptionsIn(values), signal };
+  if (values.count === true) return count(store, read, values);
+  if (values.partial !== undefined)
+    return badRequest("`partial` has no effect without `count`; remove it", "partial");
   const part = listedPartOf({ ...values, limit: limit ?? listRowsDefault });
   if (!part.ok) return part;
+  const bytesMax = pageBytesIn(head);
   const options: ListRowsOptions = {
-    ...selected.selection,
-    ...readOptionsIn(values),
+    ...read,
     after: part.after,
     limit: part.limit,
     keysOnly: keys,
     reverse,
-    ...definedIn({ delimiter, bytesMax: pageBytesIn(head) }),
-    // A read at a revision may take long, so it ends with its client.
-    ...(values.revision !== undefined && { signal: requester.disconnectSignal() }),
+    ...definedIn({ delimiter, bytesMax }),
   };
-  if (values.count === true) return count(store, options, definedIn(values));
   // A stream has no default limit: the client reads as many rows as it wants.
   if (accepts(head, "application/x-ndjson")) return rowLines(store, options, limit ?? Infinity);
-  return list(store, options);
+  // Only a node that merges the pages of shards limits their bytes.
+  return list(store, {
+    ...options,
+    earlyEnd: bytesMax === undefined ? "anywhere" : "outside-groups",
+  });
 }
 
 /** The operation as a command sends it, with `count`. */
@@ -164,16 +186,18 @@ async function list(store: RowSource, options: ListRowsOptions): Promise<HttpAns
 
 async function count(
   store: RowSource,
-  options: ListRowsOptions,
-  given: object,
+  options: CountOptions,
+  values: ValuesOf<typeof listQuery>,
 ): Promise<HttpAnswer | Failure> {
+  const { partial: isPartial = false, cursor: from } = values;
+  const given = definedIn({ ...values, cursor: isPartial ? undefined : from });
   const odd = Object.keys(listingFields).find((name) => name in given);
   if (odd !== undefined)
     return badRequest(`\`${odd}\` has no effect with \`count\`; remove it`, odd);
-  const answer = await store.count(options);
+  const answer = await store.count({ ...options, isPartial, ...definedIn({ from }) });
   if (!answer.ok) return answer;
-  const { revision, revisions } = answer;
-  const body = JSON.stringify({ count: answer.count, revision, revisions });
+  const { next = null, revision, revisions } = answer;
+  const body = JSON.stringify({ count: answer.count, ...cursorIf(next), revision, revisions });
   return { status: 200, headers: listingHeaders(answer, options), body };
 }
 

@@ -106,7 +106,7 @@ const inBase = (
 
 const namesIn = (base: string): typeof keysBelow => ({
   ...keysBelow,
-  run: ({ store }, values) => namesBelow(store, values, base),
+  run: ({ store }, values, { requester }) => namesBelow(store, values, { base, requester }),
 });
 
 const keysInBase: HttpOperation = {
@@ -115,7 +115,10 @@ const keysInBase: HttpOperation = {
     const input = targetValues(keysBelow, keyTargetOf(call.target));
     if (!input.ok) return input;
     const values = input.values as Parameters<typeof namesBelow>[1];
-    return namesBelow(mergedRows(shards, call), values, base as string);
+    return namesBelow(mergedRows(shards, call), values, {
+      base: base as string,
+      requester: call.requester,
+    });
   },
 };
 
