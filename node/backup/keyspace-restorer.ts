@@ -24,7 +24,6 @@ import {
   intactShard,
   replacedShard,
   restoreConflict,
-  nothingToRestore,
   withRestoredShard,
   type ReplacedShard,
   type ShardSeed,
@@ -32,11 +31,18 @@ import {
 import { silentVoters, type ShardSurvey } from "../../server/features/keyspaces/shard-survey.ts";
 import { must } from "../../server/raft/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
+import type { NodeId } from "../../server/raft/entry.ts";
 import { bringIntoForce } from "../../server/replica/requests/node-calls.ts";
 import type { FormedNode } from "../../server/replica/requests/status.ts";
 import { memberOfShard } from "../../server/replica/shards/steering.ts";
 import { layoutOf } from "../../server/state/catalog/catalog-table.ts";
-import { isSettled, recordOn, type Catalog } from "../../server/state/catalog/catalog.ts";
+import {
+  hasLostMajority,
+  isSettled,
+  recordOn,
+  type Catalog,
+  type Shard,
+} from "../../server/state/catalog/catalog.ts";
 import { subjectOfShard } from "../../server/state/catalog/shard-words.ts";
 import type { RestoredShard, RestoreRequest, UploadPiece } from "../../server/store/backup.ts";
 import {
@@ -96,6 +102,8 @@ const sliceMs = 5;
 /** The answer waits at most this long for the other replicas. */
 const growthMs = 10_000;
 const pollMs = 50;
+/** A restore waits at most this long for the leader of a lost shard to step down. */
+const stepDownMs = 5_000;
 /** Time between two attempts to settle a seed. */
 const settleMs = 500;
 
@@ -230,6 +238,7 @@ export class KeyspaceRestorer {
     const { shards } = this.#options;
     const newest = await shards.catalog.newest();
     if (!newest.ok) return newest;
+    await this.#untilLeaderless(asked);
     const survey = await shards.keyspaces.survey();
     const found = this.#replacedIn(survey.catalog, asked, survey);
     if (!found.ok) return found;
@@ -242,12 +251,29 @@ export class KeyspaceRestorer {
     );
   }
 
+  /** A leader notices only after some seconds that its majority is gone. */
+  async #untilLeaderless({ name, shard: number }: RestoreRequest): Promise<void> {
+    const { clock, shards } = this.#options;
+    const shard = shards.catalog.table.find(name)?.shards[number];
+    if (shard === undefined || !hasLostMajority(shard)) return;
+    const endMs = clock.monotonicMs() + stepDownMs;
+    while (this.#leaderOf(shard) !== null && clock.monotonicMs() < endMs)
+      await delay(clock, pollMs);
+  }
+
+  /** The leader that the replica of this node knows, if the catalog names that replica. */
+  #leaderOf(shard: Shard): NodeId | null {
+    const { directory, shards } = this.#options;
+    if (recordOn(shard, directory.identity.nodeId) === undefined) return null;
+    return shards.replicas.at(shard.group)?.node?.leadership.leaderId ?? null;
+  }
+
   #replacedIn(
     catalog: Catalog,
     asked: RestoreRequest,
     survey: ShardSurvey,
   ): Result<{ readonly old: ReplacedShard }> {
-    const { directory, shards } = this.#options;
+    const { shards } = this.#options;
     const found = replacedShard(catalog, asked, {
       clusterId: this.#clusterId,
       silentIn: (shard) => silentVoters(survey, shard),
@@ -255,13 +281,11 @@ export class KeyspaceRestorer {
     if (!found.ok) return found;
     const running = shards.replicas.running;
     // The voters in the catalog may be old.
-    const { shard } = found.old ?? {};
-    const isRecorded = shard && recordOn(shard, directory.identity.nodeId) !== undefined;
-    const leader = isRecorded && running.get(shard.group)?.node?.leadership.leaderId;
-    if (found.old && typeof leader === "number") {
+    const leader = found.old && this.#leaderOf(found.old.shard);
+    if (found.old && leader !== null) {
       const subject = subjectOfShard(catalog, found.old.shard);
       return intactShard(
-        `${subject} has a leader, node ${leader}, so it is not lost; ${nothingToRestore}`,
+        `${subject} has a leader, node ${leader}, so it is not lost; see kv keyspace show`,
       );
     }
     const others = [...running.keys()].filter((group) => !shards.replicas.provisional.has(group));
