@@ -35,13 +35,13 @@ import { memberWords } from "./status-text.ts";
 const membersKind = (status: number) => ({
   ...plainKind("The current members.", membersJson, status),
   headers: etagHeaders,
-  make({ members, revision, drained }: MemberList): HttpAnswer {
-    const answer = plainJson({ members, revision, drained }, status);
+  make({ members, revision, drained, warning }: MemberList): HttpAnswer {
+    const answer = plainJson({ members, revision, drained, warning }, status);
     return { ...answer, headers: { ...answer.headers, ETag: `"${revision}"` } };
   },
 });
 
-function membersReply({ members, revision, drained = [] }: MemberList): ReplyForms {
+function membersReply({ members, revision, drained = [], warning }: MemberList): ReplyForms {
   const drainOf = (id: NodeId): string[] => (drained.includes(id) ? ["drained"] : []);
   const lines = members.map((member) => {
     const start = member.incarnation === null ? ["not started yet"] : [];
@@ -51,8 +51,14 @@ function membersReply({ members, revision, drained = [] }: MemberList): ReplyFor
     [`${id}`, [role, ...drainOf(id)].join(", "), raft, http].map(renderLine),
   );
   const table = () => ({ header: ["id", "role", "raft", "http"], rows });
-  const remark = `(${counted(members.length, "member", "members")}, revision ${revision})`;
-  const json = { members, revision, ...(drained.length > 0 && { drained }) };
+  const count = `(${counted(members.length, "member", "members")}, revision ${revision})`;
+  const remark = warning === undefined ? count : `${count}\n${renderLine(`warning: ${warning}`)}`;
+  const json = {
+    members,
+    revision,
+    ...(drained.length > 0 && { drained }),
+    ...(warning && { warning }),
+  };
   return reply(lines.join("\n"), json, { table, remark });
 }
 

@@ -127,14 +127,11 @@ scenario("a restore waits until a removed node has stopped serving", async (scop
     (await type(server, "member remove 3")).includes(only),
   );
   const removed = await until("node 3 is removed", settleMs, async () => {
-    const answer = await server.store.changeMembers({
-      kind: "remove",
-      id: nodeId(3),
-      isForced: true,
-    });
-    return answer.ok && answer;
+    const headers = { "If-Match": "*" };
+    const answer = await scene.ask(1, "DELETE /v1/members/3?force", { headers });
+    return answer.status === 200 && answer.json();
   });
-  assert.match(removed.warning ?? "", `${only}; stop node 3 if it still runs, and keep`);
+  assert.match(String(removed["warning"]), `${only}; stop node 3 if it still runs, and keep`);
   await untilLost(server);
   const ask = async () => {
     const body = JSON.stringify({ upload: "u", force: true, dryRun: true });
