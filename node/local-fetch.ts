@@ -14,6 +14,7 @@ import type { Exchange } from "../client/requests/exchange.ts";
 import type { PlainRequest } from "../client/sockets/request.ts";
 import { silenceOf, type Silence } from "../client/sockets/silence.ts";
 import type { HttpAnswer, Requester } from "../server/api/http/answer.ts";
+import { wholeBody } from "../server/api/http/pieces.ts";
 import type { DirectHandler, HttpApp } from "../server/app/app.ts";
 import { withTurns } from "./event-loop-turns.ts";
 
@@ -113,7 +114,7 @@ class LocalExchange implements Exchange {
 const replyOf = ({ status, headers, body }: HttpAnswer): Reply => ({
   status,
   headers: new Headers(headers),
-  bytes: bytesOfBody(body),
+  bytes: bytesOfBody(wholeBody(body)),
 });
 
 const encoder = new TextEncoder();

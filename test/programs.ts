@@ -186,6 +186,10 @@ const soak: Record<string, Program> = {
     summary: "a Deno program loses no write while leaders are killed and nodes are restarted",
     command: ["node", "test/soak/deno-kv.ts"],
   },
+  readers: {
+    summary: "400 clients send every kind of large read, and read or stall; fails above 600 MB",
+    command: ["node", "test/soak/readers/readers.ts"],
+  },
   overload: {
     summary: "more requests than three nodes can answer: what is done, and what is rejected",
     command: ["bun", "test/bench/overload.ts"],

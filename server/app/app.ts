@@ -61,9 +61,12 @@ export function createApp(options: HttpOptions): HttpApp {
       const body = given.body ?? new Uint8Array(await head.arrayBuffer());
       const call = { head, target, body, requester: given.requester ?? unknownRequester };
       const answer = await dispatcher.answer(routes.resourceOf(target), call);
-      return answer instanceof Response ? answer : responseOf(answer);
+      const response = answer instanceof Response ? answer : responseOf(answer, options.responses);
+      // Hono drops the body of the answer to a HEAD, and its source would keep its memory.
+      if (head.method === "HEAD") await response.body?.cancel();
+      return response;
     } catch (error) {
-      return responseOf(bugAnswer({ head, target }, error, options));
+      return responseOf(bugAnswer({ head, target }, error, options), options.responses);
     }
   });
 }

@@ -2,13 +2,14 @@
 
 import { Buffer } from "node:buffer";
 import type { HttpAnswer } from "../api/http/answer.ts";
+import { wholeBody } from "../api/http/pieces.ts";
 import { answerAdmitted } from "../api/operations/dispatcher.ts";
 import type { Reach } from "../api/operations/operation.ts";
 import type { NodeAnswer, SendOptions, SentRequest } from "../store/command-store.ts";
 import type { Failure, Result } from "../store/failure.ts";
 import { routes } from "./app.ts";
 
-const bytesOf = (body: HttpAnswer["body"] | undefined): Uint8Array =>
+const bytesOf = (body: string | Uint8Array | null | undefined): Uint8Array =>
   body instanceof Uint8Array ? body : Buffer.from(body ?? "");
 
 const failureField =
@@ -34,5 +35,5 @@ export async function sendLocally(
   const { status, failure, row } = answer;
   if (failure !== undefined && !also.includes(status)) return onlyFailure(failure);
   const headers = new Headers(answer.headers);
-  return { ok: true, status, headers, bytes: bytesOf(answer.body), ...(row && { row }) };
+  return { ok: true, status, headers, bytes: bytesOf(wholeBody(answer.body)), ...(row && { row }) };
 }

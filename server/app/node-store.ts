@@ -432,13 +432,8 @@ export class NodeStore implements Store, DenoBase {
     return this.#standbyFailure ?? this.refresh();
   }
 
-  lookUpNow(query: Query): QueryAnswer {
-    const node = this.#formed?.node;
-    return node === undefined ? this.#noLeader() : this.#lookUp(node, query, newest);
-  }
-
   async readNow<T>(read: (look: AnswerOfQuery) => T): Promise<T | Failure> {
-    const lookUp = (query: Query): QueryAnswer => this.lookUpNow(query);
+    const lookUp = (query: Query): QueryAnswer => this.#lookUpNow(query);
     return this.responses.read((meter) => read((query) => lookUpMetered(meter, query, lookUp)));
   }
 
@@ -499,7 +494,7 @@ export class NodeStore implements Store, DenoBase {
   /** Waits until the result has room, and holds that room until the transaction is applied. */
   async #writeWithRoom(command: TransactionCommand, options: WriteOptions): Promise<ExecutedWrite> {
     const estimate = (meter: ReadMeter): number => {
-      estimateResult(meter, command, (query) => this.lookUpNow(query));
+      estimateResult(meter, command, (query) => this.#lookUpNow(query));
       return meter.bytes;
     };
     const reading = this.responses.read(estimate, waitOf(command));
@@ -639,6 +634,11 @@ export class NodeStore implements Store, DenoBase {
   ): QueryAnswer | Promise<QueryAnswer> {
     const lookUp = (limited: Query): QueryAnswer => this.#lookUp(node, limited, meta);
     return this.responses.read((meter) => lookUpMetered(meter, query, lookUp), wait);
+  }
+
+  #lookUpNow(query: Query): QueryAnswer {
+    const node = this.#formed?.node;
+    return node === undefined ? this.#noLeader() : this.#lookUp(node, query, newest);
   }
 
   #lookUp(node: Node, query: Query, meta: ReadMeta): QueryAnswer {

@@ -299,7 +299,11 @@ export class RowsClient implements DenoBase {
     return this.failure;
   }
 
-  lookUpNow(query: Query): Result<{ readonly answer: QueryResult }> {
+  async readNow<T>(read: (look: (query: Query) => Result<{ answer: QueryResult }>) => T) {
+    return read((query) => this.#lookUpNow(query));
+  }
+
+  #lookUpNow(query: Query): Result<{ readonly answer: QueryResult }> {
     if (query.type === "get") {
       return { ok: true, answer: { type: "get", row: this.#reader.get(query.key) } };
     }

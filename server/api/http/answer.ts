@@ -7,6 +7,8 @@ import type { Row } from "../../state/commands/row.ts";
 import type { Failure } from "../../store/failure.ts";
 import { pathOf } from "../../store/format/key-path.ts";
 import { plainTargetOf } from "../../store/format/keyspace-path.ts";
+import type { ResponseBudget } from "../../store/response-budget.ts";
+import { BodyPieces } from "./pieces.ts";
 
 /** The part of a request that a route reads. A standard `Request` has this form too. */
 export interface RequestHead {
@@ -47,11 +49,19 @@ export function isWrite(method: string, target: string): boolean {
 export interface HttpAnswer {
   readonly status: number;
   readonly headers: Record<string, string>;
-  readonly body: string | Uint8Array | null;
+  readonly body: string | Uint8Array | BodyPieces | null;
   /** The failure or the deleted row as the store has reported it. It is not sent: the prompt of the node prints it. */
   readonly failure?: Failure;
   readonly row?: Row;
 }
+
+/** An answer whose body is encoded. */
+export interface WholeAnswer extends HttpAnswer {
+  readonly body: string | Uint8Array | null;
+}
+
+export const isEncoded = (answer: HttpAnswer): answer is WholeAnswer =>
+  !(answer.body instanceof BodyPieces);
 
 /** Keeps browsers from guessing the type of an answer, and pages of other sites from embedding it. */
 export const guardedHeaders = (contentType: string, cacheControl = "no-store") => ({
@@ -64,6 +74,10 @@ export const guardedHeaders = (contentType: string, cacheControl = "no-store") =
 /** Headers of an answer that arrives over time. Proxies such as nginx would otherwise collect it in a buffer. */
 export const unbuffered = { "Cache-Control": "no-store", "X-Accel-Buffering": "no" } as const;
 
-export function responseOf({ status, headers, body }: HttpAnswer): Response {
-  return new Response(body as BodyInit | null, { status, headers });
+export function responseOf(
+  { status, headers, body }: HttpAnswer,
+  responses: ResponseBudget,
+): Response {
+  const sent = body instanceof BodyPieces ? body.stream(responses) : (body as BodyInit | null);
+  return new Response(sent, { status, headers });
 }

@@ -1,7 +1,7 @@
 /** Encodes answers as HTTP/1.1 (RFC 9112 §4, §7.1). */
 
 import { Buffer } from "node:buffer";
-import type { HttpAnswer } from "./answer.ts";
+import type { WholeAnswer } from "./answer.ts";
 import { reasonPhrase } from "./reason-phrase.ts";
 
 export interface AnswerForm {
@@ -45,7 +45,7 @@ function closing({ date, closes, keepsAlive }: AnswerForm): string {
 }
 
 /** Encodes an answer with its body in one piece, so that one write sends it. */
-export function encodeAnswer({ status, headers, body }: HttpAnswer, form: AnswerForm): Uint8Array {
+export function encodeAnswer({ status, headers, body }: WholeAnswer, form: AnswerForm): Uint8Array {
   let head = statusLine(status);
   for (const name in headers) {
     const value = headers[name] ?? "";

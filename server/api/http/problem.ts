@@ -3,7 +3,7 @@
  * follows from the code, and the title is the standard phrase of the status.
  */
 
-import { type HttpAnswer, responseOf } from "./answer.ts";
+import type { WholeAnswer } from "./answer.ts";
 import { reasonPhrase } from "./reason-phrase.ts";
 import { withoutTokens, httpStatusOf, type Failure } from "../../store/failure.ts";
 
@@ -28,7 +28,7 @@ function outcomeOf(failure: Failure, write: boolean): Failure["outcome"] {
 }
 
 /** The answer for `failure`. It has a `Retry-After`, in whole seconds, with status 429 and 503, and for a conflict that ends by itself. */
-export function problemAnswer(failure: Failure, options: ProblemOptions = {}): HttpAnswer {
+export function problemAnswer(failure: Failure, options: ProblemOptions = {}): WholeAnswer {
   const status = options.status ?? httpStatusOf(failure.code);
   const headers: Record<string, string> = {
     "Content-Type": "application/problem+json",
@@ -66,11 +66,12 @@ export function problemAnswer(failure: Failure, options: ProblemOptions = {}): H
 
 /** The answer for `failure` as a standard `Response`. */
 export function problemResponse(failure: Failure, options: ProblemOptions = {}): Response {
-  return responseOf(problemAnswer(failure, options));
+  const { status, headers, body } = problemAnswer(failure, options);
+  return new Response(body as string, { status, headers });
 }
 
 /** The answer if a path does not support `method`. `OPTIONS` asks which methods it supports. */
-export function methodNotAllowed(method: string, allowed: string): HttpAnswer {
+export function methodNotAllowed(method: string, allowed: string): WholeAnswer {
   if (method === "OPTIONS") return { status: 204, headers: { Allow: allowed }, body: null };
   const detail = `this path does not support ${method}; use ${allowed}`;
   const write = method !== "GET" && method !== "HEAD";

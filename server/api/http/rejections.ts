@@ -1,6 +1,6 @@
 /** Why the HTTP port rejects a request before a route has seen all of it. */
 
-import type { HttpAnswer } from "./answer.ts";
+import type { WholeAnswer } from "./answer.ts";
 import { isOfKeys } from "../../store/format/key-path.ts";
 import { problemAnswer } from "./problem.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
@@ -23,19 +23,19 @@ export function bodyTooLarge(bytesMax: number, target: string): Failure {
 }
 
 /** The method may be unknown, so the answer has an outcome in any case. */
-export const rejectedRequest = (detail: string, status: number): HttpAnswer =>
+export const rejectedRequest = (detail: string, status: number): WholeAnswer =>
   problemAnswer(badRequest(detail), { write: true, status });
 
 /** `status` is not 400 if the request is well-formed, and only uses an option that the server does not support. */
-export const malformedRequest = (detail: string, status = 400): HttpAnswer =>
+export const malformedRequest = (detail: string, status = 400): WholeAnswer =>
   rejectedRequest(status === 400 ? `the request is malformed: ${detail}` : detail, status);
 
-export const lateRequest = (limitMs: number): HttpAnswer =>
+export const lateRequest = (limitMs: number): WholeAnswer =>
   rejectedRequest(
     `the request did not arrive completely within ${limitMs / 1_000} s; send it again`,
     408,
   );
 
 /** The server has no place for a connection, or for a request on a connection of HTTP/2. */
-export const noPlace = (detail: string): HttpAnswer =>
+export const noPlace = (detail: string): WholeAnswer =>
   problemAnswer({ ok: false, code: "overloaded", detail }, { write: true, status: 503 });

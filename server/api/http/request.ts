@@ -20,7 +20,14 @@
 import { Buffer } from "node:buffer";
 import type { Admission, Lane } from "./admission.ts";
 import type { AdmissionLimit } from "./admission-limit.ts";
-import { isWrite, type HttpAnswer, type Requester } from "./answer.ts";
+import {
+  isEncoded,
+  isWrite,
+  responseOf,
+  type HttpAnswer,
+  type Requester,
+  type WholeAnswer,
+} from "./answer.ts";
 import type { BodyReader, BodyStep } from "./body.ts";
 import type { BodyWriter } from "./body-writer.ts";
 import type { Head } from "./head.ts";
@@ -56,7 +63,7 @@ export interface RequestServices {
     head: Head,
     body: Uint8Array | Failure,
     requester: Requester,
-  ): AnyAnswer | Promise<AnyAnswer>;
+  ): HttpAnswer | Response | Promise<HttpAnswer | Response>;
   /** Adds the headers without which a web page could not read the rejection. */
   readable(head: Head, rejection: HttpAnswer): HttpAnswer;
   /** An answer begins. `head` is null if the request was malformed or incomplete. */
@@ -67,7 +74,8 @@ export interface RequestServices {
   failed(error: unknown): void;
 }
 
-export type AnyAnswer = HttpAnswer | Response;
+/** An answer as a channel sends it. */
+export type AnyAnswer = WholeAnswer | Response;
 
 export interface RestingClient {
   /** Ends the rest. */
@@ -311,7 +319,7 @@ export class HttpRequest implements Requester, RestingClient {
 
   // ------------------------------------------------------------------ answering
 
-  #answerLate(answer: AnyAnswer): void {
+  #answerLate(answer: HttpAnswer | Response): void {
     try {
       this.#answer(answer);
     } catch (error) {
@@ -319,7 +327,9 @@ export class HttpRequest implements Requester, RestingClient {
     }
   }
 
-  #answer(answer: AnyAnswer): void {
+  #answer(given: HttpAnswer | Response): void {
+    const isReady = given instanceof Response || isEncoded(given);
+    const answer = isReady ? given : responseOf(given, this.#services.responses);
     let writer: BodyWriter | null = null;
     try {
       this.#settle(

@@ -3,6 +3,7 @@
 import * as v from "valibot";
 import { documented, namedObject, natural, type Field } from "../../store/field.ts";
 import { guardedHeaders, type HttpAnswer } from "../http/answer.ts";
+import { jsonBody } from "../http/pieces.ts";
 import type { HttpOperation } from "./operation.ts";
 
 export interface AnswerKind<Schema extends Field> {
@@ -21,7 +22,7 @@ export const jsonAnswer = (
 ): HttpAnswer => ({
   status,
   headers: { ...guardedHeaders("application/json"), ...more },
-  body: JSON.stringify(value),
+  body: jsonBody(value),
 });
 
 /** An object with a closed schema has its fields, in their order. An open one has all fields of the result. */

@@ -8,6 +8,7 @@ import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import type { Failure } from "../../store/failure.ts";
 import type { RowSelection } from "../../store/options.ts";
+import type { ResponseBudget } from "../../store/response-budget.ts";
 import type { Arrived, OperationAnswer } from "./operation.ts";
 
 export type ShardConcern =
@@ -30,8 +31,7 @@ export interface AllShards {
   readonly layout: ShardLayout;
   readonly clock: Clock;
   readonly limits: Limits;
-  /** The bytes of all pages that the node is merging. */
-  readonly merging: { bytes: number };
+  readonly responses: ResponseBudget;
   /** Answers `call` as below `/keyspaces/NAME/shards/N`, with the rights of its token. Never rejects. */
   ask(shard: number, call: Arrived): Promise<OperationAnswer>;
 }

@@ -20,6 +20,7 @@ import type { ReadLevel, ReadMeta } from "../../store/options.ts";
 import { revisionHeaderOf } from "../headers.ts";
 import type { HttpAnswer } from "../http/answer.ts";
 import { HeaderFields } from "../http/head.ts";
+import { wholeBody } from "../http/pieces.ts";
 import { jsonAnswer } from "../operations/answer-kinds.ts";
 import type { Arrived, OperationAnswer } from "../operations/operation.ts";
 import type { AllShards } from "../operations/shard-concern.ts";
@@ -89,7 +90,7 @@ export function unfitRead({ keyspace, layout }: AllShards, { target }: Arrived):
 
 async function jsonOf(answer: OperationAnswer): Promise<unknown> {
   if (answer instanceof Response) return answer.json();
-  const { body } = answer;
+  const body = wholeBody(answer.body);
   return JSON.parse(body instanceof Uint8Array ? new TextDecoder().decode(body) : (body ?? ""));
 }
 

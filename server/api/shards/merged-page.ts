@@ -12,6 +12,7 @@
 import { Buffer } from "node:buffer";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import type { Failure, Result } from "../../store/failure.ts";
+import type { ResponseParts } from "../../store/response-budget.ts";
 import type { HttpAnswer, RequestHead } from "../http/answer.ts";
 import { lastOfCursor, listedPartOf } from "../operations/listing-fields.ts";
 import type { Arrived } from "../operations/operation.ts";
@@ -55,9 +56,6 @@ export interface MergedPage<Item> extends MergedMeta {
 
 type ShardPage = { readonly cursor?: string };
 
-/** Maximum bytes of the pages that a node merges at a time. */
-export const mergedPagesBytesMax: number = 128 << 20;
-
 /** Tells a shard how many bytes its page may have. Only nodes send it. */
 const pageBytesHeader = "x-kv-page-bytes";
 
@@ -65,12 +63,6 @@ export function pageBytesIn({ headers }: RequestHead): number | undefined {
   const bytes = Number(headers.get(pageBytesHeader));
   return bytes > 0 ? bytes : undefined;
 }
-
-const tooManyPages: Failure = {
-  ok: false,
-  code: "overloaded",
-  detail: "this node merges too many large lists; try again, or ask another node",
-};
 
 /** Bytes of the name and the value, as a store counts them. */
 function bytesOf({ name, item }: PageEntry<unknown>): number {
@@ -87,7 +79,7 @@ class PageMaker<Json extends ShardPage, Item> {
   /** By shard: the name at which its share has ended. */
   readonly #shareEnds = new Map<number, string>();
   #entries: (PageEntry<Item> & { readonly shard: number; readonly bytes: number })[] = [];
-  #bytes = 0;
+  readonly #collected: ResponseParts;
   /** The page has no entry beyond this name, and the listing has some. */
   #last: string | null = null;
 
@@ -95,6 +87,7 @@ class PageMaker<Json extends ShardPage, Item> {
     this.#shards = shards;
     this.#call = call;
     this.#question = question;
+    this.#collected = shards.responses.collect();
   }
 
   async make(): Promise<Result<MergedPage<Item>>> {
@@ -110,7 +103,7 @@ class PageMaker<Json extends ShardPage, Item> {
       if (failure !== null) return failure;
       return { ok: true, ...mergedMeta(this.#parts), entries: this.#entries, last: this.#last };
     } finally {
-      this.#hold(0);
+      this.#collected.set(0);
     }
   }
 
@@ -136,11 +129,11 @@ class PageMaker<Json extends ShardPage, Item> {
       if (isShareFull) this.#shareEnds.set(shard, end);
       else if (this.#isBeforeLast(end)) this.#last = end;
     }
-    this.#merge(shard, entries);
-    return this.#shards.merging.bytes > mergedPagesBytesMax ? tooManyPages : null;
+    return this.#collected.set(this.#merge(shard, entries));
   }
 
-  #merge(shard: number, entries: readonly PageEntry<Item>[]): void {
+  /** Returns the bytes of the page. */
+  #merge(shard: number, entries: readonly PageEntry<Item>[]): number {
     const sorted = this.#entries
       .filter((entry) => entry.shard !== shard || entry.item === null)
       .concat(entries.map((entry) => ({ ...entry, shard, bytes: bytesOf(entry) })))
@@ -160,12 +153,7 @@ class PageMaker<Json extends ShardPage, Item> {
       bytes += entry.bytes;
     }
     this.#entries = kept;
-    this.#hold(bytes);
-  }
-
-  #hold(bytes: number): void {
-    this.#shards.merging.bytes += bytes - this.#bytes;
-    this.#bytes = bytes;
+    return bytes;
   }
 
   #order(a: string, b: string): number {

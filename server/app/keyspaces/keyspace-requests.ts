@@ -126,7 +126,6 @@ export class KeyspaceRequests {
   readonly #apis = new WeakMap<ServedReplica, ReplicaApi>();
   /** By keyspace. Only the objects of their ports are used. */
   readonly #objectGates = new Map<string, KeyspaceGate>();
-  readonly #merging = { bytes: 0 };
   #shortCount = 0;
   #isStopping = false;
 
@@ -135,6 +134,7 @@ export class KeyspaceRequests {
     this.#options = options;
     this.relay = new Relay({
       ...{ clock, random, network },
+      responses: node.responses,
       onBug: (error) => node.onBug?.(error),
       execute: (request, signal) => this.#execute(request, signal),
     });
@@ -283,8 +283,9 @@ export class KeyspaceRequests {
             isInsufficient: ({ status }) => status === 410,
           });
     };
-    const { clock, limits } = this.#options;
-    return { keyspace: name, layout: layoutOf(found), clock, limits, merging: this.#merging, ask };
+    const { clock, limits, node } = this.#options;
+    const { responses } = node;
+    return { keyspace: name, layout: layoutOf(found), clock, limits, responses, ask };
   }
 
   /** The objects as the client may use them. Null if this node has no methods for the keyspace. */
@@ -338,7 +339,7 @@ export class KeyspaceRequests {
     place: ShardPlace,
     request: ShardRequest,
   ): Promise<OperationAnswer> {
-    const { self, catalog } = this.#options;
+    const { self, catalog, node } = this.#options;
     const { call, path, refuse, isTrusted } = request;
     const { head, requester } = call;
     const { method } = head;
@@ -367,7 +368,13 @@ export class KeyspaceRequests {
         ),
     });
     const result = await routed.finally(() => void (isShort && this.#shortCount--));
-    if (result.kind === "answered") return result.answer;
+    if (result.kind === "answered") {
+      // A stream takes only a window of memory, and the answer to a write must not be dropped.
+      const { body } = result.answer;
+      const mayDrop = body instanceof Uint8Array && !isWrite(method, target);
+      const failure = mayDrop ? node.responses.rejectionOf(body.byteLength) : null;
+      return failure === null ? result.answer : refuse(failure);
+    }
     if (result.kind === "unknown") return refuse(brokenRelay(place));
     const isDeleted = catalog.table.find(path.name) === null;
     return refuse(isDeleted ? unknownKeyspace(path.name) : unservedShard(place));
@@ -385,7 +392,7 @@ export class KeyspaceRequests {
 
   /** Returns null if another node has to execute the request. */
   #execute(request: RelayedRequest, signal: AbortSignal): Promise<RelayedAnswer> | null {
-    const { catalog, clock, gate, replicas } = this.#options;
+    const { catalog, clock, gate, node, replicas } = this.#options;
     const { group, target, isTrusted } = request;
     if (group === 0) return this.#options.executeForNode?.(request) ?? null;
     const found = catalog.table.find(keyspacePathOf(target)?.name ?? "");
@@ -395,7 +402,9 @@ export class KeyspaceRequests {
     if (!isTrusted && !gate.knowsTokens) return null;
     const call = arrivedOf(request, signal, clock.monotonicMs());
     const api = this.#apiOf(replica, placeIn(found, shard.number));
-    return api.answer(routes.resourceOf(target), call, isTrusted).then(relayedAnswerOf);
+    return api
+      .answer(routes.resourceOf(target), call, isTrusted)
+      .then((answer) => relayedAnswerOf(answer, call, node.responses));
   }
 
   #apiOf(replica: ServedReplica, place: ShardPlace): ReplicaApi {

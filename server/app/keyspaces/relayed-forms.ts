@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { HeaderFields } from "../../api/http/head.ts";
+import { BodyPieces } from "../../api/http/pieces.ts";
 import { shardHeader } from "../../api/operations/keyspace-request.ts";
 import type { Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import { nodeId } from "../../raft/entry.ts";
@@ -9,13 +10,17 @@ import type { RelayedAnswer, RelayedRequest, RelayResult } from "../../replica/r
 import type { RelayAttempt } from "../../replica/relay/routing.ts";
 import type { Failure } from "../../store/failure.ts";
 import { plainTargetOf } from "../../store/format/keyspace-path.ts";
+import type { ResponseBudget } from "../../store/response-budget.ts";
 
 /** Has the failure, as JSON, if the first node has not read the body. Some operations ignore the body. */
 const unreadHeader = "x-kv-unread";
 
+/** Says that the first node takes a stream as the answer to any operation. Earlier versions take one only for some. */
+const piecesHeader = "kv-relay-pieces";
+
 /** The first node has checked these against its own hosts and origins, or they concern only its connection. */
 const ofFirstNode =
-  /^(?:host|origin|sec-|cookie|connection|user-agent|accept-encoding|x-kv-unread)/;
+  /^(?:host|origin|sec-|cookie|connection|user-agent|accept-encoding|x-kv-unread|kv-relay-)/;
 
 export function relayedContentOf({
   head,
@@ -23,6 +28,7 @@ export function relayedContentOf({
 }: Arrived): Pick<RelayedRequest, "headers" | "body"> {
   const given = head.headers as Iterable<[string, string]>;
   const headers = [...given].filter(([name]) => !ofFirstNode.test(name));
+  headers.push([piecesHeader, "1"]);
   if (body instanceof Uint8Array) return { headers, body };
   return { headers: [...headers, [unreadHeader, JSON.stringify(body)]], body: new Uint8Array() };
 }
@@ -45,12 +51,20 @@ export function arrivedOf(request: RelayedRequest, signal: AbortSignal, nowMs: n
 /** Marks an answer after which another replica may get the request. Clients do not see it. */
 const unexecutedHeader = "x-kv-unexecuted";
 
-export function relayedAnswerOf(answer: OperationAnswer): RelayedAnswer {
+export function relayedAnswerOf(
+  answer: OperationAnswer,
+  { head }: Arrived,
+  responses: ResponseBudget,
+): RelayedAnswer {
   const { status } = answer;
   if (answer instanceof Response) {
     return { status, headers: Object.fromEntries(answer.headers), body: answer.body };
   }
   const { headers, body, failure } = answer;
+  if (body instanceof BodyPieces) {
+    const isStreamed = body.nextPage !== null || head.headers.has(piecesHeader);
+    return { status, headers, body: isStreamed ? body.stream(responses) : body.whole() };
+  }
   const isUnexecuted = status === 503 && failure !== undefined && failure.outcome !== "unknown";
   return {
     status,

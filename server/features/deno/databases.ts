@@ -35,10 +35,14 @@ import type {
 } from "../../store/deno.ts";
 import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
 import type { WriteOptions } from "../../store/options.ts";
+import { lacksResponseRoom } from "../../store/response-budget.ts";
 import type { WatchAnswer } from "../../store/watching.ts";
 
 import { readMessage } from "./messages.ts";
 import { delay } from "../../delay.ts";
+
+type Ranges = { readonly ranges: readonly (readonly Row[])[] };
+type Look = (query: Query) => Result<{ readonly answer: QueryResult }>;
 
 /** What a node does for the databases. */
 export interface DenoBase {
@@ -51,8 +55,8 @@ export interface DenoBase {
   ): Promise<Result<{ readonly result: { readonly op: string } }>>;
   /** Waits until this node has applied every write that was acknowledged before. Or returns why it has not. */
   becomeNewest(): Promise<Failure | null>;
-  /** Answers from the rows of this node as they are now. */
-  lookUpNow(query: Query): Result<{ readonly answer: QueryResult }>;
+  /** Calls `read` when its response has room. All its queries see one moment. It may be called again. */
+  readNow<T>(read: (look: Look) => T): Promise<T | Failure>;
   /** Reports changes of these keys, even hidden ones. */
   watchKeys(keys: readonly string[], signal: AbortSignal): Promise<WatchAnswer>;
 }
@@ -110,10 +114,7 @@ export class DenoDatabases implements DenoPort {
     }
   }
 
-  async read(
-    database: string,
-    ranges: readonly ReadRange[],
-  ): Promise<Result<{ readonly ranges: readonly (readonly Row[])[] }>> {
+  async read(database: string, ranges: readonly ReadRange[]): Promise<Result<Ranges>> {
     const rows = ranges.reduce((sum, { limit }) => sum + limit, 0);
     if (ranges.length > rangesMax) return tooMany("ranges", ranges.length, rangesMax);
     if (rows > rowsMax) return tooMany("rows", rows, rowsMax);
@@ -127,15 +128,7 @@ export class DenoDatabases implements DenoPort {
     const queries = ranges.map((range) => queryOf(prefix, range));
     return this.#held(async () => {
       const failure = await this.#base.becomeNewest();
-      if (failure !== null) return failure;
-      // Nothing is applied between these queries, because none of them waits.
-      const found: (readonly Row[])[] = [];
-      for (const query of queries) {
-        const answer = this.#base.lookUpNow(query);
-        if (!answer.ok) return answer;
-        found.push(rowsIn(answer.answer));
-      }
-      return { ok: true, ranges: found };
+      return failure ?? this.#base.readNow((look) => rangesOf(queries, look));
     });
   }
 
@@ -156,17 +149,25 @@ export class DenoDatabases implements DenoPort {
       signal,
     );
     if (!opened.ok) return opened;
+    const queries = watched.map((key): Query => ({ type: "get", key }));
     const states = async function* (base: DenoBase): WatchedStates {
-      const rowOf = (key: string): Row | null => {
-        const found = base.lookUpNow({ type: "get", key });
-        return found.ok ? (rowsIn(found.answer)[0] ?? null) : null;
-      };
-      const rows = (): (Row | null)[] => watched.map(rowOf);
-      if (signal.aborted) return;
-      yield rows();
-      for await (const batch of opened.batches) {
-        if (batch.some(({ type }) => type === "over")) return;
-        yield batch.every(({ type }) => type === "progress") ? null : rows();
+      let isChanged = true;
+      const batches = opened.batches[Symbol.asyncIterator]();
+      try {
+        while (!signal.aborted) {
+          const found: Result<Ranges> | null = isChanged
+            ? await base.readNow((look) => rangesOf(queries, look))
+            : null;
+          if (found?.ok === false && !lacksResponseRoom(found)) return;
+          // While the rows wait for room, the client gets signs of life.
+          yield found?.ok ? found.ranges.map(([row]) => row ?? null) : null;
+          if (found?.ok === false) continue;
+          const { done, value: batch } = await batches.next();
+          if (done === true || batch.some(({ type }) => type === "over")) return;
+          isChanged = batch.some(({ type }) => type !== "progress");
+        }
+      } finally {
+        await batches.return?.();
       }
     };
     return { ok: true, states: states(this.#base) };
@@ -188,6 +189,16 @@ function queryOf(prefix: string, { start, end, limit, reverse }: ReadRange): Que
   const range = { start: first, end: last };
   const all = { after: null, keysOnly: false, bytesMax: Infinity, groups: null };
   return { type: "list", range, limit, reverse, ...all };
+}
+
+function rangesOf(queries: readonly Query[], look: Look): Result<Ranges> {
+  const ranges: (readonly Row[])[] = [];
+  for (const query of queries) {
+    const found = look(query);
+    if (!found.ok) return found;
+    ranges.push(rowsIn(found.answer));
+  }
+  return { ok: true, ranges };
 }
 
 function rowsIn(answer: QueryResult): readonly Row[] {

@@ -62,3 +62,29 @@ export function writeMessage<Name extends keyof Answered>(
 ): Uint8Array {
   return encoding().encodeProtobuf(name, message);
 }
+
+/**
+ * Encodes a `SnapshotReadOutput` without a copy of its values. The fields of a message may come in any order, so each value
+ * follows the other fields of its entry.
+ */
+export function readOutputPieces({
+  ranges,
+  ...rest
+}: Answered["SnapshotReadOutput"]): Uint8Array[] {
+  const { encodeFieldHead, encodeProtobuf } = encoding();
+  const field = (name: string, fieldName: string, pieces: Uint8Array[]): Uint8Array[] => {
+    const length = pieces.reduce((sum, { byteLength }) => sum + byteLength, 0);
+    return [encodeFieldHead(name, fieldName, length), ...pieces];
+  };
+  const entryPieces = ({ value, ...other }: KvEntry): Uint8Array[] =>
+    field("ReadRangeOutput", "values", [
+      encodeProtobuf("KvEntry", other),
+      ...field("KvEntry", "value", [value]),
+    ]);
+  return [
+    ...ranges.flatMap(({ values }) =>
+      field("SnapshotReadOutput", "ranges", values.flatMap(entryPieces)),
+    ),
+    encodeProtobuf("SnapshotReadOutput", rest),
+  ];
+}

@@ -16,6 +16,7 @@ import {
   FieldDescriptorProto_Type as Type,
   FileDescriptorProtoSchema,
 } from "@bufbuild/protobuf/wkt";
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
 /** A field: its type, or the name of its message, and its number. `list`: there may be many. */
 type Field = readonly [type: Type | string, number: number, list?: "list"];
@@ -100,4 +101,11 @@ export function decodeProtobuf(name: string, bytes: Uint8Array): unknown {
 export function encodeProtobuf(name: string, message: object): Uint8Array {
   const description = describe(name);
   return toBinary(description, create(description, message as Record<string, unknown>));
+}
+
+/** The bytes before a field that is a message or bytes of this length. */
+export function encodeFieldHead(name: string, field: string, length: number): Uint8Array {
+  const number = schema[name]?.[field]?.[1];
+  if (number === undefined) throw new Error(`the message ${name} has no field ${field}`);
+  return new BinaryWriter().tag(number, WireType.LengthDelimited).uint32(length).finish();
 }

@@ -16,6 +16,7 @@ import { createHash } from "node:crypto";
 import { fingerprintBytes } from "../../state/commands/command.ts";
 import type { DenoRejection, DenoWriteResult } from "../../state/commands/deno-write.ts";
 import { bytesOfText, denoPrefix } from "../../state/commands/deno-write.ts";
+import { rowBytesOf } from "../../state/commands/result-bytes.ts";
 import type { Row } from "../../state/commands/row.ts";
 import {
   unbuffered,
@@ -23,13 +24,14 @@ import {
   type RequestHead,
   type Requester,
 } from "../../api/http/answer.ts";
+import { BodyPieces, wholeBodyBytesMax } from "../../api/http/pieces.ts";
 import type { Random } from "../../ports.ts";
 import { unreachable } from "../../raft/assert.ts";
 import type { AtomicWrite, DenoPort, WatchedStates } from "../../store/deno.ts";
 import { withoutTokens, httpStatusOf, type Failure } from "../../store/failure.ts";
 import { shortLifePrefix, type WriteOptions } from "../../store/options.ts";
 import { encodingNumber } from "./databases.ts";
-import { readMessage, writeMessage, type KvEntry } from "./messages.ts";
+import { readMessage, readOutputPieces, writeMessage, type KvEntry } from "./messages.ts";
 
 export type DenoAction = "metadata" | "snapshot_read" | "atomic_write" | "watch";
 
@@ -53,7 +55,7 @@ const text = (status: number, body: string): HttpAnswer => ({
   body,
 });
 
-const message = (body: Uint8Array): HttpAnswer => ({
+const message = (body: Uint8Array | BodyPieces): HttpAnswer => ({
   status: 200,
   headers: { "Content-Type": "application/x-protobuf", "X-Content-Type-Options": "nosniff" },
   body,
@@ -156,7 +158,9 @@ async function answerRead(body: Uint8Array, database: string, port: DenoPort): P
   const start = denoPrefix(database).length;
   const ranges = found.ranges.map((rows) => ({ values: rows.map((row) => entryOf(row, start)) }));
   const answer = { ranges, readIsStronglyConsistent: true, status: 1 };
-  return message(writeMessage("SnapshotReadOutput", answer));
+  const heldBytes = found.ranges.flat().reduce((sum, row) => sum + rowBytesOf(row), 0);
+  if (heldBytes <= wholeBodyBytesMax) return message(writeMessage("SnapshotReadOutput", answer));
+  return message(new BodyPieces({ heldBytes, pieces: readOutputPieces(answer).values() }));
 }
 
 /** `start`: where the key of the database begins in the key of the row. */

@@ -9,8 +9,9 @@
  */
 
 import { failedCondition, type Conditions } from "../../api/headers.ts";
+import { jsonBody, type BodyPieces } from "../../api/http/pieces.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
-import { assert, unreachable } from "../../raft/assert.ts";
+import { assert, must, unreachable } from "../../raft/assert.ts";
 import {
   atomicAnswer,
   conditionally,
@@ -140,13 +141,20 @@ function transactionCall(json: unknown, name: string): BatchCall | Failure {
   return badRequest(`\`${name}\` ${problem}; send it to /v1/txn`, name);
 }
 
-/** The answer to a batch of calls or queries. A query has no result if the answer has no room for it. */
-export function callsBody(calls: readonly BatchCall[], results: readonly BatchedResult[]): string {
-  const items = calls.map((call, at) => {
+/** The answer to a batch of queries. A query has no result if the answer has no room for it. */
+export function queriesBody(
+  calls: readonly BatchCall[],
+  results: readonly BatchedResult[],
+): string | BodyPieces {
+  const items = calls.map(({ transaction }, at) => {
     const result = results[at];
-    assert(result !== undefined || readsOnly(call.transaction), "each write has a result");
-    return result === undefined ? "0" : itemOf(call, result);
+    return result === undefined ? 0 : transactionItem(transaction, result);
   });
+  return jsonBody(items, "\n");
+}
+
+export function callsBody(calls: readonly BatchCall[], results: readonly BatchedResult[]): string {
+  const items = calls.map((call, at) => itemOf(call, must(results[at], "each call has a result")));
   return `[${items.join(",")}]\n`;
 }
 
@@ -168,14 +176,17 @@ function itemOf({ op, transaction, conditions }: BatchCall, result: BatchedResul
       assert(answer.result.op === "incr", "the result is that of an increment");
       return JSON.stringify([answer.result.revision, integerJson(answer.result.value)]);
     }
-    case "txn": {
-      const answer = transactionAnswer(result);
-      if (!answer.ok) return problemText({ ...answer, ...pathIn(answer, transaction) });
-      return JSON.stringify([answer.revision, answer.succeeded, answer.results.map(resultJson)]);
-    }
+    case "txn":
+      return JSON.stringify(transactionItem(transaction, result));
     default:
       return unreachable(op);
   }
+}
+
+function transactionItem(transaction: TransactionCommand, result: BatchedResult): unknown {
+  const answer = transactionAnswer(result);
+  if (!answer.ok) return JSON.parse(problemText({ ...answer, ...pathIn(answer, transaction) }));
+  return [answer.revision, answer.succeeded, answer.results.map(resultJson)];
 }
 
 function writeProblem(failure: Failure, conditions: Conditions): string {

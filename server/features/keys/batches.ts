@@ -15,10 +15,10 @@ import type { TransactionOperation } from "../../state/commands/transaction.ts";
 import { badRequest } from "../../store/failure.ts";
 import { optionalField } from "../../store/field.ts";
 import { queryOf } from "../../store/format/key-path.ts";
-import type { GetManyAnswer, Store } from "../../store/store.ts";
+import type { GetManyAnswer } from "../../store/store.ts";
 import { firstKeyOf } from "../../store/transaction-keys.ts";
 import { keysIn, operationsIn, rowsBody, writtenBody } from "./batch-body.ts";
-import { callForms, callsBody, callsIn, queriesIn } from "./batch-calls.ts";
+import { callForms, callsBody, callsIn, queriesBody, queriesIn } from "./batch-calls.ts";
 import {
   answerOfItem,
   concernOfRequests,
@@ -193,7 +193,7 @@ export const readBatch = operation({
   handle: answerReads,
 });
 
-const batchAnswer = (body: string | Uint8Array): HttpAnswer => ({
+const batchAnswer = (body: HttpAnswer["body"]): HttpAnswer => ({
   status: 200,
   headers: guardedHeaders("application/vnd.kv.batch"),
   body,
@@ -244,7 +244,7 @@ async function answerQueries(call: Admitted): Promise<HttpAnswer> {
   if (!batch.ok) return problemAnswer(batch);
   const answer = await call.port.store.queryEach(batch.calls.map(({ transaction }) => transaction));
   if (!answer.ok) return problemAnswer(answer);
-  return batchAnswer(callsBody(batch.calls, answer.results));
+  return batchAnswer(queriesBody(batch.calls, answer.results));
 }
 
 async function answerReads(call: Admitted): Promise<HttpAnswer> {
@@ -255,7 +255,7 @@ async function answerReads(call: Admitted): Promise<HttpAnswer> {
   if (!batch.ok) return problemAnswer(batch);
   const { store } = call.port;
   const isLocal = query.values.level === "local";
-  const answer = await (isLocal ? localRows(store, batch.keys) : store.getMany(batch.keys));
+  const answer = await (isLocal ? localRows(call, batch.keys) : store.getMany(batch.keys));
   if (!answer.ok) return problemAnswer(answer);
   return batchAnswer(rowsBody(answer.rows, batch.keys.length));
 }
@@ -263,15 +263,25 @@ async function answerReads(call: Admitted): Promise<HttpAnswer> {
 const local = { level: "local" } as const;
 
 /** The rows of the first keys, as `getMany` returns them, from the data of this node. */
-async function localRows(store: Store, keys: readonly string[]): Promise<GetManyAnswer> {
+async function localRows(
+  { port, node }: Admitted,
+  keys: readonly string[],
+): Promise<GetManyAnswer> {
   const rows: (Row | null)[] = [];
+  const parts = node.responses.collect();
   let bytes = 0;
-  for (const key of keys) {
-    const answer = await store.get(key, local);
-    if (!answer.ok) return answer;
-    bytes += answer.row?.value.byteLength ?? 0;
-    if (bytes > batchReadBytesMax && rows.length > 0) break;
-    rows.push(answer.row);
+  try {
+    for (const key of keys) {
+      const answer = await port.store.get(key, local);
+      if (!answer.ok) return answer;
+      bytes += answer.row?.value.byteLength ?? 0;
+      if (bytes > batchReadBytesMax && rows.length > 0) break;
+      rows.push(answer.row);
+      const full = parts.set(bytes);
+      if (full !== null) return full;
+    }
+    return { ok: true, rows };
+  } finally {
+    parts.set(0);
   }
-  return { ok: true, rows };
 }

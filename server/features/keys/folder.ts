@@ -4,6 +4,8 @@
  */
 
 import * as v from "valibot";
+import type { HttpAnswer } from "../../api/http/answer.ts";
+import type { BodyPage } from "../../api/http/pieces.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { revisedFields } from "../../api/operations/listing-fields.ts";
@@ -19,6 +21,7 @@ import { keyBytesMax } from "../../state/commands/row.ts";
 import { deleteInSteps } from "../../store/delete-steps.ts";
 import type { Failure } from "../../store/failure.ts";
 import { documented, namedObject, natural, withTraits } from "../../store/field.ts";
+import { jsonLengthOf } from "../../store/format/json-pieces.ts";
 import { folderOfPath } from "../../store/format/key-path.ts";
 import type { Store, DeleteRangeAnswer } from "../../store/store.ts";
 import { beyondHistory, deletedKind, keyReadFields } from "./fields.ts";
@@ -80,23 +83,26 @@ export async function namesBelow(
   store: RowSource,
   values: RecencyValues & { readonly folder: string },
   { base, requester }: Pick<Arrived, "requester"> & { readonly base: string },
-): Promise<Response | Failure> {
+): Promise<HttpAnswer | Failure> {
   const options = { ...readOptionsIn(values), signal: requester.disconnectSignal() };
   const pageAfter = (after: string | null) =>
     store.list({ ...options, prefix: values.folder, after, limit: pageKeysMax, keysOnly: true });
   const first = await pageAfter(null);
   if (!first.ok) return first;
   let opening = "[";
-  const textOf = ({ rows, more }: SourcePage): string => {
-    const names = rows.map(({ key }) => JSON.stringify(key.slice(base.length))).join(",");
-    // The keys of a later page may have been deleted meanwhile.
-    const before = rows.length === 0 && opening === "," ? "" : opening;
-    const text = `${before}${names}${more ? "" : "]"}`;
-    if (rows.length > 0) opening = ",";
-    return text;
+  function* piecesOf(names: readonly string[], isLast: boolean): Generator<string> {
+    for (const name of names) {
+      yield opening + JSON.stringify(name);
+      opening = ",";
+    }
+    if (isLast) yield opening === "[" ? "[]" : "]";
+  }
+  const encode = ({ rows, more }: SourcePage): BodyPage => {
+    const names = rows.map(({ key }) => key.slice(base.length));
+    return { heldBytes: jsonLengthOf(names), pieces: piecesOf(names, !more) };
   };
-  const body = pagedBody(first, textOf, ({ more, last }) => (more ? pageAfter(last) : null));
-  return new Response(body, { headers: listingHeaders(first, options) });
+  const headers = listingHeaders(first, options);
+  return { status: 200, headers, body: pagedBody(first, encode, pageAfter) };
 }
 
 export const deleteBelow = operation({

@@ -91,7 +91,7 @@ class MergedWatch {
   }
 
   async #open(shard: number): Promise<Failure | null> {
-    const { keyspace, clock, limits } = this.#shards;
+    const { keyspace, clock, limits, responses } = this.#shards;
     const since = this.#revisions[shard];
     const read = { query: { since }, headers: { accept: "application/x-ndjson" } };
     // Node.js warns of many listeners on one signal. `close` ends the request, because it cancels the body.
@@ -103,9 +103,12 @@ class MergedWatch {
     if (answer.status !== 200) return failureOfShard(this.#shards, shard, answer);
     const changes = new ShardChanges(answer.body as ReadableStream<Uint8Array>, {
       ...{ name: `shard ${shard} of the keyspace ${keyspace}`, clock },
+      responses,
+      cutOff: () => this.given.abort(),
       silenceMs: missedProgressMax * limits.watchProgressMs,
     });
     this.#changes[shard] = changes;
+    if (this.given.signal.aborted) changes.close();
     if (since !== undefined) return null;
     const end = await changes.ready();
     if (end !== null) return { ...end, shard };
@@ -160,6 +163,8 @@ class MergedWatch {
     const changes = this.#changes[shard] as ShardChanges;
     for (;;) {
       const events = changes.take();
+      // A closed watch has dropped its events.
+      if (events.length === 0) return changes.ready();
       const text = this.#changesText(events.filter(({ type }) => type !== "progress"));
       if (text !== "") yield text;
       const { isWhole, revision } = events.at(-1) as ShardEvent;

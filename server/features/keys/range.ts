@@ -12,6 +12,7 @@
 import * as v from "valibot";
 import { accepts, readHeaders, revisionHeaderOf } from "../../api/headers.ts";
 import { guardedHeaders, type HttpAnswer } from "../../api/http/answer.ts";
+import { BodyPieces, jsonBody, jsonPage, type BodyPage } from "../../api/http/pieces.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, lengthField } from "../../api/operations/common-fields.ts";
@@ -44,6 +45,7 @@ import type {
   ReadOptions,
   Revised,
 } from "../../store/options.ts";
+import { lacksResponseRoom } from "../../store/response-budget.ts";
 import type { ListAnswer } from "../../store/store.ts";
 import {
   beyondHistory,
@@ -174,7 +176,7 @@ async function list(store: RowSource, options: ListRowsOptions): Promise<HttpAns
   const answer = await store.list(options);
   if (!answer.ok) return answer;
   const { rows, prefixes, more, last, revision, revisions } = answer;
-  const body = JSON.stringify({
+  const body = jsonBody({
     rows: rows.map(options.keysOnly === true ? keyJson : rowJson),
     prefixes: options.delimiter === undefined ? undefined : prefixes,
     cursor: more && last !== null ? cursorAfter(last) : undefined,
@@ -215,28 +217,27 @@ export function listingHeaders(
 export type RowPage = Extract<ListAnswer, { readonly ok: true }>;
 
 /**
- * Streams the text of each page. At most one page is in memory. The caller reads the first page, so that its failure can
+ * Streams the pages of a listing. At most one page is in memory. The caller reads the first page, so that its failure can
  * be the answer. If a later page fails, the connection is closed before the end of the body, and the client notices.
- * `pageAfter` returns null if the listing ends with a page.
+ * `pageAfter` returns null to end the listing early.
  */
 export function pagedBody(
   first: SourcePage,
-  textOf: (page: SourcePage) => string,
-  pageAfter: (page: SourcePage) => Promise<Result<SourcePage>> | null,
-): ReadableStream {
-  const encoder = new TextEncoder();
-  let page: SourcePage | null = first;
-  return new ReadableStream({
-    async pull(controller) {
-      if (page === null) {
-        controller.close();
-        return;
-      }
-      controller.enqueue(encoder.encode(textOf(page)));
-      const next = await pageAfter(page);
-      if (next?.ok === false) throw new CutOff(next.detail);
-      page = next;
-    },
+  encode: (page: SourcePage) => BodyPage,
+  pageAfter: (last: string | null) => Promise<Result<SourcePage>> | null,
+): BodyPieces {
+  let { more, last } = first;
+  return new BodyPieces(encode(first), async (signal) => {
+    while (more && !signal.aborted) {
+      const page = await pageAfter(last);
+      if (page === null) break;
+      // The response has begun, so it cannot ask its client to retry.
+      if (!page.ok && lacksResponseRoom(page)) continue;
+      if (!page.ok) throw new CutOff(page.detail);
+      ({ more, last } = page);
+      return encode(page);
+    }
+    return null;
   });
 }
 
@@ -245,25 +246,23 @@ async function rowLines(
   store: RowSource,
   options: ListRowsOptions,
   limit: number,
-): Promise<Response | Failure> {
+): Promise<HttpAnswer | Failure> {
   let left = limit;
   const pageAfter = (after: string | null): Promise<Result<SourcePage>> =>
     store.list({ ...options, after, limit: Math.min(listRowsDefault, left) });
   const first = await pageAfter(options.after ?? null);
   if (!first.ok) return first;
-  const next = ({ rows, prefixes, more, last }: SourcePage) => {
-    left -= rows.length + prefixes.length;
-    return more && left > 0 ? pageAfter(last) : null;
+  const encode = (page: SourcePage): BodyPage => {
+    left -= page.rows.length + page.prefixes.length;
+    return jsonPage(linesOf(page, options), "\n");
   };
   const headers = { ...listingHeaders(first, options), "Content-Type": "application/x-ndjson" };
-  return new Response(
-    pagedBody(first, (page) => linesOf(page, options), next),
-    { headers },
-  );
+  const body = pagedBody(first, encode, (last) => (left > 0 ? pageAfter(last) : null));
+  return { status: 200, headers, body };
 }
 
 /** Merges rows and prefixes, which are sorted, in the order of the listing. */
-function linesOf({ rows, prefixes }: SourcePage, { keysOnly, reverse }: ListRowsOptions): string {
+function linesOf({ rows, prefixes }: SourcePage, { keysOnly, reverse }: ListRowsOptions): object[] {
   const shown = keysOnly === true ? keyJson : rowJson;
   const lines: object[] = [];
   let at = 0;
@@ -276,7 +275,7 @@ function linesOf({ rows, prefixes }: SourcePage, { keysOnly, reverse }: ListRows
     lines.push(shown(row));
   }
   for (const prefix of prefixes.slice(at)) lines.push({ prefix });
-  return lines.map((line) => `${JSON.stringify(line)}\n`).join("");
+  return lines;
 }
 
 const unselected: Failure = badRequest(

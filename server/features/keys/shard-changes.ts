@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../ports.ts";
 import { isCutOff, staleFailure, type Failure } from "../../store/failure.ts";
+import type { ResponseBudget, ResponseHold } from "../../store/response-budget.ts";
 import type { WatchEvent } from "../../store/watching.ts";
 
 export interface ShardEvent {
@@ -21,6 +22,9 @@ export interface ShardChangesOptions {
   /** Such as `shard 2 of the keyspace shop`. */
   readonly name: string;
   readonly clock: Pick<Clock, "after">;
+  readonly responses: ResponseBudget;
+  /** Ends the whole watch, because its client does not read and memory is short. */
+  readonly cutOff: () => void;
   /** The watch ends if it is read and sends nothing for this time. */
   readonly silenceMs: number;
 }
@@ -32,11 +36,14 @@ export class ShardChanges {
   /** The beginning of the next line. */
   #rest = "";
   #events: ShardEvent[] = [];
+  /** Counts `#rest` and `#events`. */
+  readonly #hold: ResponseHold;
   #isClosed = false;
 
   constructor(body: ReadableStream<Uint8Array>, options: ShardChangesOptions) {
     this.#reader = body.getReader();
     this.#options = options;
+    this.#hold = options.responses.hold(options.cutOff);
   }
 
   get first(): ShardEvent | undefined {
@@ -68,16 +75,28 @@ export class ShardChanges {
     lines[0] = this.#rest + lines[0];
     this.#rest = lines.pop() ?? "";
     this.#events = lines.map(eventOf);
+    this.#count();
+  }
+
+  #count(): void {
+    const length = this.#events.reduce((sum, { line }) => sum + line.length, this.#rest.length);
+    this.#hold.set(this.#isClosed ? 0 : length);
   }
 
   /** Returns the events up to the last complete revision, or all if none is complete. */
   take(): ShardEvent[] {
     const count = this.#events.findLastIndex(({ isWhole }) => isWhole) + 1;
-    return this.#events.splice(0, count === 0 ? Infinity : count);
+    const taken = this.#events.splice(0, count === 0 ? Infinity : count);
+    this.#hold.advanced();
+    this.#count();
+    return taken;
   }
 
   close(): void {
     this.#isClosed = true;
+    this.#rest = "";
+    this.#events = [];
+    this.#count();
     // It rejects if the stream has failed, and `ready` reports that.
     this.#reader.cancel().catch(() => {});
   }

@@ -17,6 +17,7 @@ import { defaultLimits, type Limits } from "../../../../server/limits.ts";
 import { must } from "../../../../server/raft/assert.ts";
 import { badRequest } from "../../../../server/store/failure.ts";
 import { queryOf } from "../../../../server/store/format/key-path.ts";
+import { ResponseBudget } from "../../../../server/store/response-budget.ts";
 import { MapStore } from "../../map-store.ts";
 import { optionsOf } from "../../raw-http.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
@@ -27,7 +28,7 @@ export class MapShards implements AllShards {
   readonly time = new VirtualTime();
   readonly clock = this.time.clock();
   readonly limits: Limits;
-  readonly merging = { bytes: 0 };
+  readonly responses = new ResponseBudget(defaultLimits, this.clock);
   readonly stores: MapStore[];
   readonly #dispatchers: HttpDispatcher[];
   /** Stands between the merge and the shards. */
@@ -71,6 +72,6 @@ export class MapShards implements AllShards {
       ...{ head: { method, headers: new Headers(headers) }, target, body: new Uint8Array() },
       requester: { disconnectSignal: () => signal },
     });
-    return answer instanceof Response ? answer : responseOf(answer);
+    return answer instanceof Response ? answer : responseOf(answer, this.responses);
   }
 }

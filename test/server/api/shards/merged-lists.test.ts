@@ -8,7 +8,6 @@ import { jsonAnswer } from "../../../../server/api/operations/answer-kinds.ts";
 import { withHeaders } from "../../../../server/api/operations/with-headers.ts";
 import { cursorAfter } from "../../../../server/api/query.ts";
 import { shardsAskedMax } from "../../../../server/api/shards/each-shard.ts";
-import { mergedPagesBytesMax } from "../../../../server/api/shards/merged-page.ts";
 import { openApi } from "../../../../server/app/openapi.ts";
 import { compareKeys } from "../../../../server/state/commands/key-range.ts";
 import { staleFailure } from "../../../../server/store/failure.ts";
@@ -82,7 +81,7 @@ async function compareWithOneStore(seed: number): Promise<void> {
   for (const folder of ["/v1/kv/:", "/v1/kv/a/:"]) {
     assert.is(await ofAll(folder), await ofOne(folder), `seed ${seed}: ${folder}`);
   }
-  assert.is(shards.merging.bytes, 0);
+  assert.is(shards.responses.bytes, 0);
 }
 
 test("a merged list with any page size equals the list of one store with the same rows", async () => {
@@ -116,7 +115,7 @@ test("a shard that fails fails the request, which names it", async () => {
     const named = "shard 1 of the keyspace shop: it is behind";
     assert.equal([status, code, shard, detail], [503, "stale", 1, named], target);
   }
-  assert.is(shards.merging.bytes, 0);
+  assert.is(shards.responses.bytes, 0);
 });
 
 test("a shard that fails at a later page cuts the stream off", async () => {
@@ -134,7 +133,7 @@ test("with 64 shards and large values, a request holds one page and waits for fe
   shards.intercept = async (_shard, _call, ask) => {
     most.open = Math.max(most.open, ++open);
     const answer = await ask();
-    most.bytes = Math.max(most.bytes, shards.merging.bytes);
+    most.bytes = Math.max(most.bytes, shards.responses.bytes);
     sent += (JSON.parse(answer.body as string) as Page).rows.length;
     open--;
     return answer;
@@ -170,11 +169,14 @@ test("a page within one shard key asks no other shard for a range that it would 
   }
 });
 
-test("a node that merges too much rejects further lists", async () => {
+test("a node that merges too much rejects further large lists", async () => {
   const shards = await filled(2, 5);
-  shards.merging.bytes = mergedPagesBytesMax;
+  const { responseBytesMax } = shards.limits;
+  shards.responses.collect().set(responseBytesMax);
+  assert.is((await shards.merged("GET /v1/kv")).status, 200);
+  await shards.storeOf("a/b/large").put("a/b/large", new Uint8Array(100_000));
   assert.is((await shards.merged("GET /v1/kv")).status, 429);
-  assert.is(shards.merging.bytes, mergedPagesBytesMax);
+  assert.is(shards.responses.bytes, responseBytesMax);
 });
 
 test("the rows of a shard that is asked twice are of the revision that the page names", async () => {
