@@ -66,7 +66,7 @@ export const writeBatch = operation({
       types,
     },
   },
-  errors: { ...tooLarge, 507: "A disk is full, and the batch has a put." },
+  errors: { ...tooLarge, 507: "A disk or a quota is full, and the batch adds data." },
   isData: true,
   bodyBytesMax: batchBytesMax,
   shardBy: byKeyInBody((body) => {
@@ -96,7 +96,7 @@ export const callBatch = operation({
   errors: {
     ...tooLarge,
     501: "The cluster has a node of an older version.",
-    507: "A disk is full.",
+    507: "A disk is full, or the data is above its quota.",
   },
   isData: true,
   bodyBytesMax: batchBytesMax,
