@@ -123,6 +123,14 @@ function impliedBy(source: { readonly type: string }, schema: JsonSchema, side: 
   return isAnyObject || side === "response" ? { additionalProperties: true } : {};
 }
 
+/** Moves the default of a field with several forms into the first one. Otherwise the generator for Go writes invalid code. */
+function withDefaultInForm(schema: JsonSchema): JsonSchema {
+  const { default: value, oneOf: [first, ...others] = [], ...rest } = schema;
+  if (value === undefined || typeof first !== "object" || first.type !== typeof value)
+    return schema;
+  return { ...rest, oneOf: [{ ...first, default: value }, ...others] };
+}
+
 const int32Max = 2 ** 31 - 1;
 
 /** Adds the size of each number in a part of the document. Without it, generators for Go and Java choose 32 bits, which cannot hold a revision. */
@@ -168,7 +176,7 @@ class Description {
 
   #final(source: { readonly type: string }, converted: JsonSchema, side: Side): JsonSchema {
     const { component: name, jsonSchema } = ownTraits(source);
-    const { description, ...own } = converted;
+    const { description, ...own } = withDefaultInForm(converted);
     const schema = jsonSchema ?? {
       ...own,
       ...impliedBy(source, own, side),

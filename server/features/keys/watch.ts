@@ -37,12 +37,8 @@ const change = namedObject("Change", {
   last: optionalField(v.boolean(), "This is the last change of its revision."),
 });
 
-const sinceSchema = {
-  oneOf: [
-    { type: "integer", minimum: 0 },
-    { type: "string", pattern: "^[0-9]+(,[0-9]+)+$" },
-  ],
-};
+/** It is text, because generated clients for Go cannot send a parameter that has two types. */
+const sinceSchema = { type: "string", pattern: "^[0-9]+(,[0-9]+)*$", examples: ["12"] };
 
 const lastEventId = "last-event-id";
 

@@ -276,9 +276,18 @@ test("responses may have more fields than the document names, and requests may n
 test("`since` of a watch is described as a revision, or as one for each shard", async () => {
   const { parameters = [] } = (await documentOf()).paths["/v1/watch"]?.["get"] ?? {};
   const { schema } = parameters.find(({ name }) => name === "since") ?? {};
-  const [one, several] = (schema as { readonly oneOf?: Json[] }).oneOf ?? [];
-  assert.equal([one?.["type"], several?.["type"]], ["integer", "string"]);
-  assert.match("12,140737488355340", new RegExp(String(several?.["pattern"])));
+  const { type, pattern } = schema as Json;
+  assert.is(type, "string");
+  for (const since of ["12", "12,140737488355340"])
+    assert.match(since, new RegExp(String(pattern)));
+});
+
+test("no default stands beside several forms, because generated Go would not compile", async () => {
+  const document = await documentOf();
+  assert.equal(
+    [...partsOf(document, document)].filter((part) => "oneOf" in part && "default" in part),
+    [],
+  );
 });
 
 test("operations have names of their own, answers, and their path's parameters", async () => {
