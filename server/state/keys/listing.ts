@@ -31,7 +31,9 @@ function listGroups(
   const { limit, reverse, keysOnly } = query;
   const answer = new ListMaker(query);
   const effort = effortOf(query);
-  const skipped = query.after === null ? null : keyInGroupOf(query.after);
+  // The keys of hidden rows contain NUL themselves, and a page of them never ends in a group.
+  const isHidden = groups.prefix.startsWith("\0");
+  const skipped = query.after === null || isHidden ? null : keyInGroupOf(query.after);
   const range = skipped === null ? query.range : rangeBehind(query.range, skipped, reverse);
   let last = skipped === null ? query.after : null;
   for (;;) {
