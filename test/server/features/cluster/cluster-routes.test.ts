@@ -54,7 +54,6 @@ test("each change is of the members that If-Match names", async () => {
 
 test("what is no change of the data takes no idempotency key", async () => {
   const { store, ask } = client();
-  const headers = { ...jsonType, ...based, "Idempotency-Key": "k" };
   for (const [method, path, body] of [
     ["POST", "/v1/members", { id: 4, ...place }],
     ["PUT", "/v1/members/4", place],
@@ -63,6 +62,8 @@ test("what is no change of the data takes no idempotency key", async () => {
     ["POST", "/v1/transfer", { to: 2 }],
     ["POST", "/v1/compact", {}],
   ] as const) {
+    const condition = path.startsWith("/v1/members") ? based : {};
+    const headers = { ...jsonType, ...condition, "Idempotency-Key": "k" };
     const more = body === null ? {} : { body: JSON.stringify(body) };
     const answer = await ask(method, path, { headers, ...more });
     const { field, outcome } = answer.body;
