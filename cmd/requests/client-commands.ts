@@ -38,7 +38,7 @@ import type { CommandWords } from "./child-command.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
-import { ReadProgress } from "./read-progress.ts";
+import { ReadProgress } from "../remote/read-progress.ts";
 import { confirmWholeDeletion } from "./whole-deletion.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { runStream, untilInterrupted } from "./watch.ts";

@@ -15,7 +15,7 @@ import type { Failure } from "../../server/store/failure.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
-import { ReadProgress } from "./read-progress.ts";
+import { ReadProgress } from "../remote/read-progress.ts";
 
 /** Returns null after the last row, or if the reader of the output is gone. */
 export async function runList(

@@ -3,19 +3,18 @@
  * so the command still deletes. But it asks first at a terminal, and prints a warning anywhere else.
  */
 
-import { createInterface } from "node:readline";
 import { exitCodes, StartError } from "../../node/process/exit.ts";
 import { printStderr } from "../../node/process/output.ts";
+import { deletesByEmptyPrefix } from "../../repl/execute/empty-prefix.ts";
 import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 
 /** Throws a `StartError` if the user does not agree. */
 export async function confirmWholeDeletion(
-  { command, values }: DeclaredQuestion,
+  question: DeclaredQuestion,
   keyspace: string,
 ): Promise<void> {
-  const { all, prefix, start, end, limit } = values;
-  const selectsAll = prefix === "" && start === undefined && end === undefined;
-  if (command.name !== "delrange" || all === true || !selectsAll) return;
+  if (!deletesByEmptyPrefix(question)) return;
+  const { limit } = question.values;
   const fact = `an empty prefix selects all keys of the keyspace ${keyspace}`;
   if (!process.stdin.isTTY || !process.stderr.isTTY) {
     return printStderr(`kv: warning: ${fact}; if you mean that, use kv delrange --all`);
@@ -29,6 +28,7 @@ export async function confirmWholeDeletion(
 
 /** Empty if the input ends first. */
 async function lineAfter(question: string): Promise<string> {
+  const { createInterface } = await import("node:readline");
   process.stderr.write(question);
   for await (const line of createInterface({ input: process.stdin, terminal: false })) return line;
   return "";

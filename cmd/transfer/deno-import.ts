@@ -15,7 +15,7 @@ import { exitCodeOf, exitCodes, StartError, type ExitCode } from "../../node/pro
 import { cleanOnSignal } from "../process/interruption.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { DenoFile, type DenoQueued, type DenoRow } from "./deno-file.ts";
-import { TransferProgress } from "./progress.ts";
+import { TransferProgress } from "../remote/transfer-progress.ts";
 import { jsonPost } from "../../client/requests/request-parts.ts";
 
 /** An election takes a second or two, and a restart of a node some seconds. */

@@ -11,14 +11,14 @@ import type { Status } from "../../server/store/store.ts";
 import { wholeNumber } from "../../node/config/flag-parsers.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
-import { ReadProgress } from "../requests/read-progress.ts";
+import { ReadProgress } from "../remote/read-progress.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
 import { lineOf, type Exported } from "./entry.ts";
 import { ExportPages } from "./export-pages.ts";
 import { JobClock } from "./jobs.ts";
-import { TransferProgress } from "./progress.ts";
+import { TransferProgress } from "../remote/transfer-progress.ts";
 import {
   connectionFlags,
   dataTargetOf,

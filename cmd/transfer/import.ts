@@ -25,7 +25,7 @@ import { jsonRecords, type InputRecord } from "./json-records.ts";
 import type { DataTarget } from "../../node/config/endpoints.ts";
 import { patientStore } from "./patient-store.ts";
 import { PendingCallWriter } from "./pending-calls.ts";
-import { TransferProgress } from "./progress.ts";
+import { TransferProgress } from "../remote/transfer-progress.ts";
 import { TextSource } from "./text-source.ts";
 import { UnfitQueueFilter } from "./unfit-queues.ts";
 import { importFlags, type ImportFlags } from "./import-command.ts";

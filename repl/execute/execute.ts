@@ -18,6 +18,7 @@ import type { Mode } from "../../server/store/format/mode.ts";
 import type { DeclaredQuestion } from "../parse/declared-words.ts";
 import { parseLine, type ReplCommand } from "../parse/parser.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
+import { deletesByEmptyPrefix } from "./empty-prefix.ts";
 import { UsedKeyspace } from "./keyspace.ts";
 import { firstFoundPage, listReply, printPages } from "./listing.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
@@ -39,6 +40,8 @@ export interface ExecutedLine {
   readonly warning?: string;
 }
 
+const emptyPrefixWarning = "an empty prefix selects all keys; if you mean that, use delrange --all";
+
 export async function executeLine(
   store: CommandStore,
   line: string,
@@ -46,8 +49,10 @@ export async function executeLine(
 ): Promise<ExecutedLine> {
   const parsed = parseLine(line);
   if (!parsed.ok) return refusedLine(parsed, options.settings?.mode ?? "text");
-  const { command, warning } = parsed;
+  const { command } = parsed;
   if (command === null) return { text: null, exit: false };
+  const isWhole = command.name === "declared" && deletesByEmptyPrefix(command);
+  const warning = isWhole ? emptyPrefixWarning : parsed.warning;
   const executed = await executeCommand(store, command, options);
   return warning === undefined ? executed : { ...executed, warning: `warning: ${warning}` };
 }

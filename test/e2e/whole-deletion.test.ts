@@ -44,6 +44,22 @@ scenario("--all deletes all keys without a warning, and takes no prefix", async 
   assert.equal((await deletion(scope, ["k", "--all"])).ended, [2, "kept"]);
 });
 
+scenario("kv shell warns of an empty prefix on standard error", async (scope) => {
+  const { port, listener } = await serveRows();
+  scope.onEnd(() => listener.close(0));
+  const child = new KvProcess(scope, {
+    name: "kv shell",
+    command: [...commandLineOf("executable"), "shell"],
+    environment: { KV_ENDPOINTS: `127.0.0.1:${port}` },
+    input: "pipe",
+  });
+  child.write('delrange ""\ndelrange --all\n');
+  child.endInput();
+  assert.is((await child.endsWithin(20_000)).code, 0);
+  assert.match(child.stdout, /^(?:deleted 0.*\n){2}$/);
+  assert.match(child.stderr, /^.*an empty prefix selects all keys.* --all\n$/);
+});
+
 scenario("at a terminal, an empty prefix deletes only after a yes", async (scope) => {
   const noTerminal = whyNoTerminal();
   if (noTerminal !== null) return skipped(noTerminal);

@@ -7,7 +7,7 @@ import { printStderr } from "../../node/process/output.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
 import { keyInGroupOf } from "../../server/state/keys/page-place.ts";
-import { TransferProgress } from "../transfer/progress.ts";
+import { TransferProgress } from "./transfer-progress.ts";
 
 const rowDelayMs = 1_000;
 const lineIntervalMs = 5_000;
