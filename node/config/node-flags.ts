@@ -135,7 +135,7 @@ export const nodeFlags = {
   },
   "memory-bytes": {
     value: "N",
-    help: "Memory for pending writes and messages",
+    help: "Memory for pending writes, responses and messages",
     default: defaultMemoryBytes,
     parse: wholeNumber(memoryBytesMin),
   },

@@ -70,10 +70,11 @@ export class StoreSessionLists implements SessionLists {
     minRevision: Index,
   ): Promise<Result<{ readonly queue: QueueState | null }>> {
     const read = { prefix, level: "local", minRevision } as const;
-    const places = await this.#store.list({ ...read, limit: 1 });
-    if (!places.ok) return places;
     const counted = await this.#store.count(read);
     if (!counted.ok) return counted;
+    // The value is read last, because the budget of responses would not count it during another read.
+    const places = await this.#store.list({ ...read, limit: 1 });
+    if (!places.ok) return places;
     const [first] = places.rows;
     if (first === undefined) return { ok: true, queue: null };
     const { createRevision: token, lease, value } = first;
