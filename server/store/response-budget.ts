@@ -119,6 +119,8 @@ export class ResponseBudget {
   /** The bytes that this turn has read, and the part of them that belongs to small responses. */
   #turnBytes = 0;
   #turnSmallBytes = 0;
+  /** The part of `#turnBytes` that waiting and postponed reads have taken. */
+  #earlierBytes = 0;
   /** Reads that need the whole allowance, in the order of their arrival. */
   readonly #waiting = new Set<() => void>();
   /** Reads of unknown size that wait for the next turn. */
@@ -166,7 +168,7 @@ export class ResponseBudget {
 
   /** Returns the result of `read`, or a promise if it has to wait. After `responseWaitMs`, that resolves to `noResponseRoom`. */
   read<T>(read: MeteredRead<T>, wait?: RoomWait): T | Promise<T | Failure> {
-    const mustPostpone = this.#isTurnSpent || this.#postponed.size > 0;
+    const mustPostpone = this.#turnBytes - this.#earlierBytes >= turnBytesMax;
     const result = mustPostpone ? tooLarge : this.#attempt(read, this.allowance);
     if (result !== tooLarge) return result;
     const later = this.#readLater(read, wait?.heldBytes ?? 0, mustPostpone);
@@ -211,6 +213,11 @@ export class ResponseBudget {
       else if (isPostponed) this.#postponed.add(() => attempt(this.allowance));
       else wait();
     }).finally(() => request.set(0));
+  }
+
+  /** Resolves after the node has handled other input. */
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.#clock.soon(resolve));
   }
 
   // ------------------------------------------------------------------ holding
@@ -299,9 +306,10 @@ export class ResponseBudget {
     this.#turnBytes = this.#turnSmallBytes = 0;
     this.#keepWithinBudget();
     this.#runWhile(this.#waiting, () => this.#hasLargeRoom && !this.#isTurnSpent);
-    // Postponed reads get bytes of their own, so that waiting reads cannot keep small reads out.
+    // Postponed reads, and then new reads, get bytes of their own. So no number of large reads keeps a small read out.
     const endBytes = this.#turnBytes + turnBytesMax;
     this.#runWhile(this.#postponed, () => this.#turnBytes < endBytes);
+    this.#earlierBytes = this.#turnBytes;
   }
 
   #runWhile(reads: Set<() => void>, mayRun: () => boolean): void {

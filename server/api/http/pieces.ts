@@ -14,6 +14,9 @@ export const wholeBodyBytesMax: number = 512 << 10;
 /** Small pieces are joined up to this size. */
 const chunkBytes = 64 << 10;
 
+/** A stream lets other work run after this many bytes. A fast client would otherwise get the whole body in one turn. */
+const turnBytes = 256 << 10;
+
 /** Data that is not encoded yet. */
 export interface BodyPage {
   /** About the memory of the data, which stays until the last piece is encoded. */
@@ -95,13 +98,17 @@ function chunkOf({ pieces }: BodyPage): Uint8Array | null {
 type Controller = ReadableStreamDefaultController<Uint8Array>;
 
 class PageSource {
+  readonly #budget: ResponseBudget;
   readonly #hold: ResponseHold;
   readonly #nextPage: NextPage | null;
   readonly #ending = new AbortController();
   #controller: Controller | null = null;
   #page: BodyPage | null = null;
+  /** Bytes since the last pause. */
+  #turnBytes = 0;
 
   constructor(budget: ResponseBudget, first: BodyPage, nextPage: NextPage | null) {
+    this.#budget = budget;
     this.#nextPage = nextPage;
     this.#hold = budget.hold(() => {
       this.cancel();
@@ -117,9 +124,15 @@ class PageSource {
   async pull(controller: Controller): Promise<void> {
     const { signal } = this.#ending;
     this.#hold.advanced();
+    if (this.#turnBytes >= turnBytes) {
+      this.#turnBytes = 0;
+      await this.#budget.nextTurn();
+      if (signal.aborted) return;
+    }
     try {
       while (this.#page !== null) {
         const chunk = chunkOf(this.#page);
+        this.#turnBytes += chunk?.byteLength ?? 0;
         if (chunk !== null) return controller.enqueue(chunk);
         this.#setPage(null);
         const page = (await this.#nextPage?.(signal)) ?? null;

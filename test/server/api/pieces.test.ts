@@ -18,7 +18,9 @@ import { VirtualTime } from "../simulated-nodes.ts";
 
 function budgetScene() {
   const time = new VirtualTime();
-  return { time, responses: new ResponseBudget(defaultLimits, time.clock()) };
+  const turns = { count: 0 };
+  const soon = (run: () => void) => void setImmediate(() => (turns.count++, run()));
+  return { time, turns, responses: new ResponseBudget(defaultLimits, { ...time.clock(), soon }) };
 }
 
 function drawJson(random: Random, depth: number): unknown {
@@ -58,7 +60,7 @@ test("the pieces of a read of Deno KV decode like the whole message", () => {
 const large = { value: "\0".repeat(1 << 20) };
 
 test("a stream holds its data until it is read, cancelled or cut off", async () => {
-  const { time, responses } = budgetScene();
+  const { time, turns, responses } = budgetScene();
   const open = () => (jsonBody(large) as BodyPieces).stream(responses);
   const sizes: number[] = [];
   for await (const chunk of open()) {
@@ -66,6 +68,7 @@ test("a stream holds its data until it is read, cancelled or cut off", async () 
     sizes.push(chunk.byteLength);
   }
   assert.ok(Math.max(...sizes) < 512 << 10, "no chunk has the whole value");
+  assert.ok(turns.count >= 10, "other work gets turns");
   await open().cancel();
   assert.is(responses.bytes, 0);
   const unread = open();

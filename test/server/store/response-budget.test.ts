@@ -75,7 +75,8 @@ test("one turn reads a few megabytes, and later turns read the rest", () => {
   assert.is(done.length, 4);
   time.until(() => done.length > 4, 0);
   assert.is(done.length, 8);
-  time.until(() => done.length === 100, 0);
+  assert.is(read("small", 10_000), "small", "a new small read does not wait behind them");
+  time.until(() => done.length === 101, 0);
 });
 
 test("requests that would wait with large bodies are rejected at once", async () => {
