@@ -2,6 +2,7 @@
 
 import { unreachable } from "../../raft/assert.ts";
 import type { Query, QueryResult } from "../../state/commands/command.ts";
+import { compareKeys } from "../../state/commands/key-range.ts";
 import { resultBytesOf, rowBytesOf, seriesPointBytes } from "../../state/commands/result-bytes.ts";
 import {
   resultBytesMax,
@@ -56,9 +57,8 @@ export function estimateResult(
 ): void {
   const operations = [...then, ...otherwise];
   const reads = operations.flatMap(readsOf);
-  const written = operations.map((each) => (each.op === "put" ? each.value.byteLength : 0));
-  // Each read may return a value that the transaction has written.
-  meter.bytes += Math.min(resultBytesMax, reads.length * Math.max(...written));
+  const writtenBytes = reads.reduce((sum, read) => sum + writtenBytesOf(read, operations), 0);
+  meter.bytes += Math.min(resultBytesMax, writtenBytes);
   if (meter.bytes > meter.bytesMax) return;
   const transaction = { op: "transaction", conditions: [], then: reads, otherwise: [] } as const;
   const found = lookUpMetered(meter, { type: "transaction", reads: transaction }, lookUp);
@@ -79,6 +79,22 @@ const returnsValue = ({ op }: TransactionOperation): boolean =>
 function readsOf(operation: TransactionOperation): TransactionOperation[] {
   if (!returnsValue(operation)) return [];
   return ["key" in operation ? { op: "get", key: operation.key } : operation];
+}
+
+/** The bytes that `operations` write to the keys of `read`. */
+function writtenBytesOf(
+  read: TransactionOperation,
+  operations: readonly TransactionOperation[],
+): number {
+  const isRead = (key: string): boolean =>
+    read.op === "range"
+      ? compareKeys(key, read.range.start) >= 0 && compareKeys(key, read.range.end) < 0
+      : "key" in read && read.key === key;
+  let bytes = 0;
+  for (const each of operations) {
+    if ((each.op === "put" || each.op === "append") && isRead(each.key)) bytes += each.value.length;
+  }
+  return bytes;
 }
 
 /** The values in a transaction stay in memory while it waits. */

@@ -77,4 +77,32 @@ test("a write whose result finds no room is not applied", async () => {
   assert.is(mark.ok && mark.row, null);
 });
 
+const large = { ...put, key: "new/1", value: new Uint8Array(100_000) } as const;
+
+test("a large write that returns only a small value does not wait", async () => {
+  const { nodes, store } = await fullNode();
+  const range = { op: "range", range: rangeOf({ prefix: "small/" }), limit: 10 } as const;
+  const asked = transaction(large, put, { op: "get", key: put.key }, range);
+  assert.ok((await untilSettled(nodes, store.transact(asked))).ok);
+});
+
+const third = { ...large, value: new Uint8Array(30_000) };
+const returningOwnValues: Record<string, TransactionCommand> = {
+  get: transaction(large, { op: "get", key: large.key }),
+  append: transaction({ op: "append", key: large.key, value: large.value }),
+  range: transaction(...[1, 2, 3].map((at) => ({ ...third, key: `new/${at}` })), {
+    op: "range",
+    range: rangeOf({ prefix: "new/" }),
+    limit: 10,
+  }),
+};
+
+for (const [name, asked] of Object.entries(returningOwnValues)) {
+  test(`${name}: a write that returns its own large values needs room`, async () => {
+    const { nodes, store } = await fullNode();
+    const answer = await untilSettled(nodes, store.transact(asked));
+    assert.is(answer.ok || answer.detail, noResponseRoom.detail);
+  });
+}
+
 test.run();
