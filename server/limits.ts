@@ -126,8 +126,11 @@ const defaults = {
   pendingReadsMax: 65_536,
   /** Maximum bytes of the responses that this node builds, or that wait for their clients (`store/response-budget.ts`). */
   responseBytesMax: 128 << 20,
-  /** A read that finds no room for its response within this time is rejected. */
-  responseWaitMs: 4_000,
+  /**
+   * A read that finds no room for its response within this time is rejected. By default, a client waits a third of 10 s for each
+   * of three nodes. After a longer wait it would report a timeout, and not the lack of memory.
+   */
+  responseWaitMs: 3_000,
   /** While reads wait for room, a client that reads nothing of its response for this time is disconnected. */
   responseStallMs: 10_000,
   /** Maximum watchers on this node, including reads that wait for a change. */

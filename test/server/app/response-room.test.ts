@@ -77,6 +77,13 @@ test("a write whose result finds no room is not applied", async () => {
   assert.is(mark.ok && mark.row, null);
 });
 
+test("the rejection comes before a client with the default timeout leaves one of three nodes", async () => {
+  const { nodes, store } = await fullNode();
+  const startMs = nodes.time.nowMs;
+  assert.equal(await untilSettled(nodes, store.get("large/2")), noResponseRoom);
+  assert.ok(nodes.time.nowMs - startMs < 10_000 / 3);
+});
+
 const large = { ...put, key: "new/1", value: new Uint8Array(100_000) } as const;
 
 test("a large write that returns only a small value does not wait", async () => {
