@@ -5,7 +5,8 @@
  * So `connect` returns a *handle* there, which passes each call to the client of the current request. A value that a program
  * derives from a client, such as a typed store, is a handle too. Within one request, calls keep their order and share requests.
  *
- * A Worker does not tell which request is running, or when it ends. But only the request that has made a `Response` can clone it.
+ * A Worker does not tell which request is running, or when it ends. But only the request that has made a `WebSocketPair` can read
+ * its state. A `Response` would not do, because an attempt of another request to clone it locks its body.
  */
 
 /** The methods and properties of a client whose results make calls later. */
@@ -26,11 +27,18 @@ const callMsMax = 300_000;
 type Members = Readonly<Record<string | symbol, unknown>>;
 type Method = (...args: readonly unknown[]) => unknown;
 
+/** One end of a `WebSocketPair` that is never opened. */
+interface Mark {
+  readonly readyState: number;
+}
+
+declare const WebSocketPair: new () => { readonly 0: Mark };
+
 /** The client of one request. */
 interface Owned {
   readonly client: object;
-  /** Only the request of the client can clone it. Null outside of all requests. */
-  mark: Response | null;
+  /** Only the request of the client can read its state. Null outside of all requests. */
+  readonly mark: Mark | null;
   running: number;
   usedMs: number;
   busyUntilMs: number;
@@ -48,19 +56,20 @@ class RequestClients {
   }
 
   get current(): Owned {
-    const mark = newMark();
-    if (mark === null) return (this.#outside ??= this.#new(null));
     const at = this.#all.findLastIndex(isOfThisRequest);
-    if (at < 0) this.#forgetOld();
-    const [owned = this.#new(mark)] = at < 0 ? [] : this.#all.splice(at, 1);
-    // Each clone makes the old mark larger.
-    owned.mark = mark;
+    let [owned] = at < 0 ? [] : this.#all.splice(at, 1);
+    if (owned === undefined) {
+      const mark = newMark();
+      if (mark === null) return (this.#outside ??= this.#new(null));
+      this.#forgetOld();
+      owned = this.#new(mark);
+    }
     owned.usedMs = Date.now();
     this.#all.push(owned);
     return owned;
   }
 
-  #new(mark: Response | null): Owned {
+  #new(mark: Mark | null): Owned {
     return { client: this.#make(), mark, running: 0, usedMs: 0, busyUntilMs: 0 };
   }
 
@@ -75,10 +84,10 @@ class RequestClients {
   }
 }
 
-/** Null outside of all requests, where a Worker allows no body. */
-function newMark(): Response | null {
+/** Null outside of all requests, where a Worker allows no sockets. */
+function newMark(): Mark | null {
   try {
-    return new Response("mark");
+    return new WebSocketPair()[0];
   } catch {
     return null;
   }
@@ -86,7 +95,7 @@ function newMark(): Response | null {
 
 function isOfThisRequest({ mark }: Owned): boolean {
   try {
-    return mark?.clone() !== undefined;
+    return mark?.readyState !== undefined;
   } catch {
     return false;
   }

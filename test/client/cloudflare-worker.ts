@@ -12,6 +12,8 @@ export function workerOf(endpoint: string): (id: string) => Promise<unknown[]> {
   const [mail, visits, { series }] = [kv.jobs("mail"), kv.object(counter, "visits"), kv];
   return async (id) => {
     const changes = kv.watch({ key: `own/${id}` });
+    // Other requests begin meanwhile. This request has to keep its client, which knows of the watch.
+    await kv.get("shared");
     await Promise.all([kv.get("shared"), kv.put("shared", id), kv.incr("count")]);
     const [, , own] = await Promise.all([
       kv.put(`own/${id}`, "1"),

@@ -26,27 +26,28 @@ const endpoint = (): string => `127.0.0.1:${nodes().portOf(1)}`;
 
 const request = new AsyncLocalStorage<string>();
 
-/** Imitates a Worker: a `Response` belongs to its request, and no `fetch` of the request `cancelled` ever ends. */
+function socketOf(owner: string | undefined): { readonly readyState: number } {
+  if (owner === undefined) throw new Error("Disallowed operation called within global scope");
+  return {
+    get readyState() {
+      if (request.getStore() === owner) return 1;
+      throw new Error("Cannot perform I/O on behalf of a different request");
+    },
+  };
+}
+
+/** Imitates a Worker: a `WebSocketPair` belongs to its request, and no `fetch` of the request `cancelled` ever ends. */
 function imitateWorker(scope: Scope): void {
-  const { fetch, Response } = globalThis;
+  const { fetch } = globalThis;
   const globals = {
     navigator: { userAgent: "Cloudflare-Workers" },
     fetch: async (url: string, init: RequestInit) => {
       if (init.redirect === "error") throw new TypeError("Invalid redirect value");
       return request.getStore() === "cancelled" ? new Promise(() => {}) : fetch(url, init);
     },
-    Response: new Proxy(Response, {
-      construct(_, args: ConstructorParameters<typeof Response>) {
-        const [response, owner] = [new Response(...args), request.getStore()];
-        if (args[0] !== "mark") return response;
-        if (owner === undefined) throw new Error("Disallowed operation called within global scope");
-        const clone = (): Response => {
-          if (request.getStore() === owner) return response;
-          throw new Error("Cannot perform I/O on behalf of a different request");
-        };
-        return Object.assign(response, { clone });
-      },
-    }),
+    WebSocketPair: class {
+      readonly 0 = socketOf(request.getStore());
+    },
   };
   for (const [name, value] of Object.entries(globals)) {
     const before = Object.getOwnPropertyDescriptor(globalThis, name) ?? { value: undefined };
