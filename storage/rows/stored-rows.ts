@@ -21,7 +21,7 @@ import type { Statements } from "../tables/statements.ts";
 import { hasColumns } from "../tables/twin-indexes.ts";
 import { usableRowid, type StoredVersion } from "./row-versions.ts";
 
-/** Rows that a scan reads at first. A value may have a megabyte, and many scans need only one row. */
+/** Rows that a scan reads at first. Many scans need only one row. */
 const firstScanRows = 16;
 /** A scan of keys doubles the number of rows that it reads at a time, up to this one. */
 const keysPerScanMax = 256;
@@ -76,14 +76,20 @@ export class StoredRows {
       for (const found of page) {
         last = found["key"] as string;
         if (keysOnly) this.#verifyHead(last, found);
-        else this.#verify(last, found);
-        yield keysOnly ? readRow(last, found, noBytes) : readRow(last, found);
+        yield keysOnly ? readRow(last, found, noBytes) : this.#wholeRow(last, found);
       }
       if (page.length < rowsMax || last === null) return;
       if (reverse) to = last;
       else from = last;
       if (keysOnly) rowsMax = Math.min(keysPerScanMax, 2 * rowsMax);
     }
+  }
+
+  /** Reads the value if the scan has left it out. */
+  #wholeRow(key: string, scanned: SqliteRow): Row {
+    const found = scanned["value"] === null ? (this.#statements.get.get(key) ?? scanned) : scanned;
+    this.#verify(key, found);
+    return readRow(key, found);
   }
 
   /** Verifies a row with all of its columns. Returns the bytes of its key and its value. */

@@ -49,6 +49,9 @@ export function configure(database: SqliteDatabase): void {
   database.exec("PRAGMA cell_size_check = ON");
 }
 
+/** A scan reads several rows at a time, and may need only the first one. So it leaves out larger values. */
+const scannedValueBytesMax = 32 << 10;
+
 export function prepareStatements(database: SqliteDatabase) {
   // All columns, even `create_revision`: if a row was deleted and created again between two flushes, its
   // new creation revision must be written.
@@ -94,7 +97,7 @@ export function prepareStatements(database: SqliteDatabase) {
     // Faster, because SQLite does not search the index.
     updateByRowid: hasRowids ? database.prepare(`${update} WHERE rowid = ? AND key = ?`) : null,
     delete: database.prepare("DELETE FROM kv WHERE key = ?"),
-    scanRows: scan("value"),
+    scanRows: scan(`iif(length(value) > ${scannedValueBytesMax}, NULL, value) AS value`),
     scanKeys: scan(smallValue),
     copyWal: database.prepare("PRAGMA main.wal_checkpoint(PASSIVE)"),
     truncateWal: database.prepare("PRAGMA main.wal_checkpoint(TRUNCATE)"),
