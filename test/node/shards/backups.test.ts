@@ -198,7 +198,7 @@ scenario("a check reads every replica, and compares those of one shard", async (
     text,
     /^node-2\/group-1\/hard-state: .*no other node has the data.*keyspace restore/m,
   );
-  assert.match(text, /^node-3\/group-2\/identity is damaged; delete node-3\/group-2 /m);
+  assert.match(text, /^node-3\/group-2\/identity is damaged; keep node-3\/group-2, /m);
 
   const { dataDir } = await restoredCluster(scope, file, 3);
   for (const id of [1, 2, 3])

@@ -200,8 +200,12 @@ test("a page whose rows were all deleted while it was made continues after them"
   const emptied = jsonAnswer(200, { rows: [], cursor: cursorAfter("a") });
   shards.intercept = async (shard, { target }, ask) =>
     shard === 0 && !target.includes("cursor") ? emptied : ask();
-  const { rows, cursor } = await jsonOf(shards.merged("GET /v1/kv"));
+  const first = await jsonOf(shards.merged("GET /v1/kv"));
+  assert.equal([first.rows.length, first.cursor], [0, cursorAfter("a")]);
+  const { rows, cursor } = await jsonOf(shards.merged(`GET /v1/kv?cursor=${first.cursor}`));
   assert.equal([rows.length, cursor], [3, undefined]);
+  const keys: unknown = await jsonOf(shards.merged("GET /v1/kv/:"));
+  assert.is((keys as string[]).length, 3, "a stream reads on by itself");
 });
 
 test("a folder is valid JSON if the keys of its last page are deleted meanwhile", async () => {
