@@ -9,6 +9,7 @@
  * Bun closes all descriptors above 2 in this step. So a node that is given one, as in `--secret-file <(command)`, keeps its process.
  */
 
+import type { ResponseBudget } from "../../server/store/response-budget.ts";
 import { syncLogsInPool } from "../../storage/disk/background-sync.ts";
 
 const variable = "BUN_JSC_forceRAMSize";
@@ -65,4 +66,22 @@ export function collectWhileIdle(hasReplicas: () => boolean): void {
     before = process.cpuUsage();
   };
   setInterval(look, lookEveryMs).unref();
+}
+
+/** Bytes that responses use between two collections. */
+const usedBytesMax = 24 << 20;
+
+/**
+ * The data of a response that has waited for its client is freed only by a full collection, which Bun begins late. With many
+ * large reads, that garbage would double the memory of the node. So a node that has more than `residentBytesMin` collects earlier.
+ */
+export function collectAfterLargeReads(responses: ResponseBudget, residentBytesMin: number): void {
+  if (!("Bun" in globalThis)) return;
+  let bytes = 0;
+  responses.afterTurn = (usedBytes) => {
+    bytes += usedBytes;
+    if (bytes < usedBytesMax) return;
+    bytes = 0;
+    if (process.memoryUsage.rss() > residentBytesMin) Bun.gc(true);
+  };
 }

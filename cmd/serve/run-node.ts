@@ -14,7 +14,7 @@ import { reportFatal } from "../../node/process/fatal-error.ts";
 import { lifelineEnd } from "../../node/process/input.ts";
 import { endsWithTerminal, signalled } from "../process/signals.ts";
 import { keyspaceOpener } from "../remote/keyspace-store.ts";
-import { collectWhileIdle } from "./heap.ts";
+import { collectAfterLargeReads, collectWhileIdle } from "./heap.ts";
 import { ServingPrompt } from "./prompt.ts";
 
 export async function runNode(config: NodeConfig): Promise<void> {
@@ -45,6 +45,7 @@ export async function runNode(config: NodeConfig): Promise<void> {
     process.on(bug, (error: unknown) => process.exit(reportFatal(error, config.logFormat)));
   }
   collectWhileIdle(() => server.shards.replicas.count > 0);
+  collectAfterLargeReads(server.store.responses, 2 * config.limits.responseBytesMax);
   const ending = signalled(reloads ? () => server.reloadFiles() : null);
   const left = runPrompt(prompt, server, config.directory);
   await Promise.race([ending, lifelineEnd(), server.removed, left]);

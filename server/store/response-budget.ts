@@ -109,6 +109,8 @@ export class ResponseBudget {
   rejectedTotal = 0;
   /** Responses that were ended to make room. */
   cutOffTotal = 0;
+  /** Called after a turn with the bytes that were read or held since the last call. Tiny responses do not count. */
+  afterTurn: ((usedBytes: number) => void) | null = null;
   readonly #limits: ResponseLimits;
   readonly #clock: BudgetClock;
   readonly #held = new Set<Held>();
@@ -116,6 +118,9 @@ export class ResponseBudget {
   #largeBytes = 0;
   /** These do not lower the allowance. Otherwise responses could wait for each other to be completed. */
   #collectedBytes = 0;
+  /** The responses that have collected parts, oldest first. */
+  readonly #collecting = new Set<ResponseParts>();
+  #newlyHeldBytes = 0;
   /** The bytes that this turn has read, and the part of them that belongs to small responses. */
   #turnBytes = 0;
   #turnSmallBytes = 0;
@@ -233,14 +238,20 @@ export class ResponseBudget {
 
   collect(): ResponseParts {
     let own = 0;
-    return {
+    const parts: ResponseParts = {
       set: (bytes) => {
-        const failure = bytes > own ? this.#rejectionOf(bytes, own) : null;
+        const isGrowing = bytes > own;
+        if (bytes > 0) this.#collecting.add(parts);
+        else this.#collecting.delete(parts);
         this.#collectedBytes += bytes - own;
         own = bytes;
-        return failure;
+        const [oldest] = this.#collecting;
+        // The oldest response does not give way to later ones. Otherwise all could be rejected before any is complete.
+        const ignoredBytes = oldest === parts ? this.#collectedBytes : own;
+        return isGrowing ? this.#rejectionOf(bytes, ignoredBytes) : null;
       },
     };
+    return parts;
   }
 
   /** The failure of a read whose response of this size was made on another node. Null if the response has room. */
@@ -248,9 +259,9 @@ export class ResponseBudget {
     return this.#rejectionOf(bytes, 0);
   }
 
-  #rejectionOf(bytes: number, countedBytes: number): Failure | null {
+  #rejectionOf(bytes: number, ignoredBytes: number): Failure | null {
     const isSmall = bytes <= (this.#hasSmallRoom ? smallResponseBytesMax : tinyResponseBytesMax);
-    const isCrowded = this.bytes - countedBytes >= crowdedShare * this.#limits.responseBytesMax;
+    const isCrowded = this.bytes - ignoredBytes >= crowdedShare * this.#limits.responseBytesMax;
     return isCrowded && !isSmall ? this.#rejected() : null;
   }
 
@@ -264,6 +275,7 @@ export class ResponseBudget {
     const bytes = given > tinyResponseBytesMax ? given : 0;
     if (bytes === held.bytes) return;
     if (held.bytes === 0) held.advancedMs = this.#clock.monotonicMs();
+    this.#newlyHeldBytes += Math.max(0, bytes - held.bytes);
     this.#count(held.bytes, -1);
     this.#count(bytes, 1);
     held.bytes = bytes;
@@ -303,6 +315,8 @@ export class ResponseBudget {
 
   #beginTurn(): void {
     this.#isTurnScheduled = false;
+    this.afterTurn?.(this.#turnBytes + this.#newlyHeldBytes);
+    this.#newlyHeldBytes = 0;
     this.#turnBytes = this.#turnSmallBytes = 0;
     this.#keepWithinBudget();
     this.#runWhile(this.#waiting, () => this.#hasLargeRoom && !this.#isTurnSpent);

@@ -133,4 +133,12 @@ test("a crowded node rejects large relayed and collected responses, but not smal
   assert.is(budget.rejectionOf(smallResponseBytesMax), null);
 });
 
+test("of responses that are collected at the same time, the oldest is completed", () => {
+  const { budget } = scene();
+  const [oldest, later] = [budget.collect(), budget.collect()];
+  assert.equal([oldest.set(mebibyte), later.set(mebibyte)], [null, null]);
+  budget.collect().set(responseBytesMax);
+  assert.equal([oldest.set(2 * mebibyte), later.set(2 * mebibyte)], [null, noResponseRoom]);
+});
+
 test.run();
