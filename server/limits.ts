@@ -132,7 +132,7 @@ const defaults = {
    */
   responseWaitMs: 3_000,
   /** While reads wait for room, a client that reads nothing of its response for this time is disconnected. */
-  responseStallMs: 10_000,
+  responseStallMs: 5_000,
   /** Maximum watchers on this node, including reads that wait for a change. */
   watchersMax: 1_250,
   /** Maximum changes that this node stores for watchers that reconnect. */
