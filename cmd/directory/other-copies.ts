@@ -4,14 +4,17 @@ import { dirname } from "node:path";
 import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
 import { useAccessToken } from "../../node/outbound/access-token.ts";
 import type { Member } from "../../server/raft/configuration.ts";
+import type { Catalog } from "../../server/state/catalog/catalog.ts";
 import {
   compareLastEntries,
   lastEntryText,
   type LastEntry,
 } from "../../server/state/catalog/last-entry.ts";
+import { restoreCommandOf, subjectOfShard } from "../../server/state/catalog/shard-words.ts";
 import type { Status } from "../../server/store/store.ts";
 import { readIdentity, type Identity } from "../../storage/directory/identity.ts";
 import { readLastEntry } from "../../storage/directory/last-entry.ts";
+import { groupDirectory } from "../../storage/directory/replica-directories.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 
@@ -85,11 +88,36 @@ function ofDirectory({ place, identity, last }: RecoveredNode, { id }: Member): 
     : `Node ${id} has no newer data: ${ends}.`;
 }
 
-function lastEntryIn(place: DiskPlace, { clusterId }: Identity): LastEntry | null {
+/** One line for each shard of which another directory in the data directory has a newer replica than the recovered node. */
+export function newerReplicas(place: DiskPlace, identity: Identity, catalog: Catalog): string[] {
+  const shards = catalog.shards.filter(({ isDeleted }) => !isDeleted);
+  return shards.flatMap((shard) => {
+    const own = lastEntryIn(place, identity, shard.group);
+    const [newest] = shard.replicas
+      .flatMap(({ node }) => {
+        const path = `${dirname(place.path)}/node-${node}`;
+        const last = lastEntryIn({ ...place, path }, identity, shard.group);
+        return last === null ? [] : [{ node, path, last }];
+      })
+      .sort((a, b) => compareLastEntries(b.last, a.last));
+    if (own === null || newest === undefined || compareLastEntries(newest.last, own) <= 0)
+      return [];
+    const { node, path, last } = newest;
+    return (
+      `NEWER COPY of ${subjectOfShard(catalog, shard)}: the log in ${groupDirectory(path, shard.group)} ends with ` +
+      `${lastEntryText(last)}. Add node ${node} with that directory, and run ${restoreCommandOf(catalog, shard, node)} instead.`
+    );
+  });
+}
+
+function lastEntryIn(place: DiskPlace, { clusterId }: Identity, group = 0): LastEntry | null {
   try {
-    const found = readIdentity(place.disk, place.path);
+    const found = readIdentity(
+      place.disk,
+      group === 0 ? place.path : groupDirectory(place.path, group),
+    );
     if (found.kind !== "found" || found.identity.clusterId !== clusterId) return null;
-    return readLastEntry(groupIn(place, found.identity));
+    return readLastEntry(groupIn(place, found.identity, group));
   } catch (error) {
     if (error instanceof DiskError) return null;
     throw error;

@@ -8,7 +8,7 @@ import { nodeId } from "../../server/raft/entry.ts";
 import { DirectoryLock } from "../../storage/directory/directory-lock.ts";
 import { checkGroup, type Finding, type GroupCheck } from "../../storage/directory/group-check.ts";
 import { readIdentity, type Identity } from "../../storage/directory/identity.ts";
-import { compareWithOthers, type AskMember } from "./other-copies.ts";
+import { compareWithOthers, newerReplicas, type AskMember } from "./other-copies.ts";
 import { advised } from "./check.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { becomeCluster } from "../../node/directory/new-cluster.ts";
@@ -99,6 +99,7 @@ function missingKeyspaces(place: DiskPlace, identity: Identity, found: GroupChec
     `MISSING in the new cluster until they are restored: the keyspaces ${names}. When you move ` +
       "the directory of another node away, leave group-1 and above in place. When this node runs:",
     ...lines,
+    ...newerReplicas(place, identity, catalog),
   ];
 }
 
@@ -163,7 +164,7 @@ function warningOf(identity: Identity, found: GroupCheck): string[] {
   if (others.length > 0) {
     lines.push(
       `LOST FOR GOOD: writes that nodes ${others.join(", ")} have acknowledged and that never reached ` +
-        `node ${id}. It is not known whether there are any.`,
+        `node ${id}.`,
       `If one of nodes ${others.join(", ")} can be read, compare the last entries of the logs with kv check. ` +
         `Recover the node whose last entry has the higher term, or in one term the higher number.`,
       `Nodes ${others.join(", ")} cannot return with their data. Stop them, move their directories to another ` +
