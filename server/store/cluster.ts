@@ -75,7 +75,10 @@ export const membersJson = namedObject("Members", {
     frozenList(nodeIdField),
     "With `drained`: the nodes that get no replicas.",
   ),
-  warning: optionalField(v.string(), "After a forced removal: the data that may be lost."),
+  warning: optionalField(
+    v.string(),
+    "After a removal: the data that may be lost, or that the node may still serve.",
+  ),
 });
 export type MemberList = ValueOf<typeof membersJson>;
 export type MembersAnswer = Result<MemberList>;

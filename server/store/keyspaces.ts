@@ -76,6 +76,7 @@ export const keyspaceJson = namedObject("Keyspace", {
   zones: documented(v.nullable(sentences), "The zones that may have replicas. Null for all."),
   nodes: documented(nodeList, "The nodes that should have replicas, or that delay the deletion."),
   createdMs: natural,
+  warning: optionalField(v.string(), "After a deletion: removed nodes may still serve it."),
 });
 export type KeyspaceInfo = ValueOf<typeof keyspaceJson>;
 

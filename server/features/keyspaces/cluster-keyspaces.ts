@@ -20,7 +20,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import type { FormedNode } from "../../replica/requests/status.ts";
 import type { CatalogAccess, CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import { replicasReportIn, type ReplicasReport } from "../../replica/shards/replica-report.ts";
-import type { Catalog, Keyspace } from "../../state/catalog/catalog.ts";
+import { hasLostMajority, type Catalog, type Keyspace } from "../../state/catalog/catalog.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { MemberRemoval, MembersAnswer } from "../../store/cluster.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
@@ -36,7 +36,9 @@ import type {
   ShardSettings,
 } from "../../store/keyspaces.ts";
 import { keyspaceInfo, keyspaceNamed, movesBetween } from "./catalog-views.ts";
+import { deletionWarning, keptCopiesText } from "./copies.ts";
 import {
+  deletedKeyspacesText,
   keyspacesOn,
   lackText,
   lossWithout,
@@ -155,7 +157,14 @@ export class ClusterKeyspaces implements KeyspacePort {
   async remove(name: string): Promise<Result<KeyspaceInfo>> {
     const planned = await this.#plan((newest, topology) => withDeletion(newest, topology, name));
     if (!planned.ok) return planned;
-    return this.#after("deleting", { ...this.#named(planned.before, name), isDeleted: true });
+    const keyspace = this.#named(planned.before, name);
+    const info = await this.#after("deleting", { ...keyspace, isDeleted: true });
+    if (!info.ok || this.#cluster.node.configurations.committed.retired.length === 0) return info;
+    const warning = deletionWarning(
+      { ...(await this.survey()), catalog: planned.before },
+      keyspace,
+    );
+    return warning === null ? info : { ...info, warning };
   }
 
   async rebalance(isDryRun: boolean): Promise<Result<MovePlan>> {
@@ -272,9 +281,16 @@ export class ClusterKeyspaces implements KeyspacePort {
     const failure = await this.#refresh();
     if (failure !== null) return notApplied(failure);
     const wasDrained = nodeIn(this.topology(), id)?.isDrained ?? true;
-    const loss = lossWithout(this.#catalog, this.topology(), id);
+    const kept = await this.#keptCopiesOn(id);
+    const losses = [lossWithout(this.#catalog, this.topology(), id), kept].filter(
+      (text) => text !== null,
+    );
+    const ofDeleted = deletedKeyspacesText(this.#catalog, this.topology(), id);
     const answer = await this.#checked(
-      () => this.#removalObstacle(id, isForced),
+      () => {
+        const obstacle = this.#removalObstacle(id, isForced);
+        return obstacle && kept ? { ...obstacle, detail: `${obstacle.detail}; ${kept}` } : obstacle;
+      },
       (newest) => this.#marked(newest, id, true),
       remove,
     );
@@ -286,9 +302,20 @@ export class ClusterKeyspaces implements KeyspacePort {
     }
     if (!answer.ok && answer.outcome !== "unknown" && !wasDrained && this.#hasFeature)
       await this.#plan((newest) => this.#marked(newest, id, false));
-    if (!answer.ok || loss === null) return answer;
-    const warning = `${loss}; stop node ${id} if it still runs, and keep its directories group-1 and above`;
-    return { ...answer, warning };
+    const advice = `stop node ${id} if it still runs, and keep its directories group-1 and above`;
+    const warnings = [...losses, losses.length > 0 ? advice : null, ofDeleted].filter(
+      (text) => text !== null,
+    );
+    return answer.ok && warnings.length > 0 ? { ...answer, warning: warnings.join("; ") } : answer;
+  }
+
+  /** Asks the nodes only if a shard is lost or missing. */
+  async #keptCopiesOn(id: NodeId): Promise<string | null> {
+    const { clusterId } = this.#cluster;
+    const needsRestore = this.#catalog.shards.some(
+      (shard) => !shard.isDeleted && (shard.clusterId !== clusterId || hasLostMajority(shard)),
+    );
+    return needsRestore ? keptCopiesText(await this.survey(), id) : null;
   }
 
   /** A record would bring the feature into force, so a cluster without keyspaces gets none. */

@@ -9,7 +9,12 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import { cutOffMs } from "../../replica/shards/last-removal.ts";
-import { votesOn, type Shard } from "../../state/catalog/catalog.ts";
+import {
+  hasLostMajority,
+  votesOn,
+  type Keyspace,
+  type Shard,
+} from "../../state/catalog/catalog.ts";
 import {
   compareLastEntries,
   lastEntryText,
@@ -18,6 +23,7 @@ import {
 import { restoreCommandOf, subjectOfShard } from "../../state/catalog/shard-words.ts";
 import type { RestoreRequest } from "../../store/backup.ts";
 import type { Failure } from "../../store/failure.ts";
+import { liveShards } from "./catalog-views.ts";
 import { nodesPhrase } from "./phrases.ts";
 import { restoreConflict } from "./restoring.ts";
 import { keptOn, lastEntryOn, replicaOn, type ShardSurvey } from "./shard-survey.ts";
@@ -117,6 +123,20 @@ const lossConflict = (detail: string): Failure => ({
 /** Covers clocks that differ in speed by 2 %, and the second after which a node ends its streams. */
 const marginMs = 15_000;
 
+/** The voters whose directories are neither in the shard nor on a node that answers. */
+const formerVoters = (survey: ShardSurvey, shard: Shard): NodeId[] =>
+  shard.voters
+    .filter(({ node }) => !votesOn(shard, node) || nodeIn(survey.topology, node) === undefined)
+    .filter(({ node, incarnation }) => keptOn(survey, shard, node)?.incarnation !== incarnation)
+    .map(({ node }) => node);
+
+/** For how long a removed node may still serve. Not positive if that time is over. */
+const servingSeconds = (survey: ShardSurvey): number =>
+  Math.ceil((cutOffMs + marginMs - removalAgeMs(survey)) / 1_000);
+
+const stillServingText = (nodes: readonly NodeId[], subject: string, seconds: number): string =>
+  `the former ${nodesPhrase(nodes)} may be disconnected and still serve ${subject}, for at most ${seconds} more seconds`;
+
 /** Why the new group must not serve yet. */
 export function oldNodesObstacle(
   survey: ShardSurvey,
@@ -124,17 +144,43 @@ export function oldNodesObstacle(
   { areOldNodesStopped }: RestoreRequest,
 ): Failure | null {
   if (areOldNodesStopped === true || shard.clusterId !== survey.topology.clusterId) return null;
-  const gone = shard.voters
-    .filter(({ node }) => !votesOn(shard, node) || nodeIn(survey.topology, node) === undefined)
-    .filter(({ node, incarnation }) => keptOn(survey, shard, node)?.incarnation !== incarnation);
-  const waitMs = cutOffMs + marginMs - removalAgeMs(survey);
-  if (gone.length === 0 || waitMs <= 0) return null;
-  const retryAfterSeconds = Math.ceil(waitMs / 1_000);
+  const [gone, retryAfterSeconds] = [formerVoters(survey, shard), servingSeconds(survey)];
+  if (gone.length === 0 || retryAfterSeconds <= 0) return null;
   const detail =
-    `the former ${nodesPhrase(gone.map(({ node }) => node))} may be disconnected and still serve ` +
-    `${subjectOfShard(survey.catalog, shard)}, for at most ${retryAfterSeconds} more seconds; ` +
+    `${stillServingText(gone, subjectOfShard(survey.catalog, shard), retryAfterSeconds)}; ` +
     "the restore is possible after that time, or with --old-nodes-stopped if you are sure that the old processes have ended";
   return { ...restoreConflict(detail), field: "oldNodesStopped", retryAfterSeconds };
+}
+
+/**
+ * Null unless removed nodes may still serve the keyspace. The catalog forgets a deleted keyspace, so a later restore under its name
+ * cannot wait for them. `survey` must have the catalog from before the deletion.
+ */
+export function deletionWarning(survey: ShardSurvey, { id, name }: Keyspace): string | null {
+  const gone = liveShards(survey.catalog, survey.topology)
+    .filter(({ keyspace }) => keyspace === id)
+    .flatMap((shard) => {
+      const former = formerVoters(survey, shard);
+      return 2 * former.length >= shard.voters.length ? former : [];
+    });
+  const seconds = servingSeconds(survey);
+  if (gone.length === 0 || seconds <= 0) return null;
+  const text = stillServingText([...new Set(gone)], `keyspace ${name}`, seconds);
+  return `${text}; stop the old processes, or wait for that time, before you use the name again`;
+}
+
+/** Names the lost or missing shards whose newest copy is a directory of the node that does not vote. Null if there are none. */
+export function keptCopiesText(survey: ShardSurvey, id: NodeId): string | null {
+  const { catalog, topology } = survey;
+  const parts = catalog.shards.flatMap((shard) => {
+    const isMissing = shard.clusterId !== topology.clusterId;
+    if (shard.isDeleted || !(isMissing || (hasLostMajority(shard) && !votesOn(shard, id))))
+      return [];
+    if (copiesOf(survey, shard)[0]?.node !== id) return [];
+    const command = restoreCommandOf(catalog, shard, id) + (isMissing ? "" : " --force");
+    return `node ${id} has the newest copy of ${subjectOfShard(catalog, shard)}, and must be a member for ${command}`;
+  });
+  return parts.length === 0 ? null : parts.join("; ");
 }
 
 /** Whether the restore is possible after `retryAfterSeconds`. */

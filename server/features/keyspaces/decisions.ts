@@ -195,6 +195,23 @@ export function lossWithout(catalog: Catalog, topology: Topology, id: NodeId): s
   return parts.length === 0 ? null : parts.join("; ");
 }
 
+/** The removal of the node may free the names of deleted keyspaces that it still serves. Null if there are none. */
+export function deletedKeyspacesText(
+  catalog: Catalog,
+  topology: Topology,
+  id: NodeId,
+): string | null {
+  const names = catalog.keyspaces
+    .map((keyspace) => keyspaceInfo(catalog, topology, keyspace))
+    .filter(({ state, nodes }) => state === "deleting" && nodes.includes(id))
+    .map(({ name }) => name);
+  if (names.length === 0) return null;
+  return (
+    `if node ${id} is only disconnected, it may still serve the deleted ${keyspacesPhrase(names)} for ten minutes; ` +
+    "stop it, or wait for that time, before you use such a name again"
+  );
+}
+
 const withLoss = (advice: string, loss: string | null): string =>
   loss === null ? advice : `${advice}; ${loss}`;
 

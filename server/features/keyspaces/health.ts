@@ -91,7 +91,11 @@ function outageOf(survey: ShardSurvey, shard: Shard): string | null {
   const kept = lost.filter((id) => !votesOn(shard, id) && keptOn(survey, shard, id));
   const state = kept.length > 0 ? "no longer belong to it" : "are lost or damaged";
   const remedy = restoreFromNewest(survey, shard) ?? "see kv keyspace restore";
-  return `no majority, because the replicas of ${nodesPhrase(lost)} ${state}; ${remedy}`;
+  const first =
+    down.length > 0
+      ? `${nodesAre(down, "down")}, and may have a newer copy: start ${down.length > 1 ? "them" : "it"} first; `
+      : "";
+  return `no majority, because the replicas of ${nodesPhrase(lost)} ${state}; ${first}${remedy}`;
 }
 
 /** Null if no node that answers has a copy, or if the cluster does not count the shard as lost yet. */

@@ -39,8 +39,11 @@ const advice: Readonly<Partial<Record<KeyspaceInfo["state"], string>>> = {
   missing: "this cluster lacks its data; use kv keyspace restore, or kv keyspace delete",
 };
 
-export const keyspaceReply = (keyspace: KeyspaceInfo): ReplyForms =>
-  reply(keyspaceLine(keyspace), keyspace, { remark: advice[keyspace.state] ?? null });
+export const keyspaceReply = (keyspace: KeyspaceInfo): ReplyForms => {
+  const { state, warning } = keyspace;
+  const lines = [advice[state], warning && renderLine(`warning: ${warning}`)].filter(Boolean);
+  return reply(keyspaceLine(keyspace), keyspace, { remark: lines.join("\n") || null });
+};
 
 export function keyspacesReply(keyspaces: readonly KeyspaceInfo[]): ReplyForms {
   if (keyspaces.length === 0) return reply(null, [], { remark: "no keyspaces besides default" });

@@ -71,6 +71,11 @@ scenario("a restore refuses to delete a copy that is newer than its source", asy
     await restoreAt(server, "shop", from(1)),
     /^conflict: .* on node 2, which may be newer .*: node 2 is down; .* --accept-loss/,
   );
+  const health = await server.shards.keyspaces.health();
+  assert.match(
+    health.ok ? health.problems.join() : "",
+    /node 2 is down, and may have a newer copy: start it first; of the nodes that answer, node 1/,
+  );
 
   await scene.startAgain(2);
   const shown = await until("node 2 reports its log", settleMs, async () => {
@@ -113,6 +118,91 @@ scenario(
     assert.is((await kv.keyspace("shop").get("k"))?.text(), "old");
   },
 );
+
+scenario("a recovery names the directory with a newer replica of a keyspace", async (scope) => {
+  const scene = await keyspaceNodes(scope);
+  await scene.create({ name: "shop", on: [1, 2, 3] });
+  await scene.nodeOf(3).stop();
+  await scene.nodeOf(1).kv.keyspace("shop").put("k", "new");
+  await Promise.all([1, 2].map((id) => scene.nodeOf(id).stop()));
+  const textOf = async (id: number) => {
+    const dataDir = scene.options[0].dataDir ?? "";
+    return (await recover({ nodeId: id, dataDir, isForced: false })).lines.join("\n");
+  };
+  const stale = await textOf(3);
+  assert.match(
+    stale,
+    /^NEWER COPY of keyspace shop: .*node-[12]\/group-1 .* kv keyspace restore shop --from-node [12] instead/m,
+  );
+  assert.not.match(stale, "It is not known");
+  const newest = /--from-node (\d) instead/.exec(stale)?.[1];
+  assert.not.match(await textOf(Number(newest)), "NEWER COPY of keyspace");
+});
+
+scenario(
+  "a name that becomes free comes with a warning if a removed node may serve it",
+  async (scope) => {
+    const { clock, pass } = movableClock();
+    const scene = await keyspaceNodes(scope, { clock });
+    const ofThird = ["before", "after", "late"].map((name) => ({ name, on: [3] }));
+    await scene.create(...ofThird, { name: "other", on: [1] });
+    const server = scene.serverOf(1);
+    const warningOf = async (name: string) => {
+      const answer = await scene.ask(1, `DELETE /v1/keyspaces/${name}?confirm=${name}`);
+      assert.ok(answer.status < 300, answer.text);
+      return answer.json()["warning"];
+    };
+    await scene.nodeOf(3).stop();
+    assert.is(await warningOf("before"), undefined);
+    const removed = await until("node 3 is removed", settleMs, async () => {
+      const answer = await scene.ask(1, "DELETE /v1/members/3?force", {
+        headers: { "If-Match": "*" },
+      });
+      return answer.status === 200 && answer.json();
+    });
+    assert.match(String(removed["warning"]), /may still serve the deleted keyspace before/);
+    assert.match(
+      await type(server, "keyspace delete after --confirm after"),
+      /warning: the former node 3 may .* still serve keyspace after, .* before you use the name again/,
+    );
+    assert.is(await warningOf("other"), undefined);
+    pass(cutOffMs + 15_000);
+    await until(
+      "the cluster has a leader",
+      settleMs,
+      async () => (await server.shards.catalog.newest()).ok,
+    );
+    assert.is(await warningOf("late"), undefined);
+  },
+);
+
+scenario("the removal of a node names a copy that the shard no longer counts", async (scope) => {
+  const scene = await keyspaceNodes(scope);
+  await scene.create({ name: "shop", on: [3] });
+  const [server, path] = [scene.serverOf(1), `${scene.options[0].dataDir}/node-3`];
+  await scene.nodeOf(1).kv.keyspace("shop").put("k", "only");
+  await scene.nodeOf(3).stop();
+  renameSync(`${path}/group-1`, `${path}-replica`);
+  await scene.startAgain(3);
+  await untilLost(server);
+  await scene.nodeOf(3).stop();
+  rmSync(`${path}/group-1`, { recursive: true, force: true });
+  renameSync(`${path}-replica`, `${path}/group-1`);
+  await scene.startAgain(3);
+  await until("health names the copy", settleMs, async () => {
+    const found = await server.shards.keyspaces.health();
+    return found.ok && found.problems.join().includes("node 3 has the newest copy");
+  });
+  const remove = (query: string) =>
+    scene.ask(1, `DELETE /v1/members/3${query}`, { headers: { "If-Match": "*" } });
+  const naming = /node 3 has the newest copy .* kv keyspace restore shop --from-node 3 --force/;
+  assert.match((await remove("")).text, naming);
+  const removed = await until("node 3 is removed", settleMs, async () => {
+    const answer = await remove("?force");
+    return answer.status === 200 && answer.json();
+  });
+  assert.match(String(removed["warning"]), naming);
+});
 
 scenario("a restore waits until a removed node has stopped serving", async (scope) => {
   const { clock, pass } = movableClock();
