@@ -1,6 +1,6 @@
 /** The message `AtomicWrite` of KV Connect, and its answer. */
 
-import type { UnsharedBytes } from "../values/bytes.ts";
+import { textOf, type UnsharedBytes } from "../values/bytes.ts";
 import { bytesIn, field, fieldsIn, hexOf, messageOf, packedIn, packedOf } from "./message.ts";
 import type { MessageField } from "./message.ts";
 import type { StoredValue } from "./stored-value.ts";
@@ -88,5 +88,8 @@ export function failedChecksIn(answer: Uint8Array): readonly number[] | null {
   }
   if (status === 1) return null;
   if (status === 2) return failed;
-  throw new TypeError(status === 5 ? "the disk is full" : `the status of the write is ${status}`);
+  if (status !== 5) throw new TypeError(`the status of the write is ${status}`);
+  // An older node sends no reason.
+  const [detail] = bytesIn(answer, 1000).map((bytes) => textOf(bytes));
+  throw new TypeError(detail ?? "the disk is full, or the data is above its quota");
 }

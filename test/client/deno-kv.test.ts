@@ -41,6 +41,15 @@ test("a delay or pause outside the limits is a TypeError, and nothing is queued"
     db.close();
   }));
 
+test("a write without space is a TypeError with the reason of the node", () =>
+  withDatabase(async (db, store) => {
+    store.isFull = true;
+    const error = await errorOf(() => db.set(["a"], 1));
+    assert.instance(error, TypeError);
+    assert.is((error as Error).message, "full");
+    db.close();
+  }));
+
 test("a value is tried again for a minute and a half, unless the program says otherwise", () =>
   withDatabase(async (db, store) => {
     const pauses = (): (readonly number[])[] =>

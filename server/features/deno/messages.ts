@@ -29,6 +29,8 @@ interface Answered {
     readonly status: number;
     readonly versionstamp?: Uint8Array;
     readonly failedChecks?: readonly number[];
+    /** Why writing is disabled. Only the client library reads it. */
+    readonly detail?: string;
   };
   readonly WatchOutput: {
     readonly status: number;

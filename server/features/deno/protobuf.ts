@@ -21,7 +21,7 @@ import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 /** A field: its type, or the name of its message, and its number. `list`: there may be many. */
 type Field = readonly [type: Type | string, number: number, list?: "list"];
 
-const { BYTES, INT32, INT64, BOOL, UINT32 } = Type;
+const { BYTES, INT32, INT64, BOOL, STRING, UINT32 } = Type;
 
 const schema: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
   SnapshotRead: { ranges: ["ReadRange", 1, "list"] },
@@ -56,6 +56,8 @@ const schema: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
     status: [INT32, 1],
     versionstamp: [BYTES, 2],
     failed_checks: [UINT32, 4, "list"],
+    // Not a field of KV Connect. Its number is far above the numbers that the protocol uses.
+    detail: [STRING, 1000],
   },
   Watch: { keys: ["WatchKey", 1, "list"] },
   WatchKey: { key: [BYTES, 1] },

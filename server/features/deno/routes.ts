@@ -193,7 +193,9 @@ async function answerWrite(
   const answer = await port.write(database, asked, hasKey ? idempotency : ownKey(random));
   if (!answer.ok) {
     // The clients would repeat a status of 507 for ever.
-    if (answer.code === "no_space") return message(writeOutput({ status: writeDisabled }));
+    if (answer.code === "no_space") {
+      return message(writeOutput({ status: writeDisabled, detail: answer.detail }));
+    }
     return denoFailure(answer, !isRepeatable(asked));
   }
   const { failedChecks, rejected, revision } = answer.result;
