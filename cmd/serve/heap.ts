@@ -10,6 +10,8 @@
  */
 
 import type { ResponseBudget } from "../../server/store/response-budget.ts";
+import { readlinkSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { syncLogsInPool } from "../../storage/disk/background-sync.ts";
 
 const variable = "BUN_JSC_forceRAMSize";
@@ -21,14 +23,30 @@ const threads = 16;
 /** Executables are started with their own files under this path. */
 const embeddedPath = "/$bunfs/";
 
-const descriptorPath = /\/(?:dev|proc\/[\w-]+)\/fd\/\d/;
+/** The descriptors 0 to 2 stay open. */
+const descriptorPath = /\/(?:dev|proc\/[\w-]+)\/fd\/(?![0-2]$)\d/;
 
 /** Whether an argument or a variable of kv names an inherited descriptor. */
 export function namesDescriptor(words: readonly string[], env: NodeJS.ProcessEnv): boolean {
   const values = Object.keys(env).flatMap((name) =>
     name.startsWith("KV_") ? [env[name] ?? ""] : [],
   );
-  return [...words, ...values].some((text) => descriptorPath.test(text));
+  return [...words, ...values].some((text) => leadsToDescriptor(text.replace(/^-[\w-]+=/, "")));
+}
+
+const linksMax = 8;
+
+/** `realpath` would follow the link of the descriptor too, so this follows one link at a time. */
+function leadsToDescriptor(path: string, links = 0): boolean {
+  if (descriptorPath.test(path)) return true;
+  try {
+    return (
+      links < linksMax && leadsToDescriptor(resolve(dirname(path), readlinkSync(path)), links + 1)
+    );
+  } catch {
+    // The text is not the path of a symbolic link.
+    return false;
+  }
 }
 
 /** Returns if the setting is there already, or if it is not possible here. */

@@ -74,6 +74,16 @@ scenario(
   },
 );
 
+scenario("a secret from a pipe can be named by a symbolic link", async (scope) => {
+  const cluster = await Cluster.prepare(scope, { size: 1 });
+  const [node, link] = [cluster.node(1), `${scope.temporaryDirectory()}/secret`];
+  const script =
+    'ln -s /dev/fd/5 "$0"; exec "$@" --secret-file "$0" 5< <(echo 0123456789abcdef0123)';
+  node.wrapper = ["bash", "-c", script, link];
+  node.start();
+  await node.mustPut("k", "v");
+});
+
 scenario("a secret from a pipe reaches the nodes of `kv cluster`", async (scope) => {
   const cluster = await Cluster.prepare(scope, { size: 1 });
   const words = [
