@@ -7,6 +7,7 @@
  *     read      takes at most the *allowance*. If it needs more, it stops, waits for room and reads again
  *     hold      counts the bytes of a response until its client has them
  *     collect   counts the parts of a response that is made of several reads
+ *     reserve   waits for room for a response that is made of large responses of shards
  *
  * The allowance follows from the bytes that are held, as parts of `responseBytesMax`:
  *
@@ -43,7 +44,7 @@ export const tinyResponseBytesMax: number = 4 << 10;
 /** A response of at most this size has room while large responses wait. */
 export const smallResponseBytesMax: number = 64 << 10;
 
-const [largeShare, smallShare, crowdedShare] = [3 / 8, 1 / 8, 3 / 4];
+const [largeShare, smallShare, reservedShare, crowdedShare] = [3 / 8, 1 / 8, 1 / 4, 3 / 4];
 
 /** After this many bytes, further reads wait for the next turn. */
 const turnBytesMax = 4 << 20;
@@ -77,6 +78,8 @@ export type MeteredRead<T> = (meter: ReadMeter) => T;
 export interface RoomWait {
   /** The bytes of its request and of its earlier steps, which stay in memory. */
   readonly heldBytes: number;
+  /** Other reads have waited long for the caller. So a large read takes its place behind them, even if it has room. */
+  readonly givesWay?: boolean;
   /** Wraps the wait, for example to pass on a lock meanwhile. */
   readonly during?: <T>(waiting: Promise<T>) => Promise<T>;
 }
@@ -120,6 +123,9 @@ export class ResponseBudget {
   #collectedBytes = 0;
   /** The responses that have collected parts, oldest first. */
   readonly #collecting = new Set<ResponseParts>();
+  /** The part of `#collectedBytes` that is reserved, and the requests that wait for a reservation. */
+  #reservedBytes = 0;
+  readonly #reserving = new Set<() => boolean>();
   #newlyHeldBytes = 0;
   /** The bytes that this turn has read, and the part of them that belongs to small responses. */
   #turnBytes = 0;
@@ -129,7 +135,8 @@ export class ResponseBudget {
   /** Reads that need the whole allowance, in the order of their arrival. */
   readonly #waiting = new Set<() => void>();
   /** Reads of unknown size that wait for the next turn. */
-  readonly #postponed = new Set<() => void>();
+  readonly #postponed: (() => void)[] = [];
+  #isTurnOfNewest = false;
   #isTurnScheduled = false;
   #isSweepScheduled = false;
 
@@ -145,7 +152,7 @@ export class ResponseBudget {
 
   /** The number of reads and watchers that wait for room. */
   get waitingCount(): number {
-    return this.#waiting.size;
+    return this.#waiting.size + this.#reserving.size;
   }
 
   // ------------------------------------------------------------------ reading
@@ -174,7 +181,8 @@ export class ResponseBudget {
   /** Returns the result of `read`, or a promise if it has to wait. After `responseWaitMs`, that resolves to `noResponseRoom`. */
   read<T>(read: MeteredRead<T>, wait?: RoomWait): T | Promise<T | Failure> {
     const mustPostpone = this.#turnBytes - this.#earlierBytes >= turnBytesMax;
-    const result = mustPostpone ? tooLarge : this.#attempt(read, this.allowance);
+    const bytesMax = Math.min(this.allowance, wait?.givesWay ? smallResponseBytesMax : Infinity);
+    const result = mustPostpone ? tooLarge : this.#attempt(read, bytesMax);
     if (result !== tooLarge) return result;
     const later = this.#readLater(read, wait?.heldBytes ?? 0, mustPostpone);
     return wait?.during?.(later) ?? later;
@@ -195,28 +203,27 @@ export class ResponseBudget {
     const request = this.collect();
     const failure = request.set(heldBytes);
     return new Promise<T | Failure>((resolve, reject) => {
+      if (failure !== null) return resolve(failure);
+      let isLate = false;
       const attempt = (bytesMax: number): void => {
         try {
           const result = this.#attempt(read, bytesMax);
-          if (result === tooLarge) return wait();
-          resolve(result);
+          if (result === tooLarge && !isLate) return void this.whenRoom(withRoom);
+          resolve(result === tooLarge ? this.#rejected() : result);
         } catch (error) {
           reject(error);
         }
+        timer.cancel();
       };
-      const wait = (): void => {
-        const timer = this.#clock.after(this.#limits.responseWaitMs, () => {
-          stopWaiting();
-          resolve(this.#rejected());
-        });
-        const stopWaiting = this.whenRoom(() => {
-          timer.cancel();
-          attempt(Infinity);
-        });
-      };
-      if (failure !== null) resolve(failure);
-      else if (isPostponed) this.#postponed.add(() => attempt(this.allowance));
-      else wait();
+      const inLaterTurn = (): void => attempt(this.allowance);
+      const withRoom = (): void => attempt(Infinity);
+      const timer = this.#clock.after(this.#limits.responseWaitMs, () => {
+        // A postponed read may be small, so it still gets its attempt.
+        isLate = true;
+        if (this.#waiting.delete(withRoom)) resolve(this.#rejected());
+      });
+      if (isPostponed) this.#postponed.push(inLaterTurn);
+      else this.whenRoom(withRoom);
     }).finally(() => request.set(0));
   }
 
@@ -254,6 +261,45 @@ export class ResponseBudget {
     return parts;
   }
 
+  /** Returns the function that ends the reservation. Null if there is no room now. */
+  tryReserve(bytes: number): (() => void) | null {
+    return this.#reserving.size === 0 ? this.#reserveNow(bytes) : null;
+  }
+
+  /** Waits for a reservation, at most for `responseWaitMs`. */
+  reserve(bytes: number): Promise<(() => void) | Failure> {
+    return new Promise((resolve) => {
+      const attempt = (): boolean => {
+        const release = this.#reserveNow(bytes);
+        if (release === null) return false;
+        timer.cancel();
+        resolve(release);
+        return true;
+      };
+      const timer = this.#clock.after(this.#limits.responseWaitMs, () => {
+        this.#reserving.delete(attempt);
+        resolve(this.#rejected());
+      });
+      this.#reserving.add(attempt);
+      this.#scheduleTurn();
+    });
+  }
+
+  #reserveNow(bytes: number): (() => void) | null {
+    const isFull = this.#reservedBytes >= reservedShare * this.#limits.responseBytesMax;
+    if (isFull || !this.#hasLargeRoom) return null;
+    const count = (sign: 1 | -1): void => {
+      this.#reservedBytes += sign * bytes;
+      this.#collectedBytes += sign * bytes;
+    };
+    count(1);
+    return () => {
+      count(-1);
+      this.#newlyHeldBytes += bytes;
+      this.#scheduleTurn();
+    };
+  }
+
   /** The failure of a read whose response of this size was made on another node. Null if the response has room. */
   rejectionOf(bytes: number): Failure | null {
     return this.#rejectionOf(bytes, 0);
@@ -281,8 +327,9 @@ export class ResponseBudget {
     held.bytes = bytes;
     if (bytes === 0) this.#held.delete(held);
     else this.#held.add(held);
-    const mayWake = this.#waiting.size > 0 && this.#hasLargeRoom;
-    if (mayWake || this.bytes > this.#limits.responseBytesMax) this.#scheduleTurn();
+    const mayWake = this.waitingCount > 0 && this.#hasLargeRoom;
+    const isOver = this.bytes > this.#limits.responseBytesMax;
+    if (mayWake || isOver || this.#newlyHeldBytes >= turnBytesMax) this.#scheduleTurn();
   }
 
   #count(bytes: number, sign: 1 | -1): void {
@@ -319,19 +366,23 @@ export class ResponseBudget {
     this.#newlyHeldBytes = 0;
     this.#turnBytes = this.#turnSmallBytes = 0;
     this.#keepWithinBudget();
-    this.#runWhile(this.#waiting, () => this.#hasLargeRoom && !this.#isTurnSpent);
-    // Postponed reads, and then new reads, get bytes of their own. So no number of large reads keeps a small read out.
-    const endBytes = this.#turnBytes + turnBytesMax;
-    this.#runWhile(this.#postponed, () => this.#turnBytes < endBytes);
-    this.#earlierBytes = this.#turnBytes;
-  }
-
-  #runWhile(reads: Set<() => void>, mayRun: () => boolean): void {
-    for (const run of reads) {
-      if (!mayRun()) return;
-      reads.delete(run);
+    for (const attempt of this.#reserving) {
+      if (!attempt()) break;
+      this.#reserving.delete(attempt);
+    }
+    for (const run of this.#waiting) {
+      if (!this.#hasLargeRoom || this.#isTurnSpent) break;
+      this.#waiting.delete(run);
       run();
     }
+    // Postponed reads, and then new reads, get bytes of their own. So no number of large reads keeps a small read out.
+    const endBytes = this.#turnBytes + turnBytesMax;
+    while (this.#postponed.length > 0 && this.#turnBytes < endBytes) {
+      // The newest and the oldest take turns, so that a small read does not wait for a whole burst of large ones.
+      this.#isTurnOfNewest = !this.#isTurnOfNewest;
+      (this.#isTurnOfNewest ? this.#postponed.pop() : this.#postponed.shift())?.();
+    }
+    this.#earlierBytes = this.#turnBytes;
   }
 
   // ------------------------------------------------------------------ making room
@@ -360,7 +411,7 @@ export class ResponseBudget {
       stalled.sort((a, b) => b.bytes - a.bytes),
       () => this.#hasLargeRoom,
     );
-    if (this.#waiting.size > 0) this.#scheduleSweep();
+    if (this.waitingCount > 0) this.#scheduleSweep();
   }
 
   #cutOff(candidates: readonly Held[], isEnough: () => boolean): void {

@@ -34,7 +34,7 @@ export function useSteppedRows(store: MapStore, keys: ReadonlyMap<string, boolea
   };
   const work = { steps: 0 };
   const reads = new RangeReads({
-    clock: { soon: later, after: (_ms, run) => later(run) },
+    clock: { soon: later, monotonicMs: () => 0, after: (_ms, run) => later(run) },
     limits: { ...defaultLimits, listGoneMax: 1, countRowsMax: 1 },
     readPast: () => {
       throw new Error("these rows have no history");

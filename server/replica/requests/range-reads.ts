@@ -44,7 +44,7 @@ export interface RangeReadsOptions {
     | "countRowsMax"
     | "pendingReadsMax"
   >;
-  readonly clock: Pick<Clock, "after" | "soon">;
+  readonly clock: Pick<Clock, "after" | "soon" | "monotonicMs">;
   readonly read: (query: Query, options: ReadOptions, wait?: RoomWait) => Promise<QueryAnswer>;
   /** Calls `read` with the state of this node and its history, as soon as the response has room. */
   readonly readPast: <T>(read: PastRead<T>, wait: RoomWait) => Result<T> | Promise<Result<T>>;
@@ -55,6 +55,8 @@ export type PastRead<T> = (past: PastNode, meter: ReadMeter) => Result<T>;
 const runningMax = 2;
 /** A step takes 10 to 40 ms. A page of 10,000 rows that have all changed since its revision needs 22 steps. */
 const partStepsMax = 24;
+/** If a read has waited this long for its slot, large reads give way to the others. */
+const congestedMs = 250;
 const behindPauseMs = 10;
 const abortedRead: Failure = { ok: false, code: "timeout", detail: "the client has disconnected" };
 /** A query that reads nothing: no key has a NUL. */
@@ -63,6 +65,8 @@ const nothing: Query = { type: "get", key: "\0" };
 export class RangeReads {
   readonly #options: RangeReadsOptions;
   readonly #slots: Semaphore;
+  /** The last read that got a slot has waited `congestedMs` for it. */
+  #isCongested = false;
 
   constructor(options: RangeReadsOptions) {
     this.#options = options;
@@ -142,7 +146,11 @@ export class RangeReads {
 
   /** While a large read waits for room, small reads use its slot. */
   #wait(heldBytes: number): RoomWait {
-    return { heldBytes, during: (waiting) => this.#slots.lendWhile(waiting) };
+    return {
+      heldBytes,
+      givesWay: this.#isCongested,
+      during: (waiting) => this.#slots.lendWhile(waiting),
+    };
   }
 
   /** Lets other work and other reads run. The caller must hold no rows. */
@@ -163,7 +171,10 @@ export class RangeReads {
     }
     const ready = await this.#options.read(nothing, recency);
     if (!ready.ok) return ready;
+    const { clock } = this.#options;
+    const arrivedMs = clock.monotonicMs();
     if (!(await this.#slots.enter())) return tooManyReads;
+    this.#isCongested = clock.monotonicMs() - arrivedMs >= congestedMs;
     try {
       // A node that has replaced damaged files meanwhile may have an older state.
       const answer = await run({ ...stepOf(options), minRevision: ready.revision });
@@ -172,7 +183,7 @@ export class RangeReads {
       return { ...found, ...ready.meta } as T;
     } finally {
       // The node does its other work before the next listing.
-      this.#options.clock.soon(() => this.#slots.leave());
+      clock.soon(() => this.#slots.leave());
     }
   }
 

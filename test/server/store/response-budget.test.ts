@@ -61,6 +61,17 @@ test("a read that finds no room in time is rejected, and holds nothing afterward
   assert.equal([budget.bytes, budget.waitingCount, budget.rejectedTotal], [0, 0, 1]);
 });
 
+test("a large read that gives way runs in a later turn, and a small one at once", async () => {
+  const { time, budget } = scene();
+  const read = (bytes: number) =>
+    budget.read((meter) => (meter.bytes = bytes), { heldBytes: 0, givesWay: true });
+  const large = read(mebibyte);
+  assert.instance(large, Promise);
+  assert.is(read(smallResponseBytesMax), smallResponseBytesMax);
+  time.run(0);
+  assert.is(await large, mebibyte);
+});
+
 test("many small responses leave room only for tiny ones", () => {
   const { budget, hold } = scene();
   for (let bytes = 0; bytes < responseBytesMax / 2; bytes += smallResponseBytesMax) {

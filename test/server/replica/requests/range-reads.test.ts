@@ -12,6 +12,7 @@ function endless(): { reads: RangeReads; steps: () => number } {
   let steps = 0;
   const clock = {
     soon: (run: () => void) => run(),
+    monotonicMs: () => 0,
     after: (_ms: number, run: () => void) => {
       run();
       return { cancel: () => {} };
@@ -53,7 +54,7 @@ test("long reads at a revision let other reads pass, and end with their clients"
   };
   let type = "list";
   const reads = new RangeReads({
-    clock: { soon: later, after: (_ms, run) => later(run) },
+    clock: { soon: later, monotonicMs: () => 0, after: (_ms, run) => later(run) },
     limits: defaultLimits,
     read: async () => {
       const answer = { type: "count", count: 7, rest: null } as const;
