@@ -21,6 +21,7 @@ import {
   type NeedsOf,
 } from "./needs.ts";
 import { mayChange } from "./rights.ts";
+import { streamUntil } from "./stream-until.ts";
 
 /**
  * The port of requests without a token. `ended` aborts when the cluster is closed. Some requests take several calls, such
@@ -140,16 +141,10 @@ export const operationsUntil = (
   ...operations,
   follow: async (asked) => {
     const answer = await operations.follow(asked);
-    return answer.ok ? { ...answer, body: bodyUntil(answer.body, ended) } : answer;
+    return answer.ok ? { ...answer, body: streamUntil(answer.body, ended) } : answer;
   },
   backup: async (keyspaces) => {
     const answer = await operations.backup(keyspaces);
-    return answer.ok ? { ...answer, body: bodyUntil(answer.body, ended) } : answer;
+    return answer.ok ? { ...answer, body: streamUntil(answer.body, ended) } : answer;
   },
 });
-
-const bodyUntil = (
-  body: ReadableStream<Uint8Array>,
-  signal: AbortSignal,
-): ReadableStream<Uint8Array> =>
-  body.pipeThrough(new TransformStream<Uint8Array, Uint8Array>(), { signal });

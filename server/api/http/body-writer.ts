@@ -38,7 +38,8 @@ export class BodyWriter {
         if (this.#isCancelled) return;
         // An empty chunk would end the body.
         if (part.value.byteLength === 0) continue;
-        this.#target.write(isChunked ? encodeBodyChunk(part.value) : part.value);
+        if (isChunked) for (const bytes of encodeBodyChunk(part.value)) this.#target.write(bytes);
+        else this.#target.write(part.value);
         wrote();
         if (this.#target.waitingBytes > waitingBytesMax) await this.#drain();
       }

@@ -82,13 +82,18 @@ export function encodeStreamHead(
   return Buffer.from(`${head}\r\n`, "latin1");
 }
 
-export function encodeBodyChunk(bytes: Uint8Array): Uint8Array {
+/** A chunk up to this size is copied, so that one write sends it. */
+const copiedBytesMax = 256 << 10;
+const chunkEnd = Buffer.from("\r\n", "latin1");
+
+export function encodeBodyChunk(bytes: Uint8Array): Uint8Array[] {
   const size = `${bytes.byteLength.toString(16)}\r\n`;
+  if (bytes.byteLength > copiedBytesMax) return [Buffer.from(size, "latin1"), bytes, chunkEnd];
   const chunk = Buffer.allocUnsafe(size.length + bytes.byteLength + 2);
   chunk.write(size, 0, "latin1");
   chunk.set(bytes, size.length);
   chunk.write("\r\n", size.length + bytes.byteLength, "latin1");
-  return chunk;
+  return [chunk];
 }
 
 export const lastChunk: Uint8Array = Buffer.from("0\r\n\r\n", "latin1");

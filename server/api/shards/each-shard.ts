@@ -6,6 +6,7 @@
  *
  *     each-shard.ts     sends the requests, and reads their answers
  *     merged-page.ts    makes one page of a listing
+ *     large-pages.ts    limits the memory of that
  *     merged-count.ts   adds up the counts
  *     merged-watch.ts   makes one stream of changes (`server/features/keys/`)
  *
@@ -14,7 +15,13 @@
  */
 
 import { shardOfRevision } from "../../../client/values/shard-key.ts";
-import { isFailureCode, type Failure, type Result } from "../../store/failure.ts";
+import {
+  isCutOff,
+  isFailureCode,
+  staleFailure,
+  type Failure,
+  type Result,
+} from "../../store/failure.ts";
 import { pathOf, queryOf } from "../../store/format/key-path.ts";
 import type { ReadLevel, ReadMeta } from "../../store/options.ts";
 import { revisionHeaderOf } from "../headers.ts";
@@ -114,12 +121,19 @@ export async function failureOfShard(
 
 export type ShardMeta = ReadMeta & { readonly revision: number };
 
-export async function jsonOfShard(
+type ShardJson = Result<{ readonly json: unknown; readonly meta: ShardMeta }>;
+
+export const jsonOfShard = async (
   shards: AllShards,
   shard: number,
   call: Arrived,
-): Promise<Result<{ readonly json: unknown; readonly meta: ShardMeta }>> {
-  const answer = await shards.ask(shard, call);
+): Promise<ShardJson> => jsonInAnswer(shards, shard, await shards.ask(shard, call));
+
+export async function jsonInAnswer(
+  shards: AllShards,
+  shard: number,
+  answer: OperationAnswer,
+): Promise<ShardJson> {
   if (answer.status !== 200) return failureOfShard(shards, shard, answer);
   const headers = new Headers(answer.headers);
   const age = headers.get("x-kv-age");
@@ -128,7 +142,13 @@ export async function jsonOfShard(
     level: headers.get("x-kv-level") as ReadLevel,
     ageMs: age === null ? null : Number(age),
   };
-  return { ok: true, json: await jsonOf(answer), meta };
+  try {
+    return { ok: true, json: await jsonOf(answer), meta };
+  } catch (error) {
+    if (!isCutOff(error)) throw error;
+    const name = `shard ${shard} of the keyspace ${shards.keyspace}`;
+    return { ...staleFailure(`the response of ${name} has ended early; retry`), shard };
+  }
 }
 
 export type MergedMeta = ReadMeta & { readonly revisions: readonly number[] };

@@ -20,7 +20,7 @@ import { readOptionsIn, recentAnswer, type RecencyValues } from "../operations/r
 import type { AllShards } from "../operations/shard-concern.ts";
 import { cursorIf } from "../query.ts";
 import {
-  jsonOfShard,
+  jsonInAnswer,
   mergedMeta,
   onEachShard,
   readOfShard,
@@ -30,6 +30,7 @@ import {
   type ShardMeta,
   type ShardRead,
 } from "./each-shard.ts";
+import { LargePages } from "./large-pages.ts";
 
 export interface PageEntry<Item> {
   readonly name: string;
@@ -80,6 +81,7 @@ class PageMaker<Json extends ShardPage, Item> {
   readonly #shareEnds = new Map<number, string>();
   #entries: (PageEntry<Item> & { readonly shard: number; readonly bytes: number })[] = [];
   readonly #collected: ResponseParts;
+  readonly #large: LargePages;
   /** The page has no entry beyond this name, and the listing has some. */
   #last: string | null = null;
 
@@ -88,6 +90,7 @@ class PageMaker<Json extends ShardPage, Item> {
     this.#call = call;
     this.#question = question;
     this.#collected = shards.responses.collect();
+    this.#large = new LargePages(shards);
   }
 
   async make(): Promise<Result<MergedPage<Item>>> {
@@ -104,6 +107,7 @@ class PageMaker<Json extends ShardPage, Item> {
       return { ok: true, ...mergedMeta(this.#parts), entries: this.#entries, last: this.#last };
     } finally {
       this.#collected.set(0);
+      this.#large.end();
     }
   }
 
@@ -117,7 +121,10 @@ class PageMaker<Json extends ShardPage, Item> {
     const own = read?.(shard, this.#last) ?? {};
     const query = { ...own.query, ...cursorIf(after), limit };
     const asked = readOfShard(shard, this.#call, { ...own, query, headers });
-    const part = await jsonOfShard(this.#shards, shard, asked);
+    const part = await this.#large.read(
+      () => this.#shards.ask(shard, asked),
+      (answer) => jsonInAnswer(this.#shards, shard, answer),
+    );
     if (!part.ok) return part;
     const json = part.json as Json;
     const entries = entriesOf(json);

@@ -6,6 +6,7 @@ import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
 import { notValid } from "../../api/access/refusals.ts";
 import type { TokenCurrency } from "../../api/access/token-currency.ts";
 import { isWrite } from "../../api/http/answer.ts";
+import { streamUntil } from "../../api/access/stream-until.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { HttpDispatcher } from "../../api/operations/dispatcher.ts";
 import type { HttpOptions } from "../../api/operations/http-options.ts";
@@ -99,7 +100,7 @@ export class ReplicaApi {
     const given = await whileInContact(contact, call, () =>
       (isTrusted ? this.#trusting : this.#guarded).execute(resource, call),
     );
-    const answer = streamUntil(given, (isTrusted ? undefined : gate.doubted) ?? contact?.doubted);
+    const answer = answerUntil(given, (isTrusted ? undefined : gate.doubted) ?? contact?.doubted);
     const { node, store } = this.#replica;
     const leader = store.isStandby ? null : (node?.leadership.leaderId ?? null);
     const failure = answer instanceof Response ? undefined : answer.failure;
@@ -157,10 +158,8 @@ function namingShard(place: ShardPlace, failure: Failure): Failure {
 }
 
 /** An answer without an end, such as a watch, breaks off when `ended` aborts. */
-function streamUntil(answer: OperationAnswer, ended: AbortSignal | undefined): OperationAnswer {
+function answerUntil(answer: OperationAnswer, ended: AbortSignal | undefined): OperationAnswer {
   if (!(answer instanceof Response) || answer.body === null || ended === undefined) return answer;
   if (!answer.headers.has("x-accel-buffering")) return answer;
-  // Node.js warns of many listeners on one signal.
-  const signal = AbortSignal.any([ended]);
-  return new Response(answer.body.pipeThrough(new TransformStream(), { signal }), answer);
+  return new Response(streamUntil(answer.body, ended), answer);
 }

@@ -63,6 +63,14 @@ export async function mergedWatch(
   return failure.field === "since" ? { ...failure, field } : failure;
 }
 
+/** A shard that has events, or whose watch has ended with the failure. */
+interface Arrival {
+  readonly shard: number;
+  readonly end: Promise<Failure | null>;
+}
+
+const isChange = ({ type }: ShardEvent): boolean => type !== "progress";
+
 class MergedWatch {
   /** Ends the watches of all shards. */
   readonly given = new AbortController();
@@ -71,8 +79,8 @@ class MergedWatch {
   /** By shard: all changes up to this revision were sent. */
   readonly #revisions: number[];
   readonly #changes: ShardChanges[] = [];
-  /** The shards that have events or have ended, in the order of their arrival. */
-  readonly #arrived: { readonly shard: number; readonly end: Promise<Failure | null> }[] = [];
+  /** In the order of their arrival. */
+  readonly #arrived: Arrival[] = [];
   #wake = (): void => {};
 
   constructor(shards: AllShards, call: Arrived, revisions: number[]) {
@@ -117,36 +125,43 @@ class MergedWatch {
     return null;
   }
 
+  /** It delegates to no other generator, because Bun keeps the last text of a `yield*` in memory until the next one. */
   async *texts(): AsyncGenerator<string | WatchOver> {
-    let failure: Failure;
+    const all = shardNumbers(this.#shards);
+    const reported = new Set<number>();
+    let failure: Failure | null = null;
     try {
-      failure = yield* this.#untilOneEnds();
+      yield this.#progressText();
+      for (const shard of all) this.#expect(shard);
+      while (failure === null) {
+        const { shard, end } = await this.#nextArrival();
+        failure = await end;
+        if (failure !== null) yield this.#progressText();
+        const changes = this.#changes[shard] as ShardChanges;
+        // The changes of one revision stay together.
+        for (let isWhole = false; !isWhole && failure === null;) {
+          const events = changes.take();
+          const last = events.at(-1);
+          isWhole = last?.isWhole === true;
+          if (last?.isWhole === true) this.#revisions[shard] = last.revision;
+          if (events.some(isChange)) yield this.#changesText(events.splice(0).filter(isChange));
+          if (!isWhole) failure = await changes.ready();
+        }
+        if (failure !== null) break;
+        this.#expect(shard);
+        if (reported.add(shard).size < all.length) continue;
+        reported.clear();
+        yield this.#progressText();
+      }
     } finally {
       this.given.abort();
     }
     yield { type: "over", failure };
   }
 
-  async *#untilOneEnds(): AsyncGenerator<string, Failure> {
-    const all = shardNumbers(this.#shards);
-    const reported = new Set<number>();
-    yield this.#progressText();
-    for (const shard of all) this.#expect(shard);
-    for (;;) {
-      if (this.#arrived.length === 0) await new Promise<void>((wake) => (this.#wake = wake));
-      const { shard, end } = this.#arrived.shift() as {
-        shard: number;
-        end: Promise<Failure | null>;
-      };
-      const failure = await end;
-      if (failure !== null) yield this.#progressText();
-      const cut = failure ?? (yield* this.#wholeRevisions(shard));
-      if (cut !== null) return cut;
-      this.#expect(shard);
-      if (reported.add(shard).size < all.length) continue;
-      reported.clear();
-      yield this.#progressText();
-    }
+  async #nextArrival(): Promise<Arrival> {
+    if (this.#arrived.length === 0) await new Promise<void>((wake) => (this.#wake = wake));
+    return this.#arrived.shift() as Arrival;
   }
 
   #expect(shard: number): void {
@@ -156,22 +171,6 @@ class MergedWatch {
       this.#wake();
     };
     end.then(arrive, arrive);
-  }
-
-  /** Sends the events that have arrived. Returns the failure if the watch of the shard ends within a revision. */
-  async *#wholeRevisions(shard: number): AsyncGenerator<string, Failure | null> {
-    const changes = this.#changes[shard] as ShardChanges;
-    for (;;) {
-      const events = changes.take();
-      // A closed watch has dropped its events.
-      if (events.length === 0) return changes.ready();
-      const text = this.#changesText(events.filter(({ type }) => type !== "progress"));
-      if (text !== "") yield text;
-      const { isWhole, revision } = events.at(-1) as ShardEvent;
-      if (isWhole) this.#revisions[shard] = revision;
-      const end = isWhole ? null : await changes.ready();
-      if (isWhole || end !== null) return end;
-    }
   }
 
   #changesText(events: readonly ShardEvent[]): string {

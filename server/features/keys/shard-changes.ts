@@ -1,8 +1,13 @@
 /** Reads the watch of one shard, for `merged-watch.ts`. The lines of its changes are passed on as they are. */
 
 import type { Clock } from "../../ports.ts";
+import { valueBytesMax } from "../../state/commands/row.ts";
 import { isCutOff, staleFailure, type Failure } from "../../store/failure.ts";
-import type { ResponseBudget, ResponseHold } from "../../store/response-budget.ts";
+import {
+  smallResponseBytesMax,
+  type ResponseBudget,
+  type ResponseHold,
+} from "../../store/response-budget.ts";
 import type { WatchEvent } from "../../store/watching.ts";
 
 export interface ShardEvent {
@@ -13,10 +18,16 @@ export interface ShardEvent {
   readonly line: string;
 }
 
+/** A line may have megabytes, so it is not parsed. A quote in a key or a value is escaped, and cannot match these patterns. */
 function eventOf(line: string): ShardEvent {
-  const { type, revision, last } = JSON.parse(line) as ShardEvent & { readonly last?: true };
-  return { type, revision, isWhole: type === "progress" || last === true, line };
+  const type = /"type":"(\w+)"/.exec(line)?.[1] as ShardEvent["type"];
+  // The revision of `prev` comes later.
+  const revision = Number(/"revision":(\d+)/.exec(line)?.[1]);
+  return { type, revision, isWhole: type === "progress" || line.includes('"last":true'), line };
 }
+
+/** The reservation for a large line. It may have two values, and escapes can make each six times as long. */
+const lineBytes = 12 * valueBytesMax;
 
 export interface ShardChangesOptions {
   /** Such as `shard 2 of the keyspace shop`. */
@@ -38,6 +49,8 @@ export class ShardChanges {
   #events: ShardEvent[] = [];
   /** Counts `#rest` and `#events`. */
   readonly #hold: ResponseHold;
+  /** Ends the reservation for the line in `#rest`. Null if there is no reservation. */
+  #release: (() => void) | null = null;
   #isClosed = false;
 
   constructor(body: ReadableStream<Uint8Array>, options: ShardChangesOptions) {
@@ -55,6 +68,7 @@ export class ShardChanges {
     const { name, clock, silenceMs } = this.#options;
     const ended = () => staleFailure(`the watch of ${name} has ended; connect again`);
     while (this.#events.length === 0) {
+      if (this.#rest.length > smallResponseBytesMax) await this.#awaitRoom();
       const timer = clock.after(silenceMs, () => this.close());
       try {
         const { done, value } = await this.#reader.read();
@@ -70,11 +84,27 @@ export class ShardChanges {
     return null;
   }
 
+  /** A large line arrives from another node in parts. The rest stays there until this node has room. */
+  async #awaitRoom(): Promise<void> {
+    const { responses } = this.#options;
+    while (this.#release === null && !this.#isClosed) {
+      const reserved = responses.tryReserve(lineBytes) ?? (await responses.reserve(lineBytes));
+      if (typeof reserved === "function") this.#release = reserved;
+    }
+    if (this.#isClosed) this.#endReservation();
+  }
+
+  #endReservation(): void {
+    this.#release?.();
+    this.#release = null;
+  }
+
   #add(text: string): void {
     const lines = text.split("\n");
     lines[0] = this.#rest + lines[0];
     this.#rest = lines.pop() ?? "";
     this.#events = lines.map(eventOf);
+    if (lines.length > 0) this.#endReservation();
     this.#count();
   }
 
@@ -96,6 +126,7 @@ export class ShardChanges {
     this.#isClosed = true;
     this.#rest = "";
     this.#events = [];
+    this.#endReservation();
     this.#count();
     // It rejects if the stream has failed, and `ready` reports that.
     this.#reader.cancel().catch(() => {});

@@ -12,6 +12,8 @@ export interface ReadKind {
   readonly request: CrowdRequest;
   /** It can concern all shards of a keyspace. */
   readonly isMerged?: boolean;
+  /** It concerns the whole cluster. */
+  readonly isOfCluster?: boolean;
   /** The values are written again while the clients wait. */
   readonly needsWrites?: boolean;
 }
@@ -68,7 +70,7 @@ export const readKinds = (revision: number): Record<string, ReadKind> => ({
       ranges: [{ start: Uint8Array.of(0), end: Uint8Array.of(255), limit: 1_000 }],
     }),
   },
-  backup: { request: { path: "/v1/backup" } },
+  backup: { request: { path: "/v1/backup" }, isOfCluster: true },
 });
 
 /** `fill` is the character of all values and long keys. */

@@ -1,7 +1,7 @@
 /**
  * Sends every kind of read at its largest size from 400 clients, to three nodes with the default flags. The clients read or stall,
  * over HTTP/1.1 and HTTP/2, in `default`, through the relay, and merged from shards. At the end, a watcher with `prev` follows
- * the deletion of 400 MB. It fails if a node passes 600 MB or ends, or if a small put or get fails. It needs Linux.
+ * the deletion of 400 MB. It fails if a node passes 600 MB or ends, or if a small put, get or list fails. It needs Linux.
  *
  *     npm run soak -- readers [WORD …] [--clients 400] [--seconds 3] [--text]
  *
@@ -83,7 +83,7 @@ async function writeData(place: Place): Promise<number> {
 
 let failed = 0;
 
-/** Puts and gets a small value until `isDone`, and prints one line. */
+/** Puts, gets and lists a small value until `isDone`, and prints one line. */
 async function measure(
   name: string,
   { cluster, place, crowd }: { cluster: Cluster; place: Place; crowd: Crowd },
@@ -96,6 +96,7 @@ async function measure(
     const startMs = performance.now();
     await send("PUT", { path: "/v1/kv/small/1", body: "1" })
       .then(() => send("GET", { path: "/v1/kv/small/1" }))
+      .then(() => send("GET", { path: "/v1/kv?prefix=small/1/" }))
       .catch((error: unknown) => problems.add(String(error)));
     longestMs = Math.max(longestMs, performance.now() - startMs);
   }
@@ -103,7 +104,8 @@ async function measure(
   for (const node of cluster.nodes) {
     await until(`node ${node.id} holds no response`, 60_000, async () => {
       const { text } = await node.ask("GET", "/metrics");
-      return !/^kv_response_(?:bytes|waiters) [1-9]/m.test(text);
+      const isHolding = /^kv_response_(?:bytes|waiters) [1-9]/m.test(text);
+      return !isHolding && text.includes("\nkv_http_open_requests 1\n");
     });
   }
   const peaks = cluster.nodes.map(takePeakMb);
@@ -116,7 +118,7 @@ async function measure(
   if (problems.size > 0) failed++;
   const counts = [...crowd.counts].map(([status, count]) => `${status}×${count}`).join(" ");
   console.log(
-    `${name.padEnd(40)} ${peaks.join(" ")} MB; put and get within ${longestMs.toFixed(0)} ms; ` +
+    `${name.padEnd(40)} ${peaks.join(" ")} MB; small requests within ${longestMs.toFixed(0)} ms; ` +
       `read ${(crowd.bytes / 1e6).toFixed(0)} MB ${counts}` +
       [...problems].map((problem) => `\n  FAILED: ${problem}`).join(""),
   );
@@ -126,6 +128,7 @@ async function readEachKind(cluster: Cluster, place: Place): Promise<void> {
   const cases = (revision: number) =>
     Object.entries(readKinds(revision))
       .filter(([, kind]) => place.name !== "shards" || kind.isMerged === true)
+      .filter(([, kind]) => place.name === "default" || kind.isOfCluster !== true)
       .flatMap(([name, kind]) =>
         httpVersions.flatMap((protocol) =>
           [false, true].map((isStalled) => ({

@@ -13,6 +13,7 @@ import { compareKeys } from "../../../../server/state/commands/key-range.ts";
 import { staleFailure } from "../../../../server/store/failure.ts";
 import { queryOf } from "../../../../server/store/format/key-path.ts";
 import { client } from "../../asker.ts";
+import { untilHolds } from "../../until-holds.ts";
 import { MapShards } from "./map-shards.ts";
 
 interface Page {
@@ -177,6 +178,26 @@ test("a node that merges too much rejects further large lists", async () => {
   await shards.storeOf("a/b/large").put("a/b/large", new Uint8Array(100_000));
   assert.is((await shards.merged("GET /v1/kv")).status, 429);
   assert.is(shards.responses.bytes, responseBytesMax);
+});
+
+test("large merged pages wait for room, and small ones pass", async () => {
+  const shards = await filled(2, 5);
+  await shards.storeOf("big/1").put("big/1", new Uint8Array(1 << 20));
+  const { responses, time, limits } = shards;
+  const release = responses.tryReserve(limits.responseBytesMax / 4);
+  const rejected = shards.merged("GET /v1/kv?prefix=big/");
+  await untilHolds("the page waits", () => responses.waitingCount === 1);
+  assert.is((await shards.merged("GET /v1/kv?keys")).status, 200);
+  time.run(limits.responseWaitMs);
+  assert.is((await rejected).status, 429);
+  const waiting = shards.merged("GET /v1/kv?prefix=big/");
+  await untilHolds("the page waits", () => responses.waitingCount === 1);
+  release?.();
+  time.run(0);
+  const response = await waiting;
+  assert.is(response.status, 200);
+  await response.body?.cancel();
+  assert.is(responses.bytes, 0);
 });
 
 test("the rows of a shard that is asked twice are of the revision that the page names", async () => {
