@@ -118,7 +118,7 @@ scenario("locks, jobs, traces and the benchmark find their shards", async (scope
       "trace put t 1",
       "lease grant 5s --key t",
     ),
-    kv(scope, "bench --duration 0.2 --clients 2 --keys 50 -o json"),
+    kv(scope, "bench --duration 1 --clients 2 --keys 50 -o json"),
   ]);
   for (const answer of answers) assert.match(answer, /^0 /);
   assert.not.match(answers[2], "cross_shard");
