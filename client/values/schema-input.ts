@@ -74,7 +74,7 @@ function exactJson(text: string): unknown {
   return JSON.parse(text, keepDigits);
 }
 
-/** The values at one place. `input` and `before` are those of an update. */
+/** The values at one place. Only an update has `input` and `before`. */
 interface Place extends Partial<InputChange> {
   readonly path: readonly string[];
   readonly after: unknown;

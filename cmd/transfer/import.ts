@@ -235,7 +235,7 @@ function howToGoOn({ count, line }: Batches, first = ""): string {
   return `${done}; ${first}${line === null ? "import again" : `continue with --from-line ${line}`}`;
 }
 
-/** What the user has to do before an import can continue after these errors. */
+/** The advice for errors that the user must correct before an import can continue. */
 const firstSteps: Partial<Record<Failure["code"], string>> = {
   bad_request: "correct the input, and ",
   key_too_long: "correct the input, and ",

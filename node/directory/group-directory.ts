@@ -63,7 +63,7 @@ interface GroupOwner {
   readonly hasSource: () => boolean;
 }
 
-/** The open files of all histories. The limit of descriptors is that of the process. */
+/** The open files of all histories. The limit of descriptors applies to the whole process. */
 const readFiles = new Map<string, DiskFile>();
 
 export class GroupDirectory {

@@ -61,7 +61,7 @@ interface Machine {
   readonly execute: (state: MachineState, entry: LogEntry) => CommandResult;
   /** Whether only a later version knows the command that begins at `start`. */
   readonly isNewer: (data: Uint8Array, start: number) => boolean;
-  /** What a request would do to the size of the data. Only a chain of batches has more than one command. */
+  /** The effect of a request on the size of the data. Only a chain of batches has more than one command. */
   readonly effectOf: (state: EffectState, commands: readonly Uint8Array[]) => WriteEffect;
   /** Whether executing the command twice has the effect of executing it once. */
   readonly isRepeatable: (command: Uint8Array) => boolean;

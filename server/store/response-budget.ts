@@ -74,7 +74,7 @@ export interface ReadMeter {
 /** A read without effects. It may be called several times. */
 export type MeteredRead<T> = (meter: ReadMeter) => T;
 
-/** What a read does while it waits for room. */
+/** Options for a read that has to wait for room. */
 export interface RoomWait {
   /** The bytes of its request and of its earlier steps, which stay in memory. */
   readonly heldBytes: number;

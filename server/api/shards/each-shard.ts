@@ -6,7 +6,7 @@
  *
  *     each-shard.ts     sends the requests, and reads their answers
  *     merged-page.ts    makes one page of a listing
- *     large-pages.ts    limits the memory of that
+ *     large-pages.ts    limits the memory of a merged page
  *     merged-count.ts   adds up the counts
  *     merged-watch.ts   makes one stream of changes (`server/features/keys/`)
  *

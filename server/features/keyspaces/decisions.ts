@@ -174,7 +174,7 @@ export const keyspacesOn = (catalog: Catalog, topology: Topology, id: NodeId): s
     .filter((shard) => shard.wanted.includes(id) || recordOn(shard, id)?.isRetired === false)
     .map((shard) => nameOfShard(catalog, shard));
 
-/** What the keyspaces lose with the replicas of the node, besides a copy that the other replicas make again. Null if nothing. */
+/** Describes the loss that the removal of the node causes. Null if the other replicas can make each of its copies again. */
 export function lossWithout(catalog: Catalog, topology: Topology, id: NodeId): string | null {
   const hurt = liveShards(catalog, topology).flatMap((shard) => {
     const left = shard.voters.filter(({ node }) => node !== id && votesOn(shard, node));

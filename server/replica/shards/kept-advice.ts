@@ -1,4 +1,4 @@
-/** What an operator should do with the directory of a replica that the cluster does not use. It may have the only copy. */
+/** The advice for the directory of a replica that the cluster does not use. It may have the only copy. */
 
 import type { NodeId } from "../../raft/entry.ts";
 import { restoreCommandOf, subjectOfShard } from "../../state/catalog/shard-words.ts";
@@ -12,7 +12,7 @@ export interface KeptDirectory {
   readonly clusterId: string;
 }
 
-/** `clusterId` is that of the node. */
+/** `clusterId` names the cluster of this node. */
 export function keptAdvice(catalog: Catalog, kept: KeptDirectory, clusterId: string): string {
   const { node, group, path } = kept;
   const isForeign = kept.clusterId !== clusterId;

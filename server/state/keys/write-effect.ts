@@ -207,7 +207,7 @@ class Trial {
     };
   }
 
-  /** `keptBytes` are those of idempotency keys and their results. */
+  /** `keptBytes` is the size of idempotency keys and their results. */
   #purpose(changes: SizeChanges, rowGrowth: number, keptBytes: number): WritePurpose {
     if (rowGrowth > 0) return purposeOfGrowth(changes, rowGrowth);
     // Without its key, such a transaction is a read, and needs no space.

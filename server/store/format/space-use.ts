@@ -1,4 +1,4 @@
-/** What fills the space of a shard, as a rejected write and `kv keyspace show` say it. */
+/** Describes the contents that fill the space of a shard, for a rejected write and for `kv keyspace show`. */
 
 import type { RequestUse } from "../../state/keys/stored-requests.ts";
 import { byteSizeText } from "./byte-size.ts";
