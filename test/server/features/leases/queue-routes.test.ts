@@ -36,7 +36,7 @@ class Scene {
     const asked: Asked = { answer: null, close: () => given.abort() };
     const enter = async (): Promise<void> => {
       const { status, body: text } = await this.#answer(call, given.signal);
-      asked.answer = { status, json: JSON.parse(String(text)) as Record<string, unknown> };
+      asked.answer = { status, json: JSON.parse(text as string) as Record<string, unknown> };
     };
     void enter();
     return asked;
@@ -67,7 +67,7 @@ class Scene {
     const bytes = body ? new TextEncoder().encode(JSON.stringify(body)) : new Uint8Array();
     const call = { head, target: path, body: bytes };
     const answer = await this.#answer(call, new AbortController().signal);
-    return { status: answer.status, json: JSON.parse(String(answer.body)) as object };
+    return { status: answer.status, json: JSON.parse(answer.body as string) as object };
   }
 }
 
