@@ -80,7 +80,10 @@ scenario("after the forced removal of its majority, a shard waits for a restore"
   assert.match(await fromThird(), /^conflict: .* add --force/);
   assert.match(await fromThird(true), /on nodes 1, 2, 3$/);
   assert.is((await askKey(serverOf(2), "GET", "mail")).text, "v");
-  assert.is(await type("keyspace delete solo --confirm solo"), "solo: deleted");
+  assert.match(
+    await type("keyspace delete solo --confirm solo"),
+    /^solo: deleted\nwarning: the former node 4 may be disconnected/,
+  );
   await until("all copies exist again", settleMs, async () => {
     return (await type("keyspace list")) === "mail: ready, 3 replicas on nodes 1, 2, 3";
   });
