@@ -113,14 +113,15 @@ type Side = "request" | "response";
 
 /**
  * Returns the keywords that `toJsonSchema` omits. Client generators need them. A later version may add fields to a response,
- * and some generators reject unknown fields unless the schema allows them explicitly.
+ * so its objects are open, which is the default of JSON Schema. With `additionalProperties: true`, generated TypeScript would give
+ * each form of a response every field, and a program could not tell the forms apart with `in`.
  */
 function impliedBy(source: { readonly type: string }, schema: JsonSchema, side: Side): JsonSchema {
   if (typeof schema.const === "string") return { type: "string" };
-  if (source.type === "object") return { additionalProperties: side === "response" };
+  if (source.type === "object") return side === "request" ? { additionalProperties: false } : {};
   if (source.type !== "loose_object") return {};
   const isAnyObject = Object.keys(schema.properties ?? {}).length === 0;
-  return isAnyObject || side === "response" ? { additionalProperties: true } : {};
+  return isAnyObject ? { additionalProperties: true } : {};
 }
 
 /** Moves the default of a field with several forms into the first one. Otherwise the generator for Go writes invalid code. */

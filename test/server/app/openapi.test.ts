@@ -263,7 +263,7 @@ test("responses may have more fields than the document names, and requests may n
   const objects = [...parts].filter(({ type }) => type === "object");
   assert.ok(objects.length > 50);
   assert.equal(
-    objects.filter(({ additionalProperties }) => !additionalProperties),
+    objects.filter(({ additionalProperties }) => additionalProperties === false),
     [],
   );
   const { Transaction, Compact } = document.components.schemas as Record<string, Json | undefined>;
