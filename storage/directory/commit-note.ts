@@ -6,9 +6,9 @@
  * Raft does not need the note. So it is never synced, and a missing, damaged or unusable one is replaced.
  */
 
-import { crc32 } from "node:zlib";
 import type { CommitStore, CommittedEntry } from "../../server/ports.ts";
 import { index, term } from "../../server/raft/entry.ts";
+import { verifiedText, withChecksum } from "../disk/checksummed-text.ts";
 import { isFullDisk, readSmallFile, type Disk } from "../disk/disk.ts";
 import { overwriteDispensable, usingDispensable } from "../disk/dispensable-file.ts";
 
@@ -28,15 +28,15 @@ export class CommitNote implements CommitStore {
     const bytes = usingDispensable(this.#disk, this.#path, () =>
       readSmallFile(this.#disk, this.#path, noteBytes),
     );
-    const [text = "", checksum] = bytes?.toString().split("\n") ?? [];
-    if (text === "" || checksum !== String(crc32(text))) return null;
+    const text = verifiedText(bytes?.toString());
+    if (text === null) return null;
     const [at = 0, of = 0] = text.split(" ").map(Number);
     return { index: index(at), term: term(of) };
   }
 
   save(entry: CommittedEntry): void {
     const text = `${entry.index} ${entry.term}`;
-    const bytes = Buffer.from(`${text}\n${crc32(text)}\n`.padEnd(noteBytes));
+    const bytes = Buffer.from(withChecksum(text).padEnd(noteBytes));
     try {
       overwriteDispensable(this.#disk, this.#path, bytes);
     } catch (error) {

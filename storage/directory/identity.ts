@@ -3,9 +3,9 @@
  * first start, and again when the cluster forms.
  */
 
-import { crc32 } from "node:zlib";
 import { configuration, decodeMembers, type Member } from "../../server/raft/configuration.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
+import { verifiedText, withChecksum } from "../disk/checksummed-text.ts";
 import { readSmallFile, replaceFile, type Disk } from "../disk/disk.ts";
 import type { Owner } from "../disk/owner.ts";
 
@@ -88,16 +88,16 @@ function encodeIdentity(identity: Identity): Uint8Array {
     promotedGroups: identity.promotedGroups,
     asksForTokens: identity.asksForTokens,
   });
-  return new TextEncoder().encode(`${text}\n${crc32(text)}\n`);
+  return new TextEncoder().encode(withChecksum(text));
 }
 
 function decodeIdentity(bytes: Uint8Array): Identity | null {
-  const [text = "", checksum] = new TextDecoder().decode(bytes).split("\n");
-  if (checksum !== String(crc32(text))) return null;
+  const text = verifiedText(new TextDecoder().decode(bytes));
+  if (text === null) return null;
   try {
     return identityOf(JSON.parse(text));
   } catch {
-    // For example an empty line, whose checksum is correct.
+    // The checksum is correct, but the text is not an identity.
     return null;
   }
 }

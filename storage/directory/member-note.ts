@@ -4,12 +4,12 @@
  * Without this file, the members of the cluster's formation count.
  */
 
-import { crc32 } from "node:zlib";
 import {
   decodeConfiguration,
   encodeConfiguration,
   type Configuration,
 } from "../../server/raft/configuration.ts";
+import { verifiedText, withChecksum } from "../disk/checksummed-text.ts";
 import { isFullDisk, readSmallFile, replaceFile, type Disk } from "../disk/disk.ts";
 import { usingDispensable } from "../disk/dispensable-file.ts";
 
@@ -68,14 +68,12 @@ export class MemberNote {
     const bytes = usingDispensable(this.#disk, this.#path, () =>
       readSmallFile(this.#disk, this.#path, bytesMax),
     );
-    if (bytes === null) return null;
-    const [text = "", checksum] = bytes.toString().split("\n");
-    if (text === "" || checksum !== String(crc32(text))) return null;
-    return decodeConfiguration(Buffer.from(text));
+    const text = verifiedText(bytes?.toString());
+    return text === null ? null : decodeConfiguration(Buffer.from(text));
   }
 }
 
 function encode(members: Configuration): Uint8Array {
   const text = new TextDecoder().decode(encodeConfiguration(members));
-  return new TextEncoder().encode(`${text}\n${crc32(text)}\n`);
+  return new TextEncoder().encode(withChecksum(text));
 }

@@ -7,8 +7,8 @@
  * missing, damaged or old, changes count as newer than they are, so no change is deleted too early.
  */
 
-import { crc32 } from "node:zlib";
 import type { Index } from "../../server/raft/entry.ts";
+import { verifiedText, withChecksum } from "../disk/checksummed-text.ts";
 import { DiskError, isFullDisk, readSmallFile, type Disk } from "../disk/disk.ts";
 import { overwriteDispensable } from "../disk/dispensable-file.ts";
 
@@ -79,7 +79,7 @@ export class ChangeTimes {
     const text = JSON.stringify(this.#stamps);
     this.#isSaved = true;
     try {
-      overwriteDispensable(disk, path, Buffer.from(`${text}\n${crc32(text)}\n`.padEnd(fileBytes)));
+      overwriteDispensable(disk, path, Buffer.from(withChecksum(text).padEnd(fileBytes)));
     } catch (error) {
       // The older stamps are still true.
       if (!isFullDisk(error)) throw error;
@@ -89,9 +89,8 @@ export class ChangeTimes {
   #read(): readonly Stamp[] {
     const { disk, path } = this.#options;
     try {
-      const [text = "", checksum] =
-        readSmallFile(disk, path, fileBytes)?.toString().split("\n") ?? [];
-      return text !== "" && checksum === String(crc32(text)) ? (JSON.parse(text) as Stamp[]) : [];
+      const text = verifiedText(readSmallFile(disk, path, fileBytes)?.toString());
+      return text === null ? [] : (JSON.parse(text) as Stamp[]);
     } catch (error) {
       if (error instanceof DiskError) return [];
       throw error;
