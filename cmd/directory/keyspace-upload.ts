@@ -23,6 +23,7 @@ import type { KeyspaceSettings } from "../../server/store/keyspaces.ts";
 import type { ArchivedKeyspace, ArchivePart } from "../../storage/snapshots/backup-archive.ts";
 import { shardOfBackup, type BackupHead } from "../../storage/snapshots/backup-file.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
+import { signalAfter } from "../remote/signal-after.ts";
 import { restoringFrom, type BackupParts } from "./backup-parts.ts";
 
 export interface KeyspaceUpload {
@@ -74,15 +75,6 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
   );
 }
 
-const timers: RestoreWait["store"] = {
-  signalAfter(ms) {
-    // The timer of `AbortSignal.timeout` would not keep the process alive.
-    const controller = new AbortController();
-    setTimeout(() => controller.abort(), ms);
-    return controller.signal;
-  },
-};
-
 async function restorePart(
   { endpoints, tell }: KeyspaceUpload,
   values: RestoreValues,
@@ -93,7 +85,7 @@ async function restorePart(
 ): ReturnType<typeof sendRestore> {
   const asked = { ...values, upload: randomUUID() };
   // A node of an earlier version rejects `revision`, and never asks to wait.
-  const chosen = await afterOldNodes({ store: timers, tell }, (isRepeated) =>
+  const chosen = await afterOldNodes({ store: { signalAfter }, tell }, (isRepeated) =>
     firstReady(endpoints, (node) =>
       sendRestore(node, { ...asked, dryRun: true, ...(isRepeated && { revision }) }),
     ),

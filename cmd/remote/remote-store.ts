@@ -47,6 +47,7 @@ import { systemRandom } from "../../node/process/system.ts";
 import { takeRemoteJob } from "./remote-jobs.ts";
 import type { Taking } from "../../server/store/jobs.ts";
 import { watchRemote, watchRemoteLeaders } from "./remote-watch.ts";
+import { signalAfter } from "./signal-after.ts";
 
 export interface RemoteOptions {
   /** The maximum time of one call, over all nodes that are asked. Default: 10 s. */
@@ -116,9 +117,7 @@ export class RemoteStore implements CommandStore {
 
   /** A command may wait for nothing else, and the timer of `AbortSignal.timeout` would not keep its process alive. */
   signalAfter(ms: number): AbortSignal {
-    const controller = new AbortController();
-    setTimeout(() => controller.abort(), ms);
-    return controller.signal;
+    return signalAfter(ms);
   }
 
   send(request: SentRequest, options: SendOptions) {

@@ -364,11 +364,8 @@ export class Replicas<Running extends RunningReplica> {
   /** Whether an empty directory was never recorded, and is not wanted any more. */
   #isNeedless(group: number, incarnation: string): boolean {
     const { catalog, self } = this.#options;
-    const shard = catalog.table.shard(group);
-    const isKnown =
-      shard !== null &&
-      (shard.wanted.includes(self) || recordOn(shard, self)?.incarnation === incarnation);
-    return !isKnown && this.#isRecent;
+    const isWanted = catalog.table.shard(group)?.wanted.includes(self) === true;
+    return !isWanted && !this.#isNamed(group, incarnation) && this.#isRecent;
   }
 
   #followShard(shard: Shard): void {
@@ -446,7 +443,7 @@ export class Replicas<Running extends RunningReplica> {
     const steer: ReplicaWiring["steer"] = (current, view) => {
       const shard = table.shard(group);
       const features = cluster()?.node.configurations.committed.features ?? [];
-      const isOwn = shard !== null && recordOn(shard, self)?.incarnation === incarnation;
+      const isOwn = shard !== null && this.#isNamed(group, incarnation);
       return isOwn && this.#isRecent
         ? steeringStep(current, { self, shard, features }, view)
         : null;
