@@ -31,8 +31,8 @@ export interface NodeFigures {
   /** The metrics of replicated objects. Empty on a plain node. */
   readonly objects: readonly Metric[];
   readonly requests: RequestCounts;
-  /** Null without an HTTP port. */
   readonly responses: ResponseBudget;
+  /** Null without an HTTP port. */
   readonly listener: Pick<Listener, "openRequests" | "bodyBytes"> | null;
   /** Exceptions that have ended a request or a connection. */
   readonly bugs: number;

@@ -56,8 +56,8 @@ export function fatalMessage(error: unknown): { line: string; code: ExitCode } {
   if (error instanceof CommitLost) {
     const advice =
       "the node stops and keeps its files, which may have the only copy; read them with `kv recover` " +
-      "on a copy of the directory, and keep that copy; then move identity and group-0 out of the directory " +
-      "(group-G, if the entries are those of a keyspace), and start the node";
+      "on a copy of the directory, and keep that copy; then move identity and group-0 out of the directory, " +
+      "and start the node; if the entries belong to a keyspace, move only its directory group-G";
     return { line: `kv: ${error.message}; ${advice}`, code: exitCodes.damaged };
   }
   if (error instanceof NewerEntry) {

@@ -269,7 +269,7 @@ class RunningSync {
     this.#partLength = parts === 0 ? 0 : Math.ceil(fstatSync(synced.file).size / parts);
   }
 
-  /** Writes the next part, or begins the sync if there is none. */
+  /** Writes the next part of the file to the disk. Begins the sync when no part is left. */
   isDoneAfterStep(isUrgent: boolean): boolean {
     if (this.#partsLeft > 0 && !isUrgent) {
       this.#partsLeft--;

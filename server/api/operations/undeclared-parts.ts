@@ -19,7 +19,7 @@ type Request = Pick<Arrived, "head" | "target" | "body">;
 /** `node`: a node has checked the request before, and may have added `X-KV-` headers of its own. */
 export type RequestSource = "client" | "node";
 
-/** Returns the failure for the first part that the operation would drop, or null if there is none. */
+/** Returns the failure for the first undeclared parameter, header or body. Null if the request has no such part. */
 export function undeclaredPart(
   operation: HttpOperation,
   request: Request,

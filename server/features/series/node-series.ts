@@ -183,7 +183,7 @@ export class NodeSeries implements SeriesPort {
         if (series.length > 0) await delay(this.#options.clock, 0);
         const found = await this.#options.read({ type: "series", name, ...plan }, afterFirst);
         if (!found.ok) return found;
-        assert(found.answer.type === "series", "the result is that of a series");
+        assert(found.answer.type === "series", "a series query returns a series");
         const { points: buckets, isCount } = found.answer;
         series.push([name, buckets]);
         if (isCount) events.push(name);
