@@ -3,7 +3,7 @@
  * and the syncs of the log would have to wait.
  */
 
-import { close, closeSync, fstat, fstatSync, ftruncate, openSync, rmSync } from "node:fs";
+import { close, closeSync, fstatSync, ftruncate, openSync, rmSync } from "node:fs";
 import { syncInBackground } from "./background-sync.ts";
 import { closeKeepingLocks } from "./held-files.ts";
 
@@ -49,17 +49,24 @@ export function replaceLarge(path: string, replace: () => void): void {
  * rest.
  */
 export function freeInSteps(fd: number): void {
-  if (freeingCount >= freeingMax && fstatSync(fd).size <= stepBytes) {
+  const bytes = bytesToFree(fd);
+  if (freeingCount >= freeingMax && bytes <= stepBytes) {
     closeSync(fd);
     return;
   }
   freeingCount++;
-  const finish = (): void => close(fd, () => freeingCount--);
-  fstat(fd, (error, stats) => {
-    // The file still has another name (a hard link), so its content must stay.
-    if (error === null && stats.nlink === 0) cut(fd, stats.size, finish);
-    else finish();
-  });
+  cut(fd, bytes, () => close(fd, () => freeingCount--));
+}
+
+/** It is synchronous, because `fstat` takes a second descriptor on Deno. 0 if the size is unknown. */
+function bytesToFree(fd: number): number {
+  try {
+    const { nlink, size } = fstatSync(fd);
+    // If the file still has another name (a hard link), its content must stay.
+    return nlink === 0 ? size : 0;
+  } catch {
+    return 0;
+  }
 }
 
 function cut(fd: number, bytes: number, finish: () => void): void {
