@@ -120,6 +120,12 @@ scenario("a client that leaves frees its places on all nodes", async () => {
       return status === 200;
     });
   }
+  // The next scenario needs free places, because an EventSource gives up after a rejection.
+  for (const node of cluster().nodes) {
+    await until(`node ${node.id} has no watchers`, waitMs, async () =>
+      /^kv_watchers 0$/m.test((await node.ask("GET", "/metrics")).text),
+    );
+  }
 });
 
 /** Follows the rules of an `EventSource` (HTML §9.2): it reconnects with the last id, and gives up after an error status. */
