@@ -93,7 +93,7 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
     const processes = this.machines.map(({ process }) => must(process, "all nodes run"));
     // A shard gets the features that are in force at its creation.
     const hasFeatures = ({ cluster }: GroupProcess): boolean =>
-      automaticFeatures.every((name) => isActive(cluster.node.configurations.committed, name));
+      automaticFeatures.every((name) => isActive(cluster.replica.configurations.committed, name));
     await this.#until(() => processes.every(hasFeatures));
     const replicas = keyspace.replicas ?? (processes.length < 3 ? 1 : 3);
     const body = JSON.stringify({ ...keyspace, name: this.name, replicas });
@@ -118,7 +118,7 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
   /** The newest catalog that a running node has, or has had when this was last asked. */
   get catalog(): Catalog {
     for (const { process } of this.machines) {
-      const index = process?.cluster.node.appliedIndex ?? 0;
+      const index = process?.cluster.replica.appliedIndex ?? 0;
       if (process !== null && index > (this.#newest?.index ?? -1))
         this.#newest = { index, catalog: process.catalog.table.current };
     }

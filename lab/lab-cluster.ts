@@ -81,7 +81,7 @@ export class LabCluster {
         this.trace.note(this.time.nowMs, message.type, to, from);
         process.enter(life, () => {
           life.contact.heard(from);
-          life.node.receive(from, message, incarnation);
+          life.replica.receive(from, message, incarnation);
         });
       },
     });
@@ -118,7 +118,7 @@ export class LabCluster {
     let newest: SimProcess | null = null;
     let newestTerm = 0;
     for (const process of this.processes) {
-      const leadership = process.life?.node.leadership;
+      const leadership = process.life?.replica.leadership;
       if (leadership?.role !== "leader" || leadership.term <= newestTerm) continue;
       [newest, newestTerm] = [process, leadership.term];
     }
@@ -130,7 +130,7 @@ export class LabCluster {
   get isReady(): boolean {
     const hasFeatures = ({ life }: SimProcess): boolean =>
       automaticFeatures.every((name) =>
-        isActive(life?.node.configurations.committed ?? null, name),
+        isActive(life?.replica.configurations.committed ?? null, name),
       );
     return this.currentLeader !== null && this.processes.every(hasFeatures);
   }
@@ -214,7 +214,7 @@ export class LabCluster {
     const { life } = other;
     if (!life || this.#network.link(ended.id, other.id).isCut) return;
     this.time.after(latencyMs, () => {
-      if (other.life === life) other.enter(life, () => life.node.unreachable(ended.id));
+      if (other.life === life) other.enter(life, () => life.replica.unreachable(ended.id));
     });
   }
 }

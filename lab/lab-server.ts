@@ -18,12 +18,12 @@ import { Gate } from "../server/api/access/gate.ts";
 import type { HttpOptions } from "../server/api/operations/http-options.ts";
 import { createApp } from "../server/app/app.ts";
 import { KeyspaceRequests } from "../server/app/keyspaces/keyspace-requests.ts";
-import type { NodeStore } from "../server/app/node-store.ts";
+import type { ReplicaStore } from "../server/app/replica-store.ts";
 import { DenoDatabases } from "../server/features/deno/databases.ts";
 import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
 import type { Clock } from "../server/ports.ts";
 import type { NodeId } from "../server/raft/entry.ts";
-import type { Node } from "../server/replica/loop/node.ts";
+import type { Replica } from "../server/replica/loop/replica.ts";
 import type { Watches } from "../server/replica/watch/watches.ts";
 import { limitedDeadlinesOf } from "../server/state/keys/limited-deadlines.ts";
 import { noKeyspaces } from "../server/store/keyspaces.ts";
@@ -42,14 +42,14 @@ export interface ServerSetting {
   readonly onBug?: (error: unknown) => void;
 }
 
-/** A running process. `node`, `watches` and `store` are those of group 0. */
+/** A running process. `replica`, `watches` and `store` are those of group 0. */
 export interface ServedProcess {
   readonly id: NodeId;
   readonly clusterId: string;
   readonly clock: Clock;
-  readonly node: Node;
+  readonly replica: Replica;
   readonly watches: Watches;
-  readonly store: NodeStore;
+  readonly store: ReplicaStore;
   /** Runs an event when the process is free. */
   readonly enter: (run: () => void) => void;
   /** The replicas of the process, and the keyspace that has the objects. Null if the cluster has only `default`. */
@@ -171,20 +171,20 @@ export class LabServer {
     Uint8Array.from({ length }, () => this.#setting.random.below(256));
 
   #objectHost() {
-    const { clock, node, shards } = this.process;
+    const { clock, replica, shards } = this.process;
     if (shards === null)
-      return { kv: this.#kv, clock, data: localData(this.#kv, () => this.#readerOf(node)) };
+      return { kv: this.#kv, clock, data: localData(this.#kv, () => this.#readerOf(replica)) };
     const { catalog, replicas } = shards.process;
     const kv = this.#kv.keyspace(shards.keyspace);
     const find = () => catalog.table.find(shards.keyspace);
     const stored = keyspaceData(kv, find, (shard) => {
-      const replica = replicas.preferred(shard);
-      return replica ? this.#readerOf(replica.node) : null;
+      const keeper = replicas.preferred(shard);
+      return keeper ? this.#readerOf(keeper.replica) : null;
     });
     return { kv, clock, ...stored };
   }
 
-  #readerOf({ machine, logTime }: Node) {
+  #readerOf({ machine, logTime }: Replica) {
     return {
       lookup: (query: Parameters<typeof machine.lookup>[0]) => machine.lookup(query),
       limitedDeadlines: () => limitedDeadlinesOf(machine),
@@ -195,8 +195,8 @@ export class LabServer {
 
   #runnerShards(kv: Client): RunnerShard[] {
     const { id, shards } = this.process;
-    const viewOf = (group: Pick<ServedProcess, "node" | "watches"> | null) =>
-      group && new ReplicaView(id, group, this.#readerOf(group.node));
+    const viewOf = (group: Pick<ServedProcess, "replica" | "watches"> | null) =>
+      group && new ReplicaView(id, group, this.#readerOf(group.replica));
     if (shards === null) return [defaultShard(() => viewOf(this.process))];
     const { catalog, replicas } = shards.process;
     const find = () => catalog.table.find(shards.keyspace);

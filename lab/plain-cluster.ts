@@ -53,7 +53,7 @@ export class PlainCluster implements StoryCluster {
       store,
       clock,
       watches,
-      node: life.node,
+      replica: life.replica,
       clusterId: this.cluster.clusterId,
       shards: null,
       enter: (run) => process.enter(life, run),

@@ -9,7 +9,7 @@ import {
   type PlannedMember,
 } from "../server/replica/members/formation.ts";
 import type { Backups } from "../server/replica/requests/backups.ts";
-import type { NodeStore } from "../server/app/node-store.ts";
+import type { ReplicaStore } from "../server/app/replica-store.ts";
 import type { RoleStatus } from "../server/replica/loop/leadership.ts";
 import { must } from "../server/base/assert.ts";
 import type { Offer } from "../server/features/standby/offer.ts";
@@ -19,7 +19,7 @@ import { becomeCluster, type Promotion } from "./directory/new-cluster.ts";
 import type { HttpService } from "./http/http-service.ts";
 import type { Peers } from "./peers/peers.ts";
 import { GroupKeeper } from "./running/group-keeper.ts";
-import { RunningNode } from "./running/running-node.ts";
+import { RunningReplica } from "./running/running-replica.ts";
 import type { Replacements } from "./running/server-options.ts";
 import type { Following } from "./standby/following.ts";
 import type { NodeContext } from "./running/node-context.ts";
@@ -32,7 +32,7 @@ export interface LastingParts {
   readonly http: HttpService;
   readonly offer: Offer;
   readonly peers: Peers;
-  readonly store: NodeStore;
+  readonly store: ReplicaStore;
 }
 
 export interface NodeKeeperOptions extends NodeContext {
@@ -53,7 +53,7 @@ export class NodeKeeper extends GroupKeeper {
     this.#options = options;
   }
 
-  protected override open(formed: Formed, suspect: Suspect | undefined): RunningNode {
+  protected override open(formed: Formed, suspect: Suspect | undefined): RunningReplica {
     const { clock, config, hooks, log, opened, replace, retired, shared } = this.#options;
     const { catalog, following, http, offer, peers, store } = this.#options.parts();
     const { nodeId: self, limits } = config;
@@ -65,7 +65,7 @@ export class NodeKeeper extends GroupKeeper {
     const history = directory.group.openHistory({ shared, wallMs: () => clock.wallMs(), warn });
     opened();
     const network = following.link ?? peers.transport;
-    return new RunningNode({
+    return new RunningReplica({
       self,
       incarnation,
       shared,
@@ -93,17 +93,17 @@ export class NodeKeeper extends GroupKeeper {
     });
   }
 
-  protected override serve(running: RunningNode): void {
+  protected override serve(running: RunningReplica): void {
     const { config, directory, hooks } = this.#options;
     const { following, http, peers, store } = this.#options.parts();
     const { incarnation } = must(directory(), "the directory is open").identity;
     const [self, { clusterId }] = [config.nodeId, running.formed];
-    const { configurations } = running.node;
+    const { configurations } = running.replica;
     hooks?.members(configurations.committed);
     if (following.link === null) peers.joined({ self, incarnation, clusterId, configurations });
     http.gate.restarted();
     running.start();
-    store.formed(running.node, clusterId, running.watches);
+    store.formed(running.replica, clusterId, running.watches);
   }
 
   /** Makes this standby a cluster of its own. Its replicas must be closed. Returns the id of the new cluster. */

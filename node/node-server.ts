@@ -4,7 +4,7 @@
  *
  *   1. lock the directory, open the ports     nothing is created before the ports are open
  *   2. find the other nodes                   `peers.ts` waits until a cluster has formed or is joined
- *   3. open the files and start the `Node`    damage is repaired, or the node does not start
+ *   3. open the files and start the `Replica` damage is repaired, or the node does not start
  *   4. serve                                  HTTP, the other nodes, and the program around the node
  *   5. shut down                              transfer the leadership, finish requests, close the files
  *
@@ -17,7 +17,7 @@ import { resolve as absolute } from "node:path";
 import { formatAddress } from "../server/socket/address.ts";
 import { admissionLimits } from "../server/api/http/admission-limit.ts";
 import { Backups } from "../server/replica/requests/backups.ts";
-import type { FormedNode } from "../server/replica/requests/status.ts";
+import type { FormedReplica } from "../server/replica/requests/status.ts";
 import { clusterIdOf, type Formed } from "../server/replica/members/formation.ts";
 import { shownHttp1Limits } from "../server/api/http/http-limits.ts";
 import type { RoleStatus } from "../server/replica/loop/leadership.ts";
@@ -46,7 +46,7 @@ import { portError } from "./config/start-errors.ts";
 import { finishRelayed, finishRequests, untilTrue } from "./running/last-requests.ts";
 import { NodeKeeper } from "./node-keeper.ts";
 import type { LocalReader } from "./running/group-keeper.ts";
-import type { RunningNode } from "./running/running-node.ts";
+import type { RunningReplica } from "./running/running-replica.ts";
 import { NodeShards } from "./shards/node-shards.ts";
 import type { NodeObjects, NodeServerOptions } from "./running/server-options.ts";
 import { PromptStore } from "./running/prompt-store.ts";
@@ -114,7 +114,7 @@ export class NodeServer {
       clock,
       source: () => {
         const { running } = this.#keeper;
-        return running && { node: running.node, store: running.group.backups };
+        return running && { replica: running.replica, store: running.group.backups };
       },
     });
     const context: NodeContext = {
@@ -145,7 +145,7 @@ export class NodeServer {
     });
     this.#peers = new Peers({
       ...context,
-      node: () => this.#keeper.node,
+      replica: () => this.#keeper.replica,
       formed: (formed) => this.#form(formed),
       retired: (detail) => this.#retired(detail),
       onBug: bugs.report,
@@ -191,7 +191,7 @@ export class NodeServer {
       ofStores,
       network: this.#peers.transport,
       whenMember: () => this.store.becomeNewest(),
-      defaultNode: () => this.#keeper.node,
+      defaultNode: () => this.#keeper.replica,
       cluster: () => this.#member,
       offer: () => this.#offer,
       following: () => this.#following,
@@ -251,25 +251,25 @@ export class NodeServer {
       secrets: () => this.#peers.secrets?.current ?? [],
       isClosed: () => this.#directory?.identity.asksForTokens === true,
       othersAskForTokens: () => this.#peers.othersAskForTokens(),
-      node: () => this.#keeper.node,
+      replica: () => this.#keeper.replica,
       figures: () => ({
         objects: this.#objects.metrics(),
-        node: this.#keeper.node,
-        pendingWrites: this.#keeper.node?.pendingWriteCount ?? 0,
+        replica: this.#keeper.replica,
+        pendingWrites: this.#keeper.replica?.pendingWriteCount ?? 0,
         history: this.#keeper.running?.watches.stored ?? null,
         logBytes: this.#keeper.running?.group.log.bytes ?? 0,
         counters: (peer) => this.#peers.transport.counters(peer),
       }),
-      reports: () => this.#keeper.node?.reports.collect(),
+      reports: () => this.#keeper.replica?.reports.collect(),
       bugs,
     });
   }
 
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
-  get #member(): FormedNode | null {
+  get #member(): FormedReplica | null {
     const { running } = this.#keeper;
     if (running === null || this.#following.link !== null) return null;
-    return { node: running.node, clusterId: running.formed.clusterId };
+    return { replica: running.replica, clusterId: running.formed.clusterId };
   }
 
   /** The members that a standby knows are those of its source. */
@@ -371,13 +371,13 @@ export class NodeServer {
   }
 
   /** Group 0 on this node. Null before the cluster has formed. */
-  get running(): RunningNode | null {
+  get running(): RunningReplica | null {
     return this.#keeper.running;
   }
 
   /** The role of this node. `forming` before the cluster has formed. */
   get role(): RoleStatus["role"] | "forming" {
-    return this.#keeper.node?.leadership.role ?? "forming";
+    return this.#keeper.replica?.leadership.role ?? "forming";
   }
 
   /** Transfers the leadership, finishes pending requests and closes the files. Takes at most three seconds. */
@@ -386,7 +386,7 @@ export class NodeServer {
     this.#isOver = true;
     this.log.info("stopping");
     this.http.listener?.drain();
-    const groups = [{ node: this.#keeper.node, store: this.store, log: this.log }];
+    const groups = [{ replica: this.#keeper.replica, store: this.store, log: this.log }];
     const { listener } = this.http;
     await Promise.all([
       ...[...groups, ...this.shards.freeze()].map((each) => finishRequests(each, listener)),
@@ -429,7 +429,7 @@ export class NodeServer {
   }
 
   #form(formed: Formed): void {
-    if (this.#keeper.node || !this.#directory) return;
+    if (this.#keeper.replica || !this.#directory) return;
     try {
       const { incarnation } = this.#directory.identity;
       const isFounder = clusterIdOf(formed.members) === formed.clusterId;

@@ -539,7 +539,7 @@ export class Checks {
       last = own[own.length - 1]?.index ?? 0;
     }
     for (const { life } of this.#nodes()) {
-      const current = life?.node.configurations.current;
+      const current = life?.replica.configurations.current;
       if (current === undefined || current.revision <= Math.max(at, last)) continue;
       own.push({ index: current.revision, configuration: current });
       last = current.revision;

@@ -1,6 +1,6 @@
 /** Reads from a running node what the checks need after each event. */
 
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 
@@ -24,18 +24,19 @@ export interface Observed {
   readonly isWritten: boolean;
 }
 
-export function observedIn(id: NodeId, node: Node, durableIndex: number): Observed {
-  const { term, role } = node.pausedAs ?? node.leadership;
-  const { configuration } = node;
+export function observedIn(id: NodeId, replica: Replica, durableIndex: number): Observed {
+  const { term, role } = replica.pausedAs ?? replica.leadership;
+  const { configuration } = replica;
   return {
     id,
     term,
     isLeader: role === "leader",
     // If the disk is full, the Raft core may count entries as committed that are only in memory. The
     // checks look only at entries in the log on disk.
-    commitIndex: Math.min(node.info.commitIndex, node.info.stableLogIndex),
+    commitIndex: Math.min(replica.info.commitIndex, replica.info.stableLogIndex),
     durableIndex,
     configuration,
-    isWritten: node.info.disk.room === "ok" && configuration.revision <= node.info.stableLogIndex,
+    isWritten:
+      replica.info.disk.room === "ok" && configuration.revision <= replica.info.stableLogIndex,
   };
 }

@@ -61,7 +61,7 @@ export interface Looked {
    * The running node, with the configurations that it uses. They may not be on disk yet. Null or missing if
    * no node runs.
    */
-  readonly life?: { readonly node: { readonly configurations: Configurations } } | null;
+  readonly life?: { readonly replica: { readonly configurations: Configurations } } | null;
 }
 
 export const emptyShadow = (incarnation: string): Shadow => ({

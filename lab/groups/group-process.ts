@@ -2,9 +2,9 @@
 
 import type { ServedReplica } from "../../server/app/keyspaces/replica-api.ts";
 import { ShardStore } from "../../server/app/keyspaces/shard-store.ts";
-import type { NodeStoreOptions } from "../../server/app/node-store.ts";
+import type { ReplicaStoreOptions } from "../../server/app/replica-store.ts";
 import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
-import type { OfferedNode } from "../../server/features/standby/offer.ts";
+import type { OfferedReplica } from "../../server/features/standby/offer.ts";
 import type { Limits } from "../../server/limits.ts";
 import { encodeJson } from "../../server/protocol/peer-json.ts";
 import type { PeerMessage } from "../../server/protocol/peer-message.ts";
@@ -12,7 +12,7 @@ import type { Clock, Random, ReplicaRoute, SharedNetwork } from "../../server/po
 import { must } from "../../server/base/assert.ts";
 import { configuration, hasOtherVoter, type Member } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import { Node } from "../../server/replica/loop/node.ts";
+import { Replica } from "../../server/replica/loop/replica.ts";
 import { watchesOf } from "../../server/replica/requests/watching.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
 import { reportOfReplicas } from "../../server/replica/shards/replica-report.ts";
@@ -66,10 +66,10 @@ interface GroupPlace {
 }
 
 export interface SimReplica extends ServedReplica {
-  readonly node: Node;
+  readonly replica: Replica;
   readonly watches: Watches;
   /** The node, as standbys see it. Null after `abandon`. */
-  readonly offered: OfferedNode | null;
+  readonly offered: OfferedReplica | null;
 }
 
 export class GroupProcess {
@@ -111,16 +111,16 @@ export class GroupProcess {
       table,
       clock,
       random: this.random,
-      node: () => this.cluster.node,
+      replica: () => this.cluster.replica,
     });
     this.directories = this.#directories();
     const isStandby = world.linkOf !== undefined;
-    const cluster = () => (isStandby ? null : { node: this.cluster.node, clusterId });
+    const cluster = () => (isStandby ? null : { replica: this.cluster.replica, clusterId });
     const member = { self: id, zone: null, clock, network, catalog: this.catalog, cluster };
     this.keyspaces = new ClusterKeyspaces({
       ...member,
       whenMember: async () => null,
-      ownReport: () => reportOfReplicas(this.replicas, this.cluster.node),
+      ownReport: () => reportOfReplicas(this.replicas, this.cluster.replica),
     });
     this.replicas = new Replicas({
       ...member,
@@ -142,11 +142,11 @@ export class GroupProcess {
     this.#spendOn(message);
     if (route !== undefined) this.replicas.receive(from, route, message);
     else if (message.type === "relay") this.#relay.receive(from, message);
-    else this.cluster.node.receive(from, message, incarnation);
+    else this.cluster.replica.receive(from, message, incarnation);
   }
 
   disconnected(peer: NodeId): void {
-    this.cluster.node.unreachable(peer);
+    this.cluster.replica.unreachable(peer);
     this.replicas.unreachable(peer);
     this.#relay.disconnected(peer);
   }
@@ -293,7 +293,7 @@ export class GroupProcess {
     const formed = configuration(wiring.members);
     const drawId = (): number => random.below(2 ** 48);
     const ofSnapshots = { ...this.#groupOptions(wiring), clusterId, drawId, machine, log, formed };
-    const node = new Node({
+    const replica = new Replica({
       ...wiring,
       self,
       formed,
@@ -308,7 +308,7 @@ export class GroupProcess {
       ...(history && { history }),
       repairs: note,
       report: async () =>
-        encodeJson({ shards: reportOfReplicas(this.replicas, this.cluster.node) }),
+        encodeJson({ shards: reportOfReplicas(this.replicas, this.cluster.replica) }),
       shared: group === 0 ? { writes: shared.writes } : shared,
       snapshots: new SnapshotFiles(ofSnapshots),
       space: new ReservedSpace(this.#hardware.disk, nodePath),
@@ -328,13 +328,13 @@ export class GroupProcess {
         claim(!text.startsWith("rejected a message"), () => `group ${group}: ${text}`),
     });
     const catalog = group === 0 ? this.catalog.table : undefined;
-    const watches = watchesOf(node, {
+    const watches = watchesOf(replica, {
       clock,
       limits,
       catalog,
       ...(history && { stored: history }),
     });
-    const ofStore: NodeStoreOptions = {
+    const ofStore: ReplicaStoreOptions = {
       self,
       version: "",
       limits,
@@ -348,18 +348,18 @@ export class GroupProcess {
     };
     const store = new ShardStore(ofStore, () => wiring.place?.() ?? null);
     shared.join(sharer);
-    node.start();
-    store.formed(node, clusterId, watches);
+    replica.start();
+    store.formed(replica, clusterId, watches);
     let [copies, isAbandoned] = [null as SnapshotFiles | null, false];
     const abandon = (): void => {
       isAbandoned = true;
       store.endWatches();
-      node.stop();
+      replica.stop();
       history?.close();
       shared.leave(sharer);
     };
     return {
-      node,
+      replica,
       watches,
       store,
       abandon,
@@ -369,7 +369,7 @@ export class GroupProcess {
         if (isAbandoned) return null;
         const directory = `${ofSnapshots.directory}/standbys`;
         return {
-          node,
+          replica,
           watches,
           log,
           copies: (copies ??= new SnapshotFiles({ ...ofSnapshots, directory })),

@@ -86,7 +86,7 @@ export class Meetings {
       if (rejection?.reason !== "wiped" && rejection?.reason !== "unknownMember") continue;
       const { nodeId: id, incarnation } = identity;
       const { raft, http } = own;
-      other.enter(life, () => life.node.joinRequested({ id, incarnation, raft, http }));
+      other.enter(life, () => life.replica.joinRequested({ id, incarnation, raft, http }));
     }
   }
 
@@ -119,7 +119,7 @@ export class Meetings {
       );
       this.#world.coverage.add(`an empty directory is told: ${rejection.reason}`);
       if (rejection.reason === "wrongVersion") return;
-      member.enter(life, () => life.node.joinRequested({ id, incarnation, raft, http }));
+      member.enter(life, () => life.replica.joinRequested({ id, incarnation, raft, http }));
     } else {
       this.#meetNewcomer(process, life.roster.identity);
     }

@@ -21,7 +21,7 @@
 
 import { Formation, type Formed } from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/protocol/peer-identity.ts";
-import { Node } from "../../server/replica/loop/node.ts";
+import { Replica } from "../../server/replica/loop/replica.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import type { Clock, LogStore, Network } from "../../server/ports.ts";
 import { configuration, hasOtherVoter } from "../../server/raft/configuration.ts";
@@ -59,7 +59,7 @@ import { Watching } from "./watching.ts";
 
 /** One run of the process as a member of the cluster, from its start to its end. */
 export interface Life {
-  readonly node: Node;
+  readonly replica: Replica;
   readonly number: number;
   readonly log: LogStore;
   readonly contact: Contact;
@@ -126,7 +126,7 @@ export class SimProcess {
   /** True from `damaged` until all damage is repaired and the node has every lost entry again. */
   get isDamaged(): boolean {
     if (!this.#wasDamaged) return false;
-    const isMending = this.life === null || this.life.node.info.repairs !== null;
+    const isMending = this.life === null || this.life.replica.info.repairs !== null;
     const { isDamaged, silentChange } = this.machineFile;
     const isDone = !isMending && !this.disk.isDamaged && !isDamaged && silentChange === 0;
     if (!isDone || this.#world.checks.hasLost(this.id)) return true;
@@ -224,9 +224,9 @@ export class SimProcess {
     if (!life) return;
     this.enterWithDisk(life, () => {
       life.watching?.close();
-      life.node.stop();
+      life.replica.stop();
       life.watching?.save();
-      life.node.machine.sync();
+      life.replica.machine.sync();
       this.#world.coverage.add("ended in order");
       throw new SimulatedCrash("in order");
     });
@@ -367,17 +367,17 @@ export class SimProcess {
     const surroundings = { ...this.#world, ...watched, machine, clock: this.#clock() };
     const { changes } = this.#world;
     const hasLeader = (): boolean =>
-      this.life !== null && this.life.node.leadership.leaderId !== null;
+      this.life !== null && this.life.replica.leadership.leaderId !== null;
     // Created before the node, so that the history gets the changes of each entry that the node applies.
     const watching =
       changes && new Watching({ ...surroundings, changes, hasLeader, version: this.#version });
-    const node = this.#createNode({ ...opened.files, watchedLog, identity, watching });
-    watching?.formed(node);
+    const replica = this.#createNode({ ...opened.files, watchedLog, identity, watching });
+    watching?.formed(replica);
     const { clusterId } = this.#world;
     const { incarnation } = identity;
-    const { configurations } = node;
+    const { configurations } = replica;
     const life: Life = {
-      node,
+      replica,
       roster: new Roster({
         self: this.id,
         incarnation,
@@ -393,7 +393,7 @@ export class SimProcess {
     };
     this.life = life;
     this.#world.metOthers();
-    this.enter(life, () => life.node.start());
+    this.enter(life, () => life.replica.start());
   }
 
   #createNode({
@@ -405,7 +405,7 @@ export class SimProcess {
     identity: { incarnation, members },
     watching,
   }: GroupFiles<SimMachine> &
-    Pick<Life, "watching"> & { watchedLog: WatchedLog; identity: Identity }): Node {
+    Pick<Life, "watching"> & { watchedLog: WatchedLog; identity: Identity }): Replica {
     const { options, checks, coverage, clusterId } = this.#world;
     const formed = configuration(members);
     const snapshots = new SnapshotFiles({
@@ -420,7 +420,7 @@ export class SimProcess {
     const { backgroundSyncs } = this.#world;
     const clock = this.#clock();
     this.disk.inBackground = (sync) => void clock.after(backgroundSyncs?.begin(this) ?? 0, sync);
-    return new Node({
+    return new Replica({
       self: this.id,
       incarnation,
       features: versionFeatures(this.#version),
@@ -480,7 +480,7 @@ export class SimProcess {
     );
     const name = error instanceof DiskError ? error.code : error.name;
     coverage.add(`ended by ${name}`);
-    if (life?.node.pausedAs) {
+    if (life?.replica.pausedAs) {
       coverage.add(`${this.crashLosesPower ? "lost power" : "ended"} during a background sync`);
     }
     // A leader may have committed entries in the event that ends it. Other nodes are skipped, because in the
@@ -547,8 +547,8 @@ export class SimProcess {
     if (this.life) this.#world.checks.observed(this.#observed(this.life));
   }
 
-  #observed({ node }: Life): Observed {
-    return observedIn(this.id, node, this.machineFile.syncedIndex);
+  #observed({ replica }: Life): Observed {
+    return observedIn(this.id, replica, this.machineFile.syncedIndex);
   }
 
   #wakeLater(life: Life): void {

@@ -1,7 +1,7 @@
 /** Watches on one simulated node, its history on disk, and the changes in memory that it saves for its next process. */
 
-import type { Node } from "../../server/replica/loop/node.ts";
-import { NodeStore } from "../../server/app/node-store.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
+import { ReplicaStore } from "../../server/app/replica-store.ts";
 import type { Clock } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
 import type { Index, NodeId } from "../../server/raft/entry.ts";
@@ -43,7 +43,7 @@ export class Watching {
   readonly history: HistoryFiles | null;
   readonly clock: Clock;
   /** The store API of this node. Simulated HTTP requests use it. */
-  readonly store: NodeStore;
+  readonly store: ReplicaStore;
   /** Index of the last entry in the state when this process started. 0 if the state was empty. */
   readonly startIndex: Index;
   readonly #file: HistoryFile;
@@ -74,7 +74,7 @@ export class Watching {
     this.#base = savedHistory?.floor ?? appliedIndex;
     machine.watch(this.#sink());
     this.clock = clock;
-    this.store = new NodeStore({
+    this.store = new ReplicaStore({
       self: id,
       version: "",
       limits,
@@ -89,8 +89,8 @@ export class Watching {
   }
 
   /** Connects the store with the node. The node is created after this object. */
-  formed(node: Node): void {
-    this.store.formed(node, this.#options.clusterId, this.watches);
+  formed(replica: Replica): void {
+    this.store.formed(replica, this.#options.clusterId, this.watches);
   }
 
   #sink(): ChangeSink {

@@ -4,7 +4,7 @@
  */
 
 import { isLoopback, type NodeConfig } from "../config/node-config.ts";
-import type { NodeStore } from "../../server/app/node-store.ts";
+import type { ReplicaStore } from "../../server/app/replica-store.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { Identity } from "../../storage/directory/identity.ts";
 
@@ -20,8 +20,8 @@ export interface KeepClosedOptions {
 }
 
 interface ClosableStore {
-  readonly tokens: Pick<NodeStore["tokens"], "close">;
-  readonly tokenTable: Pick<NodeStore["tokenTable"], "closed" | "hasClosedMark">;
+  readonly tokens: Pick<ReplicaStore["tokens"], "close">;
+  readonly tokenTable: Pick<ReplicaStore["tokenTable"], "closed" | "hasClosedMark">;
 }
 
 /** Makes the mark now, or after the first token. Tries again until there is one. */

@@ -32,8 +32,8 @@ import { silentVoters, type ShardSurvey } from "../../server/features/keyspaces/
 import { must } from "../../server/base/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import { bringIntoForce } from "../../server/replica/requests/node-calls.ts";
-import type { FormedNode } from "../../server/replica/requests/status.ts";
+import { bringIntoForce } from "../../server/replica/requests/replica-calls.ts";
+import type { FormedReplica } from "../../server/replica/requests/status.ts";
 import { memberOfShard } from "../../server/replica/shards/steering.ts";
 import { layoutOf } from "../../server/state/catalog/catalog-table.ts";
 import {
@@ -79,7 +79,7 @@ export interface KeyspaceRestorerOptions extends Pick<NodeContext, "clock" | "fa
   readonly directory: NodeDirectory;
   readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
   /** The node of group 0. */
-  readonly cluster: () => FormedNode;
+  readonly cluster: () => FormedReplica;
   readonly topology: () => Topology;
 }
 
@@ -169,7 +169,7 @@ export class KeyspaceRestorer {
   /** It measures itself, because a restore writes much between two measurements of the node. */
   get #hasRoom(): boolean {
     const { cluster, directory } = this.#options;
-    const { room, neededBytes } = cluster().node.info.disk;
+    const { room, neededBytes } = cluster().replica.info.disk;
     return room === "ok" && directory.space.measure().freeBytes >= neededBytes;
   }
 
@@ -265,7 +265,7 @@ export class KeyspaceRestorer {
   #leaderOf(shard: Shard): NodeId | null {
     const { directory, shards } = this.#options;
     if (recordOn(shard, directory.identity.nodeId) === undefined) return null;
-    return shards.replicas.at(shard.group)?.node?.leadership.leaderId ?? null;
+    return shards.replicas.at(shard.group)?.replica?.leadership.leaderId ?? null;
   }
 
   #replacedIn(
@@ -333,11 +333,11 @@ export class KeyspaceRestorer {
     const { place, replicas, identity: own } = directory;
     const { appliedIndex, appliedTimeMs, configuration: last } = source.head.applied;
     const features = last?.features ?? [];
-    const inForce = cluster().node.configurations.committed.features ?? [];
+    const inForce = cluster().replica.configurations.committed.features ?? [];
     const lacking = features.filter((name) => !inForce.includes(name));
     // This feature waits for a request, and the backup of another cluster is one.
     const isBrought =
-      lacking.join() === "shards" && (await bringIntoForce(cluster().node, "shards")) === null;
+      lacking.join() === "shards" && (await bringIntoForce(cluster().replica, "shards")) === null;
     const newer = isBrought ? [] : lacking;
     if (newer.length > 0) {
       source.close();

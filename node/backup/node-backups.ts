@@ -11,7 +11,7 @@ import type { NodeId } from "../../server/raft/entry.ts";
 import type { Relay, RelayedAnswer, RelayedRequest } from "../../server/replica/relay/relay.ts";
 import type { Backups } from "../../server/replica/requests/backups.ts";
 import { noLeader } from "../../server/replica/requests/failures.ts";
-import type { FormedNode } from "../../server/replica/requests/status.ts";
+import type { FormedReplica } from "../../server/replica/requests/status.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
 import type {
   BackupBody,
@@ -36,7 +36,7 @@ export interface NodeBackupsOptions
   extends NodeContext, Pick<KeyspaceRestorerOptions, "shards" | "topology"> {
   readonly ofDefault: Pick<Backups, "make" | "catchUp">;
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
-  readonly cluster: () => FormedNode | null;
+  readonly cluster: () => FormedReplica | null;
   /** Null unless this node is a standby. */
   readonly standbyFailure: () => Failure | null;
   readonly relay: () => Pick<Relay, "send">;
@@ -164,7 +164,7 @@ export class NodeBackups implements BackupPort {
     const [{ fromNode, name }, own] = [asked, cluster()];
     if (this.#restorer === null || own === null) return this.#noMember;
     if (fromNode === null || fromNode === config.nodeId) return this.#restorer.restore(asked);
-    if (!memberOf(own.node.configuration, fromNode))
+    if (!memberOf(own.replica.configuration, fromNode))
       return notApplied(
         badRequest(`node ${fromNode} is not a member; see kv member list`, "fromNode"),
       );

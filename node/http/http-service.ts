@@ -13,7 +13,7 @@ import { Admission } from "../../server/api/http/admission.ts";
 import type { Http1Limits } from "../../server/api/http/http-limits.ts";
 import { listen, type Listener, type ListenOptions } from "../../server/api/http/server.ts";
 import { DenoDatabases } from "../../server/features/deno/databases.ts";
-import type { NodeStore } from "../../server/app/node-store.ts";
+import type { ReplicaStore } from "../../server/app/replica-store.ts";
 import type { Clock, Network } from "../../server/ports.ts";
 import { assert } from "../../server/base/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
@@ -21,7 +21,7 @@ import { staleFailure } from "../../server/store/failure.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
 import { StoreSessionLists } from "../../server/features/leases/session-lists.ts";
 import type { ReceivedReport } from "../../server/replica/members/node-reports.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { Status } from "../../server/store/store.ts";
 import type { WebPage } from "../../server/api/http/web-page.ts";
@@ -70,7 +70,7 @@ export interface HttpServiceOptions {
   readonly config: NodeConfig;
   readonly log: Log;
   readonly limits: Http1Limits;
-  readonly store: NodeStore;
+  readonly store: ReplicaStore;
   readonly shards: NodeShards;
   readonly shared: Pick<SharedResources, "watcherCount">;
   readonly network: Network;
@@ -89,11 +89,11 @@ export interface HttpServiceOptions {
   /** Whether a connected member rejects requests without a token. */
   readonly othersAskForTokens: () => Promise<boolean>;
   /** The node of group 0. Null before the cluster has formed. */
-  readonly node: () => Pick<Node, "appliedIndex" | "configuration" | "leadership"> | null;
+  readonly replica: () => Pick<Replica, "appliedIndex" | "configuration" | "leadership"> | null;
   /** The part of the metrics that comes from the running node. */
   readonly figures: () => Pick<
     NodeFigures,
-    "objects" | "node" | "pendingWrites" | "logBytes" | "history" | "counters"
+    "objects" | "replica" | "pendingWrites" | "logBytes" | "history" | "counters"
   >;
   /** The reports of the other members. Undefined before the cluster has formed. */
   readonly reports: () => Promise<ReadonlyMap<NodeId, ReceivedReport>> | undefined;
@@ -242,14 +242,14 @@ export class HttpService {
   /** When the oldest call of an object, or the oldest write to a replica, began that has no answer yet. */
   get oldestCallMs(): number | null {
     const replicas = [...this.#options.shards.replicas.running.values()];
-    const all = [this.calls.oldestMs, ...replicas.map(({ node }) => node?.oldestWriteMs)];
+    const all = [this.calls.oldestMs, ...replicas.map(({ replica }) => replica?.oldestWriteMs)];
     const oldestMs = Math.min(...all.map((ms) => ms ?? Infinity));
     return oldestMs === Infinity ? null : oldestMs;
   }
 
   /** Throws a `StartError` if the port cannot be opened. */
   async open(): Promise<void> {
-    const { config, limits, node, shards } = this.#options;
+    const { config, limits, replica, shards } = this.#options;
     const descriptors = descriptorsMax();
     const { httpListen, plainListen } = config;
     const options = this.#routeOptions();
@@ -270,7 +270,7 @@ export class HttpService {
       connectionsMax: () =>
         connectionsWithin(limits.connectionsMax, descriptors, {
           replicas: shards.replicas.count,
-          members: node()?.configuration.members.length ?? 0,
+          members: replica()?.configuration.members.length ?? 0,
         }),
       hostname: httpListen.host,
       port: httpListen.port,
@@ -317,7 +317,7 @@ export class HttpService {
   }
 
   #nodeOptions(): HttpOptions {
-    const { config, node, store, clusterId, usesHttps, bugs } = this.#options;
+    const { config, replica, store, clusterId, usesHttps, bugs } = this.#options;
     const { httpListen, plan, nodeId, allowedHosts, allowedOrigins } = config;
     const advertised = plan.find(({ id }) => id === nodeId)?.http ?? "";
     const own = [httpListen.host, addressOf(advertised, "--cluster").host];
@@ -331,7 +331,7 @@ export class HttpService {
       jobs: { time: () => store.logTime, random: systemRandom },
       responses: store.responses,
       page: loadConsole,
-      leaderId: () => (store.isStandby ? null : (node()?.leadership.leaderId ?? null)),
+      leaderId: () => (store.isStandby ? null : (replica()?.leadership.leaderId ?? null)),
       live: () => true,
       keyspaceHealth: () => this.#options.shards.keyspaces.health(),
       fragileShardCount: async () =>
@@ -354,10 +354,10 @@ export class HttpService {
   }
 
   async #othersHaveNewerTokens(): Promise<boolean> {
-    const { node, reports, store } = this.#options;
+    const { replica, reports, store } = this.#options;
     const told = [...((await reports())?.values() ?? [])];
     const own = {
-      appliedIndex: node()?.appliedIndex ?? 0,
+      appliedIndex: replica()?.appliedIndex ?? 0,
       tokens: store.tokenTable.digest,
     };
     return told.some(({ body }) => hasNewerTokens(body, own));

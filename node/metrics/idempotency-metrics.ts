@@ -1,7 +1,7 @@
 /** The metrics of idempotency keys: how many are stored, their size, and how far back they and their large results reach. */
 
 import { gauge, type Metric, type Sample } from "../../server/api/metrics/metrics.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import {
   dayLife,
   requestCount,
@@ -12,9 +12,9 @@ import {
 } from "../../server/state/keys/stored-requests.ts";
 import { keyGrowthOf } from "../shards/idempotency-growth.ts";
 
-export function idempotencyMetrics(node: Pick<Node, "machine" | "logTime">): Metric[] {
-  const { requests } = node.machine;
-  const nowMs = node.logTime.ms;
+export function idempotencyMetrics(replica: Pick<Replica, "machine" | "logTime">): Metric[] {
+  const { requests } = replica.machine;
+  const nowMs = replica.logTime.ms;
   const each = (value: (life: RequestLife) => number): Sample[] => [
     { labels: { life: "day" }, value: value(dayLife) },
     { labels: { life: "short" }, value: value(shortLife) },
@@ -35,7 +35,7 @@ export function idempotencyMetrics(node: Pick<Node, "machine" | "logTime">): Met
     gauge(
       "kv_idempotency_growth_bytes",
       "Further bytes that idempotency keys will take at the rate of the last 10 minutes.",
-      keyGrowthOf(node).remainingBytes,
+      keyGrowthOf(replica).remainingBytes,
     ),
     gauge(
       "kv_idempotency_oldest_key_seconds",

@@ -6,7 +6,7 @@ import type { ResponseBudget } from "../../server/store/response-budget.ts";
 import type { Status } from "../../server/store/store.ts";
 import type { FollowerInfo, StandbyInfo } from "../../server/store/standby.ts";
 import type { Finding } from "../../server/features/keyspaces/findings.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import {
   counter,
   gauge,
@@ -28,7 +28,7 @@ import { processMetrics } from "../process/process-metrics.ts";
 export interface NodeFigures {
   readonly status: Status;
   /** Null before the cluster has formed. */
-  readonly node: Pick<Node, "measures" | "machine" | "info" | "logTime"> | null;
+  readonly replica: Pick<Replica, "measures" | "machine" | "info" | "logTime"> | null;
   /** The metrics of replicated objects. Empty on a plain node. */
   readonly objects: readonly Metric[];
   readonly requests: RequestCounts;
@@ -129,8 +129,8 @@ export function nodeMetrics(figures: NodeFigures): string {
   return metricsText([
     ...processMetrics(),
     ...raftMetrics(figures),
-    ...(figures.node === null ? [] : measuredMetrics(figures.node, figures.neededDiskBytes)),
-    ...(figures.node === null ? [] : idempotencyMetrics(figures.node)),
+    ...(figures.replica === null ? [] : measuredMetrics(figures.replica, figures.neededDiskBytes)),
+    ...(figures.replica === null ? [] : idempotencyMetrics(figures.replica)),
     ...(figures.keys === null ? [] : [gauge("kv_keys", "Keys in the store.", figures.keys)]),
     // A standby has no connections to members.
     ...(figures.standby === null ? peerMetrics(figures) : standbyMetrics(figures.standby)),
@@ -198,7 +198,7 @@ function admissionMetrics(admission: Admission): Metric[] {
 }
 
 function measuredMetrics(
-  { measures, machine }: NonNullable<NodeFigures["node"]>,
+  { measures, machine }: NonNullable<NodeFigures["replica"]>,
   neededDiskBytes: number,
 ): Metric[] {
   return [

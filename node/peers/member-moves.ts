@@ -3,7 +3,7 @@
 import { formatAddress, parseAddress } from "../../server/socket/address.ts";
 import { haveSameAddresses } from "../../server/replica/members/moves.ts";
 import type { Roster } from "../../server/replica/members/roster.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { RepeatedWarnings } from "../../server/replica/peers/repeated-warnings.ts";
 import { memberOf, type Configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
@@ -16,7 +16,7 @@ const lookMsMax = 60_000;
 
 export interface MemberMovesOptions extends NodeContext {
   readonly warnings: RepeatedWarnings;
-  readonly node: () => Node | null;
+  readonly replica: () => Replica | null;
   readonly roster: () => Roster | null;
   /** The address of the connection to a member; null if it is not connected. */
   readonly reachedAt: (id: NodeId) => string | null;
@@ -63,12 +63,12 @@ export class MemberMoves {
   }
 
   #look(): void {
-    const { log, node, reachedAt, roster, warnings } = this.#options;
+    const { log, replica, reachedAt, roster, warnings } = this.#options;
     const again = (): void => {
       this.#isLooking = false;
       this.follow();
     };
-    const [asked, known] = [node(), roster()];
+    const [asked, known] = [replica(), roster()];
     const change = known?.moves.next(asked?.leadership.leaderId ?? null, reachedAt) ?? null;
     if (!asked || !known || !change) {
       again();

@@ -12,7 +12,7 @@ import type { PeerMessage } from "../../server/protocol/peer-message.ts";
 import type { ReplicaRoute } from "../../server/ports.ts";
 import type { RelayMessage } from "../../server/protocol/relay-message.ts";
 import type { PeerRejection } from "../../server/replica/members/rejection-reasons.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { Configurations } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { majority } from "../../server/raft/quorum.ts";
@@ -47,7 +47,7 @@ const firstContactMs = 1_000;
 
 export interface PeersOptions extends NodeContext {
   /** Null until the cluster has formed. */
-  readonly node: () => Node | null;
+  readonly replica: () => Replica | null;
   /** Called when the cluster has formed with this node, or when this node has joined it. */
   readonly formed: (formed: Formed) => void;
   /** Called when the cluster has removed this node. Each member that reports it causes another call. */
@@ -112,10 +112,10 @@ export class Peers {
    * a moment for the first connection.
    */
   async othersAskForTokens(): Promise<boolean> {
-    const { config, node } = this.#options;
+    const { config, replica } = this.#options;
     const others = [...(this.#roster?.addresses.keys() ?? [])].filter((id) => id !== config.nodeId);
     const isConnected = (): boolean => others.some((id) => this.transport.isConnected(id));
-    if (others.length > 0 && node()?.appliedIndex === 0) {
+    if (others.length > 0 && replica()?.appliedIndex === 0) {
       this.#firstContact ??= untilTrue(isConnected, firstContactMs);
       await this.#firstContact;
     }
@@ -202,7 +202,7 @@ export class Peers {
         rejected: (peer, rejected, at) => this.#rejected(peer, rejected, at),
         message: (from, message, incarnation) => {
           if (message.type === "relay") this.#options.relayMessage?.(from, message);
-          else this.#options.node()?.receive(from, message, incarnation);
+          else this.#options.replica()?.receive(from, message, incarnation);
         },
         replicaMessage: (from, route, message) =>
           this.#options.replicaMessage?.(from, route, message),
@@ -256,7 +256,7 @@ export class Peers {
     const own = peer.members.find(({ id }) => id === peer.nodeId);
     if (own === undefined || (reason !== "wiped" && reason !== "unknownMember")) return;
     const { nodeId: id, incarnation } = peer;
-    this.#options.node()?.joinRequested({ id, incarnation, raft: own.raft, http: own.http });
+    this.#options.replica()?.joinRequested({ id, incarnation, raft: own.raft, http: own.http });
   }
 
   #dialMembers(roster: Roster): void {
@@ -274,7 +274,7 @@ export class Peers {
     this.#options.log.debug(`connected to node ${peer.nodeId}`);
     this.#options.hooks?.call("connected", peer.nodeId);
     this.#welcome(peer);
-    if (this.#options.node()) return;
+    if (this.#options.replica()) return;
     const formed = this.#formation?.connected(peer);
     if (formed) this.#options.formed(formed);
   }
@@ -283,7 +283,7 @@ export class Peers {
     this.#options.log.debug(`lost the connection to node ${peer}`);
     this.#options.hooks?.call("disconnected", peer);
     this.#formation?.disconnected(peer);
-    this.#options.node()?.unreachable(peer);
+    this.#options.replica()?.unreachable(peer);
     this.#options.disconnected?.(peer);
   }
 
@@ -291,14 +291,14 @@ export class Peers {
     const { config, failed } = this.#options;
     const { identity, rejection } = rejected;
     const { reason, detail } = rejection;
-    const node = this.#options.node();
-    switch (meaningOf(rejected, node !== null)) {
+    const replica = this.#options.replica();
+    switch (meaningOf(rejected, replica !== null)) {
       case "foreign":
         // Another cluster may use an old address of a member.
         if (this.#roster?.addresses.get(peer) !== formatAddress(at)) return;
         // If one node belongs to another cluster, that node is wrong. If a majority does, this node is.
         this.#foreignTo.add(peer);
-        if (this.#foreignTo.size < majority(node?.configuration.members.length ?? 1)) return;
+        if (this.#foreignTo.size < majority(replica?.configuration.members.length ?? 1)) return;
         failed(foreignDirectory(config, detail));
         return;
       case "retired":

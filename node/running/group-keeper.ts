@@ -3,8 +3,8 @@
  * start, without a restart of the process.
  */
 
-import type { OfferedNode } from "../../server/features/standby/offer.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { OfferedReplica } from "../../server/features/standby/offer.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import type { Formed } from "../../server/replica/members/formation.ts";
 import { limitedDeadlinesOf } from "../../server/state/keys/limited-deadlines.ts";
@@ -13,7 +13,7 @@ import type { Suspect } from "../../storage/directory/group-files.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
 import { StateDamaged } from "../../storage/state/key-value-store.ts";
 import type { NodeContext } from "./node-context.ts";
-import type { RunningNode } from "./running-node.ts";
+import type { RunningReplica } from "./running-replica.ts";
 
 export interface LocalReader {
   /** Throws if the data is damaged. */
@@ -32,7 +32,7 @@ type GroupKeeperOptions = Pick<NodeContext, "clock" | "failed" | "hooks" | "log"
 
 export abstract class GroupKeeper {
   readonly #options: GroupKeeperOptions;
-  #running: RunningNode | null = null;
+  #running: RunningReplica | null = null;
   #repairs = 0;
   /** The files are being replaced. */
   protected isReplacing = false;
@@ -44,34 +44,34 @@ export abstract class GroupKeeper {
   }
 
   /** Opens the files, and makes a node on them. */
-  protected abstract open(formed: Formed, suspect: Suspect | undefined): RunningNode;
+  protected abstract open(formed: Formed, suspect: Suspect | undefined): RunningReplica;
   /** Starts the node, which is `running` by now. */
-  protected abstract serve(running: RunningNode): void;
+  protected abstract serve(running: RunningReplica): void;
   /** Stops the node and closes its files. */
   protected abstract leave(): void;
 
   /** Null before the first start. */
-  get running(): RunningNode | null {
+  get running(): RunningReplica | null {
     return this.#running;
   }
 
-  get node(): Node | null {
-    return this.#running?.node ?? null;
+  get replica(): Replica | null {
+    return this.#running?.replica ?? null;
   }
 
   /** The running node, as standbys see it. Null while it does not run. */
-  get offered(): OfferedNode | null {
+  get offered(): OfferedReplica | null {
     return this.isReplacing || this.isEnded ? null : (this.running?.offered ?? null);
   }
 
   /** Reads the data of this node at this moment. Null if this node has no data that it can vouch for. */
   reader(): LocalReader | null {
-    const { node } = this;
-    if (!node || node.info.isDoubted || node.info.repairs?.state) return null;
+    const { replica } = this;
+    if (!replica || replica.info.isDoubted || replica.info.repairs?.state) return null;
     return {
-      lookup: (query) => this.#reporting(() => node.machine.lookup(query)),
-      limitedDeadlines: () => this.#reporting(() => limitedDeadlinesOf(node.machine)),
-      logTimeMs: node.logTime.ms,
+      lookup: (query) => this.#reporting(() => replica.machine.lookup(query)),
+      limitedDeadlines: () => this.#reporting(() => limitedDeadlinesOf(replica.machine)),
+      logTimeMs: replica.logTime.ms,
       wallMs: this.#options.clock.wallMs(),
     };
   }

@@ -2,8 +2,8 @@
 
 import type { Listener } from "../../server/api/http/server.ts";
 import type { KeyspaceRequests } from "../../server/app/keyspaces/keyspace-requests.ts";
-import type { NodeStore } from "../../server/app/node-store.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { ReplicaStore } from "../../server/app/replica-store.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { Log } from "../process/log.ts";
 import { systemClock } from "../process/system.ts";
 
@@ -18,20 +18,20 @@ const pollMs = 10;
 
 /** One Raft group of a node. `node` is null before the cluster has formed. */
 export interface EndingGroup {
-  readonly node: Node | null;
-  readonly store: Pick<NodeStore, "waits" | "endWatches">;
+  readonly replica: Replica | null;
+  readonly store: Pick<ReplicaStore, "waits" | "endWatches">;
   readonly log: Log;
 }
 
 /** Ends the waits, transfers the leadership, waits until no write is pending, and ends the watches. Takes at most 2.5 s. */
 export async function finishRequests(
-  { node, store, log }: EndingGroup,
+  { replica, store, log }: EndingGroup,
   listener: Listener | null,
 ): Promise<void> {
   // Requests that wait for a lock leave their queues while this node can still write.
   store.waits.stop();
   await untilTrue(() => store.waits.count === 0, leaveQueuesMs);
-  if (node) await finishWrites(node, { listener, log });
+  if (replica) await finishWrites(replica, { listener, log });
   store.endWatches();
 }
 
@@ -44,21 +44,21 @@ export function finishRelayed(
 }
 
 async function finishWrites(
-  node: Node,
+  replica: Replica,
   { listener, log }: { readonly listener: Listener | null; readonly log: Log },
 ): Promise<void> {
-  const successor = node.transferLeadership();
+  const successor = replica.transferLeadership();
   if (successor !== null) {
-    await untilTrue(() => node.leadership.leaderId === successor, transferMs);
-    const { leaderId: leader, term } = node.leadership;
+    await untilTrue(() => replica.leadership.leaderId === successor, transferMs);
+    const { leaderId: leader, term } = replica.leadership;
     const result = leader === successor ? "is the new leader" : "did not become the leader in time";
     log.info(`node ${successor} ${result}`, { leader, term });
   }
   // New requests are sent to other nodes. Clients do not retry here before the port is closed.
-  node.rejectNewRequests();
+  replica.rejectNewRequests();
   const endMs = systemClock.monotonicMs() + (listener?.hasClients ? lingerMs : 0);
   await untilTrue(
-    () => node.pendingWriteCount === 0 && systemClock.monotonicMs() >= endMs,
+    () => replica.pendingWriteCount === 0 && systemClock.monotonicMs() >= endMs,
     drainMs,
   );
 }

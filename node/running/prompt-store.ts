@@ -2,20 +2,20 @@
 
 import type { Reach } from "../../server/api/operations/operation.ts";
 import { sendLocally } from "../../server/app/local-send.ts";
-import { NodeStore, type NodeStoreOptions } from "../../server/app/node-store.ts";
+import { ReplicaStore, type ReplicaStoreOptions } from "../../server/app/replica-store.ts";
 import { jobsOf } from "../../server/features/jobs/job-queues.ts";
 import type { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
 import type { MemberChange, MembersAnswer } from "../../server/store/cluster.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type { Taking } from "../../server/store/jobs.ts";
 
-export interface PromptStoreOptions extends NodeStoreOptions {
+export interface PromptStoreOptions extends ReplicaStoreOptions {
   readonly removeMember: ClusterKeyspaces["removeMember"];
   readonly replaceMember: ClusterKeyspaces["replaceMember"];
   readonly drainedNodes: ClusterKeyspaces["drainedNodes"];
 }
 
-export class PromptStore extends NodeStore implements CommandStore {
+export class PromptStore extends ReplicaStore implements CommandStore {
   readonly random: CommandStore["random"];
   readonly #reach: () => Reach;
   readonly #removeMember: PromptStoreOptions["removeMember"];

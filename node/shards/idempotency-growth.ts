@@ -4,7 +4,7 @@
  * that keys keep arriving at the rate of the last `windowMs`, so it warns long before writes are rejected.
  */
 
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import {
   dayLife,
   indexedRequestBytes,
@@ -29,8 +29,8 @@ export interface KeyGrowth {
 const noGrowth: KeyGrowth = { hourlyBytes: 0, remainingBytes: 0 };
 
 type GrowingNode = {
-  readonly machine: Pick<Node["machine"], "requests">;
-  readonly logTime: Pick<Node["logTime"], "ms">;
+  readonly machine: Pick<Replica["machine"], "requests">;
+  readonly logTime: Pick<Replica["logTime"], "ms">;
 };
 
 /** Large results and keys with a short life are left out, because their space is bounded. */
@@ -73,8 +73,8 @@ function lastBefore(
 export interface GrowingReplica {
   /** Such as `keyspace mail`. */
   readonly name: string;
-  readonly node: GrowingNode & {
-    readonly info: Pick<Node["info"], "disk" | "dataBytes" | "quotaBytes">;
+  readonly replica: GrowingNode & {
+    readonly info: Pick<Replica["info"], "disk" | "dataBytes" | "quotaBytes">;
   };
 }
 
@@ -83,13 +83,13 @@ const advice =
 
 /** The warnings of `kv health`. `replicas` are all replicas on the disk of one node. */
 export function growthWarnings(self: number, replicas: readonly GrowingReplica[]): string[] {
-  const growths = replicas.map((replica) => ({ ...replica, ...keyGrowthOf(replica.node) }));
-  const warnings = growths.flatMap(({ name, node: { info }, ...growth }) => {
+  const growths = replicas.map((each) => ({ ...each, ...keyGrowthOf(each.replica) }));
+  const warnings = growths.flatMap(({ name, replica: { info }, ...growth }) => {
     const leftBytes = (info.quotaBytes ?? Infinity) - info.dataBytes;
     if (growth.remainingBytes < Math.max(growthBytesMin, leftBytes)) return [];
     return [`${name}: ${growthText(growth, "quota", leftBytes)}; ${advice}, or raise the quota`];
   });
-  const disk = replicas[0]?.node.info.disk;
+  const disk = replicas[0]?.replica.info.disk;
   if (disk === undefined) return warnings;
   const all = {
     hourlyBytes: growths.reduce((sum, each) => sum + each.hourlyBytes, 0),

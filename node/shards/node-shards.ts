@@ -14,8 +14,8 @@ import type { Finding } from "../../server/features/keyspaces/findings.ts";
 import type { FollowedShards } from "../../server/features/standby/followed-shards.ts";
 import type { SharedNetwork } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
-import type { FormedNode } from "../../server/replica/requests/status.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
+import type { FormedReplica } from "../../server/replica/requests/status.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
 import { cutOffMs } from "../../server/replica/shards/last-removal.ts";
 import {
@@ -50,9 +50,9 @@ export interface NodeShardsOptions
   extends NodeContext, Pick<ReplicaKeeperOptions, "ofStores" | "offer"> {
   readonly network: SharedNetwork;
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
-  readonly cluster: () => FormedNode | null;
+  readonly cluster: () => FormedReplica | null;
   /** The node of group 0, also on a standby. */
-  readonly defaultNode: () => Node | null;
+  readonly defaultNode: () => Replica | null;
   readonly whenMember: ClusterKeyspacesOptions["whenMember"];
   /** The side of this node that is a standby. On a member, its fields are null or empty. */
   readonly following: () => {
@@ -80,7 +80,7 @@ export class NodeShards {
       }),
       clock,
       random: systemRandom,
-      node: () => cluster()?.node ?? null,
+      replica: () => cluster()?.replica ?? null,
     });
     this.replicas = new Replicas({
       self: config.nodeId,
@@ -102,7 +102,7 @@ export class NodeShards {
         return hasLog ? readLastEntry(groupIn(place, found, group)) : null;
       },
       obstacle: (replicas) => {
-        const members = cluster()?.node.configuration.members.length ?? 0;
+        const members = cluster()?.replica.configuration.members.length ?? 0;
         return descriptorShortage({ replicas, members });
       },
       warn: (text) => log.warn(text),
@@ -123,17 +123,19 @@ export class NodeShards {
 
   get report(): ReplicasReport {
     const { config, defaultNode, network } = this.#options;
-    const node = defaultNode();
-    const unreachable = (node?.configuration.members ?? [])
+    const replica = defaultNode();
+    const unreachable = (replica?.configuration.members ?? [])
       .map(({ id }) => id)
       .filter((id) => id !== config.nodeId && network.identityOf(id) === null);
-    return { ...reportOfReplicas(this.replicas, node), unreachable };
+    return { ...reportOfReplicas(this.replicas, replica), unreachable };
   }
 
   /** The disk as the replica sees it that needs most of it. */
   get disk(): { readonly isLow: boolean; readonly neededBytes: number } {
-    const nodes = [...this.replicas.running.values()].map(({ node }) => node);
-    const disks = [this.#options.defaultNode(), ...nodes].flatMap((node) => node?.info.disk ?? []);
+    const nodes = [...this.replicas.running.values()].map(({ replica }) => replica);
+    const disks = [this.#options.defaultNode(), ...nodes].flatMap(
+      (replica) => replica?.info.disk ?? [],
+    );
     return {
       isLow: disks.some(({ room }) => room !== "ok"),
       neededBytes: Math.max(0, ...disks.map(({ neededBytes }) => neededBytes)),
@@ -145,7 +147,7 @@ export class NodeShards {
    * disconnected, so it shows only why `default` does not serve.
    */
   async findingsForMetrics(): Promise<readonly Finding[]> {
-    const { role, leaderId } = this.#options.cluster()?.node.leadership ?? {};
+    const { role, leaderId } = this.#options.cluster()?.replica.leadership ?? {};
     if (role !== "leader" && leaderId !== null) return [];
     const { findings } = await this.keyspaces.checks.check();
     return findings.filter(({ place }) => role === "leader" || place?.shard?.group === 0);
@@ -159,22 +161,22 @@ export class NodeShards {
         ({ id, shardDepth }) => id === shard.keyspace && shardDepth,
       );
       const name = `keyspace ${nameOfShard(catalog, shard)}${isSharded ? `, shard ${shard.number}` : ""}`;
-      return { name, node: this.replicas.running.get(shard.group)?.node };
+      return { name, replica: this.replicas.running.get(shard.group)?.replica };
     });
-    const all = [{ name: "keyspace default", node: defaultNode() }, ...ofShards];
+    const all = [{ name: "keyspace default", replica: defaultNode() }, ...ofShards];
     return growthWarnings(
       config.nodeId,
-      all.flatMap(({ name, node }) => (node ? [{ name, node }] : [])),
+      all.flatMap(({ name, replica }) => (replica ? [{ name, replica }] : [])),
     );
   }
 
   /** Whether this member must not serve keyspaces, because the cluster may have removed it without its knowledge. */
   get isCutOff(): boolean {
-    return this.#options.cluster()?.node.info.isOlderThan(cutOffMs) === true;
+    return this.#options.cluster()?.replica.info.isOlderThan(cutOffMs) === true;
   }
 
   metrics(relayed: number): Metric[] {
-    const role = this.#options.cluster()?.node.leadership.role;
+    const role = this.#options.cluster()?.replica.leadership.role;
     if (role === undefined) return [];
     const topology = role === "leader" ? this.keyspaces.topology() : null;
     return shardMetrics({

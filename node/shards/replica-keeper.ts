@@ -1,19 +1,19 @@
 /** One replica of a shard in this process: its files, its Raft node, and the store that requests use. */
 
 import { ShardStore } from "../../server/app/keyspaces/shard-store.ts";
-import type { NodeStoreOptions } from "../../server/app/node-store.ts";
+import type { ReplicaStoreOptions } from "../../server/app/replica-store.ts";
 import type { Offer } from "../../server/features/standby/offer.ts";
 import type { DiskSpace } from "../../server/ports.ts";
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { Backups } from "../../server/replica/requests/backups.ts";
-import type { ReplicaWiring, RunningReplica } from "../../server/replica/shards/replicas.ts";
+import type { ReplicaWiring, KeptReplica } from "../../server/replica/shards/replicas.ts";
 import { tracedShardEntries } from "../../server/replica/trace/entry-times.ts";
 import type { Suspect } from "../../storage/directory/group-files.ts";
 import { GroupDirectory, type DiskPlace } from "../directory/group-directory.ts";
 import type { Log } from "../process/log.ts";
 import { GroupKeeper } from "../running/group-keeper.ts";
 import type { NodeContext } from "../running/node-context.ts";
-import { RunningNode } from "../running/running-node.ts";
+import { RunningReplica } from "../running/running-replica.ts";
 
 export interface ReplicaKeeperOptions extends Pick<
   NodeContext,
@@ -25,12 +25,12 @@ export interface ReplicaKeeperOptions extends Pick<
   readonly space: DiskSpace;
   /** The offer of group 0 to standbys. */
   readonly offer: () => Offer;
-  readonly lowDisks: NonNullable<NodeStoreOptions["lowDisks"]>;
+  readonly lowDisks: NonNullable<ReplicaStoreOptions["lowDisks"]>;
   /** The options that the stores of all groups have in common. */
-  readonly ofStores: Omit<NodeStoreOptions, "plan" | "identityOf" | "failed">;
+  readonly ofStores: Omit<ReplicaStoreOptions, "plan" | "identityOf" | "failed">;
 }
 
-export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
+export class ReplicaKeeper extends GroupKeeper implements KeptReplica {
   readonly store: ShardStore;
   readonly backups: Backups;
   readonly offer: Offer;
@@ -56,7 +56,7 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
       failed: (error) => this.failed(error),
     });
     this.log = options.log;
-    const ofStore: NodeStoreOptions = {
+    const ofStore: ReplicaStoreOptions = {
       ...ofStores,
       plan: [],
       lowDisks: options.lowDisks,
@@ -71,19 +71,19 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
         const [{ running }, own] = [this, wiring.place()];
         if (running === null || own === null) return null;
         const layout = own.shards > 1 ? { shards: own.shards, depth: own.depth } : undefined;
-        return { node: running.node, store: running.group.backups, layout };
+        return { replica: running.replica, store: running.group.backups, layout };
       },
     });
   }
 
-  protected override open(formed: Formed, suspect: Suspect | undefined): RunningNode {
+  protected override open(formed: Formed, suspect: Suspect | undefined): RunningReplica {
     const { clock, config, log, shared, wiring } = this.#options;
     const { nodeId: self, limits } = config;
     const { incarnation, network, steer, changed } = wiring;
     const warn = (message: string): void => log.warn(message);
     const group = this.#directory.open(formedConfiguration(formed), { limits, suspect, warn });
     const history = this.#directory.openHistory({ shared, wallMs: () => clock.wallMs(), warn });
-    return new RunningNode({
+    return new RunningReplica({
       self,
       incarnation,
       shared,
@@ -110,9 +110,9 @@ export class ReplicaKeeper extends GroupKeeper implements RunningReplica {
     });
   }
 
-  protected override serve(running: RunningNode): void {
+  protected override serve(running: RunningReplica): void {
     running.start();
-    this.store.formed(running.node, running.formed.clusterId, running.watches);
+    this.store.formed(running.replica, running.formed.clusterId, running.watches);
   }
 
   protected override leave(): void {

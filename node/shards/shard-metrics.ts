@@ -10,15 +10,15 @@ import {
 import { isInPlace, nameOfShard } from "../../server/features/keyspaces/catalog-views.ts";
 import type { Topology } from "../../server/features/keyspaces/placement.ts";
 import { nodeIn } from "../../server/features/keyspaces/topology.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
-import type { Replicas, RunningReplica } from "../../server/replica/shards/replicas.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
+import type { Replicas, KeptReplica } from "../../server/replica/shards/replicas.ts";
 import { votesOn, type Catalog, type Shard } from "../../server/state/catalog/catalog.ts";
 import { requestUse } from "../../server/state/keys/stored-requests.ts";
 import { keyGrowthOf } from "./idempotency-growth.ts";
 
 export interface ShardFigures {
   readonly catalog: Catalog;
-  readonly replicas: Pick<Replicas<RunningReplica>, "running" | "problems">;
+  readonly replicas: Pick<Replicas<KeptReplica>, "running" | "problems">;
   /** Null unless this node leads group 0. Only that node lists all shards, so that each has one series. */
   readonly topology: Topology | null;
   /** The requests that this node has relayed. */
@@ -38,10 +38,10 @@ export function shardMetrics({ catalog, replicas, topology, relayed }: ShardFigu
       if (value === null) return [];
       return [{ labels: labelsOf(shard), value: Number(value) }];
     });
-  const own = (valueOf: (node: Node) => number | boolean | null): Sample[] =>
+  const own = (valueOf: (replica: Replica) => number | boolean | null): Sample[] =>
     samples(({ group }) => {
-      const node = running.get(group)?.node;
-      return node ? valueOf(node) : null;
+      const replica = running.get(group)?.replica;
+      return replica ? valueOf(replica) : null;
     });
   return [
     gauge(
@@ -84,8 +84,8 @@ export function shardMetrics({ catalog, replicas, topology, relayed }: ShardFigu
       type: "histogram",
       help: "Time from a client's write on this replica until it is committed and applied.",
       samples: shards.flatMap((shard) => {
-        const node = running.get(shard.group)?.node;
-        return node ? histogramSamples(node.measures.commit, labelsOf(shard)) : [];
+        const replica = running.get(shard.group)?.replica;
+        return replica ? histogramSamples(replica.measures.commit, labelsOf(shard)) : [];
       }),
     },
     counter("kv_shard_relayed_requests_total", "Requests that this node has relayed.", relayed),
@@ -102,14 +102,14 @@ export function shardMetrics({ catalog, replicas, topology, relayed }: ShardFigu
     gauge(
       "kv_shard_idempotency_growth_bytes",
       "Further bytes that idempotency keys will take at the rate of the last 10 minutes.",
-      own((node) => keyGrowthOf(node).remainingBytes),
+      own((replica) => keyGrowthOf(replica).remainingBytes),
     ),
     gauge(
       "kv_shard_keys",
       "On the leader of a shard: its keys.",
       samples(({ group }) => {
-        const { node, store } = running.get(group) ?? {};
-        return node?.leadership.role === "leader" ? (store?.keyCount ?? null) : null;
+        const { replica, store } = running.get(group) ?? {};
+        return replica?.leadership.role === "leader" ? (store?.keyCount ?? null) : null;
       }),
     ),
     gauge(

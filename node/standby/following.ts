@@ -10,7 +10,7 @@ import {
   type Formed,
   type PlannedMember,
 } from "../../server/replica/members/formation.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import { must, unreachable } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
@@ -47,7 +47,7 @@ import type { NodeShards } from "../shards/node-shards.ts";
 
 export interface FollowingOptions extends NodeContext {
   /** Null while there is no node. */
-  readonly running: () => { readonly node: Node; readonly log: LogReader } | null;
+  readonly running: () => { readonly replica: Replica; readonly log: LogReader } | null;
   readonly shards: Pick<NodeShards, "catalog" | "replicas">;
   /** The data differs from that of the source, and has to be replaced. */
   readonly differs: (detail: string) => void;
@@ -155,7 +155,7 @@ export class Following implements StandbyPort {
   /** The findings of `kv health` about the followed keyspaces, `default` included. */
   get warnings(): string[] {
     if (this.#standby === null || this.#shards === null) return [];
-    const progress = progressOf(this.#standby.status, this.#options.running()?.node);
+    const progress = progressOf(this.#standby.status, this.#options.running()?.replica);
     const ofDefault = shardWarning({ ...progress, keyspace: defaultKeyspace, shard: 0 });
     const { table } = this.#options.shards.catalog;
     const unknown = (this.#settings?.keyspaces ?? []).filter(
@@ -247,7 +247,7 @@ export class Following implements StandbyPort {
     this.#standby = new Standby({
       clock,
       source: this.#source,
-      node: running,
+      running: running,
       differs,
       log,
       addresses: () => this.#addresses,
@@ -269,8 +269,8 @@ export class Following implements StandbyPort {
       replicas: shards.replicas,
       directories: directory.replicas,
       isCatalogCurrent: () => {
-        const node = running()?.node;
-        return node?.info.repairs === null && node.appliedIndex >= known;
+        const replica = running()?.replica;
+        return replica?.info.repairs === null && replica.appliedIndex >= known;
       },
       chosen: this.#settings?.keyspaces ?? null,
       shardsMax: replicasOnNodeMax,
@@ -366,7 +366,7 @@ export class Following implements StandbyPort {
     const [standby, settings] = [this.#standby, this.#settings];
     if (standby === null || settings === null) return notStandby;
     const { infos: shards = [], missing: missingKeyspaces = [] } = this.#shards ?? {};
-    const progress = progressOf(standby.status, this.#options.running()?.node);
+    const progress = progressOf(standby.status, this.#options.running()?.replica);
     const { state, source, problem, receivedBytes, copies, ...lag } = progress;
     return {
       ok: true,
@@ -421,15 +421,15 @@ export class Following implements StandbyPort {
     // While the source was asked, another request may have promoted this node, or its files may be replaced.
     const shards = this.#shards;
     if (shards === null) return notStandby;
-    const { node, log } = this.#options.running() ?? {};
-    if (!node || !log || node.appliedIndex === 0 || !shards.isSettled) return isIncomplete;
+    const { replica, log } = this.#options.running() ?? {};
+    if (!replica || !log || replica.appliedIndex === 0 || !shards.isSettled) return isIncomplete;
     if (shards.missing.length > 0 && !isForced) {
       const detail =
         `${lackOfStandby(shards.missing)}; promote with --force, and fill what is missing from a backup ` +
         "with kv keyspace restore";
       return { ok: false, code: "conflict", detail, outcome: "not_applied" };
     }
-    const revision = node.appliedIndex;
+    const revision = replica.appliedIndex;
     const promotion = { promotedAt: log.lastIndex, promotedGroups: shards.release() };
     this.close();
     const { nodeId, plan } = this.#options.config;
@@ -469,7 +469,7 @@ export class Following implements StandbyPort {
     const infos = this.#shards?.infos ?? [];
     const missing = infos.reduce(
       (sum, { lagEntries }) => sum + lagEntries,
-      Math.max(0, newest - (this.#options.running()?.node.appliedIndex ?? 0)),
+      Math.max(0, newest - (this.#options.running()?.replica.appliedIndex ?? 0)),
     );
     const unknown = new Set(infos.flatMap(({ keyspace, lagKnown }) => (lagKnown ? [] : keyspace)));
     const lacked = `${counted(missing, "entry", "entries")} that this node lacks`;
@@ -522,7 +522,7 @@ export class Following implements StandbyPort {
 
   get #memberUrls(): ReadonlyMap<number, string> {
     const scheme = this.usesHttps ? "https" : "http";
-    const members = this.#options.running()?.node.configuration.members ?? [];
+    const members = this.#options.running()?.replica.configuration.members ?? [];
     return new Map(members.map(({ id, http }) => [id, `${scheme}://${http}`]));
   }
 

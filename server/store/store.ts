@@ -2,7 +2,7 @@
  * The contract of a store: everything that an operation can ask for.
  *
  *     HTTP request ------------------------+
- *                                          +--> operation --> Store --> this node (`server/app/node-store.ts`)
+ *                                          +--> operation --> Store --> this node (`server/app/replica-store.ts`)
  *     prompt, commands --> CommandStore ---+
  *
  * The prompt and the commands send requests to the operations. `CommandStore` (`command-store.ts`) also has a few methods

@@ -72,14 +72,14 @@ class Scene {
   /** The term, or one near it, or any. */
   #term(): number {
     const { tape } = this;
-    const own = this.nodes.node(victim).leadership.term;
+    const own = this.nodes.replica(victim).leadership.term;
     const far = tape.pick([own + 5, own + 2 ** 31, own + 2 ** 33, tape.edge()]);
     return Math.max(0, tape.pick([own, own, own, own + 1, own - 1, far]));
   }
 
   #index(): number {
     const { tape } = this;
-    const { commitIndex, lastLogIndex } = this.nodes.node(victim).info;
+    const { commitIndex, lastLogIndex } = this.nodes.replica(victim).info;
     const near = tape.pick([commitIndex, lastLogIndex, lastLogIndex + 1]);
     return Math.max(0, tape.pick([near, near - 1, near + tape.below(5), 0, 1, tape.edge()]));
   }
@@ -216,7 +216,7 @@ class Scene {
     const decoded = decodePeerMessage(encoded(this.message()));
     if (!decoded.ok) return true;
     const speaker = this.tape.pick(speakers);
-    this.nodes.host(victim).node?.receive(speaker, decoded.message, String(speaker));
+    this.nodes.host(victim).replica?.receive(speaker, decoded.message, String(speaker));
     if (!this.tape.once(3)) this.nodes.time.run(this.tape.pick([1, 30, 200, 1_500]));
     return this.#verify();
   }
@@ -228,7 +228,7 @@ class Scene {
       if (died instanceof NewerEntry || died instanceof CommitLost) return false;
       if (died !== null) throw new Error(`node ${id} died of a message`, { cause: died });
     }
-    const { leadership, info } = this.nodes.node(victim);
+    const { leadership, info } = this.nodes.replica(victim);
     const { commitIndex, lastLogIndex } = info;
     assert.ok(leadership.term >= this.#highestTerm, "the term never goes back");
     assert.ok(commitIndex >= this.#highestCommit, "nothing committed is taken back");

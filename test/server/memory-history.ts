@@ -3,7 +3,7 @@
 import { SimDisk } from "../../lab/world/disk.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { index, term } from "../../server/raft/entry.ts";
-import type { PastNode } from "../../server/replica/requests/past-reads.ts";
+import type { PastReplica } from "../../server/replica/requests/past-reads.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
 import type { RowState } from "../../server/state/keys/rows.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";
@@ -35,5 +35,5 @@ export function memoryHistory(rows: RowState, now: () => { revision: number; tim
   const clock = { ...stoppedClock, soon() {} };
   const { appliedIndex } = machine.applied;
   const recorder = new Watches({ clock, limits, appliedIndex, stored: history });
-  return { recorder, past: { machine, history } satisfies PastNode };
+  return { recorder, past: { machine, history } satisfies PastReplica };
 }

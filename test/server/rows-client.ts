@@ -75,7 +75,7 @@ import { execute } from "../../server/state/keys/execute.ts";
 import { answerQuery } from "../../server/state/answer-query.ts";
 import { treeLimits } from "../../server/state/series/pending-values.ts";
 import { runSeriesCommand } from "../../server/state/series/series.ts";
-import { NodeSeries } from "../../server/features/series/node-series.ts";
+import { ReplicaSeries } from "../../server/features/series/replica-series.ts";
 import type { SeriesPort } from "../../server/store/series.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
@@ -132,7 +132,7 @@ export class RowsClient implements DenoBase {
     barrier: async () => [],
     obstacle: () => null,
   });
-  readonly series: SeriesPort = new NodeSeries({
+  readonly series: SeriesPort = new ReplicaSeries({
     clock: { wallMs: () => this.timeMs, after: (_ms, run) => (setImmediate(run), { cancel() {} }) },
     write: async (command, { signal }) => {
       this.writes += 1;

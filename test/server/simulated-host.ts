@@ -2,7 +2,7 @@
 
 import { Formation, judgePeer, type Formed } from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/protocol/peer-identity.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import { must } from "../../server/base/assert.ts";
 import {
   configuration,
@@ -56,7 +56,7 @@ export class SimulatedHost {
   files: GroupFiles<MemoryMachine> | null = null;
   snapshots: SnapshotFiles | null = null;
   roster: Roster | null = null;
-  node: Node | null = null;
+  replica: Replica | null = null;
   died: unknown = null;
   /**
    * Features that the version on this machine knows. There are none at first, so that places in the log do
@@ -157,7 +157,7 @@ export class SimulatedHost {
     const rejection = roster?.judge(identity);
     if (rejection?.reason === "wrongVersion") return false;
     if (rejection) {
-      member.node?.joinRequested({ id, incarnation, raft: own.raft, http: own.http });
+      member.replica?.joinRequested({ id, incarnation, raft: own.raft, http: own.http });
       return false;
     }
     if (judgePeer(identity, member.identity) !== null) return false;

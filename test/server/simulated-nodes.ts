@@ -1,7 +1,7 @@
 /** A cluster of real nodes over simulated time, network and storage, for tests of the loop. */
 
 import { defaultLimits, type Limits } from "../../server/limits.ts";
-import { Node } from "../../server/replica/loop/node.ts";
+import { Replica } from "../../server/replica/loop/replica.ts";
 import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import type { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
 import type { Clock, Network, Random, Timer } from "../../server/ports.ts";
@@ -162,15 +162,15 @@ export class SimulatedNodes {
     return must(this.#hosts.get(id), "there is such a node");
   }
 
-  node(id: NodeId): Node {
-    return must(this.host(id).node, `node ${id} runs`);
+  replica(id: NodeId): Replica {
+    return must(this.host(id).replica, `node ${id} runs`);
   }
 
   start(id: NodeId): void {
     const host = this.host(id);
     const { files, snapshots, formed } = host.open();
     const shared = this.#sharedBy?.(id);
-    host.node = new Node({
+    host.replica = new Replica({
       ...(shared && { shared }),
       self: id,
       incarnation: host.incarnation,
@@ -201,8 +201,8 @@ export class SimulatedNodes {
       },
       warn: (text) => this.warnings.push(text),
     });
-    host.meet(host.node.configurations);
-    host.node.start();
+    host.meet(host.replica.configurations);
+    host.replica.start();
   }
 
   /** A machine nobody knows yet. */
@@ -231,7 +231,7 @@ export class SimulatedNodes {
 
   /** Empty directories introduce themselves to those that have a cluster. */
   #knockAll(): void {
-    const formed = [...this.#hosts.values()].filter(({ node }) => node !== null);
+    const formed = [...this.#hosts.values()].filter(({ replica }) => replica !== null);
     for (const host of this.#hosts.values()) {
       if (host.isFormed) continue;
       for (const other of formed) {
@@ -245,28 +245,30 @@ export class SimulatedNodes {
 
   #isConnected(from: NodeId, to: NodeId): boolean {
     const [a, b] = [this.host(from), this.#hosts.get(to)];
-    return b !== undefined && a.node !== null && b.node !== null && a.admits(b) && b.admits(a);
+    return (
+      b !== undefined && a.replica !== null && b.replica !== null && a.admits(b) && b.admits(a)
+    );
   }
 
   /** As if `from` had sent it. */
   deliver(to: NodeId, from: NodeId, message: PeerMessage): void {
-    this.host(to).node?.receive(from, message, this.host(from).incarnation);
+    this.host(to).replica?.receive(from, message, this.host(from).incarnation);
   }
 
   /** Power loss. */
   crash(id: NodeId): void {
     const host = this.host(id);
-    host.node?.stop();
-    host.node = null;
+    host.replica?.stop();
+    host.replica = null;
     host.disk.crash(() => this.fraction());
   }
 
   get running(): NodeId[] {
-    return this.ids.filter((id) => this.host(id).node !== null);
+    return this.ids.filter((id) => this.host(id).replica !== null);
   }
 
   get leader(): NodeId | null {
-    return this.running.find((id) => this.node(id).leadership.role === "leader") ?? null;
+    return this.running.find((id) => this.replica(id).leadership.role === "leader") ?? null;
   }
 
   /** Runs until one node leads and all running ones follow it. */
@@ -274,7 +276,8 @@ export class SimulatedNodes {
     this.time.until(() => {
       const { leader } = this;
       return (
-        leader !== null && this.running.every((id) => this.node(id).leadership.leaderId === leader)
+        leader !== null &&
+        this.running.every((id) => this.replica(id).leadership.leaderId === leader)
       );
     }, limitMs);
     return must(this.leader, "there is a leader now");
@@ -284,7 +287,7 @@ export class SimulatedNodes {
     const call: { answer: WriteAnswer | null } = { answer: null };
     const bytes = new TextEncoder().encode(value);
     const command = encodeCommand({ op: "put", key, value: bytes, contentType: null });
-    this.node(id).write(command, (answer) => {
+    this.replica(id).write(command, (answer) => {
       call.answer = answer;
     });
     return call;
@@ -293,13 +296,13 @@ export class SimulatedNodes {
   /** The value a linearizable read finds: undefined without one, "error: …" where it is refused. */
   get(id: NodeId, key: string): { answer: string | undefined | null } {
     const call: { answer: string | undefined | null } = { answer: null };
-    const node = this.node(id);
-    node.read((answer) => {
+    const replica = this.replica(id);
+    replica.read((answer) => {
       if (!answer.ok) {
         call.answer = `error: ${answer.error}`;
         return;
       }
-      const found = node.machine.lookup({ type: "get", key });
+      const found = replica.machine.lookup({ type: "get", key });
       const value = found.type === "get" ? found.row?.value : undefined;
       call.answer = value && new TextDecoder().decode(value);
     });
@@ -310,14 +313,14 @@ export class SimulatedNodes {
     const { incarnation } = this.host(from);
     return {
       send: (to, message) => {
-        if (this.#hosts.get(to)?.node && !this.#isConnected(from, to)) return false;
+        if (this.#hosts.get(to)?.replica && !this.#isConnected(from, to)) return false;
         const fate = this.onMessage(from, to, message);
         const copies = fate === "lost" ? 0 : fate;
         const expected = this.#hosts.get(to)?.incarnation;
         for (let copy = 0; copy < copies; copy++) {
           this.time.at(this.time.nowMs + 1, () => {
             const host = this.#hosts.get(to);
-            if (host?.incarnation === expected) host?.node?.receive(from, message, incarnation);
+            if (host?.incarnation === expected) host?.replica?.receive(from, message, incarnation);
           });
         }
         return fate !== 0;

@@ -1,15 +1,15 @@
 /** The store of a simulated node, as its HTTP routes use it. */
 
 import { defaultLimits } from "../../server/limits.ts";
-import { NodeStore } from "../../server/app/node-store.ts";
+import { ReplicaStore } from "../../server/app/replica-store.ts";
 import { watchesOf } from "../../server/replica/requests/watching.ts";
 import { must } from "../../server/base/assert.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { SimulatedNodes } from "./simulated-nodes.ts";
 
-export function storeOf(nodes: SimulatedNodes, id: NodeId): NodeStore {
+export function storeOf(nodes: SimulatedNodes, id: NodeId): ReplicaStore {
   const common = { limits: defaultLimits, clock: nodes.time.clock() };
-  const client = new NodeStore({
+  const client = new ReplicaStore({
     ...common,
     self: id,
     version: "0",
@@ -20,8 +20,8 @@ export function storeOf(nodes: SimulatedNodes, id: NodeId): NodeStore {
       throw error;
     },
   });
-  const node = nodes.node(id);
-  client.formed(node, "c", watchesOf(node, common));
+  const replica = nodes.replica(id);
+  client.formed(replica, "c", watchesOf(replica, common));
   return client;
 }
 

@@ -48,7 +48,7 @@ export function awaitEqual(nodes: SimulatedNodes, limitMs = 60_000): void {
   nodes.time.until(() => {
     const leader = nodes.leader;
     if (leader === null) return false;
-    const { lastLogIndex } = nodes.node(leader).info;
+    const { lastLogIndex } = nodes.replica(leader).info;
     return nodes.running.every(
       (id) => nodes.host(id).machine.applied.appliedIndex === lastLogIndex,
     );
@@ -64,7 +64,7 @@ export function lagging(nodes: SimulatedNodes): NodeId {
   nodes.crash(down);
   writeKeys(nodes, 250);
   nodes.time.run(1_000);
-  const { firstLogIndex } = nodes.node(nodes.awaitLeader()).info;
+  const { firstLogIndex } = nodes.replica(nodes.awaitLeader()).info;
   assert.ok(firstLogIndex > 20, "what the follower needs is compacted");
   return down;
 }

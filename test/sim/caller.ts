@@ -1,6 +1,6 @@
 /** One client that asks nodes for whatever their client port has, one thing after the other. */
 
-import type { NodeStore } from "../../server/app/node-store.ts";
+import type { ReplicaStore } from "../../server/app/replica-store.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { CallSpan } from "./case-judge.ts";
 import type { Life, SimProcess } from "../../lab/process/process.ts";
@@ -12,7 +12,7 @@ import { latencyMs, type SimWorld } from "./world.ts";
 /** What is asked. Its answer is checked once it has come; what it knows of the past is what is seen. */
 export interface Asking {
   readonly name: string;
-  readonly ask: (store: NodeStore, clock: Clock) => Promise<(seen: CallSpan) => void>;
+  readonly ask: (store: ReplicaStore, clock: Clock) => Promise<(seen: CallSpan) => void>;
 }
 
 export interface CallerSurroundings {

@@ -53,7 +53,7 @@ function maybeLeap({ random, processes, coverage }: SimWorld): void {
   const isDue = random.float() < 0.03;
   const hours = random.pick(leapHours);
   if (!isDue) return;
-  const leader = processes.find(({ life }) => life?.node.leadership.role === "leader");
+  const leader = processes.find(({ life }) => life?.replica.leadership.role === "leader");
   if (leader === undefined) return;
   leader.clock.leap(hours * 60 * 60 * 1_000);
   coverage.add("the log's time leaps");

@@ -190,7 +190,7 @@ export class SimClients {
     });
     const isOnce = this.#isOnce(0.6);
     const isKnown = this.#world.processes.some(({ life }) =>
-      isActive(life?.node.configurations.committed ?? null, "batches"),
+      isActive(life?.replica.configurations.committed ?? null, "batches"),
     );
     return (client, nowMs) =>
       askBatch(
@@ -263,7 +263,7 @@ export class SimClients {
     time.at(time.nowMs + latencyMs(this.#world), () => {
       if (process.life !== life) return;
       coverage.add("a request sent twice at once");
-      process.enter(life, () => life.node.write(command, () => {}));
+      process.enter(life, () => life.replica.write(command, () => {}));
     });
   }
 
@@ -316,18 +316,18 @@ export class SimClients {
   }
 
   #request({ asked, life, process }: Call, settle: (outcome: Outcome) => void): void {
-    const { node } = life;
+    const { replica } = life;
     if (asked.command === null) {
-      this.#localReads.check(process, life, rowIn(node.machine, asked.key));
+      this.#localReads.check(process, life, rowIn(replica.machine, asked.key));
       const done = (answer: ReadAnswer): void => {
-        if (answer.ok) asked.read(node.machine);
+        if (answer.ok) asked.read(replica.machine);
         settle(answer.ok ? "answered" : "failed");
       };
       if (this.#leaseReads.answersGet(life)) done({ ok: true });
-      else node.read(done);
+      else replica.read(done);
       return;
     }
-    node.write(asked.command, (answer) => settle(this.#writeOutcome(process, asked, answer)));
+    replica.write(asked.command, (answer) => settle(this.#writeOutcome(process, asked, answer)));
   }
 
   #writeOutcome(process: SimProcess, asked: WorkloadCall, answer: WriteAnswer): Outcome {

@@ -4,9 +4,9 @@ import type { SimProcess } from "../../lab/process/process.ts";
 
 export function describeNode({ id, life, refusal }: SimProcess): string {
   if (!life) return `node ${id} is down (${refusal ?? "not started"})`;
-  const { role, term, leaderId } = life.node.leadership;
-  const { appliedIndex } = life.node.machine.applied;
-  const { commitIndex, lastLogIndex } = life.node.info;
+  const { role, term, leaderId } = life.replica.leadership;
+  const { appliedIndex } = life.replica.machine.applied;
+  const { commitIndex, lastLogIndex } = life.replica.info;
   return (
     `node ${id}: ${role}, term ${term}, leader ${leaderId}, log to ${lastLogIndex}, ` +
     `committed ${commitIndex}, applied ${appliedIndex}`

@@ -8,7 +8,7 @@ import type { SimProcess } from "../../lab/process/process.ts";
 
 /** Ends the doubt. Returns false if no node is in doubt. */
 export function endDoubt(processes: readonly SimProcess[], leftOut: Set<NodeId>): boolean {
-  const doubted = processes.find(({ life }) => life?.node.info.isDoubted);
+  const doubted = processes.find(({ life }) => life?.replica.info.isDoubted);
   if (!doubted?.life) return false;
   const wrong = processes.find(({ machineFile }) => machineFile.silentChange !== 0);
   if (wrong !== undefined) {
@@ -20,7 +20,7 @@ export function endDoubt(processes: readonly SimProcess[], leftOut: Set<NodeId>)
     return true;
   }
   // Another fault has removed the wrong state. The person deletes the directory of that node, so it gets the right one.
-  const { differing } = doubted.life.node.info;
+  const { differing } = doubted.life.replica.info;
   const lost = processes.find(({ id }) => id !== doubted.id && differing.includes(id));
   if (lost === undefined) return false;
   lost.wipe();

@@ -221,7 +221,7 @@ export class Faults {
         break;
       case "handOver":
         if (process.life)
-          process.enter(process.life, () => process.life?.node.transferLeadership());
+          process.enter(process.life, () => process.life?.replica.transferLeadership());
         break;
       case "clockDrift":
         process.clock.rate = random.pick(options.limits.readLeaseMs > 0 ? leaseRates : anyRates);
@@ -252,7 +252,7 @@ export class Faults {
   }
 
   get #leader(): SimProcess | undefined {
-    return this.#world.processes.find(({ life }) => life?.node.leadership.role === "leader");
+    return this.#world.processes.find(({ life }) => life?.replica.leadership.role === "leader");
   }
 
   /** Cut off from the others, but not from its clients, until they have another one; then that one. */
@@ -302,7 +302,7 @@ export class Faults {
   #target(): SimProcess {
     const { random, processes } = this.#world;
     const anyone = random.pick(processes);
-    const isLeader = ({ life }: SimProcess): boolean => life?.node.leadership.role === "leader";
+    const isLeader = ({ life }: SimProcess): boolean => life?.replica.leadership.role === "leader";
     return random.float() < 0.4 ? (processes.find(isLeader) ?? anyone) : anyone;
   }
 

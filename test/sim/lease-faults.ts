@@ -118,7 +118,7 @@ export class LeaseFaults {
     const { life } = leader;
     if (life === null) return;
     network.timeoutNowDelayMs = delayMs;
-    leader.enter(life, () => life.node.transferLeadership());
+    leader.enter(life, () => life.replica.transferLeadership());
     later(delayMs + options.latencyMs, () => {
       network.timeoutNowDelayMs = 0;
       this.#cut(leader, others);

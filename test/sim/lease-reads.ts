@@ -34,9 +34,9 @@ export class LeaseReads {
   }
 
   /** Whether a client's get asks for the lease, and the node may answer it at once. */
-  answersGet({ node }: Life): boolean {
+  answersGet({ replica }: Life): boolean {
     if (!this.#isUsed || this.#random.float() >= leaseShare) return false;
-    const isLeased = node.mayReadByLease();
+    const isLeased = replica.mayReadByLease();
     this.#world.coverage.add(`a lease read: ${isLeased ? "without a message" : "linearizable"}`);
     return isLeased;
   }
@@ -58,10 +58,10 @@ export class LeaseReads {
 
   #probe(process: SimProcess): void {
     const { life, id } = process;
-    if (life?.node.leadership.role !== "leader") return;
+    if (life?.replica.leadership.role !== "leader") return;
     process.enter(life, () => {
-      if (!life.node.mayReadByLease()) return;
-      const { appliedIndex } = life.node;
+      if (!life.replica.mayReadByLease()) return;
+      const { appliedIndex } = life.replica;
       const { lastCommitted } = this.#world.checks;
       claim(
         appliedIndex >= lastCommitted,

@@ -27,7 +27,7 @@ export class LocalReads {
   }
 
   check({ id, nowMs }: SimProcess, life: Life, row: Row | null): void {
-    const { appliedIndex, info } = life.node;
+    const { appliedIndex, info } = life.replica;
     const { ageMs, repairs: mending } = info;
     // Then it answers none.
     if (mending?.state) return;

@@ -60,12 +60,12 @@ export class MixedWrites {
     const transaction = { ...transactionOf([], first as TransactionOperation), then };
     const commands = [encodeCommand(transaction)];
     // A member of an earlier version may still be there.
-    if (isActive(life.node.configurations.committed, "deno-kv")) {
+    if (isActive(life.replica.configurations.committed, "deno-kv")) {
       commands.push(encodeCommand(this.#denoWrite()));
     }
     process.enter(life, () => {
       for (const command of commands) {
-        life.node.write(command, (answer) => {
+        life.replica.write(command, (answer) => {
           if (!answer.ok || !("revision" in answer.result)) return;
           process.look();
           checks.acknowledged(process.id, answer.result.revision);

@@ -92,7 +92,7 @@ export class Operator {
     if (this.#waiting >= requestsMax) return;
     const asked = random.pick(processes);
     if (!asked.life) return;
-    const { current, committed } = asked.life.node.configurations;
+    const { current, committed } = asked.life.replica.configurations;
     // One who follows the log of a node knows of a change before it is made for good.
     const base = random.float() < 0.5 ? current : committed;
     if (random.float() < 0.2) {
@@ -142,7 +142,7 @@ export class Operator {
       this.#waiting--;
     });
     asked.enter(life, () =>
-      life.node.changeCluster(request, (answer) => {
+      life.replica.changeCluster(request, (answer) => {
         if (wait.run) this.#waiting--;
         wait.run = null;
         asked.look();

@@ -6,7 +6,7 @@ import { claim } from "../../lab/world/trace.ts";
 import {
   lookUpAt,
   lookUpVersions,
-  type PastNode,
+  type PastReplica,
 } from "../../server/replica/requests/past-reads.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
@@ -48,12 +48,12 @@ export class PastReaders {
     this.#isOver = true;
   }
 
-  #read({ id }: SimProcess, { node, watching }: Life): void {
+  #read({ id }: SimProcess, { replica, watching }: Life): void {
     const history = watching?.history;
     if (!history) return;
-    const past = { machine: node.machine, history };
+    const past = { machine: replica.machine, history };
     const oldest = Math.max(0, history.floor - 1);
-    const revision = oldest + this.#random.below(node.appliedIndex - oldest + 1);
+    const revision = oldest + this.#random.below(replica.appliedIndex - oldest + 1);
     const same = (what: string, found: readonly string[], expected: readonly string[]): void =>
       claim(
         found.join("\n") === expected.join("\n"),
@@ -79,7 +79,7 @@ export class PastReaders {
     if (revision < watching.startIndex) coverage.add("a revision of an earlier life was read");
   }
 
-  #get(past: PastNode, revision: number, same: Same): Failure | null {
+  #get(past: PastReplica, revision: number, same: Same): Failure | null {
     for (const key of keys) {
       const found = lookUpAt(past, { type: "get", key }, revision);
       if (!found.ok) return found;
@@ -89,7 +89,7 @@ export class PastReaders {
     return null;
   }
 
-  #list(past: PastNode, revision: number, same: Same): Failure | null {
+  #list(past: PastReplica, revision: number, same: Same): Failure | null {
     const whole = rangeOf(this.#random.pick(selections));
     const reverse = this.#random.float() < 0.3;
     const goneMax = this.#random.pick([30, 10_000]);
@@ -110,7 +110,7 @@ export class PastReaders {
     return null;
   }
 
-  #versions(past: PastNode, revision: number, same: Same): Failure | null {
+  #versions(past: PastReplica, revision: number, same: Same): Failure | null {
     const changes = changesIn(this.#world);
     const key = this.#random.pick(keys);
     const found = lookUpVersions(past, { key, revision, limit: 20, bytesMax: 1e9 });

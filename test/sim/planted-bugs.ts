@@ -85,7 +85,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "a failed background sync counts as done",
-    file: "server/replica/loop/node.ts",
+    file: "server/replica/loop/replica.ts",
     find: "      if (error !== null) throw error;\n",
     replace: "",
   },
@@ -311,7 +311,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: "the ticks of a rest count as one",
-    file: "server/replica/loop/node.ts",
+    file: "server/replica/loop/replica.ts",
     find: "    for (let tick = 0; tick < ticks; tick++) this.#raft.tick();\n",
     replace: "",
   },

@@ -47,7 +47,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "read lease: a broken connection ends the promise",
-    file: "server/replica/loop/node.ts",
+    file: "server/replica/loop/replica.ts",
     find: "    else this.#raft.unreachable(peer);\n",
     replace:
       "    else this.#raft.unreachable(peer);\n" +

@@ -4,7 +4,7 @@ import type { PlantedBug } from "./planted-bugs.ts";
 
 const bounds = "server/replica/requests/read-bounds.ts";
 const poll = "server/store/long-poll.ts";
-const client = "server/app/node-store.ts";
+const client = "server/app/replica-store.ts";
 
 export const plantedReadBugs: readonly PlantedBug[] = [
   {
@@ -46,8 +46,8 @@ export const plantedReadBugs: readonly PlantedBug[] = [
   {
     name: "reads: a state that is being made anew is shown",
     file: client,
-    find: 'if (level === "local" && node.info.repairs?.state) {',
-    replace: 'if (level === "local" && node.info.repairs?.state && minRevision === -1) {',
+    find: 'if (level === "local" && replica.info.repairs?.state) {',
+    replace: 'if (level === "local" && replica.info.repairs?.state && minRevision === -1) {',
   },
   {
     name: "long poll: what one knows already is a change",

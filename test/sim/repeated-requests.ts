@@ -62,17 +62,17 @@ export class RepeatedRequests {
   #send(process: SimProcess): void {
     const { life } = process;
     if (!life) return;
-    const { node } = life;
-    const knowsLives = isActive(node.configurations.committed, "lasting-requests");
+    const { replica } = life;
+    const knowsLives = isActive(replica.configurations.committed, "lasting-requests");
     const { length } = this.#requests;
     const isNew = length === 0 || (length < requestsMax && this.#random.below(5) === 0);
-    if (isNew) this.#add(node.machine.applied.appliedTimeMs, !knowsLives);
+    if (isNew) this.#add(replica.machine.applied.appliedTimeMs, !knowsLives);
     const request = this.#random.pick(isNew ? this.#requests.slice(-1) : this.#requests);
     const command = encodeCommand(commandForLog(request.transaction, request, knowsLives));
     process.enter(life, () =>
-      node.write(command, (answer) => {
+      replica.write(command, (answer) => {
         if (!answer.ok) return;
-        const { appliedTimeMs, configuration } = node.machine.applied;
+        const { appliedTimeMs, configuration } = replica.machine.applied;
         this.#answered(request, answer.result, appliedTimeMs - request.sentMs);
         if (!request.isEarly || !isActive(configuration, "lasting-requests")) return;
         this.#world.coverage.add("a repeated request: from before the feature");
@@ -122,7 +122,7 @@ export class RepeatedRequests {
   check(processes: readonly SimProcess[]): void {
     for (const { id, life } of processes) {
       if (!life) continue;
-      const { machine } = life.node;
+      const { machine } = life.replica;
       for (const { key, revision, sentMs, lifeMs } of this.#requests) {
         const found = machine.lookup({ type: "get", key });
         if (found.type !== "get" || machine.applied.appliedTimeMs - sentMs >= lifeMs) continue;

@@ -55,12 +55,12 @@ export class SeriesLoad {
 
   #write(process: SimProcess): void {
     const { life } = process;
-    if (!life || !isActive(life.node.configurations.committed, "series")) return;
+    if (!life || !isActive(life.replica.configurations.committed, "series")) return;
     const command = this.#command();
     const count = command.op === "add" ? command.values.length - 1 : 0;
     this.#possible += count;
     process.enter(life, () =>
-      life.node.write(
+      life.replica.write(
         encodeSeriesCommand(command),
         (answer) => {
           if (!answer.ok) {
@@ -102,9 +102,9 @@ export class SeriesLoad {
     const time = { fromMs: 0, toMs: 50 * hourMs };
     const range = { ...time, stepMs: hourMs, originMs: 0, spans: [{ ...time, level: 2 }] };
     for (const { id, life } of processes) {
-      const found = life?.node.machine.lookup({ type: "series", name: counted, ...range });
+      const found = life?.replica.machine.lookup({ type: "series", name: counted, ...range });
       if (found?.type !== "series") continue;
-      life?.node.machine.readRows((rows) => {
+      life?.replica.machine.readRows((rows) => {
         const { coverage } = this.#world;
         if (rows.get(seriesKey(counted)) !== null) coverage.add("values of a series were merged");
         if (treeTopOf(rows)?.root.isLeaf === false) coverage.add("pending values have a branch");

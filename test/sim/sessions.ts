@@ -257,7 +257,7 @@ export class Sessions {
     const bytes = encodeCommand(command);
     this.#after(latencyMs(this.#world), () =>
       process.enter(life, () =>
-        life.node.write(bytes, (answer) => {
+        life.replica.write(bytes, (answer) => {
           if (!answer.ok) return settle(null);
           const { result } = answer;
           process.look();
@@ -280,8 +280,8 @@ export class Sessions {
     if (!life) return settle(null);
     this.#after(latencyMs(this.#world), () =>
       process.enter(life, () =>
-        life.node.read((answer) => {
-          if (answer.ok && !this.#isOver) look(life.node.machine);
+        life.replica.read((answer) => {
+          if (answer.ok && !this.#isOver) look(life.replica.machine);
           settle(answer.ok ? true : null);
         }),
       ),

@@ -118,10 +118,10 @@ class Simulation {
         const { life } = process;
         if (!life) return;
         this.#trace.note(this.#time.nowMs, message.type, to, from);
-        this.#coverage.add(`${message.type} to a ${life.node.leadership.role}`);
+        this.#coverage.add(`${message.type} to a ${life.replica.leadership.role}`);
         process.enter(life, () => {
           life.contact.heard(from);
-          life.node.receive(from, message, incarnation);
+          life.replica.receive(from, message, incarnation);
         });
       },
     });
@@ -322,14 +322,14 @@ class Simulation {
       () => "nobody leads, or changes of members go on",
     );
     this.#stepFor(settlingTimeouts * electionTimeoutMs);
-    const before = this.#leader?.life?.node.leadership;
+    const before = this.#leader?.life?.replica.leadership;
     if (before === undefined) return;
     const endedCount = this.#endedCount;
     this.#stepFor(restTimeouts * electionTimeoutMs);
     // What had rotted before may be found only now, and whoever finds it ends.
     if (this.#endedCount > endedCount) return this.#rest();
     this.#coverage.add("a leader was left to itself");
-    const after = this.#leader?.life?.node.leadership;
+    const after = this.#leader?.life?.replica.leadership;
     claim(
       after?.term === before.term,
       () =>
@@ -345,10 +345,10 @@ class Simulation {
 
   /** Whoever leads the newest term that anybody is in. */
   get #leader(): SimProcess | undefined {
-    const terms = this.#processes.map(({ life }) => life?.node.leadership.term ?? 0);
+    const terms = this.#processes.map(({ life }) => life?.replica.leadership.term ?? 0);
     const newest = Math.max(...terms);
     return this.#processes.find(({ life }) => {
-      const leadership = life?.node.leadership;
+      const leadership = life?.replica.leadership;
       return leadership?.role === "leader" && leadership.term === newest;
     });
   }
@@ -417,8 +417,8 @@ class Simulation {
     const found = [...this.#checks.configurationsInForce(all), ...this.#operator.pending];
     // What is not written yet may already have been sent.
     for (const { life } of this.#processes) {
-      if (life && life.node.configurations.current.revision > this.#newest.revision) {
-        found.push(life.node.configurations.current);
+      if (life && life.replica.configurations.current.revision > this.#newest.revision) {
+        found.push(life.replica.configurations.current);
       }
     }
     return found.flatMap((members) => [members, ...afterPromotion(members)]);
@@ -487,14 +487,14 @@ class Simulation {
   get #mortals(): string {
     return this.#chosen
       .filter((process) => this.#isMember(process))
-      .filter(({ life }) => life?.node.machine.nextDeadlineMs !== null)
+      .filter(({ life }) => life?.replica.machine.nextDeadlineMs !== null)
       .map((process) => describeNode(process))
       .join("; ");
   }
 
   #haveConverged(): boolean {
     const members = this.#chosen.filter((process) => this.#isMember(process));
-    const digests = members.map(({ life }) => life?.node.machine.digest());
+    const digests = members.map(({ life }) => life?.replica.machine.digest());
     const [first] = digests;
     if (!first || first.appliedIndex < this.#checks.lastCommitted) return false;
     if (members.some(({ machineFile }) => machineFile.silentChange !== 0)) return false;
@@ -587,7 +587,7 @@ class Simulation {
       const { life } = process;
       if (!life || this.#network.link(peer.id, process.id).isCut) continue;
       this.#time.at(this.#time.nowMs + this.#options.latencyMs, () => {
-        if (process.life === life) process.enter(life, () => life.node.unreachable(peer.id));
+        if (process.life === life) process.enter(life, () => life.replica.unreachable(peer.id));
       });
     }
   }

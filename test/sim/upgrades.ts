@@ -121,10 +121,10 @@ export class Upgrades {
 
   #write(process: SimProcess): void {
     const { life } = process;
-    if (life?.node.leadership.role !== "leader") return;
-    if (!isTrialActive(life.node.configurations.committed.features)) return;
+    if (life?.replica.leadership.role !== "leader") return;
+    if (!isTrialActive(life.replica.configurations.committed.features)) return;
     process.enter(life, () =>
-      life.node.write(trialCommand, (answer) => {
+      life.replica.write(trialCommand, (answer) => {
         if (!answer.ok) return;
         const { result } = answer;
         claim(

@@ -110,7 +110,10 @@ export class WaitingChecks {
       () => `${who}, shows ${row?.revision} at ${revision}, and it is ${committed?.revision}`,
     );
     if (level !== "local") return;
-    claim(!life.node.info.repairs?.state, () => `${who}, and answers while its state is made anew`);
+    claim(
+      !life.replica.info.repairs?.state,
+      () => `${who}, and answers while its state is made anew`,
+    );
     this.#localReads.check(process, life, row);
   }
 

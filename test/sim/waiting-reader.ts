@@ -190,7 +190,7 @@ export class WaitingReader {
     const course: ReadCourse = {
       ...{ asked, process, life },
       committedBefore: this.#world.checks.lastCommitted,
-      appliedBefore: life.node.appliedIndex,
+      appliedBefore: life.replica.appliedIndex,
       arrivedMs: clock.monotonicMs(),
       ...{ opened: null, dueThrough: 0, isWatchOver: false },
       ...{ told: null, lookedMs: null, looksAgain: false },
@@ -263,7 +263,7 @@ export class WaitingReader {
     const ms = asked.wait?.ms ?? forMs;
     const soonAfter = (atMs: number, run: (applied: number) => void): void => {
       clock.after(atMs, () => {
-        const { appliedIndex } = life.node;
+        const { appliedIndex } = life.replica;
         clock.soon(() => clock.soon(() => process.life === life && run(appliedIndex)));
       });
     };

@@ -82,8 +82,8 @@ export class Watchers {
     const kept = this.#world.random.below(keptMax);
     if (!life) return;
     process.enterWithDisk(life, () => {
-      const { watching, node } = life;
-      watching?.forget(index(Math.max(0, node.appliedIndex - kept)));
+      const { watching, replica } = life;
+      watching?.forget(index(Math.max(0, replica.appliedIndex - kept)));
     });
   }
 }

@@ -197,7 +197,7 @@ export class WatchingClient {
     const { coverage } = this.#world;
     const { life } = connection;
     const { watches, startIndex } = watchingIn(life);
-    whenKnown({ watches, node: life.node }, since, (answer) => {
+    whenKnown({ watches, replica: life.replica }, since, (answer) => {
       if (connection.isOver) return;
       if (!answer.ok) return this.#send(connection, () => this.#lost(connection));
       const asked = { ...this.#keys, before: this.#wantsBefore };
@@ -239,7 +239,7 @@ export class WatchingClient {
   /** Whoever goes on hearing that nothing was left out would stay, and miss what others are told of. */
   #checkSigns(connection: Connection, batch: readonly WatchEvent[]): void {
     const { process, life } = connection;
-    const { configuration } = life.node;
+    const { configuration } = life.replica;
     if (batch[batch.length - 1]?.type !== "progress" || voters(configuration).length < 2) return;
     connection.lateSigns = life.contact.isCutOff ? connection.lateSigns + 1 : 0;
     claim(
@@ -268,7 +268,7 @@ export class WatchingClient {
 
   #checkApplied({ process, life }: Connection, batch: readonly WatchEvent[]): void {
     process.look();
-    const { appliedIndex } = life.node;
+    const { appliedIndex } = life.replica;
     const { lastCommitted } = this.#world.checks;
     for (const { revision } of batch) {
       claim(
@@ -323,10 +323,10 @@ export class WatchingClient {
   #list(): void {
     const connection = this.#dial();
     if (connection === null) return this.#connectAfter(this.#pauseMs);
-    const { node } = connection.life;
+    const { replica } = connection.life;
     this.#inProcess(connection, () =>
-      node.read((answer) => {
-        const { appliedIndex } = node;
+      replica.read((answer) => {
+        const { appliedIndex } = replica;
         this.#send(connection, () => {
           if (answer.ok) {
             this.#world.coverage.add("a watcher listed what there is, and went on");

@@ -7,8 +7,8 @@ import { defaultLimits } from "../../server/limits.ts";
 import type { ListQuery } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
-import type { Node } from "../../server/replica/loop/node.ts";
-import { NodeStore } from "../../server/app/node-store.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
+import { ReplicaStore } from "../../server/app/replica-store.ts";
 import { watchesOf } from "../../server/replica/requests/watching.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import { sharedNumbers } from "../harness/share.ts";
@@ -96,7 +96,7 @@ test("a node does other work between the steps of a listing, which is of one ins
     };
     const limits = { ...defaultLimits, listGoneMax: 10 };
     const common = { limits, clock: { ...systemClock, after } };
-    const client = new NodeStore({
+    const client = new ReplicaStore({
       random: { bytes: (count) => new Uint8Array(count) },
       ...common,
       self: nodeId(1),
@@ -116,7 +116,7 @@ test("a node does other work between the steps of a listing, which is of one ins
         return scene.store.applied.appliedIndex;
       },
     };
-    client.formed(node as unknown as Node, "c", watchesOf(node, common));
+    client.formed(node as unknown as Replica, "c", watchesOf(node, common));
     const listed = async (): Promise<unknown> => {
       const answer = await client.list({});
       return answer.ok && [...answer.rows.map(({ key }) => key), answer.more, answer.revision];

@@ -117,10 +117,10 @@ test("a clock is noticed in every form", () => {
     "const now = new Date;",
     "const now = process.hrtime.bigint();",
   ]) {
-    assertBanned("server/replica/loop/node.ts", code);
+    assertBanned("server/replica/loop/replica.ts", code);
     assertBanned("storage/log/log.ts", code);
   }
-  assertAllowed("server/replica/loop/node.ts", "const then = new Date(wallMs);");
+  assertAllowed("server/replica/loop/replica.ts", "const then = new Date(wallMs);");
   assertAllowed("cmd/clock.ts", "const now = Date.now();");
 });
 
@@ -150,7 +150,7 @@ test("timers are for the ports and the commands", () => {
 test("nothing waits between a message and its Ready, nor in storage", () => {
   for (const path of [
     "server/raft/raft.ts",
-    "server/replica/loop/node.ts",
+    "server/replica/loop/replica.ts",
     "server/replica/loop/pending-reads.ts",
     "server/replica/members/formation.ts",
     "server/state/keys/port.ts",

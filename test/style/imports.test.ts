@@ -281,8 +281,8 @@ test("the layers of the server import each other in one direction", () => {
   assert.equal(codeFiles().flatMap(layerViolations), []);
   for (const [path, specifier] of [
     ["server/socket/bun.ts", "../api/http/server.ts"],
-    ["server/api/query.ts", "../replica/loop/node.ts"],
-    ["server/replica/loop/node.ts", "../../api/query.ts"],
+    ["server/api/query.ts", "../replica/loop/replica.ts"],
+    ["server/replica/loop/replica.ts", "../../api/query.ts"],
     ["server/features/jobs/operations.ts", "../keys/key.ts"],
     ["server/state/machines.ts", "../limits.ts"],
   ] as const) {
@@ -413,9 +413,9 @@ test("the server may not import storage, repl or cmd", () => {
   assertAllowed("server/app/app.ts", `import { cors } from "hono/cors";`);
   assertForbidden("server/app/app.ts", `import { Log } from "../../storage/log/raft-log.ts";`);
   assertForbidden("server/app/app.ts", `import type { Log } from "../../storage/log/raft-log.ts";`);
-  assertForbidden("server/replica/loop/node.ts", `import "../../../repl/repl.ts";`);
-  assertForbidden("server/replica/loop/node.ts", `import x from "../../../cmd/kv.ts";`);
-  assertForbidden("server/replica/loop/node.ts", `import { cac } from "cac";`);
+  assertForbidden("server/replica/loop/replica.ts", `import "../../../repl/repl.ts";`);
+  assertForbidden("server/replica/loop/replica.ts", `import x from "../../../cmd/kv.ts";`);
+  assertForbidden("server/replica/loop/replica.ts", `import { cac } from "cac";`);
 });
 
 test("storage may import the core's types and the state machine's port", () => {

@@ -6,7 +6,7 @@ import { pendingCallAt, recordKey } from "../../../client/objects/call-rows.ts";
 import type { CallPlace, PendingCall } from "../../../client/objects/call-rows.ts";
 import { voters } from "../../../server/raft/configuration.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
-import type { Node } from "../../../server/replica/loop/node.ts";
+import type { Replica } from "../../../server/replica/loop/replica.ts";
 import type { Watches } from "../../../server/replica/watch/watches.ts";
 import type { FoundKeyspace } from "../../../server/state/catalog/catalog-table.ts";
 import type { Shard } from "../../../server/state/catalog/catalog.ts";
@@ -29,7 +29,7 @@ export interface RunnerShard {
 }
 
 export interface RunningGroup {
-  readonly node: Pick<Node, "leadership" | "configuration">;
+  readonly replica: Pick<Replica, "leadership" | "configuration">;
   readonly watches: Watches;
 }
 
@@ -46,11 +46,11 @@ export class ReplicaView {
   readonly watches: Watches;
   readonly #reader: LocalReader;
 
-  constructor(self: NodeId, { node, watches }: RunningGroup, reader: LocalReader) {
-    const ids = voters(node.configuration);
+  constructor(self: NodeId, { replica, watches }: RunningGroup, reader: LocalReader) {
+    const ids = voters(replica.configuration);
     this.nowMs = nowMsOf(reader);
-    this.isLeader = node.leadership.role === "leader";
-    this.leaderId = node.leadership.leaderId;
+    this.isLeader = replica.leadership.role === "leader";
+    this.leaderId = replica.leadership.leaderId;
     this.rank = ids.includes(self) ? ids.indexOf(self) : ids.length;
     this.watches = watches;
     this.#reader = reader;

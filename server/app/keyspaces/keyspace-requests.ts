@@ -149,7 +149,7 @@ export class KeyspaceRequests {
     this.#routing = new ShardRouting(routing);
     this.#callRouting = new ShardRouting({
       ...routing,
-      knownLeader: ({ group }) => replicas.serving(group)?.node?.leadership.leaderId ?? null,
+      knownLeader: ({ group }) => replicas.serving(group)?.replica?.leadership.leaderId ?? null,
     });
   }
 
@@ -261,7 +261,7 @@ export class KeyspaceRequests {
       nodes: [...new Set([...shard.wanted, ...shard.voters.map(({ node }) => node)])],
       leader: isStandby()
         ? null
-        : (replicas.serving(shard.group)?.node?.leadership.leaderId ??
+        : (replicas.serving(shard.group)?.replica?.leadership.leaderId ??
           this.#routing.bestNode(shard)),
     }));
     return { depth: layoutOf(found).depth, shards };

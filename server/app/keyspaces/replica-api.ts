@@ -18,7 +18,7 @@ import { DenoDatabases } from "../../features/deno/databases.ts";
 import { StoreSessionLists } from "../../features/leases/session-lists.ts";
 import type { Clock } from "../../ports.ts";
 import type { Backups } from "../../replica/requests/backups.ts";
-import type { RunningReplica } from "../../replica/shards/replicas.ts";
+import type { KeptReplica } from "../../replica/shards/replicas.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
 import type { ObjectPort } from "../../store/objects.ts";
@@ -27,7 +27,7 @@ import { ofShard, subjectOf } from "./keyspace-failures.ts";
 import { ShardRules } from "./shard-rules.ts";
 import type { ShardStore } from "./shard-store.ts";
 
-export interface ServedReplica extends RunningReplica {
+export interface ServedReplica extends KeptReplica {
   readonly store: ShardStore;
   readonly backups: Pick<Backups, "make">;
   /** Default: no standby can follow the replica. */
@@ -104,8 +104,8 @@ export class ReplicaApi {
       (isTrusted ? this.#trusting : this.#guarded).execute(resource, call),
     );
     const answer = answerUntil(given, (isTrusted ? undefined : gate.doubted) ?? contact?.doubted);
-    const { node, store } = this.#replica;
-    const leader = store.isStandby ? null : (node?.leadership.leaderId ?? null);
+    const { replica, store } = this.#replica;
+    const leader = store.isStandby ? null : (replica?.leadership.leaderId ?? null);
     const failure = answer instanceof Response ? undefined : answer.failure;
     const isOfState = failure !== undefined && answer.status >= 503;
     return withHeaders(isOfState ? problemAnswer(namingShard(place, failure)) : answer, {

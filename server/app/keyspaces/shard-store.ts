@@ -9,22 +9,24 @@ import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
 import type { SeriesPort } from "../../store/series.ts";
 import { namedIn } from "../../store/transaction-keys.ts";
-import { NodeStore, type NodeStoreOptions } from "../node-store.ts";
+import { ReplicaStore, type ReplicaStoreOptions } from "../replica-store.ts";
 import { ShardRules } from "./shard-rules.ts";
 
 type Check = (rules: ShardRules) => Failure | null;
-type Given<Name extends keyof NodeStore> = NodeStore[Name] extends (...all: infer All) => unknown
+type Given<Name extends keyof ReplicaStore> = ReplicaStore[Name] extends (
+  ...all: infer All
+) => unknown
   ? All
   : never;
 
-export class ShardStore extends NodeStore {
+export class ShardStore extends ReplicaStore {
   declare readonly series: SeriesPort;
   readonly #place: () => ShardPlace | null;
   /** Null if the keyspace has one shard. Undefined until the catalog has named the place, which never changes. */
   #rules: ShardRules | null | undefined;
 
   /** `place` returns null while the catalog of this node lacks the shard. No request finds the replica then. */
-  constructor(options: NodeStoreOptions, place: () => ShardPlace | null) {
+  constructor(options: ReplicaStoreOptions, place: () => ShardPlace | null) {
     super(options);
     this.#place = place;
     this.series = this.#checked(this.series);

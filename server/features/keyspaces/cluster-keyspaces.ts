@@ -17,7 +17,7 @@ import type { Clock } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { memberOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { FormedNode } from "../../replica/requests/status.ts";
+import type { FormedReplica } from "../../replica/requests/status.ts";
 import type { CatalogAccess, CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import { replicasReportIn, type ReplicasReport } from "../../replica/shards/replica-report.ts";
 import { hasLostMajority, type Catalog, type Keyspace } from "../../state/catalog/catalog.ts";
@@ -67,7 +67,7 @@ export interface ClusterKeyspacesOptions extends Pick<
   readonly clock: Clock;
   readonly catalog: CatalogAccess;
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
-  readonly cluster: () => FormedNode | null;
+  readonly cluster: () => FormedReplica | null;
   /** Called if `cluster` has no node. Resolves to null when it has one, or to the reason why it has none. */
   readonly whenMember: () => Promise<Failure | null>;
   readonly ownReport: () => ReplicasReport;
@@ -104,8 +104,8 @@ export class ClusterKeyspaces implements KeyspacePort {
 
   /** Call it only on a member of a formed cluster. */
   topology(): Topology {
-    const { node, clusterId } = this.#cluster;
-    const configuration = node.configurations.committed;
+    const { replica, clusterId } = this.#cluster;
+    const configuration = replica.configurations.committed;
     return topologyOf({ ...this.#options, clusterId, configuration, catalog: this.#catalog });
   }
 
@@ -149,7 +149,7 @@ export class ClusterKeyspaces implements KeyspacePort {
     settings: KeyspaceSettings & ShardSettings,
   ): Promise<Result<KeyspaceInfo>> {
     const planned = await this.#plan((newest, topology) => {
-      const { features = [] } = this.#cluster.node.configurations.committed;
+      const { features = [] } = this.#cluster.replica.configurations.committed;
       const wallMs = this.#options.clock.wallMs();
       return withNewKeyspace(newest, topology, { ...settings, name, features, wallMs });
     });
@@ -167,7 +167,8 @@ export class ClusterKeyspaces implements KeyspacePort {
     if (!planned.ok) return planned;
     const keyspace = this.#named(planned.before, name);
     const info = await this.#after("deleting", { ...keyspace, isDeleted: true });
-    if (!info.ok || this.#cluster.node.configurations.committed.retired.length === 0) return info;
+    if (!info.ok || this.#cluster.replica.configurations.committed.retired.length === 0)
+      return info;
     const warning = deletionWarning(
       { ...(await this.survey()), catalog: planned.before },
       keyspace,
@@ -206,7 +207,7 @@ export class ClusterKeyspaces implements KeyspacePort {
 
   #notesOfDrain(id: NodeId): string[] {
     if (!this.#hasFeature) return ["the cluster has no keyspaces, so nothing was changed"];
-    const { committed } = this.#cluster.node.configurations;
+    const { committed } = this.#cluster.replica.configurations;
     if (memberOf(committed, id)?.role === "learner") return [];
     const learner = this.topology().nodes.find(
       (node) => node.isUp && !node.isDrained && memberOf(committed, node.id)?.role === "learner",
@@ -234,8 +235,8 @@ export class ClusterKeyspaces implements KeyspacePort {
   async #clusterSurvey(): Promise<ClusterSurvey> {
     return {
       shards: await this.survey(),
-      configuration: this.#cluster.node.configurations.committed,
-      isWiped: (id) => this.#cluster.node.isWiped(id),
+      configuration: this.#cluster.replica.configurations.committed,
+      isWiped: (id) => this.#cluster.replica.isWiped(id),
     };
   }
 
@@ -256,7 +257,7 @@ export class ClusterKeyspaces implements KeyspacePort {
     };
     // A member that has not started has no directory, and its successor has the same empty incarnation.
     const ending =
-      memberOf(this.#cluster.node.configurations.committed, id)?.incarnation || undefined;
+      memberOf(this.#cluster.replica.configurations.committed, id)?.incarnation || undefined;
     const obstacle = () => replacementObstacle(this.#catalog, this.topology(), id);
     const answer = await this.#checked(obstacle, (newest) => marked(newest, ending), replace);
     if (!answer.ok && answer.outcome !== "unknown" && this.#hasFeature)
@@ -343,7 +344,7 @@ export class ClusterKeyspaces implements KeyspacePort {
 
   // ------------------------------------------------------------------ inside
 
-  get #cluster(): FormedNode {
+  get #cluster(): FormedReplica {
     return must(this.#options.cluster(), "a member stays one");
   }
 
@@ -352,7 +353,7 @@ export class ClusterKeyspaces implements KeyspacePort {
   }
 
   get #hasFeature(): boolean {
-    return isActive(this.#cluster.node.configurations.committed, "keyspaces");
+    return isActive(this.#cluster.replica.configurations.committed, "keyspaces");
   }
 
   #infoOf(keyspace: Keyspace): KeyspaceInfo {
@@ -399,13 +400,13 @@ export class ClusterKeyspaces implements KeyspacePort {
   /** Asks all nodes for their replicas. Call it only on a member of a formed cluster. */
   async survey(): Promise<ShardSurvey> {
     const { ownReport, self } = this.#options;
-    const received = await this.#cluster.node.reports.collectNew();
+    const received = await this.#cluster.replica.reports.collectNew();
     const topology = this.topology();
     const reports = new Map([[self, ownReport()]]);
     for (const [id, { body, ageMs }] of received) {
       if (nodeIn(topology, id)?.isUp && ageMs <= reportMs) reports.set(id, replicasReportIn(body));
     }
-    const lastRemoved = this.#cluster.node.configurations.committed.retired.at(-1);
+    const lastRemoved = this.#cluster.replica.configurations.committed.retired.at(-1);
     return { catalog: this.#catalog, topology, reports, lastRemoved };
   }
 }

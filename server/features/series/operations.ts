@@ -1,4 +1,4 @@
-/** `/v1/series`: values over time, summed up (`node-series.ts`). `commands.ts` has the command `series`. */
+/** `/v1/series`: values over time, summed up (`replica-series.ts`). `commands.ts` has the command `series`. */
 
 import * as v from "valibot";
 import type { RequestHead } from "../../api/http/answer.ts";

@@ -13,19 +13,19 @@
 
 import type { Clock, ReplicaDirectories, Timer } from "../../ports.ts";
 import { index } from "../../raft/entry.ts";
-import type { Replicas, RunningReplica } from "../../replica/shards/replicas.ts";
+import type { Replicas, KeptReplica } from "../../replica/shards/replicas.ts";
 import { memberOfShard } from "../../replica/shards/steering.ts";
 import type { CatalogTable } from "../../state/catalog/catalog-table.ts";
 import { keyspaceNames, type Shard } from "../../state/catalog/catalog.ts";
 import { lackOfStandby, type FollowedShardInfo } from "../../store/standby.ts";
-import type { OfferedNode } from "./offer.ts";
+import type { OfferedReplica } from "./offer.ts";
 import { progressOf, shardWarning } from "./progress.ts";
 import type { StandbyOptions } from "./standby-options.ts";
 import { Standby } from "./standby.ts";
 
-export interface FollowingReplica extends RunningReplica {
+export interface FollowingReplica extends KeptReplica {
   /** Null while its files are replaced. */
-  readonly offered: Pick<OfferedNode, "node" | "log"> | null;
+  readonly offered: Pick<OfferedReplica, "replica" | "log"> | null;
 }
 
 export interface FollowedShardsOptions {
@@ -146,8 +146,8 @@ export class FollowedShards {
   }
 
   #isComplete({ group, start }: Shard): boolean {
-    const { node, log } = this.#options.replicas.at(group)?.offered ?? {};
-    return node?.info.repairs === null && (log?.lastIndex ?? 0) > start.index;
+    const { replica, log } = this.#options.replicas.at(group)?.offered ?? {};
+    return replica?.info.repairs === null && (log?.lastIndex ?? 0) > start.index;
   }
 
   get infos(): FollowedShardInfo[] {
@@ -162,8 +162,8 @@ export class FollowedShards {
         appliedIndex: index(0),
         problem: this.#failures.get(group)?.detail ?? null,
       };
-      const node = replicas.at(group)?.offered?.node;
-      return { keyspace, shard: number, ...progressOf(status, node, start.index) };
+      const replica = replicas.at(group)?.offered?.replica;
+      return { keyspace, shard: number, ...progressOf(status, replica, start.index) };
     });
   }
 
@@ -228,7 +228,7 @@ export class FollowedShards {
     const link = new Standby({
       ...streamOf(keyspace, shard),
       clock,
-      node: () => replicas.at(group)?.offered ?? null,
+      running: () => replicas.at(group)?.offered ?? null,
       // The replicas of a node receive one snapshot at a time, so the source would make further copies in vain.
       mayCopy: () => !this.links.some(({ isCopying }) => isCopying),
       questionPauseMs: () => this.#links.size * questionMs,

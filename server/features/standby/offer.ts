@@ -1,7 +1,7 @@
 /** What a running node offers to its standbys, as the contract describes it (`store/standby.ts`). */
 
 import type { Clock, SnapshotStore } from "../../ports.ts";
-import type { Node } from "../../replica/loop/node.ts";
+import type { Replica } from "../../replica/loop/replica.ts";
 import { memberInfos } from "../../replica/requests/status.ts";
 import { index } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
@@ -17,11 +17,11 @@ import type {
 import type { Watches } from "../../replica/watch/watches.ts";
 import { Followers, type FollowersOptions } from "./followers.ts";
 import { streamBodyOf } from "./stream-body.ts";
-import { whenCurrent } from "../../replica/requests/node-calls.ts";
+import { whenCurrent } from "../../replica/requests/replica-calls.ts";
 
 /** The running node, and the files that its standbys get. */
-export interface OfferedNode {
-  readonly node: Node;
+export interface OfferedReplica {
+  readonly replica: Replica;
   readonly watches: Pick<Watches, "whenApplied">;
   readonly log: LogReader;
   /** Snapshots for standbys alone. Snapshots for members are in another place. */
@@ -31,7 +31,7 @@ export interface OfferedNode {
 export interface OfferOptions extends Pick<FollowersOptions, "ofNode"> {
   readonly clock: Clock;
   /** Null before the cluster has formed. */
-  readonly running: () => OfferedNode | null;
+  readonly running: () => OfferedReplica | null;
   /** Called when reading the log has failed. */
   readonly failed?: (error: unknown) => void;
   readonly clusterId: () => string | null;
@@ -62,9 +62,9 @@ export class Offer extends Followers implements SourcePort {
       source: () => {
         const offered = running();
         if (offered === null) return null;
-        const { node, watches, log, copies } = offered;
+        const { replica, watches, log, copies } = offered;
         const whenApplied = watches.whenApplied.bind(watches);
-        return { machine: node.machine, log, copies, whenApplied, failed: options.failed };
+        return { machine: replica.machine, log, copies, whenApplied, failed: options.failed };
       },
     });
     this.#options = options;
@@ -83,8 +83,8 @@ export class Offer extends Followers implements SourcePort {
   async source(isNewest: boolean): Promise<Result<{ readonly source: SourceInfo }>> {
     const { running, clusterId, directories, origin, asksForTokens, usesHttps } = this.#options;
     const { group } = this.#options;
-    const node = running()?.node;
-    const isLeader = node?.leadership.role === "leader";
+    const replica = running()?.replica;
+    const isLeader = replica?.leadership.role === "leader";
     const common = {
       clusterId: clusterId(),
       directories: directories(),
@@ -95,10 +95,10 @@ export class Offer extends Followers implements SourcePort {
       ...(group !== undefined && { group }),
     };
     // A node that was told to follow itself has to learn it from this answer.
-    if (!node) return { ok: true, source: { ...common, revision: index(0), members: [] } };
-    if (isNewest && !(await whenCurrent(node)).ok) return noLeader;
-    const members = memberInfos(node.configurations.committed);
-    return { ok: true, source: { ...common, revision: node.appliedIndex, members } };
+    if (!replica) return { ok: true, source: { ...common, revision: index(0), members: [] } };
+    if (isNewest && !(await whenCurrent(replica)).ok) return noLeader;
+    const members = memberInfos(replica.configurations.committed);
+    return { ok: true, source: { ...common, revision: replica.appliedIndex, members } };
   }
 
   async follow(

@@ -1,7 +1,7 @@
 /** How far a standby is with one group of its source, as operators see it. */
 
 import { index } from "../../raft/entry.ts";
-import type { Node } from "../../replica/loop/node.ts";
+import type { Replica } from "../../replica/loop/replica.ts";
 import type { FollowedShardInfo, StreamProgress } from "../../store/standby.ts";
 import type { StandbyStatus } from "./standby-options.ts";
 
@@ -13,7 +13,7 @@ const oldMs = 60_000;
 /** The log of the group begins after the entry `start`. */
 export function progressOf(
   status: StandbyStatus,
-  node: Node | undefined,
+  replica: Replica | undefined,
   start = 0,
 ): StreamProgress {
   const { sourceIndex, appliedIndex, ...rest } = status;
@@ -26,8 +26,8 @@ export function progressOf(
     // A connection may be dead without a sign. Then only the age of the data grows.
     lagKnown:
       status.state === "following" &&
-      (lagEntries > 0 || node?.info.isOlderThan(currentMs) === false),
-    lagMs: node?.info.ageMs ?? null,
+      (lagEntries > 0 || replica?.info.isOlderThan(currentMs) === false),
+    lagMs: replica?.info.ageMs ?? null,
   };
 }
 

@@ -10,7 +10,7 @@ import type { SendRate } from "./send-rate.ts";
 import type { Source } from "./source.ts";
 
 /** The node that follows, and its files. */
-export interface FollowingNode {
+export interface StandbyReplica {
   receive(from: NodeId, message: PeerMessage, incarnation: string): void;
   readonly leadership: { readonly term: number };
   readonly info: { readonly commitIndex: Index };
@@ -23,7 +23,7 @@ export interface StandbyOptions {
   /** The addresses of the source, at least one. The members that this node learns from the log are among them. */
   readonly addresses: () => readonly string[];
   /** Null while damaged files are replaced. */
-  readonly node: () => { readonly node: FollowingNode; readonly log: LogReader } | null;
+  readonly running: () => { readonly replica: StandbyReplica; readonly log: LogReader } | null;
   /** The state of this node differs from that of the source. */
   readonly differs: (detail: string) => void;
   /** The limit that all streams of the node share. The source limits only each of them. Default: no limit. */

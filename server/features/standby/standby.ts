@@ -1,5 +1,5 @@
 /**
- * A standby is a node that follows another cluster, the *source*, at a distance. To the `Node` it looks like a
+ * A standby is a node that follows another cluster, the *source*, at a distance. To the `Replica` it looks like a
  * member without a vote, and this file looks like its leader:
  *
  *   source ── entries, or a copy ──► Standby ── appends, snapshot chunks ──► Node
@@ -32,7 +32,7 @@ import type { Append } from "../../raft/message.ts";
 import type { StandbyState } from "../../store/standby.ts";
 import { DeliveryWindow, withoutCommitted, type Bulk } from "./delivery-window.ts";
 import { marksOf, readMarks, readSuspended, type StateMarks } from "./marks.ts";
-import type { FollowingNode, StandbyOptions, StandbyStatus } from "./standby-options.ts";
+import type { StandbyReplica, StandbyOptions, StandbyStatus } from "./standby-options.ts";
 import { connectionFailure, isWaiting, type SourceConnection } from "./source-connection.ts";
 import { firstNewer, newerSource } from "./newer-source.ts";
 import type { OpenedStream } from "./source.ts";
@@ -129,7 +129,7 @@ export class Standby implements Network {
       source: this.#connection?.address ?? this.#address,
       problem: this.#problem,
       sourceIndex: this.#sourceIndex,
-      appliedIndex: this.#options.node()?.node.machine.applied.appliedIndex ?? index(0),
+      appliedIndex: this.#options.running()?.replica.machine.applied.appliedIndex ?? index(0),
       receivedBytes: this.#receivedBytes,
       copies: this.#copy.count,
     };
@@ -175,12 +175,12 @@ export class Standby implements Network {
   }
 
   #receive(message: PeerMessage): void {
-    this.#options.node()?.node.receive(sourceId, message, "");
+    this.#options.running()?.replica.receive(sourceId, message, "");
   }
 
   /** The term of a leader never decreases, and is at least that of its entries. */
   #raiseTerm(least: Term): Term {
-    const known = this.#options.node()?.node.leadership.term ?? 0;
+    const known = this.#options.running()?.replica.leadership.term ?? 0;
     this.#newestTerm = term(Math.max(this.#newestTerm, least, known));
     return this.#newestTerm;
   }
@@ -190,7 +190,7 @@ export class Standby implements Network {
       this.#receive(message);
       return;
     }
-    const committed = this.#options.node()?.node.info.commitIndex ?? index(0);
+    const committed = this.#options.running()?.replica.info.commitIndex ?? index(0);
     const append = withoutCommitted(message, committed);
     if (append === null) this.#window.acknowledged(committed);
     else this.#receive({ ...append, term: this.#raiseTerm(append.term) });
@@ -210,13 +210,13 @@ export class Standby implements Network {
   }
 
   #tick(): void {
-    const { node, log } = this.#options.node() ?? {};
-    if (!node || !log) return;
+    const { replica, log } = this.#options.running() ?? {};
+    if (!replica || !log) return;
     // The source sends only committed entries, so everything in the log is committed.
-    const commitIndex = index(Math.max(node.info.commitIndex, log.lastIndex));
+    const commitIndex = index(Math.max(replica.info.commitIndex, log.lastIndex));
     const heartbeat = { term: this.#raiseTerm(term(1)), commitIndex, readRound: 0 };
     this.#receive({ type: "heartbeat", ...heartbeat });
-    this.#compare(node);
+    this.#compare(replica);
     this.#window.tick();
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#connection !== null) {
@@ -227,7 +227,7 @@ export class Standby implements Network {
   }
 
   #connect(nowMs: number): void {
-    const log = this.#options.node()?.log;
+    const log = this.#options.running()?.log;
     const { source, addresses, holders, mayCopy } = this.#options;
     if (!log || (this.#copy.isOpen && mayCopy?.() === false)) return;
     const address = this.#address;
@@ -420,11 +420,11 @@ export class Standby implements Network {
   }
 
   /** Compares the checksums of the source when this node has applied their entry. */
-  #compare(node: FollowingNode): void {
+  #compare(replica: StandbyReplica): void {
     const marks = this.#marks;
-    if (marks === null || node.machine.applied.appliedIndex < marks.index) return;
+    if (marks === null || replica.machine.applied.appliedIndex < marks.index) return;
     this.#marks = null;
-    const own = marksOf(node.machine);
+    const own = marksOf(replica.machine);
     if (own.index === marks.index && !areEqualMarks(own, marks)) {
       this.#disconnect(
         `the state of this node differs from that of the source at entry ${own.index}`,

@@ -5,9 +5,9 @@ import { featureSurvey, withAgreedFeatures } from "../members/features.ts";
 import { Raft, type RaftOptions } from "../../raft/raft.ts";
 import { committedRule, knownCommitIndex } from "../../raft/step.ts";
 import { CommitLost, savedCommitIndex } from "./lost-commit.ts";
-import type { NodeOptions } from "./node-options.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
 
-export function createRaft(options: NodeOptions): Raft {
+export function createRaft(options: ReplicaOptions): Raft {
   const { self, incarnation, limits, log, hardState, machine, random, repairs, warn } = options;
   const configuration = machine.applied.configuration ?? options.formed;
   const warnOfConflict = warnOfConflicts(warn);

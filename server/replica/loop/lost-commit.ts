@@ -13,7 +13,7 @@ import { index, type Index, type NodeId } from "../../raft/entry.ts";
 import type { LogReader, LogView } from "../../raft/log-view.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { knownCommitIndex } from "../../raft/step.ts";
-import type { NodeOptions } from "./node-options.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
 
 export class CommitLost extends Error {
   override name = "CommitLost";
@@ -33,12 +33,12 @@ export function savedCommitIndex(store: CommitStore | undefined, log: LogReader)
 }
 
 export class CommitSaver {
-  readonly #options: Pick<NodeOptions, "clock" | "commits" | "limits">;
+  readonly #options: Pick<ReplicaOptions, "clock" | "commits" | "limits">;
   readonly #log: LogView;
   #savedIndex: Index;
   #savedMs = -Infinity;
 
-  constructor(options: NodeOptions, raft: Raft) {
+  constructor(options: ReplicaOptions, raft: Raft) {
     this.#options = options;
     this.#log = raft.log;
     this.#savedIndex = knownCommitIndex(raft);

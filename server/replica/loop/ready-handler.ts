@@ -1,5 +1,5 @@
 /**
- * Steps 2 to 4 of a turn (`node.ts`): sends, writes and syncs what the Raft core has decided.
+ * Steps 2 to 4 of a turn (`replica.ts`): sends, writes and syncs what the Raft core has decided.
  *
  * The sync of the log either blocks the thread, or runs in the background. In the second case the turn *pauses* before
  * step 4, and the caller must leave the Raft core and the log unchanged until it has called `resume`.
@@ -16,7 +16,7 @@ import type { Tracer } from "../trace/tracer.ts";
 import type { Freshness } from "./freshness.ts";
 import type { LogTime } from "./log-time.ts";
 import type { LogWriter } from "./log-writer.ts";
-import type { NodeMeasures } from "./node-info.ts";
+import type { ReplicaMeasures } from "./replica-status.ts";
 import type { PendingReads } from "./pending-reads.ts";
 import type { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
 
@@ -35,7 +35,7 @@ export interface ReadyHandlerOptions {
   readonly reads: PendingReads;
   readonly freshness: Freshness;
   readonly tracer: Tracer;
-  readonly measures: NodeMeasures;
+  readonly measures: ReplicaMeasures;
   /** Requests another turn. */
   readonly schedule: () => void;
   /** Called when a background sync has ended. Without an error, the caller calls `resume`. */

@@ -6,13 +6,13 @@
 
 import type { ShardLayout } from "../../../client/values/shard-key.ts";
 import { CutOff, type Failure, type Result } from "../../store/failure.ts";
-import type { Node } from "../loop/node.ts";
+import type { Replica } from "../loop/replica.ts";
 import type { BackupMaking, BackupStore, Clock } from "../../ports.ts";
-import { whenCurrent } from "./node-calls.ts";
+import { whenCurrent } from "./replica-calls.ts";
 import { delay } from "../../base/delay.ts";
 
 interface BackupSource {
-  readonly node: Node;
+  readonly replica: Replica;
   readonly store: BackupStore;
   /** Set if the group is one of several shards. */
   readonly layout?: ShardLayout | undefined;
@@ -73,18 +73,18 @@ export class Backups {
   /** Waits until the group has every write that was acknowledged before, as `make` does. It also works on a standby. */
   async catchUp(): Promise<Failure | null> {
     const source = this.#options.source();
-    return source && (await whenCurrent(source.node)).ok ? null : noLeader;
+    return source && (await whenCurrent(source.replica)).ok ? null : noLeader;
   }
 
   /** Makes a backup file. The body must be read or canceled, because the file exists until then. */
   async make(): Promise<Made> {
     const source = this.#options.source();
     if (!source) return noLeader;
-    const { node } = source;
-    if (!(await whenCurrent(node)).ok) return noLeader;
+    const { replica } = source;
+    if (!(await whenCurrent(replica)).ok) return noLeader;
     const begun = await this.#begin(source);
     if (begun === "busy") return busy;
-    if (begun === "full" || node.info.disk.room !== "ok") {
+    if (begun === "full" || replica.info.disk.room !== "ok") {
       if (begun !== "full") begun.close();
       return noSpace;
     }

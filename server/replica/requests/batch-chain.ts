@@ -22,7 +22,7 @@ import {
 import type { TransactEachAnswer } from "../../store/store.ts";
 import { fingerprintOf } from "./command-answers.ts";
 import { returnsValues } from "./metered-reads.ts";
-import type { ExecutedWrite } from "./node-calls.ts";
+import type { ExecutedWrite } from "./replica-calls.ts";
 
 export interface ChainPort {
   readonly write: (command: BatchCommand, options: OnceOptions) => Promise<ExecutedWrite>;

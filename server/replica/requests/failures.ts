@@ -1,7 +1,7 @@
 /** Turns the reasons why a node could not answer a read or a write into failures for the client. */
 
 import { staleFailure, badRequest, type Failure } from "../../store/failure.ts";
-import type { Node } from "../loop/node.ts";
+import type { Replica } from "../loop/replica.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -33,13 +33,13 @@ export const stoppingFailure: Failure = {
 };
 
 /** `node` is null if the cluster has not formed. */
-export function noLeader(node: Node | null): Failure {
-  if (node?.info.repairs?.log) {
+export function noLeader(replica: Replica | null): Failure {
+  if (replica?.info.repairs?.log) {
     const detail =
       "this node has lost log entries, and needs a leader to get them back: start the other nodes";
     return { ok: false, code: "no_leader", detail, retryAfterSeconds: 1 };
   }
-  const detail = node
+  const detail = replica
     ? "there is no leader: most of the nodes must be up and able to reach each other; try again"
     : "the cluster has not formed yet: at the first start every node must be up; try again";
   return { ok: false, code: "no_leader", detail, retryAfterSeconds: 1 };
@@ -48,7 +48,7 @@ export function noLeader(node: Node | null): Failure {
 const reserveNote =
   "a write that adds only a lock or an idempotency key is rejected when the reserve for these is used up";
 
-const spaceUseAt = ({ machine, logTime }: Node): string =>
+const spaceUseAt = ({ machine, logTime }: Replica): string =>
   spaceUseText(machine.dataBytes, requestUse(machine.requests, logTime.ms));
 
 /** Only the leader knows whose disk it is. */
@@ -61,11 +61,11 @@ export function namingDisks(failure: Failure, ids: readonly NodeId[]): Failure {
   return { ...failure, detail: failure.detail.replace(someDisk, disks) };
 }
 
-export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): Failure {
+export function writeFailure(answer: WriteAnswer & { ok: false }, replica: Replica): Failure {
   const { error, outcome } = answer;
   switch (error) {
     case "noLeader":
-      return { ...noLeader(node), outcome };
+      return { ...noLeader(replica), outcome };
     case "timeout": {
       const detail =
         "no majority has confirmed the write in time, but it may still happen: read the key to see";
@@ -79,14 +79,14 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): F
     case "noSpace": {
       const detail =
         `${someDisk} is nearly full, so nothing was written: free space there, or delete keys ` +
-        `(see kv health); in this replica, ${spaceUseAt(node)}; ${reserveNote}`;
+        `(see kv health); in this replica, ${spaceUseAt(replica)}; ${reserveNote}`;
       return { ok: false, code: "no_space", detail, outcome };
     }
     case "overQuota": {
-      const { quotaBytes } = node.info;
+      const { quotaBytes } = replica.info;
       const quota = quotaBytes === null ? "its quota" : `its quota of ${quotaBytes} bytes`;
       const detail =
-        `the data is larger than ${quota}, so nothing was written: ${spaceUseAt(node)}; delete keys, ` +
+        `the data is larger than ${quota}, so nothing was written: ${spaceUseAt(replica)}; delete keys, ` +
         `finish jobs, or raise the quota with kv keyspace set NAME --max-bytes SIZE; ${reserveNote}`;
       return { ok: false, code: "no_space", detail, outcome };
     }
@@ -99,10 +99,10 @@ export function writeFailure(answer: WriteAnswer & { ok: false }, node: Node): F
   }
 }
 
-export function readFailure(answer: ReadAnswer & { ok: false }, node: Node | null): Failure {
+export function readFailure(answer: ReadAnswer & { ok: false }, replica: Replica | null): Failure {
   switch (answer.error) {
     case "noLeader":
-      return noLeader(node);
+      return noLeader(replica);
     case "stale":
       return staleFailure("this node did not catch up with the leader in time; ask another node");
     case "overloaded":

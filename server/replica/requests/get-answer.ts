@@ -4,11 +4,11 @@ import { assert } from "../../base/assert.ts";
 import { staleFailure } from "../../store/failure.ts";
 import type { QueryAnswer } from "../../store/options.ts";
 import type { GetAnswer } from "../../store/store.ts";
-import type { NodeInfo } from "../loop/node-info.ts";
+import type { ReplicaStatus } from "../loop/replica-status.ts";
 
 export function getAnswer(
   answer: QueryAnswer,
-  info: Pick<NodeInfo, "mayLackAcknowledged"> | undefined,
+  info: Pick<ReplicaStatus, "mayLackAcknowledged"> | undefined,
 ): GetAnswer {
   if (!answer.ok) return answer;
   assert(answer.answer.type === "get", "the result is that of a get");

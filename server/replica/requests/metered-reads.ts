@@ -13,7 +13,7 @@ import type { Result } from "../../store/failure.ts";
 import { noResponseRoom, type ReadMeter, type RoomWait } from "../../store/response-budget.ts";
 import {
   lookUpVersions,
-  type PastNode,
+  type PastReplica,
   type VersionsAnswer,
   type VersionsQuery,
 } from "./past-reads.ts";
@@ -34,7 +34,7 @@ export function lookUpMetered<T extends { readonly answer: QueryResult }>(
 
 export function lookUpVersionsMetered(
   meter: ReadMeter,
-  past: PastNode,
+  past: PastReplica,
   query: VersionsQuery,
 ): VersionsAnswer {
   const bytesMax = Math.min(query.bytesMax, meter.bytesMax);

@@ -14,7 +14,7 @@ import type { ReadMeta } from "../../store/options.ts";
 import { notYet, unreadableHistory } from "./failures.ts";
 
 /** A state, and the history that leads to it. */
-export interface PastNode {
+export interface PastReplica {
   readonly machine: Pick<StateMachine, "applied" | "readRows">;
   readonly history: PastSources["history"];
 }
@@ -36,7 +36,7 @@ export type VersionsAnswer = Result<
 export const historyBehind: Failure = staleFailure("this node is writing its history; try again");
 
 /** The history of a node that stores none: nothing has changed after the floor. */
-export const noHistoryBefore = (floor: Index): PastNode["history"] => ({
+export const noHistoryBefore = (floor: Index): PastReplica["history"] => ({
   floor,
   isBehind: false,
   reader: { rowAt: () => undefined, rowsAt: () => [], versions: () => [] },
@@ -44,7 +44,7 @@ export const noHistoryBefore = (floor: Index): PastNode["history"] => ({
 
 /** Answers a get, a list or a count at `revision`. Throws if the state is damaged. */
 export function lookUpAt(
-  node: PastNode,
+  node: PastReplica,
   query: Query,
   revision: number,
 ): Result<{ readonly answer: QueryResult }> {
@@ -58,7 +58,7 @@ export function lookUpAt(
 }
 
 /** Throws if the state is damaged. */
-export function lookUpVersions(node: PastNode, query: VersionsQuery): VersionsAnswer {
+export function lookUpVersions(node: PastReplica, query: VersionsQuery): VersionsAnswer {
   const { key, limit, bytesMax } = query;
   const revision = index(query.revision ?? node.machine.applied.appliedIndex);
   return readAt(node, revision, (sources) => {
@@ -76,7 +76,7 @@ export function lookUpVersions(node: PastNode, query: VersionsQuery): VersionsAn
 }
 
 function readAt<T extends object>(
-  { machine, history }: PastNode,
+  { machine, history }: PastReplica,
   revision: number,
   read: (sources: PastSources) => T,
 ): Result<T> {

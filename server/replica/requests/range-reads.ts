@@ -28,7 +28,7 @@ import {
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import type { ReadMeter, RoomWait } from "../../store/response-budget.ts";
 import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../../store/store.ts";
-import { historyBehind, lookUpAt, type PastNode } from "./past-reads.ts";
+import { historyBehind, lookUpAt, type PastReplica } from "./past-reads.ts";
 import { lookUpMetered, lookUpVersionsMetered } from "./metered-reads.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
@@ -50,7 +50,7 @@ export interface RangeReadsOptions {
   readonly readPast: <T>(read: PastRead<T>, wait: RoomWait) => Result<T> | Promise<Result<T>>;
 }
 
-export type PastRead<T> = (past: PastNode, meter: ReadMeter) => Result<T>;
+export type PastRead<T> = (past: PastReplica, meter: ReadMeter) => Result<T>;
 
 const runningMax = 2;
 /** A step takes 10 to 40 ms. A page of 10,000 rows that have all changed since its revision needs 22 steps. */

@@ -3,7 +3,7 @@
  * when this one is ready. So a ready member can answer reads, confirm writes and vote, all without a delay.
  */
 
-import type { Node } from "../loop/node.ts";
+import type { Replica } from "../loop/replica.ts";
 import { memberOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";
@@ -19,25 +19,25 @@ const noCopy: Failure = {
 
 /** Why a node is not ready; null if it is. `node` is null until the cluster has formed. */
 export function whyNotReady(
-  node: Node | null,
+  replica: Replica | null,
   { self, isStandby }: { readonly self: NodeId; readonly isStandby: boolean },
 ): Failure | null {
-  if (node === null || node.leadership.leaderId === null) return noLeader(node);
-  const { info } = node;
-  if (info.isDoubted) return readFailure({ ok: false, error: "doubted" }, node);
-  if (isStandby && node.appliedIndex === 0) return noCopy;
+  if (replica === null || replica.leadership.leaderId === null) return noLeader(replica);
+  const { info } = replica;
+  if (info.isDoubted) return readFailure({ ok: false, error: "doubted" }, replica);
+  if (isStandby && replica.appliedIndex === 0) return noCopy;
   if (info.repairs?.state) return repairing;
   // A standby serves the data that it has, even if its source is gone.
   if (isStandby) return null;
   if (info.repairs !== null) return repairing;
   if (!info.isCaughtUp) return staleFailure("this node has not caught up with the leader");
-  return awaitsVote(node, self)
+  return awaitsVote(replica, self)
     ? staleFailure("this node has caught up, and waits for its vote")
     : null;
 }
 
 /** Whether the node replaces a voter, or is being promoted. Until it votes, the cluster survives one failure less. */
-function awaitsVote({ configurations: { committed } }: Node, self: NodeId): boolean {
+function awaitsVote({ configurations: { committed } }: Replica, self: NodeId): boolean {
   const role = memberOf(committed, self)?.role;
   if (role === "voter") return false;
   const isSuccessor = committed.successors.some(

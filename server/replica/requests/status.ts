@@ -4,7 +4,7 @@ import { featuresByMember } from "../members/features.ts";
 import type { PlannedMember } from "../members/formation.ts";
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
 import { shownLimits, type Limits } from "../../limits.ts";
-import type { Node } from "../loop/node.ts";
+import type { Replica } from "../loop/replica.ts";
 import { sourceId } from "../loop/leadership.ts";
 import type { Clock } from "../../ports.ts";
 import type { Configuration, MemberRole } from "../../raft/configuration.ts";
@@ -36,14 +36,14 @@ export interface StatusOptions {
 export const noStateHash: string = "0".repeat(16);
 
 /** The node of this process, and its cluster. */
-export interface FormedNode {
-  readonly node: Node;
+export interface FormedReplica {
+  readonly replica: Replica;
   readonly clusterId: string;
 }
 
 /** `formed` is null until the cluster has formed. `startMs` is the start of the process, by the monotonic clock. */
 export function statusOf(
-  formed: FormedNode | null,
+  formed: FormedReplica | null,
   options: StatusOptions,
   startMs: number,
 ): Status {
@@ -52,9 +52,9 @@ export function statusOf(
   const shown = { ...shownLimits(limits), ...otherLimits };
   const common = { nodeId: self, version, gitCommit, uptimeSeconds, limits: shown };
   if (!formed) return { ...common, ...unformedStatus(options) };
-  const { node, clusterId } = formed;
-  const { info, leadership } = node;
-  const { appliedIndex, stateHash } = node.machine.digest();
+  const { replica, clusterId } = formed;
+  const { info, leadership } = replica;
+  const { appliedIndex, stateHash } = replica.machine.digest();
   const isLow = options.isDiskLow?.() ?? info.disk.room !== "ok";
   return {
     ...common,
@@ -70,8 +70,8 @@ export function statusOf(
     stateHash,
     mending: info.repairs && { ...info.repairs, state: withoutKey(info.repairs.state) },
     differing: info.differing,
-    members: membersOf(node, options),
-    features: node.configurations.committed.features ?? [],
+    members: membersOf(replica, options),
+    features: replica.configurations.committed.features ?? [],
     disk: { freeBytes: info.disk.freeBytes, state: isLow ? "low" : "ok" },
   };
 }
@@ -109,7 +109,7 @@ function unformedStatus(
   };
 }
 
-function membersOf({ configuration, info }: Node, options: StatusOptions): MemberStatus[] {
+function membersOf({ configuration, info }: Replica, options: StatusOptions): MemberStatus[] {
   const { self, identityOf, features: known = knownFeatures } = options;
   const features = featuresByMember(configuration, { self, known, identityOf });
   return configuration.members.map(({ id, role, raft, http }) => {

@@ -4,8 +4,8 @@ import { type Failure, type Result, badRequest, bugFailure } from "../../store/f
 import { readFailure, stoppingFailure, unreadableHistory } from "./failures.ts";
 import { barrierMs } from "../members/barriers.ts";
 import type { RoleStatus } from "../loop/leadership.ts";
-import type { Node } from "../loop/node.ts";
-import type { NodeInfo } from "../loop/node-info.ts";
+import type { Replica } from "../loop/replica.ts";
+import type { ReplicaStatus } from "../loop/replica-status.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { Clock, Timer } from "../../ports.ts";
 import { unreachable } from "../../base/assert.ts";
@@ -36,7 +36,7 @@ interface RowFollower {
 
 /** Starts the change history of a node. Call before the node applies its first entry, so that no change is missing. */
 export function watchesOf(
-  node: { readonly machine: StateMachine; readonly leadership: Pick<RoleStatus, "leaderId"> },
+  replica: { readonly machine: StateMachine; readonly leadership: Pick<RoleStatus, "leaderId"> },
   options: {
     readonly clock: Clock;
     readonly limits: WatchLimits;
@@ -49,9 +49,9 @@ export function watchesOf(
     readonly catalog?: RowFollower | undefined;
   },
 ): Watches {
-  const { machine } = node;
+  const { machine } = replica;
   const { appliedIndex } = machine.applied;
-  const hasLeader = (): boolean => node.leadership.leaderId !== null;
+  const hasLeader = (): boolean => replica.leadership.leaderId !== null;
   const watches = new Watches({ ...options, appliedIndex, hasLeader });
   const followers = [options.tokens, options.catalog].filter((each) => each !== undefined);
   for (const follower of followers) follower.load(machine);
@@ -99,11 +99,11 @@ class FollowedSink implements ChangeSink {
 }
 
 /** A node, and the watches on it. */
-export interface WatchedNode {
+export interface WatchedReplica {
   readonly watches: Watches;
-  readonly node: {
+  readonly replica: {
     readonly leadership: Pick<RoleStatus, "leaderId">;
-    readonly info: Pick<NodeInfo, "isOlderThan">;
+    readonly info: Pick<ReplicaStatus, "isOlderThan">;
     read(done: (answer: ReadAnswer) => void): void;
   };
 }
@@ -114,17 +114,17 @@ export interface WatchedNode {
  * linearizable read then brings it up to date first.
  */
 export function whenKnown(
-  { watches, node }: WatchedNode,
+  { watches, replica }: WatchedReplica,
   since: number | undefined,
   done: (answer: ReadAnswer) => void,
 ): void {
-  const isCurrent = node.leadership.leaderId !== null && !node.info.isOlderThan(barrierMs);
+  const isCurrent = replica.leadership.leaderId !== null && !replica.info.isOlderThan(barrierMs);
   if (since !== undefined && since <= watches.appliedIndex && isCurrent) done({ ok: true });
-  else node.read(done);
+  else replica.read(done);
 }
 
 interface WatchPlace {
-  readonly node: Node;
+  readonly replica: Replica;
   readonly watches: Watches;
   readonly clock: Clock;
   readonly isStandby: boolean;
@@ -140,7 +140,7 @@ export async function watchAt(place: WatchPlace, asked: WatchOptions): Promise<W
     const answer = await new Promise<ReadAnswer>((resolve) =>
       whenKnown(place, options.since, resolve),
     );
-    if (!answer.ok) return readFailure(answer, place.node);
+    if (!answer.ok) return readFailure(answer, place.replica);
   }
   return openWatch(place, options);
 }

@@ -10,16 +10,16 @@ import { featuresOfCatalog, type Catalog } from "../../state/catalog/catalog.ts"
 import { machineNumbers } from "../../state/commands/command-header.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
-import type { Node } from "../loop/node.ts";
+import type { Replica } from "../loop/replica.ts";
 import { noLeader, readFailure } from "../requests/failures.ts";
-import { bringIntoForce, whenCurrent, writeAt } from "../requests/node-calls.ts";
+import { bringIntoForce, whenCurrent, writeAt } from "../requests/replica-calls.ts";
 
 export interface CatalogAccessOptions {
   readonly table: CatalogTable;
   readonly clock: Clock;
   readonly random: Pick<Random, "fraction">;
   /** The node of group 0. Null until the cluster has formed. */
-  readonly node: () => Node | null;
+  readonly replica: () => Replica | null;
 }
 
 export type CatalogAnswer = Result<{ readonly catalog: Catalog }>;
@@ -50,10 +50,10 @@ export class CatalogAccess {
 
   /** The catalog with every change that was acknowledged before. Then `table` has them too. */
   async newest(): Promise<CatalogAnswer> {
-    const node = this.#options.node();
-    if (node === null) return noLeader(null);
-    const answer = await whenCurrent(node);
-    return answer.ok ? { ok: true, catalog: this.table.current } : readFailure(answer, node);
+    const replica = this.#options.replica();
+    if (replica === null) return noLeader(null);
+    const answer = await whenCurrent(replica);
+    return answer.ok ? { ok: true, catalog: this.table.current } : readFailure(answer, replica);
   }
 
   /**
@@ -83,21 +83,21 @@ export class CatalogAccess {
 
   async #attempt(decide: CatalogDecision): Promise<CatalogAnswer | "again"> {
     const read = await this.newest();
-    const node = this.#options.node();
-    if (!read.ok || node === null) return notApplied(read.ok ? noLeader(null) : read);
+    const replica = this.#options.replica();
+    if (!read.ok || replica === null) return notApplied(read.ok ? noLeader(null) : read);
     const decided = decide(this.table.current);
     if (!decided.ok) return notApplied(decided);
     const writes = this.table.writesFor(decided.catalog);
     if (writes.length === 0) return decided;
-    const { committed } = node.configurations;
+    const { committed } = replica.configurations;
     const lacking = featuresOfCatalog(decided.catalog).find((name) => !isActive(committed, name));
     if (lacking !== undefined) {
-      const failure = await bringIntoForce(node, lacking);
+      const failure = await bringIntoForce(replica, lacking);
       return failure === null ? "again" : notApplied(failure);
     }
     const encode = (): Uint8Array => encodeCatalogCommand(writes);
     const write = { encode, options: {}, machine: machineNumbers.catalog };
-    const written = await writeAt(node, write, { bytesMax: defaultLimits.commandBytesMax });
+    const written = await writeAt(replica, write, { bytesMax: defaultLimits.commandBytesMax });
     if (!written.ok) return written;
     assert(written.result.op === "transaction", "the catalog answers as a transaction does");
     return written.result.succeeded ? decided : "again";

@@ -8,14 +8,14 @@ import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { Network, SharedNetwork } from "../../ports.ts";
 import { memberOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { Node } from "../loop/node.ts";
+import type { Replica } from "../loop/replica.ts";
 
 export interface ReplicaNetworkOptions {
   readonly shared: SharedNetwork;
   readonly group: number;
   readonly incarnation: string;
   /** Null while the replica starts. */
-  readonly node: () => Pick<Node, "configuration"> | null;
+  readonly replica: () => Pick<Replica, "configuration"> | null;
 }
 
 /**
@@ -63,7 +63,7 @@ export class ReplicaNetwork implements Network {
   }
 
   #listed(id: NodeId): string | undefined {
-    const node = this.#options.node();
-    return node === null ? undefined : memberOf(node.configuration, id)?.incarnation;
+    const replica = this.#options.replica();
+    return replica === null ? undefined : memberOf(replica.configuration, id)?.incarnation;
   }
 }

@@ -4,9 +4,9 @@ import * as v from "valibot";
 import { decodeJson, shaped } from "../../protocol/peer-json.ts";
 import type { LastEntry } from "../../state/catalog/last-entry.ts";
 import { requestUse } from "../../state/keys/stored-requests.ts";
-import type { Node } from "../loop/node.ts";
+import type { Replica } from "../loop/replica.ts";
 import { conditionsOf } from "./replica-conditions.ts";
-import type { Replicas, RunningReplica } from "./replicas.ts";
+import type { Replicas, KeptReplica } from "./replicas.ts";
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
@@ -62,15 +62,17 @@ const [problemsMax, problemLengthMax, keptMax] = [8, 600, 64];
 
 /** `defaultNode` is the replica of group 0. */
 export function reportOfReplicas(
-  all: Pick<Replicas<RunningReplica>, "running" | "problems" | "keyCountOf" | "kept" | "removal">,
-  defaultNode: Node | null,
+  all: Pick<Replicas<KeptReplica>, "running" | "problems" | "keyCountOf" | "kept" | "removal">,
+  defaultNode: Replica | null,
 ): ReplicasReport {
   const { running, problems, kept, removal } = all;
   return {
-    replicas: [...running].flatMap(([group, { node }]) => {
+    replicas: [...running].flatMap(([group, { replica }]) => {
       const keys = all.keyCountOf(group);
-      if (!node) return [];
-      return [{ ...reportOf(group, node), ...leaderPartOf(node), ...(keys !== null && { keys }) }];
+      if (!replica) return [];
+      return [
+        { ...reportOf(group, replica), ...leaderPartOf(replica), ...(keys !== null && { keys }) },
+      ];
     }),
     ...(defaultNode !== null && { ofDefault: reportOf(0, defaultNode) }),
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
@@ -79,7 +81,7 @@ export function reportOfReplicas(
   };
 }
 
-function reportOf(group: number, { info, leadership: { role, term } }: Node): ReplicaReport {
+function reportOf(group: number, { info, leadership: { role, term } }: Replica): ReplicaReport {
   const { commitIndex, dataBytes: bytes, differing, isCaughtUp } = info;
   const conditions = conditionsOf(info);
   return {
@@ -95,18 +97,18 @@ function reportOf(group: number, { info, leadership: { role, term } }: Node): Re
   };
 }
 
-function leaderPartOf(node: Node): Pick<ReplicaReport, "requests" | "matches"> {
-  const { configuration, info, leadership } = node;
+function leaderPartOf(replica: Replica): Pick<ReplicaReport, "requests" | "matches"> {
+  const { configuration, info, leadership } = replica;
   if (leadership.role !== "leader") return {};
   const others = configuration.members.filter(({ id }) => id !== leadership.leaderId);
-  const use = requestUse(node.machine.requests, node.logTime.ms);
+  const use = requestUse(replica.machine.requests, replica.logTime.ms);
   return {
     ...(use !== null && { requests: [use.count, use.bytes, use.firstFreeMs, use.allFreeMs] }),
     matches: others.map(({ id }) => [id, info.matchIndex(id) ?? 0]),
   };
 }
 
-export const lastEntryOf = ({ lastLogIndex, lastLogTerm }: Node["info"]): LastEntry => ({
+export const lastEntryOf = ({ lastLogIndex, lastLogTerm }: Replica["info"]): LastEntry => ({
   index: lastLogIndex,
   term: lastLogTerm,
 });

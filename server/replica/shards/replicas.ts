@@ -1,7 +1,7 @@
 /**
  * # The replicas of a node
  *
- * Besides group 0, a node has a replica of some shards (`server/state/catalog/catalog.ts`). A replica is a `Node` with a
+ * Besides group 0, a node has a replica of some shards (`server/state/catalog/catalog.ts`). A `Replica` has a
  * directory, a log and a state machine of its own. This file makes the replicas of one node follow the catalog:
  *
  *   1. wanted     the node makes an empty directory, and draws its incarnation
@@ -34,9 +34,9 @@ import {
 } from "../../state/catalog/catalog.ts";
 import type { LastEntry } from "../../state/catalog/last-entry.ts";
 import { isActive } from "../../state/keys/known-features.ts";
-import type { NodeOptions } from "../loop/node-options.ts";
-import type { Node } from "../loop/node.ts";
-import type { FormedNode } from "../requests/status.ts";
+import type { ReplicaOptions } from "../loop/replica-options.ts";
+import type { Replica } from "../loop/replica.ts";
+import type { FormedReplica } from "../requests/status.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import type { CatalogAccess } from "./catalog-access.ts";
 import { keptAdvice } from "./kept-advice.ts";
@@ -47,17 +47,17 @@ import { lastEntryOf, type KeptReport } from "./replica-report.ts";
 import { memberOfShard, steeringStep } from "./steering.ts";
 
 /** A replica with open files. */
-export interface RunningReplica {
+export interface KeptReplica {
   /** Null while it starts. It is another object after a repair. */
-  readonly node: Node | null;
+  readonly replica: Replica | null;
   /** The first use of `keyCount` starts a count in the background. It is null until that has ended. */
   readonly store?: { readonly keyCount: number | null };
   /** Ends it, and closes its files without a flush, because they are deleted or damaged. */
   abandon(): void;
 }
 
-/** Everything that the `Node` of a replica gets from here. */
-export interface ReplicaWiring extends Required<Pick<NodeOptions, "network" | "steer">> {
+/** Everything that a `Replica` gets from here. */
+export interface ReplicaWiring extends Required<Pick<ReplicaOptions, "network" | "steer">> {
   readonly group: number;
   readonly incarnation: string;
   readonly clusterId: string;
@@ -83,7 +83,7 @@ export interface ReplicaHalt {
   readonly mayPass: boolean;
 }
 
-export interface ReplicasOptions<Running extends RunningReplica> {
+export interface ReplicasOptions<Running extends KeptReplica> {
   readonly self: NodeId;
   readonly zone: string | null;
   readonly clock: Clock;
@@ -92,7 +92,7 @@ export interface ReplicasOptions<Running extends RunningReplica> {
   /** Called after `start` only. */
   readonly directories: () => ReplicaDirectories;
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
-  readonly cluster: () => FormedNode | null;
+  readonly cluster: () => FormedReplica | null;
   /** On a standby: the id of its source. Otherwise null. Default: null. */
   readonly followedCluster?: () => string | null;
   /** Opens the files of a replica, and starts it. Null if it has called `halted`. */
@@ -112,7 +112,7 @@ type Held<Running> =
   | {
       readonly kind: "running";
       readonly incarnation: string;
-      readonly replica: Running;
+      readonly keeper: Running;
       readonly network: ReplicaNetwork;
     }
   /** It cannot be opened, or belongs to another cluster. `incarnation` is null if it cannot be read. */
@@ -135,7 +135,7 @@ const reopenMs = 3_000;
 /** The catalog is *recent* if this node has known group 0's newest state at most this long ago. */
 const recentMs = 2_000;
 
-export class Replicas<Running extends RunningReplica> {
+export class Replicas<Running extends KeptReplica> {
   /** Groups that a restore has started here. They are no problem while the catalog does not name them yet. */
   readonly provisional = new Set<number>();
   readonly #options: ReplicasOptions<Running>;
@@ -195,12 +195,12 @@ export class Replicas<Running extends RunningReplica> {
     const held = this.#held.get(route.group);
     if (held?.kind !== "running" || held.incarnation !== route.to) return;
     held.network.heard(from, route.from);
-    held.replica.node?.receive(from, message, route.from);
+    held.keeper.replica?.receive(from, message, route.from);
   }
 
   /** Called when the connection to `peer` breaks. */
   unreachable(peer: NodeId): void {
-    for (const { node } of this.running.values()) node?.unreachable(peer);
+    for (const { replica } of this.running.values()) replica?.unreachable(peer);
   }
 
   /** The number of directories. */
@@ -212,7 +212,7 @@ export class Replicas<Running extends RunningReplica> {
   get running(): ReadonlyMap<number, Running> {
     const found = new Map<number, Running>();
     for (const [group, held] of this.#held) {
-      if (held.kind === "running") found.set(group, held.replica);
+      if (held.kind === "running") found.set(group, held.keeper);
     }
     return found;
   }
@@ -220,7 +220,7 @@ export class Replicas<Running extends RunningReplica> {
   /** Null unless the replica of the group runs. */
   at(group: number): Running | null {
     const held = this.#held.get(group);
-    return held?.kind === "running" ? held.replica : null;
+    return held?.kind === "running" ? held.keeper : null;
   }
 
   /** Why the directory of the group cannot be used. Null if nothing is known against it. */
@@ -236,14 +236,14 @@ export class Replicas<Running extends RunningReplica> {
       if (held.kind === "unusable") return held.kept?.() ?? [];
       const { incarnation } = held;
       if (held.kind === "empty" || !clusterId || this.#isNamed(group, incarnation)) return [];
-      const { node } = held.replica;
-      return { group, clusterId, incarnation, ...(node && { last: lastEntryOf(node.info) }) };
+      const { replica } = held.keeper;
+      return { group, clusterId, incarnation, ...(replica && { last: lastEntryOf(replica.info) }) };
     });
   }
 
   /** Null if the cluster has never removed a node. */
   get removal(): RemovalAge | null {
-    const committed = this.#options.cluster()?.node.configurations.committed;
+    const committed = this.#options.cluster()?.replica.configurations.committed;
     return committed === undefined ? null : this.#lastRemoval.observe(committed);
   }
 
@@ -264,22 +264,22 @@ export class Replicas<Running extends RunningReplica> {
    */
   serving(group: number): Running | null {
     const held = this.#held.get(group);
-    if (held?.kind !== "running" || held.replica.node === null) return null;
+    if (held?.kind !== "running" || held.keeper.replica === null) return null;
     if (this.#followedCluster !== null) {
       const start = this.#options.catalog.table.shard(group)?.start.index ?? Infinity;
-      return held.replica.node.appliedIndex > start ? held.replica : null;
+      return held.keeper.replica.appliedIndex > start ? held.keeper : null;
     }
-    const member = memberOf(held.replica.node.configuration, this.#options.self);
+    const member = memberOf(held.keeper.replica.configuration, this.#options.self);
     const votes = member?.role === "voter" && member.incarnation === held.incarnation;
-    return votes && this.#isNamed(group, held.incarnation) ? held.replica : null;
+    return votes && this.#isNamed(group, held.incarnation) ? held.keeper : null;
   }
 
   /** The replica of the shard if it is the best one to ask: it votes, it is wanted, and it has caught up. */
   preferred(shard: Shard): Running | null {
-    const replica = this.serving(shard.group);
-    if (this.#followedCluster !== null) return replica;
-    const isCaughtUp = replica?.node?.info.isCaughtUp === true;
-    return isCaughtUp && shard.wanted.includes(this.#options.self) ? replica : null;
+    const keeper = this.serving(shard.group);
+    if (this.#followedCluster !== null) return keeper;
+    const isCaughtUp = keeper?.replica?.info.isCaughtUp === true;
+    return isCaughtUp && shard.wanted.includes(this.#options.self) ? keeper : null;
   }
 
   /** The reachable nodes that may serve the shard, the best first. This node is among them if its replica votes. */
@@ -297,7 +297,7 @@ export class Replicas<Running extends RunningReplica> {
   keyCountOf(group: number): number | null {
     const held = this.#held.get(group);
     if (held?.kind !== "running" || this.#keyspaceOf(group)?.shardDepth === undefined) return null;
-    return ledBy(held.replica.node) && (held.replica.store?.keyCount ?? null);
+    return ledBy(held.keeper.replica) && (held.keeper.store?.keyCount ?? null);
   }
 
   #keyspaceOf(group: number) {
@@ -332,15 +332,15 @@ export class Replicas<Running extends RunningReplica> {
   // ------------------------------------------------------------------ following the catalog
 
   get #isRecent(): boolean {
-    return this.#options.cluster()?.node.info.isOlderThan(recentMs) === false;
+    return this.#options.cluster()?.replica.info.isOlderThan(recentMs) === false;
   }
 
   #follow(): void {
     const { catalog, clock, directories } = this.#options;
     const cluster = this.#options.cluster();
     if (this.#phase !== "started" || cluster === null) return;
-    this.#lastRemoval.observe(cluster.node.configurations.committed);
-    const hasFeature = isActive(cluster.node.configurations.committed, "keyspaces");
+    this.#lastRemoval.observe(cluster.replica.configurations.committed);
+    const hasFeature = isActive(cluster.replica.configurations.committed, "keyspaces");
     // After a snapshot, the catalog changes a turn before the features do.
     if (!hasFeature && this.#held.size === 0 && catalog.table.current.shards.length === 0) return;
     this.#retries ??= clock.every(retryMs, () => this.follow());
@@ -420,11 +420,16 @@ export class Replicas<Running extends RunningReplica> {
     const obstacle = this.#obstacleTo(group);
     if (obstacle !== null)
       return this.#halt(group, incarnation, { detail: obstacle, mayPass: true });
-    let replica: Running | null = null;
-    const node = (): Node | null => replica?.node ?? null;
-    const network = new ReplicaNetwork({ shared: this.#options.network, group, incarnation, node });
-    replica = run({ ...this.#wiringOf(group, incarnation), clusterId, members, network });
-    if (replica !== null) this.#held.set(group, { kind: "running", incarnation, replica, network });
+    let keeper: Running | null = null;
+    const replica = (): Replica | null => keeper?.replica ?? null;
+    const network = new ReplicaNetwork({
+      shared: this.#options.network,
+      group,
+      incarnation,
+      replica,
+    });
+    keeper = run({ ...this.#wiringOf(group, incarnation), clusterId, members, network });
+    if (keeper !== null) this.#held.set(group, { kind: "running", incarnation, keeper, network });
   }
 
   /** The log is read when a report first needs it, because a replica that waits for room is opened again and again. */
@@ -442,7 +447,7 @@ export class Replicas<Running extends RunningReplica> {
     const { table } = catalog;
     const steer: ReplicaWiring["steer"] = (current, view) => {
       const shard = table.shard(group);
-      const features = cluster()?.node.configurations.committed.features ?? [];
+      const features = cluster()?.replica.configurations.committed.features ?? [];
       const isOwn = shard !== null && this.#isNamed(group, incarnation);
       return isOwn && this.#isRecent
         ? steeringStep(current, { self, shard, features }, view)
@@ -493,7 +498,7 @@ export class Replicas<Running extends RunningReplica> {
   abandon(group: number): void {
     const held = this.#held.get(group);
     this.#held.delete(group);
-    if (held?.kind === "running") held.replica.abandon();
+    if (held?.kind === "running") held.keeper.abandon();
   }
 
   /** Ends the replica of the group, and deletes its directory. */
@@ -503,12 +508,12 @@ export class Replicas<Running extends RunningReplica> {
   }
 
   /** Writes the findings of this node into the catalog, one change at a time. */
-  async #record(cluster: FormedNode): Promise<void> {
+  async #record(cluster: FormedReplica): Promise<void> {
     const { catalog, self, zone } = this.#options;
-    const { node, clusterId } = cluster;
+    const { replica, clusterId } = cluster;
     const replicaOf = (group: number): OwnReplica | null => ownReplica(this.#held.get(group));
     const decide = (before: Catalog): Catalog =>
-      withFindings(before, { self, zone, clusterId, replicaOf, cluster: ledBy(node) });
+      withFindings(before, { self, zone, clusterId, replicaOf, cluster: ledBy(replica) });
     const { current } = catalog.table;
     if (this.#isRecording || decide(current) === current) return;
     this.#isRecording = true;
@@ -524,11 +529,11 @@ export class Replicas<Running extends RunningReplica> {
   }
 }
 
-const ledBy = (node: Node | null) =>
-  node?.leadership.role === "leader" ? node.configurations.committed : null;
+const ledBy = (replica: Replica | null) =>
+  replica?.leadership.role === "leader" ? replica.configurations.committed : null;
 
-function ownReplica(held: Held<RunningReplica> | undefined): OwnReplica | null {
+function ownReplica(held: Held<KeptReplica> | undefined): OwnReplica | null {
   if (held === undefined) return null;
-  const led = held.kind === "running" ? ledBy(held.replica.node) : null;
+  const led = held.kind === "running" ? ledBy(held.keeper.replica) : null;
   return { incarnation: held.incarnation, isFormed: held.kind !== "empty", led };
 }

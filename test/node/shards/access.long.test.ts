@@ -75,7 +75,7 @@ scenario(
       await tokenOf(nodes, "gone", rights),
     ];
     await nodeOf(3).stop();
-    const replica = must(serverOf(2).shards.replicas.serving(2)?.node, "the replica runs");
+    const replica = must(serverOf(2).shards.replicas.serving(2)?.replica, "the replica runs");
     await until("only group 0 has a leader", settleMs, async () => {
       return replica.leadership.leaderId === null && (await serverOf(1).store.refresh()) === null;
     });

@@ -16,7 +16,7 @@ scenario(
     await nodes.create({ name: "high", on: [1, 2, 3], startIndex });
     const ask = (node: number, request: string, question = {}) =>
       nodes.ask(node, request.replace(" ", " /keyspaces/high/shards/0"), question);
-    const replicaOf = (id: number) => nodes.serverOf(id).shards.replicas.serving(1)?.node;
+    const replicaOf = (id: number) => nodes.serverOf(id).shards.replicas.serving(1)?.replica;
     await nodes.nodeOf(3).stop();
 
     const kv = nodes.nodeOf(1).kv.keyspace("high");

@@ -33,25 +33,25 @@ function replica(
   const disk = { freeBytes, neededBytes: 1e6, room: "ok" } as const;
   const info = { disk, dataBytes: 1e6, quotaBytes };
   const machine = { requests: new MapRequests(records) };
-  return { name: "keyspace mail", node: { machine, logTime: { ms: nowMs }, info } };
+  return { name: "keyspace mail", replica: { machine, logTime: { ms: nowMs }, info } };
 }
 
 const steady = every(1_000, hourMs);
 
 test("steady writes grow until their keys are two days old", () => {
   const hourlyBytes = 3_600 * keyBytes;
-  assert.equal(keyGrowthOf(replica(steady).node), {
+  assert.equal(keyGrowthOf(replica(steady).replica), {
     hourlyBytes,
     remainingBytes: 47 * hourlyBytes,
   });
-  assert.is(keyGrowthOf(replica(every(minuteMs, 48 * hourMs)).node).remainingBytes, 0);
+  assert.is(keyGrowthOf(replica(every(minuteMs, 48 * hourMs)).replica).remainingBytes, 0);
 });
 
 test("only the rate of the last minutes counts", () => {
   const ended = every(1_000, hourMs, 11 * minuteMs);
-  assert.equal(keyGrowthOf(replica(ended).node), { hourlyBytes: 0, remainingBytes: 0 });
+  assert.equal(keyGrowthOf(replica(ended).replica), { hourlyBytes: 0, remainingBytes: 0 });
   const begun = [...every(hourMs, 48 * hourMs, hourMs), ...every(1_000, 20 * minuteMs)];
-  assert.is(keyGrowthOf(replica(begun).node).hourlyBytes, 3_600 * keyBytes);
+  assert.is(keyGrowthOf(replica(begun).replica).hourlyBytes, 3_600 * keyBytes);
 });
 
 test("the warning about the disk counts the keys of all replicas", () => {

@@ -42,7 +42,7 @@ async function backupOf(scope: Scope, server: NodeServer): Promise<string> {
 
 const untilLost = (server: NodeServer) =>
   until("the loss is known", settleMs, () => {
-    const leader = server.shards.replicas.at(1)?.node?.leadership.leaderId ?? null;
+    const leader = server.shards.replicas.at(1)?.replica?.leadership.leaderId ?? null;
     const shard = must(server.shards.catalog.table.shard(1), "the shard exists");
     return hasLostMajority(shard) && (leader === null || !votesOn(shard, server.id));
   });
@@ -280,7 +280,7 @@ scenario(
     await scene.nodeOf(3).stop();
     await scene.startAgain(3);
     await until("the replica leads", settleMs, () => {
-      return scene.serverOf(3).shards.replicas.at(1)?.node?.leadership.role === "leader";
+      return scene.serverOf(3).shards.replicas.at(1)?.replica?.leadership.role === "leader";
     });
     await assertSilent();
   },

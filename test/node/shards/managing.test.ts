@@ -84,8 +84,8 @@ scenario(
     const { shards = [] } = catalog.table.find("shop") ?? {};
     assert.is(new Set(shards.map(({ wanted }) => wanted[0])).size, 3);
     for (const { group, number, start } of shards) {
-      const node = await until("it runs", settleMs, () => replicas.running.get(group)?.node);
-      assert.equal([shardOfRevision(node.appliedIndex), node.info.quotaBytes], [number, 2e6]);
+      const replica = await until("it runs", settleMs, () => replicas.running.get(group)?.replica);
+      assert.equal([shardOfRevision(replica.appliedIndex), replica.info.quotaBytes], [number, 2e6]);
       assert.ok(start.features.includes("shards"), "earlier versions reject its backup");
     }
     assert.match(await type("keyspace set shop --max-bytes 2MB"), /at least 3MB/);

@@ -105,7 +105,11 @@ scenario("a shard moves away and back, grows, and is deleted", async (scope) => 
   assert.is.not(recordOn(scene.shard(), nodeId(2))?.incarnation, before);
   await scene.assertKeyOn(2);
   const planned = await scene.replicaOn(2);
-  await until("the planned node leads", withinMs, () => planned.node?.leadership.role === "leader");
+  await until(
+    "the planned node leads",
+    withinMs,
+    () => planned.replica?.leadership.role === "leader",
+  );
   await scene.plan((catalog) => withoutKeyspace(catalog, group));
   await until("the catalog is empty", withinMs, () => !scene.catalog.table.current.keyspaces[0]);
   assert.equal([1, 2, 3].map(scene.pathOf).filter(existsSync), []);
@@ -181,7 +185,9 @@ scenario(
     }));
     const [leader, follower] = [await scene.replicaOn(1), await scene.replicaOn(2)];
     await until("node 1 leads with the quota", withinMs, () => {
-      return leader.node?.leadership.role === "leader" && leader.node.info.quotaBytes === maxBytes;
+      return (
+        leader.replica?.leadership.role === "leader" && leader.replica.info.quotaBytes === maxBytes
+      );
     });
     const { log, space } = must(leader.running, "it runs").group;
     let backgroundSyncs = 0;

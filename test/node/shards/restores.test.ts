@@ -84,8 +84,12 @@ scenario(
   async (scope) => {
     const scene = await backupScene(scope);
     const old = await scene.nodeOf(1).kv.keyspace("shop").put("last", "acknowledged");
-    const replica = must(scene.serverOf(1).shards.replicas.serving(2), "node 1 has a replica");
-    await until("node 1 has it", settleMs, () => (replica.node?.appliedIndex ?? 0) >= old.revision);
+    const keeper = must(scene.serverOf(1).shards.replicas.serving(2), "node 1 has a replica");
+    await until(
+      "node 1 has it",
+      settleMs,
+      () => (keeper.replica?.appliedIndex ?? 0) >= old.revision,
+    );
     const pathOf = (id: number) => `${scene.dataDir}/node-${id}/group-2`;
     const withStopped = async (change: (id: number) => void) => {
       await Promise.all([2, 3].map((id) => scene.nodeOf(id).stop()));
@@ -96,7 +100,7 @@ scenario(
     await until("the loss is known", settleMs, () => {
       const shard = must(scene.serverOf(1).shards.catalog.table.shard(2), "the shard exists");
       const isLost = [2, 3].every((id) => !votesOn(shard, nodeId(id)));
-      return isLost && replica.node?.leadership.leaderId === null;
+      return isLost && keeper.replica?.leadership.leaderId === null;
     });
     const server = scene.serverOf(3);
     assert.match(await restoreAt(server, "shop", fromNode(1)), /^conflict: .* add --force/);

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import { routes } from "../../../server/app/app.ts";
 import * as assert from "uvu/assert";
 import { Histogram } from "../../../server/base/histogram.ts";
-import { NodeMeasures } from "../../../server/replica/loop/node-info.ts";
+import { ReplicaMeasures } from "../../../server/replica/loop/replica-status.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { gauge, histogram, metricsText } from "../../../server/api/metrics/metrics.ts";
 import { openApi } from "../../../server/app/openapi.ts";
@@ -59,7 +59,7 @@ test("a histogram without labels has only those of its buckets", () => {
 });
 
 test("each election after the first known leader is a change", () => {
-  const measures = new NodeMeasures();
+  const measures = new ReplicaMeasures();
   const changesAfter = (term: number, leader: number | null): number => {
     const leaderId = leader === null ? null : nodeId(leader);
     measures.noteLeader({ role: "follower", term, leaderId });

@@ -168,7 +168,7 @@ test(`${many} puts of one turn of a program: one request, one entry, one sync a 
     // The first call opens the connection.
     await untilSettled(nodes, kv.get(keyOf(0)));
     requests.length = 0;
-    const lastBefore = nodes.node(leader).info.lastLogIndex;
+    const lastBefore = nodes.replica(leader).info.lastLogIndex;
     const appends = new Map<NodeId, number>();
     const { onMessage } = nodes;
     nodes.onMessage = (from, to, message) => {
@@ -179,7 +179,7 @@ test(`${many} puts of one turn of a program: one request, one entry, one sync a 
     await untilSettled(nodes, Promise.all(puts));
     nodes.time.run(500);
     assert.equal(requests, ["/v1/batch"]);
-    assert.is(nodes.node(leader).info.lastLogIndex, lastBefore + 1);
+    assert.is(nodes.replica(leader).info.lastLogIndex, lastBefore + 1);
     for (const id of nodes.ids) {
       assert.is(costs.syncs.get(id), 1, `node ${id}: ${costs.text}`);
       assert.is(appends.get(id), id === leader ? undefined : 1);

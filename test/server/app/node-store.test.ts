@@ -34,8 +34,8 @@ function startedBehindItsLog(nodes: SimulatedNodes): NodeId {
   nodes.onMessage = (from, _to, message) =>
     from === id && message.type === "appendAccepted" ? 0 : 1;
   put(nodes, leader, "new");
-  const { lastLogIndex } = nodes.node(leader).info;
-  nodes.time.until(() => nodes.node(id).info.lastLogIndex === lastLogIndex, 1_000);
+  const { lastLogIndex } = nodes.replica(leader).info;
+  nodes.time.until(() => nodes.replica(id).info.lastLogIndex === lastLogIndex, 1_000);
   nodes.crash(id);
   nodes.onMessage = (from, to) => (from === id || to === id ? 0 : 1);
   nodes.start(id);
@@ -61,7 +61,7 @@ test("a transaction that only reads adds no entry to the log, unless it has an i
   );
   const store = storeOf(nodes, follower);
   put(nodes, leader, "a");
-  const { lastLogIndex } = nodes.node(leader).info;
+  const { lastLogIndex } = nodes.replica(leader).info;
   const reads: TransactionCommand = {
     op: "transaction",
     conditions: [{ kind: "exists", key: "a", not: false }],
@@ -83,7 +83,7 @@ test("a transaction that only reads adds no entry to the log, unless it has an i
     ],
     revision: lastLogIndex,
   });
-  assert.is(nodes.node(leader).info.lastLogIndex, lastLogIndex);
+  assert.is(nodes.replica(leader).info.lastLogIndex, lastLogIndex);
   const once = await untilSettled(nodes, store.transact(reads, { idempotencyKey: "k" }));
   assert.is(once.ok && once.revision, lastLogIndex + 1);
   nodes.onMessage = () => 0;
@@ -229,20 +229,20 @@ test("a log is given up as far as the state stands for it, and nobody needs it",
   );
   for (let i = 0; i < 50; i++) put(nodes, leader, `k${i}`);
   nodes.onMessage = (_from, to, { type }) => (to === slow && type === "append" ? 0 : 1);
-  const needed = nodes.node(slow).info.lastLogIndex;
+  const needed = nodes.replica(slow).info.lastLogIndex;
   for (let i = 0; i < 150; i++) put(nodes, leader, `k${i}`);
   const client = storeOf(nodes, leader);
   const held = await untilSettled(nodes, client.compact());
   assert.ok(held.ok);
-  assert.is(held.revision, nodes.node(leader).appliedIndex);
+  assert.is(held.revision, nodes.replica(leader).appliedIndex);
   assert.is(held.snapshotIndex, held.revision, "it is durable now");
   assert.is(held.oldestRevision, held.revision);
   assert.ok(held.firstLogIndex <= needed + 1, "a follower that answers lacks the rest");
   const watch = await client.watch({ since: 5 });
   assert.ok(!watch.ok && watch.code === "compacted");
   nodes.onMessage = () => 1;
-  const { lastLogIndex } = nodes.node(leader).info;
-  nodes.time.until(() => nodes.node(slow).info.lastLogIndex === lastLogIndex, 5_000);
+  const { lastLogIndex } = nodes.replica(leader).info;
+  nodes.time.until(() => nodes.replica(slow).info.lastLogIndex === lastLogIndex, 5_000);
   const free = await untilSettled(nodes, client.compact(lastLogIndex - 10));
   assert.ok(free.ok && free.firstLogIndex > needed + 50);
   assert.ok(free.firstLogIndex <= lastLogIndex - 10 + 1);
@@ -251,7 +251,7 @@ test("a log is given up as far as the state stands for it, and nobody needs it",
   put(nodes, leader, "more");
   const late = client.compact();
   nodes.time.run(50);
-  nodes.node(leader).stop();
+  nodes.replica(leader).stop();
   assert.ok(
     (await untilSettled(nodes, late)).ok,
     "a request that waits gets its answer when the node stops",

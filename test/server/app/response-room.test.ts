@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { NodeStore } from "../../../server/app/node-store.ts";
+import type { ReplicaStore } from "../../../server/app/replica-store.ts";
 import { defaultLimits } from "../../../server/limits.ts";
 import type {
   TransactionCommand,
@@ -25,7 +25,7 @@ const transaction = (...then: TransactionOperation[]): TransactionCommand => ({
 const put = { op: "put", key: "mark", value: new Uint8Array(1), contentType: null } as const;
 
 /** The first key of each prefix is small, so a read that stops early would look complete. */
-const requests: Record<string, (store: NodeStore, prefix: string) => Promise<Result<object>>> = {
+const requests: Record<string, (store: ReplicaStore, prefix: string) => Promise<Result<object>>> = {
   get: (store, prefix) => store.get(`${prefix}2`),
   "local get": (store, prefix) => store.get(`${prefix}2`, { level: "local" }),
   batch: (store, prefix) => store.getMany([`${prefix}1`, `${prefix}2`]),

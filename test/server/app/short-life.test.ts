@@ -19,7 +19,7 @@ function scene() {
     machine: () => new RowsMachine(),
   });
   const id = nodes.awaitLeader();
-  const { machine } = nodes.node(id);
+  const { machine } = nodes.replica(id);
   nodes.time.until(() => isActive(machine.applied.configuration, "lasting-requests"), 5_000);
   const store = storeOf(nodes, id);
   const put = (options: { idempotencyKey: string }) =>

@@ -2,7 +2,7 @@
 
 import { GroupCluster } from "../../../lab/groups/group-cluster.ts";
 import type { GroupProcess } from "../../../lab/groups/group-process.ts";
-import type { NodeStore } from "../../../server/app/node-store.ts";
+import type { ReplicaStore } from "../../../server/app/replica-store.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
 import {
@@ -87,7 +87,7 @@ function executeIn(process: GroupProcess, request: RelayedRequest): Promise<Rela
   return replica && executeCall(replica.store, request);
 }
 
-async function executeCall(store: NodeStore, request: RelayedRequest): Promise<RelayedAnswer> {
+async function executeCall(store: ReplicaStore, request: RelayedRequest): Promise<RelayedAnswer> {
   const key = request.target.slice(1);
   const answer = await (request.method === "GET" ? read(store, key) : increment(store, key));
   return { status: 200, headers: {}, body: Buffer.from(JSON.stringify(answer)) };
@@ -96,13 +96,13 @@ async function executeCall(store: NodeStore, request: RelayedRequest): Promise<R
 const callAnswerOf = ({ body }: RelayedAnswer): CallAnswer =>
   JSON.parse(Buffer.from(body as Uint8Array).toString()) as CallAnswer;
 
-async function read(store: NodeStore, key: string): Promise<CallAnswer> {
+async function read(store: ReplicaStore, key: string): Promise<CallAnswer> {
   const answer = await store.get(key);
   if (!answer.ok) return answer;
   return { ok: true, value: answer.row === null ? 0 : Number(integerOfBytes(answer.row.value)) };
 }
 
-async function increment(store: NodeStore, key: string): Promise<CallAnswer> {
+async function increment(store: ReplicaStore, key: string): Promise<CallAnswer> {
   const answer = await store.atomic({ op: "incr", key, by: 1n, min: null, max: null });
   return answer.ok
     ? { ok: true, value: Number("value" in answer.result && answer.result.value) }

@@ -61,7 +61,7 @@ export function withSimKeyspace(
   const { process, clusterId, name, wanted } = asked;
   const { head, keyspaces, shards } = catalog;
   const [id, wallMs] = [head.nextGroup, process.clock.wallMs()];
-  const { features = [] } = process.cluster.node.configurations.committed;
+  const { features = [] } = process.cluster.replica.configurations.committed;
   const settings = { replicas: wanted.length, maxBytes: null, zones: null };
   const place = { group: id, keyspace: id, number: 0, clusterId, wanted };
   return {

@@ -108,21 +108,21 @@ class GroupSimulation extends CountingCluster {
 
 /** The differences between a machine and what the catalog wants of it. */
 function whatIsOpen({ id, process }: GroupMachine, all: readonly GroupMachine[]): string[] {
-  if (process === null || !process.cluster.node.info.isCaughtUp) return [`node ${id} is behind`];
+  if (process === null || !process.cluster.replica.info.isCaughtUp) return [`node ${id} is behind`];
   const { shards } = process.catalog.table.current;
   const wanted = shards.filter((shard) => shard.wanted.includes(id)).map(({ group }) => group);
   const held = process.directories.groups().sort((a, b) => a - b);
   const open = held.join() === wanted.join() ? [] : [`node ${id} has the groups ${held.join()}`];
   for (const shard of shards) {
-    const leader = all[(shard.wanted[0] ?? 0) - 1]?.process?.replicas.serving(shard.group)?.node;
-    const own = process.replicas.serving(shard.group)?.node;
+    const leader = all[(shard.wanted[0] ?? 0) - 1]?.process?.replicas.serving(shard.group)?.replica;
+    const own = process.replicas.serving(shard.group)?.replica;
     const isEqual = own === undefined || own.appliedIndex === leader?.appliedIndex;
     if (isSettled(shard) && leader?.leadership.role === "leader" && isEqual) continue;
     const {
       configuration: members,
       leadership,
       info,
-    } = process.replicas.running.get(shard.group)?.node ?? {};
+    } = process.replicas.running.get(shard.group)?.replica ?? {};
     const state = { leadership, last: info?.lastLogIndex, repairs: info?.repairs, members, shard };
     open.push(`node ${id} has ${JSON.stringify(state)}`);
   }

@@ -10,7 +10,7 @@ type Enter = (run: () => void) => void;
 
 interface Holder {
   readonly process: GroupProcess;
-  readonly replica: SimReplica;
+  readonly keeper: SimReplica;
 }
 
 const latencyMs = 5;
@@ -59,9 +59,9 @@ export class FollowedGroups {
         };
         this.#cluster.time.after(10_000, () => end(null));
         this.#ask(address, group, (holder) => {
-          const node = holder?.replica.node;
-          if (node === undefined) end(null);
-          else node.read(({ ok }) => end(ok ? node.appliedIndex : null));
+          const replica = holder?.keeper.replica;
+          if (replica === undefined) end(null);
+          else replica.read(({ ok }) => end(ok ? replica.appliedIndex : null));
         });
       },
     };
@@ -71,8 +71,8 @@ export class FollowedGroups {
   #ask(address: string, group: number, run: (holder: Holder | null) => void): void {
     const { machines, random, time } = this.#cluster;
     const holderIn = (process: GroupProcess | null | undefined): Holder | null => {
-      const replica = group === 0 ? process?.cluster : process?.replicas.serving(group);
-      return process && replica ? { process, replica } : null;
+      const keeper = group === 0 ? process?.cluster : process?.replicas.serving(group);
+      return process && keeper ? { process, keeper } : null;
     };
     time.after(latencyMs, () => {
       const first = machines[Number(address) - 1]?.process;
@@ -83,28 +83,28 @@ export class FollowedGroups {
     });
   }
 
-  #followersOf({ process, replica }: Holder): Followers {
-    const known = this.#followers.get(replica);
+  #followersOf({ process, keeper }: Holder): Followers {
+    const known = this.#followers.get(keeper);
     if (known !== undefined) return known;
     const followers = new Followers({
       clock: process.clock,
       source: () => {
-        if (replica.offered === null) return null;
-        const { node, log, copies, watches } = replica.offered;
+        if (keeper.offered === null) return null;
+        const { replica, log, copies, watches } = keeper.offered;
         return {
-          machine: node.machine,
+          machine: replica.machine,
           log,
           copies,
           whenApplied: watches.whenApplied.bind(watches),
         };
       },
     });
-    const abandon = replica.abandon.bind(replica);
-    replica.abandon = () => {
+    const abandon = keeper.abandon.bind(keeper);
+    keeper.abandon = () => {
       followers.endAll("the replica is deleted");
       abandon();
     };
-    this.#followers.set(replica, followers);
+    this.#followers.set(keeper, followers);
     return followers;
   }
 

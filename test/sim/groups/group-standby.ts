@@ -35,8 +35,8 @@ export class GroupStandby {
       },
       linkOf: (process, group) => {
         if (group > 0) return must(this.#shards?.linkOf(group), "a followed shard has a link");
-        const node = () => process.cluster.offered;
-        return (this.#first = new Standby({ ...this.#streamOf(process, 0), node }));
+        const running = () => process.cluster.offered;
+        return (this.#first = new Standby({ ...this.#streamOf(process, 0), running }));
       },
       serve: (process) => {
         this.#follow(process);
@@ -66,11 +66,11 @@ export class GroupStandby {
 
   #follow(process: GroupProcess): void {
     const { catalog, clock, cluster, directories, life, replicas } = process;
-    const known = cluster.node.info.lastLogIndex;
+    const known = cluster.replica.info.lastLogIndex;
     const shards = new FollowedShards({
       ...{ clock, directories, replicas, table: catalog.table, fatal: life.fatal },
       ...{ clusterId: this.#cluster.clusterId, chosen: null, shardsMax: 64, rest: () => null },
-      isCatalogCurrent: () => cluster.node.appliedIndex >= known,
+      isCatalogCurrent: () => cluster.replica.appliedIndex >= known,
       streamOf: (_, { group }) => this.#streamOf(process, group),
       warn: (text) => this.#cluster.fail(new Error(text)),
     });
@@ -115,7 +115,7 @@ export class GroupStandby {
     return [0, ...groups].flatMap((group) => {
       const leader = machines.find(({ id }) => id === checks.leaderOf(group))?.process;
       const [own, newest] = [process, leader].map(
-        (each) => (group === 0 ? each?.cluster : each?.replicas.at(group))?.node.appliedIndex,
+        (each) => (group === 0 ? each?.cluster : each?.replicas.at(group))?.replica.appliedIndex,
       );
       return own === newest ? [] : [`the standby has group ${group} up to ${own}, not ${newest}`];
     });

@@ -34,8 +34,8 @@ async function putsPerSecond(keyspaces: number, blocksForSyncs: boolean): Promis
     const at = client % keyspaces;
     const machine = must(machines[at], "each keyspace has a node of its own as leader");
     const { life, replicas } = must(machine.process, "the node runs");
-    const { node, store } = must(replicas.serving(at + 1), "the replica votes");
-    claim(node.leadership.role === "leader", () => `node ${machine.id} does not lead`);
+    const { replica, store } = must(replicas.serving(at + 1), "the replica votes");
+    claim(replica.leadership.role === "leader", () => `node ${machine.id} does not lead`);
     const put = async (): Promise<void> => {
       machine.spend(assumed.requestMs);
       const answer = await store.put(`key-${client}`, value);

@@ -11,7 +11,7 @@ import { Gate } from "../../../../server/api/access/gate.ts";
 import { notValid } from "../../../../server/api/access/refusals.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { DenoDatabases } from "../../../../server/features/deno/databases.ts";
-import { NodeStore } from "../../../../server/app/node-store.ts";
+import { ReplicaStore } from "../../../../server/app/replica-store.ts";
 import { watchesOf } from "../../../../server/replica/requests/watching.ts";
 import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
 import { knownFeatures } from "../../../../server/state/keys/known-features.ts";
@@ -28,7 +28,7 @@ const stepsOfRun = 700;
 
 /** The HTTP side of one node, without HTTP. */
 interface Door {
-  readonly store: NodeStore;
+  readonly store: ReplicaStore;
   readonly gate: Gate;
 }
 
@@ -78,16 +78,16 @@ class World {
     const random = {
       bytes: (count: number) => Uint8Array.from({ length: count }, () => this.random.below(256)),
     };
-    const store = new NodeStore({
+    const store = new ReplicaStore({
       ...{ self: id, version: "", limits: defaultLimits, clock, plan: [], random },
       ...{ identityOf: () => null, standbyFailure },
       failed: (error) => {
         throw error;
       },
     });
-    const node = this.nodes.node(id);
+    const replica = this.nodes.replica(id);
     const { tokenTable: tokens } = store;
-    store.formed(node, "c", watchesOf(node, { clock, limits: defaultLimits, tokens }));
+    store.formed(replica, "c", watchesOf(replica, { clock, limits: defaultLimits, tokens }));
     const none = async () => notValid;
     const operations = new Proxy({}, { get: () => none }) as never;
     const gate = new Gate({
@@ -116,7 +116,7 @@ class World {
   /** The keys of a token in the state of the member that has applied the most. */
   keysOf(id: string): Set<string> {
     const [newest] = this.nodes.running
-      .map((each) => this.nodes.node(each))
+      .map((each) => this.nodes.replica(each))
       .sort((a, b) => b.appliedIndex - a.appliedIndex);
     const found = newest?.machine.lookup({
       ...{ type: "list", range: prefixRange(`${id}/`), after: null, reverse: false },
@@ -222,7 +222,7 @@ test("no write of a revoked token appears after the answer, whatever fails", asy
 test("a node that has not opened its data changes nothing without a token", async () => {
   const world = new World(2);
   const clock = world.nodes.time.clock();
-  const store = new NodeStore({
+  const store = new ReplicaStore({
     ...{ self: nodeId(1), version: "", limits: defaultLimits, clock, plan: [] },
     ...{ random: systemRandom, identityOf: () => null, failed: () => {} },
   });
@@ -445,7 +445,7 @@ for (const isOpen of [false, true]) {
       : await answered(store?.tokens.create({ name: "w", rights: { admin: true } }));
     const text = made?.ok === true ? made.text : null;
     const headers = new Headers(text === null ? {} : { authorization: `Bearer ${text}` });
-    const since = nodes.node(alone).appliedIndex;
+    const since = nodes.replica(alone).appliedIndex;
     await answered(store?.put("k", Uint8Array.of(1)));
     const watched = async () => {
       const admission = await doors.get(alone)?.gate.admit({ method: "GET", headers }, "");
@@ -463,9 +463,12 @@ for (const isOpen of [false, true]) {
         : store?.tokens.create({ name: "first", rights: { admin: true } }),
     );
     world.cutOff = null;
-    const node = nodes.node(alone);
-    nodes.time.until(() => node.leadership.leaderId !== null, 10_000);
-    assert.ok(node.appliedIndex < nodes.node(leader).appliedIndex, "the node is still behind");
+    const replica = nodes.replica(alone);
+    nodes.time.until(() => replica.leadership.leaderId !== null, 10_000);
+    assert.ok(
+      replica.appliedIndex < nodes.replica(leader).appliedIndex,
+      "the node is still behind",
+    );
     const late = watched();
     // Nothing arrives before the watch has begun, if it begins at once.
     for (let turn = 0; turn < 100; turn++) await Promise.resolve();

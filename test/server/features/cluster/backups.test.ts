@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Backups } from "../../../../server/replica/requests/backups.ts";
-import type { Node } from "../../../../server/replica/loop/node.ts";
+import type { Replica } from "../../../../server/replica/loop/replica.ts";
 import type { Room } from "../../../../server/protocol/peer-message.ts";
 import type { BackupMaking } from "../../../../server/ports.ts";
 import { appOf, gateOf } from "../../raw-http.ts";
@@ -55,7 +55,7 @@ interface Scene {
 function scene(): Scene {
   const time = new VirtualTime();
   const making = new Fake(time);
-  const node = {
+  const replica = {
     read: (done: (answer: { ok: boolean }) => void) => done({ ok: made.hasLeader }),
     info: {
       disk: {
@@ -64,8 +64,8 @@ function scene(): Scene {
         },
       },
     },
-  } as unknown as Node;
-  const source = () => ({ node, store: { begin: () => made.begins() } });
+  } as unknown as Replica;
+  const source = () => ({ replica, store: { begin: () => made.begins() } });
   const backups = new Backups({ clock: time.clock(), source });
   const store = new MapStore();
   const app = appOf(store, { gate: gateOf(store, { backup: () => backups.make() }) });

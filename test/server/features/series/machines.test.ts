@@ -81,7 +81,7 @@ test("nothing gets into the log before every node knows series, and then all nod
   for (const id of [nodeId(1), nodeId(2)]) restart(id);
   nodes.awaitLeader();
   nodes.time.run(2_000);
-  const lastIndexes = (): number[] => nodes.ids.map((id) => nodes.node(id).info.lastLogIndex);
+  const lastIndexes = (): number[] => nodes.ids.map((id) => nodes.replica(id).info.lastLogIndex);
   const before = lastIndexes();
   const refused = await untilSettled(nodes, storeOf(nodes, nodeId(1)).series.add(one));
   assert.equal(refused.ok ? null : refused.code, "conflict");
@@ -92,7 +92,7 @@ test("nothing gets into the log before every node knows series, and then all nod
 
   restart(older);
   const isKnown = (id: NodeId): boolean =>
-    nodes.node(id).configurations.committed.features?.includes("series") === true;
+    nodes.replica(id).configurations.committed.features?.includes("series") === true;
   nodes.time.until(() => nodes.ids.every(isKnown), 10_000);
   for (const id of nodes.ids) {
     const added = await untilSettled(nodes, storeOf(nodes, id).series.add(one));
@@ -115,7 +115,7 @@ test("nothing gets into the log before every node knows series, and then all nod
     assert.equal(days, [7, 30, 730]);
   }
   const rows = nodes.ids.map((id) =>
-    nodes.node(id).machine.lookup({ type: "get", key: levelsKey }),
+    nodes.replica(id).machine.lookup({ type: "get", key: levelsKey }),
   );
   assert.equal(rows, [rows[0], rows[0], rows[0]], "all nodes delete from the same time on");
 });

@@ -6,7 +6,7 @@ import { answerQuery } from "../../../../server/state/answer-query.ts";
 import { runSeriesCommand } from "../../../../server/state/series/series.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { Index } from "../../../../server/raft/entry.ts";
-import { NodeSeries } from "../../../../server/features/series/node-series.ts";
+import { ReplicaSeries } from "../../../../server/features/series/replica-series.ts";
 import type { SeriesReading } from "../../../../server/store/series.ts";
 import { smallTree } from "../../state/series/drawn-series.ts";
 
@@ -15,7 +15,7 @@ export class MemorySeries {
   readonly #machine = new MapRows(this.rows);
   nowMs = Date.UTC(2026, 0, 1);
   entries = 0;
-  readonly port = new NodeSeries({
+  readonly port = new ReplicaSeries({
     clock: {
       wallMs: () => this.nowMs,
       after: (_ms, run) => (queueMicrotask(run), { cancel() {} }),

@@ -151,7 +151,7 @@ function upgrade(nodes: SimulatedNodes, far: SimulatedStandby): void {
     nodes.awaitLeader();
   }
   nodes.time.until(() => {
-    const { features = [] } = nodes.node(nodes.awaitLeader()).configuration;
+    const { features = [] } = nodes.replica(nodes.awaitLeader()).configuration;
     return features.includes(later);
   }, 30_000);
 }
@@ -182,7 +182,7 @@ for (const [how, limits] of [
 
 /** All nodes of the source lose their data, and begin again under the same id. */
 function beginAgain(nodes: SimulatedNodes, far: SimulatedStandby): void {
-  const { members } = nodes.node(nodes.awaitLeader()).configuration;
+  const { members } = nodes.replica(nodes.awaitLeader()).configuration;
   for (const id of nodes.ids) {
     far.source.ended(id);
     nodes.wipe(id);

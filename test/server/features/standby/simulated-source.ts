@@ -63,7 +63,7 @@ export class SimulatedSource implements Source {
     machine.watch(watches);
     const copies = new SnapshotFiles({
       ...{ disk, directory: "standbys", group: 0, clusterId: "c", machine, log },
-      formed: this.#nodes.node(id).configuration,
+      formed: this.#nodes.replica(id).configuration,
       drawId: () => Math.floor(this.#nodes.fraction() * 2 ** 32),
     });
     const whenApplied = watches.whenApplied.bind(watches);
@@ -107,9 +107,9 @@ export class SimulatedSource implements Source {
 
   newest(address: string, done: (newest: Index | null) => void): void {
     this.#later(() => {
-      const node = this.#nodes.host(this.answering ?? (Number(address) as NodeId)).node;
-      if (node === null || this.line !== "open") done(null);
-      else node.read(({ ok }) => this.#later(() => done(ok ? node.appliedIndex : null)));
+      const replica = this.#nodes.host(this.answering ?? (Number(address) as NodeId)).replica;
+      if (replica === null || this.line !== "open") done(null);
+      else replica.read(({ ok }) => this.#later(() => done(ok ? replica.appliedIndex : null)));
     });
   }
 

@@ -2,7 +2,7 @@
 
 import * as assert from "uvu/assert";
 import { defaultLimits, type Limits } from "../../../../server/limits.ts";
-import { Node } from "../../../../server/replica/loop/node.ts";
+import { Replica } from "../../../../server/replica/loop/replica.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { configuration } from "../../../../server/raft/configuration.ts";
 import { nodeId, type LogEntry } from "../../../../server/raft/entry.ts";
@@ -43,7 +43,7 @@ export class SimulatedStandby {
       drawSalt,
       logSizes: undefined,
     });
-    const { members } = nodes.node(must(nodes.running[0], "a node runs")).configuration;
+    const { members } = nodes.replica(must(nodes.running[0], "a node runs")).configuration;
     this.host.form({ clusterId: "c", members });
     for (const each of nodes.ids) this.#watch(nodes.host(each).machine);
     this.#watch(this.host.machine);
@@ -55,7 +55,7 @@ export class SimulatedStandby {
   }
 
   get isRunning(): boolean {
-    return this.host.node !== null;
+    return this.host.replica !== null;
   }
 
   start(): void {
@@ -67,12 +67,12 @@ export class SimulatedStandby {
       features: this.host.features,
       pace: () => this.pace,
       addresses: () => this.source.addresses,
-      node: () => this.host.node && { node: this.host.node, log: files.log },
+      running: () => this.host.replica && { replica: this.host.replica, log: files.log },
       differs: (detail) => this.#ended(new Error(detail)),
       log: { info: (text) => this.told.push(text), warn: (text) => this.told.push(text) },
     });
     this.#standby = standby;
-    this.host.node = new Node({
+    this.host.replica = new Replica({
       self: id,
       incarnation: this.host.incarnation,
       features: this.host.features,
@@ -88,15 +88,15 @@ export class SimulatedStandby {
       configurationChanged: (now) => files.members.update(now.committed),
       warn: (text) => this.told.push(text),
     });
-    this.host.node.start();
+    this.host.replica.start();
     standby.start();
   }
 
   /** Power loss. */
   crash(): void {
     this.#standby?.close();
-    this.host.node?.stop();
-    this.host.node = null;
+    this.host.replica?.stop();
+    this.host.replica = null;
     this.host.disk.crash(() => this.#nodes.fraction());
   }
 
@@ -106,7 +106,7 @@ export class SimulatedStandby {
       this.assertAlive();
       const { leader } = this.#nodes;
       if (leader === null) return false;
-      const { lastLogIndex, commitIndex } = this.#nodes.node(leader).info;
+      const { lastLogIndex, commitIndex } = this.#nodes.replica(leader).info;
       return lastLogIndex === commitIndex && this.appliedIndex === lastLogIndex;
     }, limitMs);
     this.assertEqual();

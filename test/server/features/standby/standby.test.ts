@@ -89,7 +89,7 @@ test("the log of a source keeps what a connected standby lacks, within its limit
   // The standby hangs: it does not ask for the next message.
   far.source.line = "silent";
   writeKeys(nodes, 200);
-  const { firstLogIndex } = nodes.node(followed).info;
+  const { firstLogIndex } = nodes.replica(followed).info;
   assert.ok(firstLogIndex <= from + 1, `the log begins at ${firstLogIndex}`);
   writeKeys(nodes, 3_000);
   assert.ok(nodes.host(followed).log.bytes < 3 * (64 << 10), `${nodes.host(followed).log.bytes}`);

@@ -32,7 +32,7 @@ function empty(nodes: SimulatedNodes, ...ids: NodeId[]): void {
 
 function remove(nodes: SimulatedNodes, id: NodeId, key: string): Call {
   const call: Call = { answer: null };
-  nodes.node(id).write(encodeCommand({ op: "delete", key }), (answer) => {
+  nodes.replica(id).write(encodeCommand({ op: "delete", key }), (answer) => {
     call.answer = answer;
   });
   return call;
@@ -69,15 +69,15 @@ test("little room on any voter's disk refuses puts on every node; deletes and re
     const low = poor === "leader" ? leader : other(nodes, leader);
     fill(nodes, low, 500);
     nodes.time.run(reportMs);
-    assert.is(nodes.node(low).info.disk.room, "low");
+    assert.is(nodes.replica(low).info.disk.room, "low");
     for (const id of nodes.ids) {
       assert.equal(answered(nodes, nodes.put(id, "b", "2")), refused);
       assert.is(read(nodes, id, "a"), "1");
     }
     assert.ok(answered(nodes, remove(nodes, other(nodes, leader, low), "a"))?.ok);
-    const { commitIndex } = nodes.node(leader).info;
+    const { commitIndex } = nodes.replica(leader).info;
     assert.equal(answered(nodes, nodes.put(leader, "b", "2")), refused);
-    assert.is(nodes.node(leader).info.lastLogIndex, commitIndex, "it never entered the log");
+    assert.is(nodes.replica(leader).info.lastLogIndex, commitIndex, "it never entered the log");
     empty(nodes, low);
     nodes.time.run(reportMs + defaultLimits.leaderlessHoldMs);
     assert.ok(answered(nodes, nodes.put(low, "b", "2"))?.ok);
@@ -103,11 +103,13 @@ test("a follower's full log acknowledges nothing, and is filled when there is ro
   // What the disk refuses is committed by the others, until its word is out.
   assert.ok(answered(nodes, nodes.put(leader, "b", "2".repeat(3_000)))?.ok);
   nodes.time.run(reportMs);
-  assert.is(nodes.node(full).info.disk.room, "full");
+  assert.is(nodes.replica(full).info.disk.room, "full");
   assert.equal(answered(nodes, nodes.put(healthy, "c", "3")), refused);
   assert.equal(answered(nodes, remove(nodes, healthy, "a")), refused);
   nodes.time.run(2_000);
-  assert.ok((nodes.node(leader).info.matchIndex(full) ?? 0) < nodes.node(leader).info.commitIndex);
+  assert.ok(
+    (nodes.replica(leader).info.matchIndex(full) ?? 0) < nodes.replica(leader).info.commitIndex,
+  );
   assert.is(read(nodes, leader, "b")?.length, 3_000);
   // Were its acknowledgement taken for granted, the write would be lost with the healthy one.
   nodes.crash(full);
@@ -115,7 +117,7 @@ test("a follower's full log acknowledges nothing, and is filled when there is ro
   empty(nodes, full);
   nodes.start(full);
   nodes.time.until(
-    () => nodes.node(leader).info.matchIndex(full) === nodes.node(leader).info.commitIndex,
+    () => nodes.replica(leader).info.matchIndex(full) === nodes.replica(leader).info.commitIndex,
     5_000,
   );
   assert.is(read(nodes, full, "b")?.length, 3_000);
@@ -143,7 +145,7 @@ test("a full database stops applying; what is applied can be read, and it goes o
   const { machine } = nodes.host(leader);
   machine.isFull = true;
   nodes.time.run(defaultLimits.flushMs + reportMs);
-  assert.is(nodes.node(leader).info.disk.room, "full");
+  assert.is(nodes.replica(leader).info.disk.room, "full");
   assert.is(read(nodes, leader, "a"), "1");
   for (const id of nodes.ids) assert.equal(answered(nodes, nodes.put(id, "b", "2")), refused);
   machine.isFull = false;
@@ -161,11 +163,11 @@ test("a checkpoint that found no room is owed, whoever makes the next one", () =
   machine.syncSome = () => "full";
   assert.ok(answered(nodes, nodes.put(leader, "a", "1".repeat(2_000)))?.ok);
   nodes.time.run(reportMs);
-  assert.is(nodes.node(leader).info.disk.room, "full");
+  assert.is(nodes.replica(leader).info.disk.room, "full");
   assert.equal(answered(nodes, nodes.put(leader, "b", "2")), refused);
   machine.syncSome = sync;
   nodes.time.run(reportMs);
-  assert.is(nodes.node(leader).info.disk.room, "ok");
+  assert.is(nodes.replica(leader).info.disk.room, "ok");
   assert.ok(answered(nodes, nodes.put(leader, "b", "2"))?.ok);
 });
 

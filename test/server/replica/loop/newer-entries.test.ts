@@ -75,12 +75,12 @@ test("a committed entry of a later version ends the node before it is applied, a
   const leader = nodes.awaitLeader();
   const before = nodes.put(leader, "k", "v");
   nodes.time.until(() => before.answer !== null, 1_000);
-  const at = nodes.node(leader).info.lastLogIndex + 1;
-  nodes.node(leader).write(newerCommand, () => {});
+  const at = nodes.replica(leader).info.lastLogIndex + 1;
+  nodes.replica(leader).write(newerCommand, () => {});
   const told = `entry ${at} needs a newer kv; this node's data is unharmed`;
   for (let start = 0; start < 2; start++) {
     nodes.time.until(() => nodes.running.length < 2, 10_000);
-    const ended = nodes.ids.filter((id) => nodes.host(id).node === null);
+    const ended = nodes.ids.filter((id) => nodes.host(id).replica === null);
     for (const id of ended) {
       assert.is((nodes.host(id).died as Error).message, told);
       assert.is(nodes.host(id).machine.applied.appliedIndex, at - 1);
@@ -113,7 +113,7 @@ test("a leader refuses a forwarded command that it does not understand", () => {
     if (message.type === "forwardRefused") refused.push(message);
     return 1;
   };
-  const last = nodes.node(leader).info.lastLogIndex;
+  const last = nodes.replica(leader).info.lastLogIndex;
   const place = { origin: follower, runId: 5, sequence: 9 };
   const commands = [frameCommand(place, newerCommand)];
   nodes.deliver(leader, follower, { type: "forward", commands });
@@ -121,13 +121,13 @@ test("a leader refuses a forwarded command that it does not understand", () => {
   assert.equal(refused, [
     { type: "forwardRefused", reason: "notLeader", runId: 5, sequences: [9] },
   ]);
-  assert.is(nodes.node(leader).info.lastLogIndex, last);
+  assert.is(nodes.replica(leader).info.lastLogIndex, last);
 });
 
 test("an entry of a kind that only a later version knows ends the follower before it is written", () => {
   const { nodes, leader, follower } = leaderAndFollower();
-  const current = term(nodes.node(leader).leadership.term);
-  const at = nodes.node(follower).info.lastLogIndex;
+  const current = term(nodes.replica(leader).leadership.term);
+  const at = nodes.replica(follower).info.lastLogIndex;
   const place = { previousIndex: at, previousTerm: current, commitIndex: at, term: current };
   const entry = { index: index(at + 1), term: current, kind: "noop", timeMs: 0 } as const;
   const entries = [{ ...entry, data: new Uint8Array(0) }];
@@ -141,7 +141,7 @@ test("an entry of a kind that only a later version knows ends the follower befor
   nodes.time.until(() => nodes.host(follower).died !== null, 1_000);
   assert.match((nodes.host(follower).died as Error).message, `entry ${at + 1} needs a newer kv`);
   nodes.start(follower);
-  assert.is(nodes.node(follower).info.lastLogIndex, at);
+  assert.is(nodes.replica(follower).info.lastLogIndex, at);
 });
 
 test.run();

@@ -13,13 +13,13 @@ test("log time does not go back with a leader whose log is empty and whose clock
   awaitEqual(nodes);
   const { appliedTimeMs } = nodes.host(down).machine.applied;
   assert.ok(appliedTimeMs >= 1_000_000);
-  const { firstLogIndex, lastLogIndex } = nodes.node(down).info;
+  const { firstLogIndex, lastLogIndex } = nodes.replica(down).info;
   assert.is(firstLogIndex, lastLogIndex + 1, "its log is empty");
   nodes.time.wallOffsetMs = 0;
   // Straight to the one with the empty log: the third would write an entry before it.
   const leader = nodes.awaitLeader();
   nodes.crash(other(nodes, leader, down));
-  nodes.node(leader).transferLeadership();
+  nodes.replica(leader).transferLeadership();
   nodes.time.until(() => nodes.leader === down, 5_000);
   writeKeys(nodes, 1, "after");
   assert.ok(nodes.host(down).machine.applied.appliedTimeMs >= appliedTimeMs);
@@ -35,7 +35,10 @@ test("who was sent a snapshot leads by the clock that made it, and lets nothing 
   for (const id of others) nodes.crash(id);
   nodes.time.run(10_000);
   for (const id of others) nodes.start(id);
-  nodes.time.until(() => others.some((id) => nodes.node(id).leadership.role === "leader"), 10_000);
+  nodes.time.until(
+    () => others.some((id) => nodes.replica(id).leadership.role === "leader"),
+    10_000,
+  );
   const written = nodes.time.nowMs;
   for (let i = 0; i < 250; i++) {
     const call = nodes.put(must(nodes.leader, "one leads"), "k", `${i} ${"x".repeat(40)}`);
@@ -43,11 +46,11 @@ test("who was sent a snapshot leads by the clock that made it, and lets nothing 
   }
   nodes.onMessage = () => 1;
   awaitEqual(nodes);
-  assert.ok(nodes.node(cutOff).info.firstLogIndex > 20, "it was sent a snapshot");
+  assert.ok(nodes.replica(cutOff).info.firstLogIndex > 20, "it was sent a snapshot");
   const { appliedTimeMs } = nodes.host(cutOff).machine.applied;
   const leader = nodes.awaitLeader();
   nodes.crash(other(nodes, leader, cutOff));
-  nodes.node(leader).transferLeadership();
+  nodes.replica(leader).transferLeadership();
   nodes.time.until(() => nodes.leader === cutOff, 5_000);
   writeKeys(nodes, 1, "after");
   const passed = nodes.host(cutOff).machine.applied.appliedTimeMs - appliedTimeMs;

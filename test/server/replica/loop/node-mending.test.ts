@@ -29,7 +29,7 @@ function assertReads(nodes: SimulatedNodes, id: NodeId, key: string): void {
 }
 
 const isMending = (nodes: SimulatedNodes, id: NodeId): boolean =>
-  nodes.node(id).info.repairs !== null;
+  nodes.replica(id).info.repairs !== null;
 
 /** Damages a byte at so many parts of the used bytes of the newest file of the log. */
 function damageLog(nodes: SimulatedNodes, id: NodeId, part: number): void {
@@ -187,18 +187,18 @@ test("a loss noticed on a full disk costs the vote at once, and is noted when th
   nodes.start(poor);
   nodes.time.run(2_000);
   assert.is(host.died, null);
-  assert.is(nodes.node(poor).info.disk.room, "full");
+  assert.is(nodes.replica(poor).info.disk.room, "full");
   assert.not(isMending(nodes, poor), "there is no room for the note");
   nodes.crash(leader);
   nodes.time.run(5_000);
-  assert.is(nodes.node(other).leadership.role === "leader", false, "there is no vote for it");
+  assert.is(nodes.replica(other).leadership.role === "leader", false, "there is no vote for it");
   disk.beforeOperation = () => {};
   disk.capacityBytes += noteBytes;
   nodes.time.until(() => isMending(nodes, poor), 2 * defaultLimits.diskCheckMs);
   disk.capacityBytes = Infinity;
   nodes.start(leader);
   nodes.time.until(() => !isMending(nodes, poor), 10_000);
-  assert.is(nodes.node(poor).info.disk.room, "ok");
+  assert.is(nodes.replica(poor).info.disk.room, "ok");
   assertReads(nodes, poor, "k39");
 });
 
@@ -210,10 +210,10 @@ test("a state that was made anew is taken for whole once it has caught up", () =
   nodes.crash(poor);
   nodes.host(poor).stateDamage = "a page is damaged";
   nodes.start(poor);
-  assert.ok(nodes.node(poor).info.repairs?.state);
-  assert.is(nodes.node(poor).info.repairs?.log, null);
+  assert.ok(nodes.replica(poor).info.repairs?.state);
+  assert.is(nodes.replica(poor).info.repairs?.log, null);
   nodes.time.until(() => !isMending(nodes, poor), 3_000);
-  assert.is(nodes.node(poor).appliedIndex, nodes.node(leader).info.commitIndex);
+  assert.is(nodes.replica(poor).appliedIndex, nodes.replica(leader).info.commitIndex);
 });
 
 test("a damaged state over a compacted log costs the vote until a snapshot has replaced both", () => {
@@ -223,17 +223,17 @@ test("a damaged state over a compacted log costs the vote until a snapshot has r
   const [poor, other] = others(nodes, leader);
   for (let i = 0; i < 200; i++) put(nodes, leader, `k${i % 20}`);
   nodes.time.run(1_000);
-  const { term } = nodes.node(poor).leadership;
+  const { term } = nodes.replica(poor).leadership;
   nodes.crash(poor);
   nodes.crash(leader);
   nodes.host(poor).stateDamage = "a page is damaged";
   nodes.start(poor);
-  assert.ok(nodes.node(poor).info.repairs?.log && nodes.node(poor).info.repairs?.state);
-  assert.ok(nodes.node(poor).leadership.term >= term, "what it knew of terms is left");
+  assert.ok(nodes.replica(poor).info.repairs?.log && nodes.replica(poor).info.repairs?.state);
+  assert.ok(nodes.replica(poor).leadership.term >= term, "what it knew of terms is left");
   // What it acknowledged is not here: it helps nobody to lead who may lack it as well.
   nodes.time.run(10_000);
   assert.is(nodes.leader, null);
-  assert.is(nodes.node(other).leadership.leaderId, null);
+  assert.is(nodes.replica(other).leadership.leaderId, null);
   nodes.start(leader);
   nodes.time.until(() => !isMending(nodes, poor), 20_000);
   assertReads(nodes, poor, "k19");

@@ -129,7 +129,7 @@ test("a write whose entry was replaced is proposed again and done once", () => {
   isolate(nodes, old);
   const call = nodes.put(old, "k", "again");
   nodes.time.until(() => {
-    const now = nodes.running.filter((id) => nodes.node(id).leadership.role === "leader");
+    const now = nodes.running.filter((id) => nodes.replica(id).leadership.role === "leader");
     return now.some((id) => id !== old);
   }, 4_500);
   heal(nodes);
@@ -184,7 +184,7 @@ function askedWhileLeaderHangs(nodes: SimulatedNodes, command: Command): WriteAn
   const old = nodes.awaitLeader();
   nodes.onMessage = (from, to) => (from === old || to === old ? "lost" : 1);
   let answer: WriteAnswer | null = null;
-  nodes.node(follower(nodes, old)).write(encodeCommand(command), (given) => {
+  nodes.replica(follower(nodes, old)).write(encodeCommand(command), (given) => {
     answer = given;
   });
   nodes.time.until(() => answer !== null, 6_000);
@@ -218,7 +218,7 @@ test("a forward to a node that does not lead is returned and finds the leader", 
   const nodes = new SimulatedNodes({ count: 3 });
   const old = nodes.awaitLeader();
   const id = follower(nodes, old);
-  assert.ok(nodes.node(old).transferLeadership() !== null);
+  assert.ok(nodes.replica(old).transferLeadership() !== null);
   const call = nodes.put(id, "k", "v");
   nodes.time.until(() => call.answer !== null, 3_000);
   assert.ok(call.answer?.ok);
@@ -227,7 +227,7 @@ test("a forward to a node that does not lead is returned and finds the leader", 
 test("handing over makes another node lead within an election timeout", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const old = nodes.awaitLeader();
-  const successor = nodes.node(old).transferLeadership();
+  const successor = nodes.replica(old).transferLeadership();
   nodes.time.until(() => nodes.leader === successor, 1_000);
 });
 
@@ -283,7 +283,7 @@ test("a late answer to a read of an earlier life answers no read of this one", (
         ? 0
         : 1;
   nodes.start(id);
-  nodes.time.until(() => nodes.node(id).leadership.leaderId === leader, 5_000);
+  nodes.time.until(() => nodes.replica(id).leadership.leaderId === leader, 5_000);
   const read = nodes.get(id, "k");
   const stale = answers[0];
   assert.ok(stale);
@@ -296,7 +296,7 @@ test("a late answer to a read of an earlier life answers no read of this one", (
 test("a term from nowhere is not taken up", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
-  const { term: before } = nodes.node(leader).leadership;
+  const { term: before } = nodes.replica(leader).leadership;
   const far = term(2 ** 40);
   nodes.deliver(leader, follower(nodes, leader), {
     type: "heartbeatResponse",
@@ -304,7 +304,7 @@ test("a term from nowhere is not taken up", () => {
     readRound: 0,
   });
   nodes.time.run(100);
-  assert.is(nodes.node(leader).leadership.term, before);
+  assert.is(nodes.replica(leader).leadership.term, before);
 });
 
 test("what the leader refuses is not sent again before the next tick", () => {
@@ -333,7 +333,7 @@ test("more writes than may wait are refused at once and surely not applied", () 
 test("a message that cannot be true is refused and told once, and the node goes on", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
-  const { term: current } = nodes.node(leader).leadership;
+  const { term: current } = nodes.replica(leader).leadership;
   const liar = follower(nodes, leader);
   for (let time = 0; time < 3; time++) {
     const matchIndex = index(2 ** 40);
@@ -357,9 +357,9 @@ test("what reaches a node late does not make its state look newer than it is", (
     const leader = nodes.awaitLeader();
     const late = isLeader ? leader : follower(nodes, leader);
     // Who asks for it has it kept small from then on.
-    for (const id of nodes.ids) void nodes.node(id).info.ageMs;
+    for (const id of nodes.ids) void nodes.replica(id).info.ageMs;
     nodes.time.run(500);
-    assert.ok((nodes.node(late).info.ageMs ?? Infinity) < 500);
+    assert.ok((nodes.replica(late).info.ageMs ?? Infinity) < 500);
     const held: { from: NodeId; message: PeerMessage }[] = [];
     const heldSinceMs = nodes.time.nowMs;
     nodes.onMessage = (from, to, message) => {
@@ -371,7 +371,7 @@ test("what reaches a node late does not make its state look newer than it is", (
     assert.ok(held.length > 0);
     for (const { from, message } of held) nodes.deliver(late, from, message);
     nodes.time.run(1);
-    const ageMs = nodes.node(late).info.ageMs ?? 0;
+    const ageMs = nodes.replica(late).info.ageMs ?? 0;
     assert.ok(ageMs >= nodes.time.nowMs - heldSinceMs - 5, `${ageMs} ms`);
   }
 });

@@ -31,11 +31,11 @@ function pausedCluster(count: number, role: "leader" | "follower") {
     assert.is(syncs.length, 1, "one sync is pending at a time");
     for (const sync of syncs.splice(0)) sync();
   };
-  return { nodes, leader, id, node: nodes.node(id), put, endSync };
+  return { nodes, leader, id, replica: nodes.replica(id), put, endSync };
 }
 
 test("a write is answered after its sync, and writes that arrive meanwhile share the next one", () => {
-  const { nodes, id, node, put, endSync } = pausedCluster(1, "leader");
+  const { nodes, id, replica, put, endSync } = pausedCluster(1, "leader");
   const later = ["a", "b", "c"].map((key) => nodes.put(id, key, "v"));
   nodes.time.run(500);
   assert.is(put.answer, null);
@@ -43,14 +43,15 @@ test("a write is answered after its sync, and writes that arrive meanwhile share
   endSync();
   assert.ok(put.answer?.ok);
   nodes.time.until(() => {
-    if (node.pausedAs !== null) entriesInSync = node.info.lastLogIndex - node.info.stableLogIndex;
+    if (replica.pausedAs !== null)
+      entriesInSync = replica.info.lastLogIndex - replica.info.stableLogIndex;
     return later.every(({ answer }) => answer?.ok);
   }, 100);
   assert.is(entriesInSync, 3);
 });
 
 test("a follower says nothing during its sync, and starts no election after a long one", () => {
-  const { nodes, id, node, leader, endSync } = pausedCluster(3, "follower");
+  const { nodes, id, replica, leader, endSync } = pausedCluster(3, "follower");
   const said: string[] = [];
   nodes.onMessage = (from, _, { type }) => {
     if (from === id) said.push(type);
@@ -62,7 +63,7 @@ test("a follower says nothing during its sync, and starts no election after a lo
   nodes.time.run(100);
   assert.is(said[0], "appendAccepted");
   assert.not(said.includes("preVote"));
-  assert.is(node.leadership.leaderId, leader);
+  assert.is(replica.leadership.leaderId, leader);
 });
 
 test("requests time out while the disk hangs, and each says whether it may be applied", () => {
@@ -75,33 +76,33 @@ test("requests time out while the disk hangs, and each says whether it may be ap
 });
 
 test("a connection that breaks during the sync counts after the messages that came before", () => {
-  const { nodes, node, leader, endSync } = pausedCluster(3, "follower");
+  const { nodes, replica, leader, endSync } = pausedCluster(3, "follower");
   nodes.time.run(3 * defaultLimits.heartbeatMs);
   nodes.crash(leader);
   nodes.time.run(5);
-  node.unreachable(leader);
-  assert.is(node.pausedAs?.leaderId, leader);
+  replica.unreachable(leader);
+  assert.is(replica.pausedAs?.leaderId, leader);
   endSync();
   nodes.time.run(5);
-  assert.is(node.leadership.leaderId, null);
+  assert.is(replica.leadership.leaderId, null);
 });
 
 test("a transfer of the leadership that is requested during the sync begins after it", () => {
-  const { nodes, node, put, endSync } = pausedCluster(3, "leader");
-  const successor = must(node.transferLeadership(), "a follower is connected");
+  const { nodes, replica, put, endSync } = pausedCluster(3, "leader");
+  const successor = must(replica.transferLeadership(), "a follower is connected");
   endSync();
   nodes.time.until(() => nodes.leader === successor, 100);
   assert.ok(put.answer?.ok);
 });
 
 test("a node that stops during the sync answers `unknown`, and does nothing when the sync ends", () => {
-  const { nodes, node, put, endSync } = pausedCluster(1, "leader");
-  const { appliedIndex } = node;
-  node.stop();
+  const { nodes, replica, put, endSync } = pausedCluster(1, "leader");
+  const { appliedIndex } = replica;
+  replica.stop();
   assert.is(put.answer?.ok === false && put.answer.outcome, "unknown");
   endSync();
   nodes.time.run(100);
-  assert.is(node.appliedIndex, appliedIndex);
+  assert.is(replica.appliedIndex, appliedIndex);
 });
 
 test("a runtime without threads may end the sync before its call returns", () => {

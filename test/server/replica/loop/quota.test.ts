@@ -57,20 +57,20 @@ function cluster() {
   });
   nodes.quotaBytes = quotaBytes;
   const leader = nodes.awaitLeader();
-  nodes.time.until(() => isActive(nodes.node(leader).configuration, "lasting-requests"), 5_000);
+  nodes.time.until(() => isActive(nodes.replica(leader).configuration, "lasting-requests"), 5_000);
   const other = nodes.ids.find((id) => id !== leader);
   /** All commands are in flight together. */
   const writeAll = (commands: readonly Command[], id: NodeId = leader): WriteAnswer[] => {
     const answers = new Map<number, WriteAnswer>();
     for (const [at, command] of commands.entries()) {
-      nodes.node(id).write(encodeCommand(command), (answer) => answers.set(at, answer));
+      nodes.replica(id).write(encodeCommand(command), (answer) => answers.set(at, answer));
     }
     nodes.time.until(() => answers.size === commands.length, 1_000);
     return commands.map((_, at) => must(answers.get(at), "it has come"));
   };
   const write = (command: Command, id?: NodeId): WriteAnswer =>
     must(writeAll([command], id)[0], "it has an answer");
-  const size = (): number => nodes.node(leader).info.dataBytes;
+  const size = (): number => nodes.replica(leader).info.dataBytes;
   /** Sends rounds of writes until all of one round are rejected. Returns the growth of the data. */
   const flood = (round: () => Command[]): number => {
     const before = size();
@@ -145,9 +145,9 @@ test("writes are rejected as soon as the data is above the quota, through every 
   assert.ok(count >= 75 && count <= 100, `${count} values`);
   assert.equal(put("more", 1), overQuota);
   assert.equal(put("more", 1, follower), overQuota);
-  const { dataBytes } = nodes.node(leader).info;
+  const { dataBytes } = nodes.replica(leader).info;
   assert.ok(dataBytes > quotaBytes && dataBytes < quotaBytes + 30_000, `${dataBytes} bytes`);
-  const failure = writeFailure(overQuota, nodes.node(follower));
+  const failure = writeFailure(overQuota, nodes.replica(follower));
   assert.is(failure.code, "no_space");
   assert.match(failure.detail, /quota of 1000000 bytes.*delete keys.*--max-bytes/);
 });
@@ -182,7 +182,7 @@ test("without a quota, the size includes new keys before their flush", () => {
   const { nodes, leader, put, write } = cluster();
   nodes.quotaBytes = null;
   nodes.time.run(100);
-  const { info } = nodes.node(leader);
+  const { info } = nodes.replica(leader);
   const before = info.dataBytes;
   put("a", 5_000);
   put("a", 7_000);
@@ -283,7 +283,10 @@ test("when renewals have used their part of the reserve, jobs are still worked o
   });
   assert.ok(writeAll(ends).every(succeeded));
   const key = dueKey("mail", jobToken(2, "job-1"));
-  assert.equal(nodes.node(leader).machine.lookup({ type: "get", key }), { type: "get", row: null });
+  assert.equal(nodes.replica(leader).machine.lookup({ type: "get", key }), {
+    type: "get",
+    row: null,
+  });
 });
 
 test("a backlog whose idempotency keys are larger than the reserve is worked off without a rejection", () => {
@@ -341,7 +344,7 @@ test("the rejection says how much is idempotency keys, and when that space is fr
   while (size() <= quotaBytes) writeAll(times(100, count));
   assert.ok(write(deleteOf("n")).ok);
   assert.equal(put("k", 1), overQuota);
-  const { detail } = writeFailure(overQuota, nodes.node(follower));
+  const { detail } = writeFailure(overQuota, nodes.replica(follower));
   const said =
     /keys and values take about ([\d.]+) (K?B), and \d+ idempotency keys take about .*, which is free again in 48 h/.exec(
       detail,

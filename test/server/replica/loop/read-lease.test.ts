@@ -15,7 +15,7 @@ function scene({ count = 3, features = [...knownFeatures], limits = {} } = {}) {
   const leader = nodes.awaitLeader();
   nodes.time.run(electionTimeoutMs);
   const followers = nodes.ids.filter((id) => id !== leader);
-  const holds = (id = leader): boolean => nodes.node(id).mayReadByLease();
+  const holds = (id = leader): boolean => nodes.replica(id).mayReadByLease();
   return { nodes, leader, followers, holds };
 }
 
@@ -37,7 +37,7 @@ function requestsIn(nodes: SimulatedNodes, ms: number): number {
 }
 
 const successorAmong = (nodes: SimulatedNodes, ids: readonly NodeId[]) =>
-  ids.find((id) => nodes.node(id).leadership.role === "leader");
+  ids.find((id) => nodes.replica(id).leadership.role === "leader");
 
 test("the lease is renewed without a gap while reads ask for it, and only then", () => {
   const { nodes, leader, holds } = scene();
@@ -48,7 +48,7 @@ test("the lease is renewed without a gap while reads ask for it, and only then",
     assert.ok(holds());
     nodes.time.run(7);
   }
-  assert.is(nodes.node(leader).measures.leaseReads, 100);
+  assert.is(nodes.replica(leader).measures.leaseReads, 100);
   nodes.time.run(10_000);
   assert.is(requestsIn(nodes, 2_000), 0);
 });
@@ -91,12 +91,12 @@ test("either clock ends the lease, without a tick", () => {
 
 test("a change of the members ends the lease until the new members grant one", () => {
   const { nodes, leader, followers, holds } = leasedScene({ count: 5 });
-  const node = nodes.node(leader);
+  const replica = nodes.replica(leader);
   nodes.onMessage = (_, __, { type }) => (type === "leaseGrant" ? "lost" : 1);
-  const { revision } = node.configuration;
+  const { revision } = replica.configuration;
   const change = { kind: "remove", id: followers[0] as NodeId } as const;
-  node.changeCluster({ kind: "change", change, revision }, () => {});
-  nodes.time.until(() => node.configurations.committed.revision > revision, readLeaseMs / 2);
+  replica.changeCluster({ kind: "change", change, revision }, () => {});
+  nodes.time.until(() => replica.configurations.committed.revision > revision, readLeaseMs / 2);
   assert.not(holds());
   nodes.onMessage = () => 1;
   nodes.time.until(() => holds(), readLeaseMs);
@@ -104,7 +104,7 @@ test("a change of the members ends the lease until the new members grant one", (
 
 test("a transfer does not wait for promises, and the successor gets a lease", () => {
   const { nodes, leader, holds } = leasedScene();
-  const successor = nodes.node(leader).transferLeadership() as NodeId;
+  const successor = nodes.replica(leader).transferLeadership() as NodeId;
   assert.not(holds());
   nodes.time.until(() => nodes.leader === successor, tickMs);
   nodes.time.until(() => holds(successor), readLeaseMs);
@@ -113,7 +113,7 @@ test("a transfer does not wait for promises, and the successor gets a lease", ()
 test("after an aborted transfer the leader has no lease, because its message may still arrive", () => {
   const { nodes, leader, holds } = leasedScene();
   nodes.onMessage = (_, __, { type }) => (type === "timeoutNow" ? "lost" : 1);
-  nodes.node(leader).transferLeadership();
+  nodes.replica(leader).transferLeadership();
   nodes.time.run(2 * electionTimeoutMs);
   assert.is(nodes.leader, leader);
   assert.not(holds());
@@ -126,7 +126,7 @@ test("an election waits for the promises, and ends soon after them", () => {
   const promiseMs = 1.25 * limits.readLeaseMs;
   nodes.time.run(2);
   nodes.crash(leader);
-  for (const id of followers) nodes.node(id).unreachable(leader);
+  for (const id of followers) nodes.replica(id).unreachable(leader);
   nodes.time.run(promiseMs - tickMs);
   assert.is(successorAmong(nodes, followers), undefined);
   nodes.time.until(() => successorAmong(nodes, followers) !== undefined, 4 * tickMs);
@@ -144,7 +144,7 @@ test("a voter that crashes after its grant, in its first term, keeps the promise
   nodes.time.run(3 * electionTimeoutMs);
   const leader = nodes.leader as NodeId;
   const other = leader === first ? second : first;
-  assert.not(nodes.node(leader).mayReadByLease());
+  assert.not(nodes.replica(leader).mayReadByLease());
   nodes.time.until(() => missed.has("leaseRequest"), electionTimeoutMs);
 
   // The late node learns the term and gets the request in one turn. It crashes as soon as it has answered.
@@ -158,14 +158,14 @@ test("a voter that crashes after its grant, in its first term, keeps the promise
   }
   nodes.time.run(1);
   if (!nodes.running.includes(late)) nodes.start(late);
-  nodes.node(other).unreachable(leader);
+  nodes.replica(other).unreachable(leader);
   nodes.time.until(() => successorAmong(nodes, [other]) === other, 3 * electionTimeoutMs);
-  assert.not(nodes.node(leader).mayReadByLease());
+  assert.not(nodes.replica(leader).mayReadByLease());
 });
 
 test("a node that stops answers no read by its lease", () => {
   const { nodes, leader, holds } = leasedScene();
-  nodes.node(leader).rejectNewRequests();
+  nodes.replica(leader).rejectNewRequests();
   assert.not(holds());
 });
 

@@ -32,7 +32,7 @@ function cluster(limits: Partial<Limits> = {}): {
 }
 
 const differing = (nodes: SimulatedNodes, ids: readonly NodeId[]): (readonly NodeId[])[] =>
-  ids.map((id) => nodes.node(id).info.differing);
+  ids.map((id) => nodes.replica(id).info.differing);
 
 test("a follower that differs is named on every node and ends, to be made anew", () => {
   const { nodes, leader, followers } = cluster();
@@ -41,14 +41,14 @@ test("a follower that differs is named on every node and ends, to be made anew",
   put(nodes, leader, "b");
   nodes.time.until(() => nodes.host(wrong).died !== null, 3_000);
   assert.instance(nodes.host(wrong).died, ReplicaDiffers);
-  nodes.time.until(() => nodes.node(right).info.differing.length > 0, 100);
+  nodes.time.until(() => nodes.replica(right).info.differing.length > 0, 100);
   assert.equal(differing(nodes, [leader, right]), [[wrong], [wrong]]);
   const text = `the state of node ${wrong} at entry`;
   assert.is(nodes.warnings.filter((warning) => warning.startsWith(text)).length, 3, "each log");
 
   nodes.host(wrong).stateDamage = "it differs";
   nodes.start(wrong);
-  nodes.time.until(() => nodes.node(leader).info.differing.length === 0, 10_000);
+  nodes.time.until(() => nodes.replica(leader).info.differing.length === 0, 10_000);
   assert.equal([...nodes.host(wrong).machine.rows], [...nodes.host(right).machine.rows]);
 });
 
@@ -61,7 +61,7 @@ test("a member that comes back with another state is found without new entries",
   nodes.start(wrong);
   nodes.time.until(() => nodes.host(wrong).died !== null, 10_000);
   assert.instance(nodes.host(wrong).died, ReplicaDiffers);
-  assert.equal(nodes.node(leader).info.differing, [wrong]);
+  assert.equal(nodes.replica(leader).info.differing, [wrong]);
 });
 
 test("a leader that differs ends, and the others go on without it", () => {
@@ -82,7 +82,7 @@ test("two voters that differ reject requests until the third decides", () => {
   tamper(nodes, wrong);
   put(nodes, leader, "b");
   nodes.time.until(
-    () => nodes.node(leader).info.isDoubted && nodes.node(wrong).info.isDoubted,
+    () => nodes.replica(leader).info.isDoubted && nodes.replica(wrong).info.isDoubted,
     5_000,
   );
   const write = nodes.put(leader, "c", "v");
@@ -93,7 +93,7 @@ test("two voters that differ reject requests until the third decides", () => {
 
   nodes.start(away);
   nodes.time.until(() => nodes.host(wrong).died !== null, 10_000);
-  nodes.time.until(() => !nodes.node(leader).info.isDoubted, 1_000);
+  nodes.time.until(() => !nodes.replica(leader).info.isDoubted, 1_000);
   put(nodes, leader, "d");
 });
 
@@ -128,21 +128,21 @@ function undecided(isRecent = false): {
 function awaitRightState(nodes: SimulatedNodes, right: NodeId, behind: NodeId): void {
   nodes.time.until(() => nodes.host(behind).machine.rows.has("c"), 60_000);
   assert.is(nodes.host(behind).machine.stateMark, 0);
-  nodes.time.until(() => !nodes.node(right).info.isDoubted, 10_000);
+  nodes.time.until(() => !nodes.replica(right).info.isDoubted, 10_000);
   put(nodes, right, "d");
 }
 
 test("a voter that needs a snapshot does not decide, because it would be a copy of the leader", () => {
   const { nodes, wrong, right, behind } = undecided();
   assert.is(nodes.host(right).died, null);
-  assert.ok(nodes.node(right).info.isDoubted && nodes.node(wrong).info.isDoubted);
+  assert.ok(nodes.replica(right).info.isDoubted && nodes.replica(wrong).info.isDoubted);
   assert.not(nodes.host(behind).machine.rows.has("c"));
 });
 
 test("a leader that goes wrong just before it makes a snapshot does not send it", () => {
   const { nodes, wrong, right, behind } = undecided(true);
   assert.is(nodes.host(right).died, null);
-  assert.ok(nodes.node(right).info.isDoubted && nodes.node(wrong).info.isDoubted);
+  assert.ok(nodes.replica(right).info.isDoubted && nodes.replica(wrong).info.isDoubted);
   assert.not(nodes.host(behind).machine.rows.has("c"));
 });
 
@@ -162,9 +162,9 @@ test("a leader sends a snapshot although nobody is left to compare it with", () 
 
 test("a person decides by removing the node that is wrong", () => {
   const { nodes, wrong, right, behind } = undecided();
-  const { revision } = nodes.node(right).configurations.committed;
+  const { revision } = nodes.replica(right).configurations.committed;
   const change = { kind: "remove", id: wrong } as const;
-  nodes.node(right).changeCluster({ kind: "change", change, revision }, () => {});
+  nodes.replica(right).changeCluster({ kind: "change", change, revision }, () => {});
   awaitRightState(nodes, right, behind);
 });
 
@@ -178,9 +178,9 @@ test("a person decides by deleting the directory of the node that is wrong", () 
 test("a learner that differs casts no doubt on the leader", () => {
   const { nodes, leader, followers } = cluster();
   const learner = nodeId(4);
-  const { revision } = nodes.node(leader).configurations.committed;
+  const { revision } = nodes.replica(leader).configurations.committed;
   const change = { kind: "add", id: learner, raft: "raft-4:1", http: "http-4:1" } as const;
-  nodes.node(leader).changeCluster({ kind: "change", change, revision }, () => {});
+  nodes.replica(leader).changeCluster({ kind: "change", change, revision }, () => {});
   nodes.add(learner);
   nodes.time.until(() => nodes.host(learner).machine.rows.has("a"), 10_000);
   // The other voters do not know the comparison.
@@ -189,7 +189,7 @@ test("a learner that differs casts no doubt on the leader", () => {
   tamper(nodes, learner);
   put(nodes, leader, "b");
   nodes.time.run(5_000);
-  assert.not(nodes.node(leader).info.isDoubted);
+  assert.not(nodes.replica(leader).info.isDoubted);
   put(nodes, leader, "c");
 });
 
@@ -199,11 +199,11 @@ test("the doubt ends under a leader that never had it", () => {
   nodes.onMessage = (_from, to, { type }) => (type === "ask" && to === unaware ? "lost" : 1);
   tamper(nodes, wrong);
   put(nodes, wrong, "b");
-  nodes.time.until(() => nodes.node(right).info.isDoubted, 5_000);
+  nodes.time.until(() => nodes.replica(right).info.isDoubted, 5_000);
   nodes.crash(wrong);
   nodes.onMessage = (from, _to, { type }) => (type === "preVote" && from === right ? "lost" : 1);
   nodes.time.until(() => nodes.leader === unaware, 10_000);
-  nodes.time.until(() => !nodes.node(right).info.isDoubted, 10_000);
+  nodes.time.until(() => !nodes.replica(right).info.isDoubted, 10_000);
   put(nodes, right, "c");
 });
 

@@ -64,19 +64,19 @@ test("a follower with nothing to do is woken by its leader's heartbeats, and by 
 
 test("all nodes of a machine stand still for seconds in a rest, and the leader stays", () => {
   const { nodes, leader } = resting(4);
-  const { term } = nodes.node(leader).leadership;
+  const { term } = nodes.replica(leader).leadership;
   const call = nodes.put(leader, "k", "w");
   // What has come is dealt with before the timers that are late.
   nodes.time.nowMs += 3_000;
   nodes.time.until(() => call.answer !== null, 10_000);
   nodes.time.run(3_000);
-  assert.is(nodes.node(leader).leadership.term, term);
+  assert.is(nodes.replica(leader).leadership.term, term);
 });
 
 test("who is silent for less than an election timeout goes on leading, behind a rest too", () => {
   for (const seed of sharedNumbers(20, 1)) {
     const { nodes, leader } = resting(seed);
-    const { term } = nodes.node(leader).leadership;
+    const { term } = nodes.replica(leader).leadership;
     nodes.time.run(13 * seed);
     write(nodes, leader);
     nodes.time.run(30);
@@ -84,7 +84,7 @@ test("who is silent for less than an election timeout goes on leading, behind a 
     nodes.time.run(0.9 * defaultLimits.electionTimeoutMs);
     nodes.onMessage = () => 1;
     nodes.time.run(2_000);
-    assert.is(nodes.node(leader).leadership.term, term, `seed ${seed}`);
+    assert.is(nodes.replica(leader).leadership.term, term, `seed ${seed}`);
   }
 });
 
@@ -102,7 +102,7 @@ test("a follower at rest knows all the time how its state stands, as far as some
     nodes.time.at(nodes.time.nowMs + 1 + late, () => nodes.deliver(to, from, message));
     return "lost";
   };
-  const age = (): number => must(nodes.node(follower).info.ageMs, "it has heard of its leader");
+  const age = (): number => must(nodes.replica(follower).info.ageMs, "it has heard of its leader");
   age();
   nodes.time.run(3_000);
   for (let at = 0; at < 300; at++) {
@@ -128,7 +128,7 @@ for (const whose of ["leader", "follower"]) {
       nodes.put(leader, "k", "w");
       const endMs = nodes.time.nowMs + 6_000;
       nodes.time.until(() => {
-        for (const id of nodes.ids) assert.is(nodes.node(id).leadership.leaderId, leader);
+        for (const id of nodes.ids) assert.is(nodes.replica(id).leadership.leaderId, leader);
         return nodes.time.nowMs > endMs;
       }, 30_000);
     }

@@ -19,11 +19,11 @@ function afterPut(life: { readonly ttlMs?: number }) {
   };
   cluster.start();
   while (!cluster.isReady) run(100);
-  const { node } = must(cluster.leader.life, "the leader runs");
+  const { replica } = must(cluster.leader.life, "the leader runs");
   const put = { op: "put", key: "k", value: new Uint8Array(1), contentType: null } as const;
-  node.write(encodeCommand({ ...put, ...life }), ({ ok }) => assert.ok(ok));
+  replica.write(encodeCommand({ ...put, ...life }), ({ ok }) => assert.ok(ok));
   run(10_000);
-  return { cluster, node, run };
+  return { cluster, replica, run };
 }
 
 test("a cluster rests although a key will expire", () => {
@@ -37,10 +37,10 @@ test("a cluster rests although a key will expire", () => {
 
 test("the further away the next deadline is, the fewer time stamps the log gets", () => {
   const stampsInMinute = (ttlMs: number): number => {
-    const { node, run } = afterPut({ ttlMs });
-    const before = node.appliedIndex;
+    const { replica, run } = afterPut({ ttlMs });
+    const before = replica.appliedIndex;
     run(60_000);
-    return node.appliedIndex - before;
+    return replica.appliedIndex - before;
   };
   const [soon, hour, day] = [90_000, 3_600_000, dayMs].map(stampsInMinute);
   assert.ok(Number(soon) > 50, `${soon} stamps`);
@@ -48,7 +48,7 @@ test("the further away the next deadline is, the fewer time stamps the log gets"
 });
 
 test("a node that has restarted knows the time of the log within two seconds", () => {
-  const { cluster, node, run } = afterPut({ ttlMs: dayMs });
+  const { cluster, replica, run } = afterPut({ ttlMs: dayMs });
   const follower = must(
     cluster.processes.find((each) => each !== cluster.leader),
     "there are three",
@@ -58,7 +58,7 @@ test("a node that has restarted knows the time of the log within two seconds", (
   run(50);
   follower.start();
   run(1_000);
-  const behindMs = node.logTime.ms - must(follower.life, "it runs").node.logTime.ms;
+  const behindMs = replica.logTime.ms - must(follower.life, "it runs").replica.logTime.ms;
   assert.ok(behindMs >= 0 && behindMs < 2_000, `${behindMs} ms behind`);
 });
 

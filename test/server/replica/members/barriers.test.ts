@@ -11,8 +11,8 @@ import { SimulatedNodes } from "../../simulated-nodes.ts";
 /** Asks `id` for a barrier at its newest entry. */
 function ask(nodes: SimulatedNodes, id: NodeId) {
   const call: { missing: readonly NodeId[] | null } = { missing: null };
-  const revision = nodes.node(id).appliedIndex;
-  nodes.node(id).barrier(revision, (missing) => (call.missing = missing));
+  const revision = nodes.replica(id).appliedIndex;
+  nodes.replica(id).barrier(revision, (missing) => (call.missing = missing));
   return { call, revision };
 }
 
@@ -39,10 +39,10 @@ test("all members have applied the entry when the barrier is over, also one that
   const { call, revision } = ask(nodes, asked);
   // The question itself must arrive.
   nodes.onMessage = () => 1;
-  assert.ok(nodes.node(other).appliedIndex < revision);
+  assert.ok(nodes.replica(other).appliedIndex < revision);
   nodes.time.until(() => call.missing !== null, barrierMs + 100);
   const late = call.missing?.includes(other) ?? false;
-  assert.ok(late || nodes.node(other).appliedIndex >= revision);
+  assert.ok(late || nodes.replica(other).appliedIndex >= revision);
   const again = ask(nodes, asked);
   nodes.time.until(() => again.call.missing !== null, 1_000);
   assert.equal(again.call.missing, []);
@@ -92,9 +92,11 @@ test("a member with an unanswered change of the members from before holds the ba
   nodes.time.run(1_000);
   nodes.onMessage = (from, _, message) => (from === other && message.type === "ask" ? "lost" : 1);
   let isAnswered = false;
-  const { revision } = nodes.node(other).configurations.committed;
+  const { revision } = nodes.replica(other).configurations.committed;
   const change = { kind: "remove", id: asked } as const;
-  nodes.node(other).changeCluster({ kind: "change", change, revision }, () => (isAnswered = true));
+  nodes
+    .replica(other)
+    .changeCluster({ kind: "change", change, revision }, () => (isAnswered = true));
   nodes.time.run(100);
   const { call } = ask(nodes, asked);
   nodes.time.run(1_000);

@@ -94,7 +94,7 @@ function upgrade(nodes: SimulatedNodes, id: NodeId, features: readonly string[])
 }
 
 const inForce = (nodes: SimulatedNodes): (readonly string[] | undefined)[] =>
-  nodes.running.map((id) => nodes.node(id).configurations.committed.features);
+  nodes.running.map((id) => nodes.replica(id).configurations.committed.features);
 
 const isInForceEverywhere = (nodes: SimulatedNodes, feature: string): boolean =>
   inForce(nodes).every((features) => features?.includes(feature) === true);
@@ -119,7 +119,7 @@ test("the log of a new cluster begins with the features of its members", () => {
   assert.is(first?.kind, "configuration");
   nodes.time.until(() => isInForceEverywhere(nodes, "a"), 2_000);
   assert.equal(
-    nodes.ids.map((id) => nodes.node(id).configuration.revision),
+    nodes.ids.map((id) => nodes.replica(id).configuration.revision),
     [1, 1, 1],
   );
 });
@@ -164,7 +164,7 @@ test("the state is marked for versions without features before the log needs one
 test("a version that does not know a feature in force ends, before it applies anything", () => {
   const nodes = clusterKnowing(["a"], ["a"], ["a"]);
   nodes.time.until(() => isInForceEverywhere(nodes, "a"), 2_000);
-  const { revision } = nodes.node(nodeId(1)).configuration;
+  const { revision } = nodes.replica(nodeId(1)).configuration;
   const told = `entry ${revision} needs a newer kv; this node's data is unharmed`;
   for (let start = 0; start < 2; start++) {
     assert.throws(
@@ -183,14 +183,14 @@ test("a new directory of an older version is refused by name, and its place stay
   nodes.wipe(id);
   nodes.host(id).features = [];
   nodes.time.run(10_000);
-  const { roster, node } = nodes.host(nodeId(1));
+  const { roster, replica } = nodes.host(nodeId(1));
   const refusal = roster?.judge(nodes.host(id).identity);
   assert.is(refusal?.reason, "wrongVersion");
   assert.match(
     refusal?.detail ?? "",
     /^node 3 .* does not know a, .* the version that node 1 runs$/,
   );
-  assert.equal(node?.configuration.retired, []);
+  assert.equal(replica?.configuration.retired, []);
   nodes.host(id).features = ["a"];
   nodes.time.until(() => nodes.running.includes(id), 20_000);
 });

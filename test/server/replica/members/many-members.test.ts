@@ -14,14 +14,14 @@ const address = (id: number) => ({ id: nodeId(id), raft: `raft-${id}:1`, http: `
 const member = (id: number): Member => ({ ...address(id), role: "voter", incarnation: `${id}` });
 const members = (count: number): Member[] => Array.from({ length: count }, (_, i) => member(i + 1));
 
-const committed = (nodes: SimulatedNodes) => nodes.node(nodeId(1)).configurations.committed;
+const committed = (nodes: SimulatedNodes) => nodes.replica(nodeId(1)).configurations.committed;
 
 function add(nodes: SimulatedNodes, id: number): ClusterAnswer {
   const answers: ClusterAnswer[] = [];
   const change = { kind: "add", ...address(id) } as const;
   const { revision } = committed(nodes);
   nodes
-    .node(nodeId(1))
+    .replica(nodeId(1))
     .changeCluster({ kind: "change", change, revision }, (one) => answers.push(one));
   nodes.time.until(() => answers.length > 0, 10_000);
   nodes.time.run(250);

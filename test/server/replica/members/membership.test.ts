@@ -33,7 +33,7 @@ function get(nodes: SimulatedNodes, at: NodeId, key: string): string | undefined
 
 function ask(nodes: SimulatedNodes, at: NodeId, request: ClusterRequest): ClusterAnswer {
   let answer: ClusterAnswer | null = null;
-  nodes.node(at).changeCluster(request, (given) => {
+  nodes.replica(at).changeCluster(request, (given) => {
     answer = given;
   });
   nodes.time.until(() => answer !== null, 10_000);
@@ -47,7 +47,7 @@ function change(
   at: NodeId,
   what: (ClusterRequest & { kind: "change" })["change"],
 ): ClusterAnswer {
-  const { revision } = nodes.node(at).configurations.committed;
+  const { revision } = nodes.replica(at).configurations.committed;
   return ask(nodes, at, { kind: "change", change: what, revision });
 }
 
@@ -56,10 +56,10 @@ const address = (id: NodeId) => ({ id, raft: `raft-${id}:1`, http: `http-${id}:1
 /** Waits until all that run agree that `id` votes in its present life. */
 function awaitVoter(nodes: SimulatedNodes, id: NodeId): void {
   const isVoter = (at: NodeId): boolean => {
-    const member = memberOf(nodes.node(at).configurations.committed, id);
+    const member = memberOf(nodes.replica(at).configurations.committed, id);
     return member?.role === "voter" && member.incarnation === nodes.host(id).incarnation;
   };
-  nodes.time.until(() => nodes.host(id).node !== null && nodes.running.every(isVoter), healMs);
+  nodes.time.until(() => nodes.host(id).replica !== null && nodes.running.every(isVoter), healMs);
 }
 
 function awaitEqual(nodes: SimulatedNodes): void {
@@ -81,7 +81,7 @@ test("a wiped follower is retired, learns, and votes again", () => {
   nodes.wipe(wiped);
   awaitVoter(nodes, wiped);
   assert.is(get(nodes, wiped, "k"), "v");
-  const { retired, successors } = nodes.node(leader).configurations.committed;
+  const { retired, successors } = nodes.replica(leader).configurations.committed;
   assert.equal(retired, [String(wiped)]);
   assert.equal(successors, []);
   assert.ok(nodes.warnings.some((text) => text.includes(`node ${wiped} came back`)));
@@ -122,9 +122,9 @@ test("a wiped node waits as long as most of the others are not there", () => {
   nodes.crash(other);
   nodes.wipe(wiped);
   nodes.time.run(10_000);
-  assert.is(nodes.host(wiped).node, null);
+  assert.is(nodes.host(wiped).replica, null);
   assert.is(nodes.leader, null);
-  assert.equal(voters(nodes.node(leader).configurations.committed), nodes.ids);
+  assert.equal(voters(nodes.replica(leader).configurations.committed), nodes.ids);
   nodes.start(other);
   awaitVoter(nodes, wiped);
   assert.is(get(nodes, wiped, "k"), "v");
@@ -135,10 +135,10 @@ test("a directory whose id is in use is not taken in", () => {
   const leader = nodes.awaitLeader();
   const used = follower(nodes, leader);
   for (let i = 0; i < 20; i++) {
-    nodes.node(leader).joinRequested({ ...address(used), incarnation: "another" });
+    nodes.replica(leader).joinRequested({ ...address(used), incarnation: "another" });
     nodes.time.run(100);
   }
-  assert.is(memberOf(nodes.node(leader).configuration, used)?.incarnation, String(used));
+  assert.is(memberOf(nodes.replica(leader).configuration, used)?.incarnation, String(used));
 });
 
 test("the wrong directory, started for a moment while a node is away, retires nobody", () => {
@@ -148,14 +148,14 @@ test("the wrong directory, started for a moment while a node is away, retires no
   nodes.crash(away);
   for (let ms = 0; ms < 1_500; ms += 100) {
     for (const id of nodes.running) {
-      nodes.node(id).joinRequested({ ...address(away), incarnation: "by mistake" });
+      nodes.replica(id).joinRequested({ ...address(away), incarnation: "by mistake" });
     }
     nodes.time.run(100);
   }
   nodes.start(away);
   nodes.time.run(5_000);
-  assert.is(memberOf(nodes.node(leader).configuration, away)?.incarnation, String(away));
-  assert.equal(nodes.node(leader).configuration.retired, []);
+  assert.is(memberOf(nodes.replica(leader).configuration, away)?.incarnation, String(away));
+  assert.equal(nodes.replica(leader).configuration.retired, []);
 });
 
 test("a knock for the place of a directory that is retired retires nobody else", () => {
@@ -166,13 +166,13 @@ test("a knock for the place of a directory that is retired retires nobody else",
   isolate(nodes, behind);
   nodes.wipe(wiped);
   nodes.time.until(() => {
-    const member = memberOf(nodes.node(leader).configurations.committed, wiped);
+    const member = memberOf(nodes.replica(leader).configurations.committed, wiped);
     return member?.role === "voter" && member.incarnation === nodes.host(wiped).incarnation;
   }, healMs);
   const { incarnation } = nodes.host(wiped);
   // Between the two lives there was another one, which only the node that lags has met.
   const knock = (): void =>
-    nodes.node(behind).joinRequested({ ...address(wiped), incarnation: "between" });
+    nodes.replica(behind).joinRequested({ ...address(wiped), incarnation: "between" });
   for (let i = 0; i < 30; i++) nodes.time.at(nodes.time.nowMs + i * 100, knock);
   nodes.time.run(3_000);
   nodes.onMessage = () => 1;
@@ -181,7 +181,7 @@ test("a knock for the place of a directory that is retired retires nobody else",
   nodes.crash(wiped);
   nodes.time.run(5_000);
   assert.is(nodes.leader, behind);
-  assert.is(memberOf(nodes.node(behind).configuration, wiped)?.incarnation, incarnation);
+  assert.is(memberOf(nodes.replica(behind).configuration, wiped)?.incarnation, incarnation);
 });
 
 test("what is left of a heal is done by the next leader", () => {
@@ -191,7 +191,7 @@ test("what is left of a heal is done by the next leader", () => {
   const wiped = follower(nodes, leader);
   nodes.wipe(wiped);
   nodes.time.until(() => {
-    const { committed } = nodes.node(leader).configurations;
+    const { committed } = nodes.replica(leader).configurations;
     return memberOf(committed, wiped)?.incarnation !== String(wiped);
   }, healMs);
   nodes.crash(leader);
@@ -208,7 +208,7 @@ test("once a promotion is done, any one of three may be lost, whoever knew of it
   nodes.wipe(wiped);
   // The others have the change in their logs, and have not heard that it is committed.
   nodes.time.until(() => {
-    const member = memberOf(nodes.node(leader).configurations.committed, wiped);
+    const member = memberOf(nodes.replica(leader).configurations.committed, wiped);
     return member?.role === "voter" && member.incarnation !== String(wiped);
   }, healMs);
   nodes.crash(leader);
@@ -222,7 +222,7 @@ test("between the two halves of a promotion nobody is sent away", () => {
   const [wiped, other] = nodes.ids.filter((id) => id !== leader) as [NodeId, NodeId];
   nodes.wipe(wiped);
   const isHalf = (): boolean =>
-    memberOf(nodes.node(leader).configurations.committed, wiped)?.role === "promoted";
+    memberOf(nodes.replica(leader).configurations.committed, wiped)?.role === "promoted";
   nodes.time.until(isHalf, healMs);
   // The new directory is lost as well: with two left who need each other, that would be the end.
   nodes.crash(wiped);
@@ -258,18 +258,18 @@ test("a new machine is added, promoted, and removed again", () => {
   assert.not(change(nodes, asked, { kind: "promote", id: four }).ok, "it is not there yet");
   nodes.add(four);
   nodes.time.until(
-    () => nodes.host(four).node?.appliedIndex === nodes.node(leader).appliedIndex,
+    () => nodes.host(four).replica?.appliedIndex === nodes.replica(leader).appliedIndex,
     healMs,
   );
-  assert.is(nodes.node(four).leadership.role, "learner");
+  assert.is(nodes.replica(four).leadership.role, "learner");
   assert.is(get(nodes, four, "k"), "v");
   assert.ok(change(nodes, four, { kind: "promote", id: four }).ok);
   awaitVoter(nodes, four);
-  assert.is(voters(nodes.node(leader).configuration).length, 4);
+  assert.is(voters(nodes.replica(leader).configuration).length, 4);
   assert.ok(change(nodes, asked, { kind: "remove", id: four }).ok);
   const { identity } = nodes.host(four);
   assert.is(nodes.host(leader).roster?.judge(identity)?.reason, "retired");
-  assert.is(voters(nodes.node(leader).configuration).length, 3);
+  assert.is(voters(nodes.replica(leader).configuration).length, 3);
 });
 
 test("an address is one that can be dialed, and one member's, for peers or for clients", () => {
@@ -295,12 +295,12 @@ test("a member that has moved gets other addresses, and keeps its directory and 
   const leader = nodes.awaitLeader();
   for (const id of nodes.ids) {
     const place = { raft: `new-${id}:1`, http: `new-${id}:2` };
-    const before = memberOf(nodes.node(leader).configuration, id);
+    const before = memberOf(nodes.replica(leader).configuration, id);
     // Asked twice it is done once.
     for (let asked = 0; asked < 2; asked++) {
       assert.ok(change(nodes, leader, { kind: "update", id, ...place }).ok);
     }
-    assert.equal(memberOf(nodes.node(leader).configuration, id), { ...before, ...place });
+    assert.equal(memberOf(nodes.replica(leader).configuration, id), { ...before, ...place });
   }
   const [first, other] = nodes.ids as [NodeId, NodeId];
   const taken = { raft: `new-${other}:1`, http: "free:1" };
@@ -314,7 +314,7 @@ test("a member that has moved gets other addresses, and keeps its directory and 
 test("a change of members that are no longer those is refused", () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
-  const { revision } = nodes.node(leader).configurations.committed;
+  const { revision } = nodes.replica(leader).configurations.committed;
   const add = (id: number): ClusterAnswer =>
     ask(nodes, leader, {
       kind: "change",
@@ -325,7 +325,7 @@ test("a change of members that are no longer those is refused", () => {
   const second = add(5);
   assert.not(second.ok);
   assert.is(!second.ok && second.code, "condition_failed");
-  assert.is(!second.ok && second.revision, nodes.node(leader).configuration.revision);
+  assert.is(!second.ok && second.revision, nodes.replica(leader).configuration.revision);
 });
 
 /** Cuts `id` off from all others. */
@@ -342,22 +342,25 @@ function twoChangesAtOnePlace(limits: Partial<Limits>) {
   const old = nodes.awaitLeader();
   put(nodes, old, "k", "v");
   isolate(nodes, old);
-  const { revision } = nodes.node(old).configurations.committed;
+  const { revision } = nodes.replica(old).configurations.committed;
   const call: { answer: ClusterAnswer | null } = { answer: null };
   // The successor's first entry takes the place of this one.
   nodes.put(old, "k", "lost");
   nodes.time.run(1);
   const first = { kind: "add", ...address(nodeId(4)) } as const;
-  nodes.node(old).changeCluster({ kind: "change", change: first, revision }, (answer) => {
+  nodes.replica(old).changeCluster({ kind: "change", change: first, revision }, (answer) => {
     call.answer = answer;
   });
-  nodes.time.until(() => nodes.node(old).configuration.revision !== revision, 1_000);
+  nodes.time.until(() => nodes.replica(old).configuration.revision !== revision, 1_000);
   const others = nodes.ids.filter((id) => id !== old);
-  const isLeader = (id: NodeId): boolean => nodes.node(id).leadership.role === "leader";
+  const isLeader = (id: NodeId): boolean => nodes.replica(id).leadership.role === "leader";
   nodes.time.until(() => others.some(isLeader), 10_000);
   const leader = others.find(isLeader) ?? old;
   assert.ok(change(nodes, leader, { kind: "add", ...address(nodeId(5)) }).ok);
-  assert.is(nodes.node(leader).configuration.revision, nodes.node(old).configuration.revision);
+  assert.is(
+    nodes.replica(leader).configuration.revision,
+    nodes.replica(old).configuration.revision,
+  );
   return { nodes, leader, call };
 }
 
@@ -367,7 +370,7 @@ test("a change is not done because another leader's stands in its place", () => 
   nodes.time.until(() => call.answer !== null, 10_000);
   const { answer } = call;
   assert.is(answer?.ok === false && answer.code, "condition_failed", JSON.stringify(answer));
-  const ids = nodes.node(leader).configuration.members.map(({ id }) => Number(id));
+  const ids = nodes.replica(leader).configuration.members.map(({ id }) => Number(id));
   assert.equal(ids, [1, 2, 3, 5]);
 });
 
@@ -376,7 +379,9 @@ test("whose change stood in a place that a snapshot covers is unknown", () => {
   const { nodes, leader, call } = twoChangesAtOnePlace({ ...limits, checkpointBytes: 1 });
   for (let i = 0; i < 300; i++) put(nodes, leader, "k", `v${i}`);
   nodes.time.run(1_000);
-  assert.ok(nodes.node(leader).info.firstLogIndex > nodes.node(leader).configuration.revision);
+  assert.ok(
+    nodes.replica(leader).info.firstLogIndex > nodes.replica(leader).configuration.revision,
+  );
   nodes.onMessage = () => 1;
   nodes.time.until(() => call.answer !== null, 20_000);
   const { answer } = call;
@@ -389,7 +394,7 @@ test("a removed leader hands over first", () => {
   const answer = change(nodes, leader, { kind: "remove", id: leader });
   assert.ok(answer.ok, JSON.stringify(answer));
   assert.not(voters(answer.configuration).includes(leader));
-  const successor = nodes.running.find((id) => nodes.node(id).leadership.role === "leader");
+  const successor = nodes.running.find((id) => nodes.replica(id).leadership.role === "leader");
   assert.is.not(successor, leader);
   put(nodes, follower(nodes, leader), "k", "v");
 });
@@ -399,10 +404,10 @@ test("what a removed leader has taken on is answered, and nothing of it is in do
   const leader = nodes.awaitLeader();
   const calls: ReturnType<typeof nodes.put>[] = [];
   const isOver = (): boolean =>
-    memberOf(nodes.node(follower(nodes, leader)).configurations.committed, leader) === undefined;
-  const { revision } = nodes.node(leader).configurations.committed;
+    memberOf(nodes.replica(follower(nodes, leader)).configurations.committed, leader) === undefined;
+  const { revision } = nodes.replica(leader).configurations.committed;
   const request = { kind: "change", change: { kind: "remove", id: leader }, revision } as const;
-  nodes.node(leader).changeCluster(request, () => {});
+  nodes.replica(leader).changeCluster(request, () => {});
   for (let i = 0; !isOver(); i++) {
     calls.push(nodes.put(leader, `k${i}`, "v"));
     nodes.time.run(1);
@@ -474,7 +479,7 @@ test("a member is replaced by a machine at another address", () => {
   const old = follower(nodes, leader);
   assert.ok(change(nodes, leader, { kind: "replace", ...address(old) }).ok);
   nodes.time.run(1_000);
-  assert.is(memberOf(nodes.node(leader).configuration, old)?.incarnation, "");
+  assert.is(memberOf(nodes.replica(leader).configuration, old)?.incarnation, "");
   nodes.wipe(old);
   awaitVoter(nodes, old);
   assert.is(get(nodes, old, "k"), "v");
@@ -500,7 +505,7 @@ test("a node that began alone and has others by now is given back by them what i
     assert.ok(change(nodes, first, { kind: "add", ...address(id) }).ok);
     nodes.add(id);
     nodes.time.until(
-      () => nodes.host(id).node?.appliedIndex === nodes.node(first).appliedIndex,
+      () => nodes.host(id).replica?.appliedIndex === nodes.replica(first).appliedIndex,
       healMs,
     );
     assert.ok(change(nodes, first, { kind: "promote", id }).ok);
@@ -510,7 +515,7 @@ test("a node that began alone and has others by now is given back by them what i
   damageState(nodes, first);
   nodes.start(first);
   nodes.awaitLeader();
-  nodes.time.until(() => nodes.node(first).info.repairs === null, healMs);
+  nodes.time.until(() => nodes.replica(first).info.repairs === null, healMs);
   assert.is(get(nodes, first, "k"), "v199");
 });
 
@@ -558,7 +563,7 @@ test("leadership goes to the node that is named", () => {
   const leader = nodes.awaitLeader();
   const to = follower(nodes, leader);
   assert.ok(ask(nodes, to, { kind: "transfer", to }).ok);
-  assert.is(nodes.node(to).leadership.role, "leader");
+  assert.is(nodes.replica(to).leadership.role, "leader");
   const stranger = ask(nodes, leader, { kind: "transfer", to: nodeId(9) });
   assert.is(!stranger.ok && stranger.code, "conflict");
 });
@@ -569,12 +574,12 @@ test("a transfer that a lost leader was asked for is asked of the next one", () 
   const [asked, to] = nodes.ids.filter((id) => id !== old) as [NodeId, NodeId];
   nodes.onMessage = (from, other) => (from === old || other === old ? "lost" : 1);
   let answer: ClusterAnswer | null = null;
-  nodes.node(asked).changeCluster({ kind: "transfer", to }, (given) => {
+  nodes.replica(asked).changeCluster({ kind: "transfer", to }, (given) => {
     answer = given;
   });
   nodes.time.until(() => answer !== null, 6_000);
   assert.ok((answer as ClusterAnswer | null)?.ok);
-  assert.is(nodes.node(to).leadership.role, "leader");
+  assert.is(nodes.replica(to).leadership.role, "leader");
 });
 
 test.run();

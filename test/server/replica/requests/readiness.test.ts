@@ -20,7 +20,7 @@ function started(): { nodes: SimulatedNodes; leader: NodeId; late: NodeId; other
 }
 
 const codeOf = (nodes: SimulatedNodes, self: NodeId): string =>
-  whyNotReady(nodes.host(self).node, { self, isStandby: false })?.code ?? "ready";
+  whyNotReady(nodes.host(self).replica, { self, isStandby: false })?.code ?? "ready";
 
 /** The node hears its leader, but its entries do not arrive. */
 function withholdEntries(nodes: SimulatedNodes, id: NodeId): void {
@@ -47,7 +47,7 @@ test("a restarted node is ready only when it has the writes that it missed", () 
   }
   nodes.onMessage = () => 1;
   nodes.time.until(() => codeOf(nodes, late) === "ready", 2_000);
-  assert.is(nodes.node(late).appliedIndex, nodes.node(leader).appliedIndex);
+  assert.is(nodes.replica(late).appliedIndex, nodes.replica(leader).appliedIndex);
   nodes.crash(other);
   write(nodes, leader);
 });
@@ -88,7 +88,7 @@ test("a node that has lost its directory is ready only with its vote", () => {
   const { nodes, leader, late } = started();
   nodes.wipe(late);
   nodes.time.until(() => codeOf(nodes, late) === "ready", 20_000);
-  assert.is(memberOf(nodes.node(leader).configurations.committed, late)?.role, "voter");
+  assert.is(memberOf(nodes.replica(leader).configurations.committed, late)?.role, "voter");
 });
 
 test("a member that has lacked a few entries for seconds does not count as caught up", () => {
@@ -98,11 +98,11 @@ test("a member that has lacked a few entries for seconds does not count as caugh
     from === late && type === "appendAccepted" ? "lost" : 1;
   write(nodes, leader);
   nodes.time.run(2_100);
-  const node = nodes.node(leader);
+  const replica = nodes.replica(leader);
   const answers: ClusterAnswer[] = [];
-  const { revision } = node.configuration;
+  const { revision } = replica.configuration;
   const change = { kind: "remove", id: other } as const;
-  node.changeCluster({ kind: "change", change, revision }, (answer) => answers.push(answer));
+  replica.changeCluster({ kind: "change", change, revision }, (answer) => answers.push(answer));
   nodes.time.until(() => answers.length > 0, 10_000);
   assert.match(answers[0]?.ok === false ? answers[0].detail : "", "must have caught up");
 });

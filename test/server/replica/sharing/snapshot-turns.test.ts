@@ -35,7 +35,7 @@ function laggingGroups(pairs: readonly (readonly [number, number])[]) {
       ...{ count: 3, seed: count + 1, time, sharedBy },
       limits: { ...limits, diskReserveBytes: 0 },
     });
-    nodes.node(nodes.awaitLeader()).changeCluster({ kind: "transfer", to: from }, () => {});
+    nodes.replica(nodes.awaitLeader()).changeCluster({ kind: "transfer", to: from }, () => {});
     time.until(() => nodes.leader === from, 5_000);
     nodes.crash(to);
     writeKeys(nodes, 120);
@@ -58,7 +58,7 @@ type Group = ReturnType<typeof laggingGroups>["groups"][number];
 
 const start = ({ nodes, transfer }: Group): void => nodes.start(transfer.to);
 const hasCaughtUp = ({ nodes, transfer }: Group): boolean =>
-  nodes.node(transfer.to).appliedIndex === nodes.node(transfer.from).appliedIndex;
+  nodes.replica(transfer.to).appliedIndex === nodes.replica(transfer.from).appliedIndex;
 
 test("a node sends one snapshot and receives one at a time, also if transfers form cycles", () => {
   const pairs = [

@@ -21,10 +21,13 @@ test("the log stays short under writes, on every node, and nothing is lost", () 
   writeKeys(nodes, 400);
   nodes.time.run(1_000);
   for (const id of nodes.ids) {
-    const node = nodes.node(id);
-    assert.ok(node.info.firstLogIndex > 200, `node ${id} begins at ${node.info.firstLogIndex}`);
+    const replica = nodes.replica(id);
+    assert.ok(
+      replica.info.firstLogIndex > 200,
+      `node ${id} begins at ${replica.info.firstLogIndex}`,
+    );
     assert.ok(nodes.host(id).log.bytes < 3 * (12 << 10), `node ${id}`);
-    assert.ok(node.info.checkpointIndex >= node.info.firstLogIndex - 1);
+    assert.ok(replica.info.checkpointIndex >= replica.info.firstLogIndex - 1);
   }
   awaitEqual(nodes);
 });
@@ -38,7 +41,7 @@ test("nothing is compacted that the state machine might lose", () => {
   machine.sync = () => (synced = sync());
   writeKeys(nodes, 300);
   assert.ok(synced > 0);
-  assert.ok(nodes.node(leader).info.firstLogIndex <= synced + 1);
+  assert.ok(nodes.replica(leader).info.firstLogIndex <= synced + 1);
 });
 
 test("the tail is short where the state is small, and longer where it is large", () => {
@@ -68,7 +71,7 @@ test("what was applied last is made durable when nothing follows", () => {
   writeKeys(nodes, 5);
   nodes.time.run(6_000);
   for (const id of nodes.ids) {
-    assert.is(nodes.node(id).info.checkpointIndex, nodes.host(id).machine.applied.appliedIndex);
+    assert.is(nodes.replica(id).info.checkpointIndex, nodes.host(id).machine.applied.appliedIndex);
   }
 });
 
@@ -99,7 +102,7 @@ test("a follower that is here keeps in the log what it lacks, as long as there i
   const { machine } = nodes.host(slow);
   const from = machine.applied.appliedIndex;
   writeKeys(nodes, 200);
-  assert.ok(nodes.node(leader).info.firstLogIndex <= from + 1);
+  assert.ok(nodes.replica(leader).info.firstLogIndex <= from + 1);
   nodes.onMessage = () => 1;
   awaitEqual(nodes);
 });
@@ -109,7 +112,7 @@ test("a follower down past compaction takes a snapshot in and goes on with the l
   const down = lagging(nodes);
   nodes.start(down);
   awaitEqual(nodes);
-  assert.ok(nodes.node(down).info.firstLogIndex > 20);
+  assert.ok(nodes.replica(down).info.firstLogIndex > 20);
   writeKeys(nodes, 30, "after");
   awaitEqual(nodes);
   nodes.crash(down);
@@ -130,7 +133,7 @@ test("a flood of a snapshot's pieces leaves room for heartbeats", () => {
   for (let i = 0; i < 100; i++) {
     nodes.deliver(follower, leader, { type: "snapshotChunk", id: 1, offset: 10 * i, data });
   }
-  const current = term(nodes.node(leader).leadership.term);
+  const current = term(nodes.replica(leader).leadership.term);
   const times = { term: current, commitIndex: index(0), readRound: 0 };
   const heartbeat = { type: "heartbeat", ...times } as const;
   nodes.deliver(follower, leader, heartbeat);
@@ -184,7 +187,7 @@ test("a follower votes and answers heartbeats while it takes a snapshot in", () 
   const nodes = cluster({ snapshotTickBytes: 1000 });
   const down = lagging(nodes);
   const leader = nodes.awaitLeader();
-  const before = nodes.node(leader).leadership.term;
+  const before = nodes.replica(leader).leadership.term;
   nodes.start(down);
   let chunks = 0;
   nodes.onMessage = (_from, _to, message) => {
@@ -194,7 +197,7 @@ test("a follower votes and answers heartbeats while it takes a snapshot in", () 
   nodes.time.until(() => chunks > 0, 20_000);
   nodes.crash(other(nodes, leader, down));
   writeKeys(nodes, 5, "with two of three");
-  assert.is(nodes.node(leader).leadership.term, before, "the leader kept its quorum");
+  assert.is(nodes.replica(leader).leadership.term, before, "the leader kept its quorum");
   awaitEqual(nodes);
 });
 
@@ -275,8 +278,8 @@ test("a leader that hands over gives its snapshots up, and the next one sends it
   const leader = nodes.awaitLeader();
   nodes.start(down);
   nodes.time.until(() => nodes.host(leader).snapshots?.newest !== null, 20_000);
-  nodes.node(leader).transferLeadership();
-  nodes.time.until(() => nodes.node(leader).leadership.role === "follower", 5_000);
+  nodes.replica(leader).transferLeadership();
+  nodes.time.until(() => nodes.replica(leader).leadership.role === "follower", 5_000);
   assert.equal(nodes.host(leader).disk.list("group/snapshots"), []);
   awaitEqual(nodes);
 });
@@ -293,8 +296,8 @@ test("a snapshot of a leader that was deposed meanwhile is not installed and not
   };
   nodes.start(down);
   nodes.time.until(() => isWhole, 20_000);
-  nodes.node(leader).transferLeadership();
-  nodes.time.until(() => nodes.node(leader).leadership.role === "follower", 5_000);
+  nodes.replica(leader).transferLeadership();
+  nodes.time.until(() => nodes.replica(leader).leadership.role === "follower", 5_000);
   // No other may offer one, so that what becomes of the first is seen.
   nodes.onMessage = (_from, _to, message) => (message.type === "snapshotOffer" ? 0 : 1);
   nodes.time.run(20_000);
@@ -453,10 +456,10 @@ test("a snapshot is not kept for ever, and what it held back is compacted", () =
   const leader = nodes.awaitLeader();
   nodes.time.run(5_000);
   assert.is(nodes.host(leader).snapshots?.newest, null);
-  const before = nodes.node(leader).info.firstLogIndex;
+  const before = nodes.replica(leader).info.firstLogIndex;
   writeKeys(nodes, 150);
   nodes.time.run(1_000);
-  assert.ok(nodes.node(leader).info.firstLogIndex > before);
+  assert.ok(nodes.replica(leader).info.firstLogIndex > before);
 });
 
 test("a disk without room for an incoming snapshot gets it when there is room", () => {

@@ -11,7 +11,7 @@ import { SimulatedNodes } from "../../simulated-nodes.ts";
 
 function traced(nodes: SimulatedNodes, id: NodeId, revision: number): TraceAnswer {
   let answer: TraceAnswer | null = null;
-  nodes.node(id).trace(index(revision), (now) => (answer = now));
+  nodes.replica(id).trace(index(revision), (now) => (answer = now));
   nodes.time.until(() => answer !== null, 2_000);
   return answer as unknown as TraceAnswer;
 }

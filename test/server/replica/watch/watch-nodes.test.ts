@@ -26,7 +26,7 @@ class Follower {
 
   /** The node has just begun a life. */
   attach(): void {
-    const { machine } = this.#nodes.node(this.#id);
+    const { machine } = this.#nodes.replica(this.#id);
     this.#watches?.close();
     this.#watches = new Watches({
       clock: this.#nodes.time.clock(),

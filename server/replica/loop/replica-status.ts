@@ -1,6 +1,6 @@
 /**
- * What a node reports about itself. `NodeInfo` shows its present state: positions in the log, the age of the
- * state, the disk, damage. `NodeMeasures` collects durations and counts while the node runs, for `/metrics`.
+ * What a replica reports about itself. `ReplicaStatus` shows its present state: positions in the log, the age of the
+ * state, the disk, damage. `ReplicaMeasures` collects durations and counts while the replica runs, for `/metrics`.
  */
 
 import { Histogram } from "../../base/histogram.ts";
@@ -16,7 +16,7 @@ import type { RoleStatus } from "./leadership.ts";
 import type { Quota } from "./quota.ts";
 import type { ReplicaComparison } from "./replica-comparison.ts";
 
-export interface NodeInfoOptions {
+export interface ReplicaStatusOptions {
   readonly raft: Raft;
   readonly repairs: RepairStore;
   readonly disk: DiskMonitor;
@@ -27,12 +27,12 @@ export interface NodeInfoOptions {
   readonly comparison: ReplicaComparison;
 }
 
-export class NodeInfo {
-  readonly #options: NodeInfoOptions;
+export class ReplicaStatus {
+  readonly #options: ReplicaStatusOptions;
   /** Entries up to here were in the log when the process started, so they may have been acknowledged. */
   readonly #lastIndexAtStart: Index;
 
-  constructor(options: NodeInfoOptions) {
+  constructor(options: ReplicaStatusOptions) {
     this.#options = options;
     this.#lastIndexAtStart = options.raft.log.lastIndex;
   }
@@ -63,23 +63,23 @@ export class NodeInfo {
     return this.#options.maintenance.syncedIndex;
   }
 
-  /** On the leader: `peer`'s log equals the leader's up to this index. Null on other nodes. */
+  /** On the leader: `peer`'s log equals the leader's up to this index. Null on other replicas. */
   matchIndex(peer: NodeId): Index | null {
     const { role } = this.#options.raft;
     return role.kind === "leader" ? (role.progress.get(peer)?.match ?? null) : null;
   }
 
-  /** Milliseconds since this node last knew that its applied state was the newest; null: never. */
+  /** Milliseconds since this replica last knew that its applied state was the newest; null: never. */
   get ageMs(): number | null {
     return this.#options.freshness.ageMs;
   }
 
-  /** Whether it is longer ago than `ms` that this node knew its applied state to be the newest. */
+  /** Whether it is longer ago than `ms` that this replica knew its applied state to be the newest. */
   isOlderThan(ms: number): boolean {
     return this.#options.freshness.isOlderThan(ms);
   }
 
-  /** Whether this node applies writes about as soon as the leader commits them. */
+  /** Whether this replica applies writes about as soon as the leader commits them. */
   get isCaughtUp(): boolean {
     return this.#options.freshness.isCaughtUp;
   }
@@ -93,7 +93,7 @@ export class NodeInfo {
     return appliedIndex < Math.min(this.#lastIndexAtStart, lastIndex);
   }
 
-  /** The disk of this node, not of others. */
+  /** The disk of this replica, not of others. */
   get disk(): { readonly freeBytes: number; readonly neededBytes: number; readonly room: Room } {
     const { disk } = this.#options;
     return { freeBytes: disk.freeBytes, neededBytes: disk.neededBytes, room: disk.own };
@@ -113,7 +113,7 @@ export class NodeInfo {
     return this.#options.quota.shortage !== null;
   }
 
-  /** Whether this node cannot catch up, because the last snapshot for it did not fit on its disk. */
+  /** Whether this replica cannot catch up, because the last snapshot for it did not fit on its disk. */
   get lacksRoomForSnapshot(): boolean {
     return this.#options.maintenance.lackedRoom && !this.isCaughtUp;
   }
@@ -124,7 +124,7 @@ export class NodeInfo {
     return current.log === null && current.state === null ? null : current;
   }
 
-  /** Whether this node's state may be wrong while no majority can tell. It rejects requests then. */
+  /** Whether this replica's state may be wrong while no majority can tell. It rejects requests then. */
   get isDoubted(): boolean {
     return this.#options.comparison.isDoubted;
   }
@@ -135,16 +135,16 @@ export class NodeInfo {
   }
 }
 
-export class NodeMeasures {
+export class ReplicaMeasures {
   /** Time to make new log entries durable. */
   readonly logSync = new Histogram();
-  /** Time from a client's write on this node to its result, when its entry is committed and applied. */
+  /** Time from a client's write on this replica to its result, when its entry is committed and applied. */
   readonly commit = new Histogram();
   /** Delays of timers, because the event loop was busy. */
   readonly eventLoopLag = new Histogram();
-  /** Elections that gave this node another leader, or the same leader in a new term. */
+  /** Elections that gave this replica another leader, or the same leader in a new term. */
   leaderChanges = 0;
-  /** Reads that this node has answered by its read lease, without a message. */
+  /** Reads that this replica has answered by its read lease, without a message. */
   leaseReads = 0;
   #leaderTerm: number | null = null;
 

@@ -1,22 +1,22 @@
 /**
- * One member of the cluster. It connects the Raft core, which does no I/O, with the disk, the other
+ * One replica of a Raft group: of `default`, or of a shard. It connects the Raft core, which does no I/O, with the disk, the other
  * members and the clients. Peer messages, client commands and ticks are queued; one turn handles all:
  *
  *   1. Raft core                  decides; nothing is written or sent yet
- *   2. send `messages`            appends may leave before this node has written its own copy
+ *   2. send `messages`            appends may leave before this replica has written its own copy
  *   3. write vote and entries     one log sync for the whole turn
  *   4. send `messagesAfterSync`   votes and acknowledgements: promises about what is on disk
  *   5. apply committed entries    and answer the clients that wait for them
  *
- * A turn runs without `await`, so no other code sees the node between two steps. If a step throws, the disk
- * has failed or the program has a bug: the node stops, and `fatal` ends the process.
+ * A turn runs without `await`, so no other code sees the replica between two steps. If a step throws, the disk
+ * has failed or the program has a bug: the replica stops, and `fatal` ends the process.
  *
  * There is one exception. If several replicas share a thread, the log is synced in the background, and the turn
  * *pauses* between steps 3 and 4. Meanwhile nothing changes the Raft core or the log: all input is queued, so the core
  * sees the same order as with a blocking sync. Applied rows can still be read, and late requests time out.
  *
- * While the node is idle, several ticks pass as one (`ticker.ts`), because each wake-up costs more than the
- * work that an idle node does.
+ * While the replica is idle, several ticks pass as one (`ticker.ts`), because each wake-up costs more than the
+ * work that an idle replica does.
  */
 
 import { Barriers } from "../members/barriers.ts";
@@ -47,8 +47,8 @@ import { LeasePromise } from "./lease-promise.ts";
 import { LogTime, newestLogTime } from "./log-time.ts";
 import { LogWriter } from "./log-writer.ts";
 import { CommitSaver } from "./lost-commit.ts";
-import { NodeInfo, NodeMeasures } from "./node-info.ts";
-import type { NodeOptions } from "./node-options.ts";
+import { ReplicaStatus, ReplicaMeasures } from "./replica-status.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
 import { PendingReads, type ReadAnswer } from "./pending-reads.ts";
 import { PendingWrites, type WriteAnswer } from "./pending-writes.ts";
 import { Postponed } from "./postponed.ts";
@@ -59,12 +59,12 @@ import { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
 import { Ticker } from "./ticker.ts";
 import { WriteRouter } from "./write-router.ts";
 
-export class Node {
-  readonly info: NodeInfo;
+export class Replica {
+  readonly info: ReplicaStatus;
   /** The reports of the other members. */
   readonly reports: NodeReports;
-  readonly measures = new NodeMeasures();
-  readonly #options: NodeOptions;
+  readonly measures = new ReplicaMeasures();
+  readonly #options: ReplicaOptions;
   readonly #raft: Raft;
   readonly #inbox: Inbox;
   readonly #dispatcher: Dispatcher;
@@ -98,9 +98,9 @@ export class Node {
   #isClosed = false;
   #isRejecting = false;
 
-  constructor(given: NodeOptions) {
+  constructor(given: ReplicaOptions) {
     const tracer = new Tracer(given);
-    const options: NodeOptions = { ...given, network: tracer };
+    const options: ReplicaOptions = { ...given, network: tracer };
     const { clock, limits, machine, random } = options;
     this.#tracer = tracer;
     const raft = createRaft(options);
@@ -217,7 +217,7 @@ export class Node {
       maintenance: this.#maintenance,
     };
     this.#dispatcher = new Dispatcher({ ...parts, ...others });
-    this.info = new NodeInfo({ ...parts, ...others });
+    this.info = new ReplicaStatus({ ...parts, ...others });
   }
 
   start(): void {
@@ -266,7 +266,7 @@ export class Node {
   }
 
   /**
-   * Returns true if this node leads and its read lease holds. Then the state machine includes every write that was
+   * Returns true if this replica leads and its read lease holds. Then the state machine includes every write that was
    * acknowledged before this call: read it without `await`. Otherwise use `read`.
    */
   mayReadByLease(): boolean {
@@ -309,7 +309,7 @@ export class Node {
 
   /**
    * On the leader: transfers leadership to the voter whose log is the most complete. Returns that voter. Null
-   * if this node does not lead, or if no voter is connected.
+   * if this replica does not lead, or if no voter is connected.
    */
   transferLeadership(): NodeId | null {
     const successor = bestSuccessor(this.#raft, {
@@ -333,7 +333,7 @@ export class Node {
     return this.#options.machine.applied.appliedIndex;
   }
 
-  /** While a turn waits for a background sync: the role that the node has after that turn. Otherwise null. */
+  /** While a turn waits for a background sync: the role that the replica has after that turn. Otherwise null. */
   get pausedAs(): RoleStatus | null {
     return this.#ready.isPaused ? leadershipOf(this.#raft) : null;
   }
@@ -383,7 +383,7 @@ export class Node {
   }
 
   /**
-   * Ends the loop, unless an error has ended it, and answers all pending requests. The node writes nothing
+   * Ends the loop, unless an error has ended it, and answers all pending requests. The replica writes nothing
    * afterwards, and the files may be closed even if a background sync is pending.
    */
   stop(): void {
@@ -415,7 +415,7 @@ export class Node {
     this.#options.clock.soon(() => this.#turn());
   }
 
-  /** Number of ticks that may pass as one, because neither this node nor another member needs them. */
+  /** Number of ticks that may pass as one, because neither this replica nor another member needs them. */
   get #restTicks(): number {
     const isNeeded =
       !this.#reads.isEmpty ||
@@ -466,7 +466,7 @@ export class Node {
       this.#membership.tick();
     });
     // If reads wait, their answers may be among the messages that have arrived since: take these in first.
-    // Otherwise the turn follows at once, because another wake-up would double the cost of an idle node.
+    // Otherwise the turn follows at once, because another wake-up would double the cost of an idle replica.
     if (!this.#reads.isEmpty) this.#schedule();
     else if (!this.#isScheduled) this.#turn();
   }
@@ -479,7 +479,7 @@ export class Node {
     this.#isScheduled = false;
     this.#postponed.wantsTurn = this.#ready.isPaused;
     if (this.#ready.isPaused) return;
-    // A message of the leader has woken an idle node: the tick is done in the same wake-up.
+    // A message of the leader has woken an idle replica: the tick is done in the same wake-up.
     const isAwaited = !this.#reads.isEmpty || this.#writes.count > 0;
     if (!isAwaited && this.#raft.role.kind !== "leader" && this.#ticker.tickEarly()) return;
     this.#guarded(() => {
@@ -536,7 +536,7 @@ export class Node {
     else if (this.#postponed.wantsTurn) this.#schedule();
   }
 
-  /** After an error in the loop the node keeps no more promises: it stops, and the process must end. */
+  /** After an error in the loop the replica keeps no more promises: it stops, and the process must end. */
   #guarded(run: () => void): void {
     if (this.#isStopped) return;
     try {
@@ -581,7 +581,7 @@ export class Node {
   #askAgain(nowMs: number): void {
     const { heartbeatMs, tickMs } = this.#options.limits;
     for (const id of this.#reads.unanswered(nowMs, 2 * heartbeatMs)) this.#raft.readIndex(id);
-    // Minus a tick, because the heartbeat that wakes an idle node may come a little early.
+    // Minus a tick, because the heartbeat that wakes an idle replica may come a little early.
     const isDue = this.#freshness.isDue(2 * heartbeatMs - tickMs);
     if (this.#raft.leaderId !== null && isDue) this.#askFor(this.#reads.nextId());
   }

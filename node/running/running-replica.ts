@@ -1,15 +1,15 @@
 /**
  * The Raft node on its open files, with the parts that live as long: the change history of the watchers, and the
- * checks of the files. If the files are replaced, another `RunningNode` follows. The ports stay open meanwhile.
+ * checks of the files. If the files are replaced, another `RunningReplica` follows. The ports stay open meanwhile.
  */
 
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { watchesOf } from "../../server/replica/requests/watching.ts";
 import type { TokenTable } from "../../server/api/access/token-table.ts";
-import type { NodeOptions } from "../../server/replica/loop/node-options.ts";
-import { Node } from "../../server/replica/loop/node.ts";
+import type { ReplicaOptions } from "../../server/replica/loop/replica-options.ts";
+import { Replica } from "../../server/replica/loop/replica.ts";
 import type { Clock, LogStore } from "../../server/ports.ts";
-import type { OfferedNode } from "../../server/features/standby/offer.ts";
+import type { OfferedReplica } from "../../server/features/standby/offer.ts";
 import type { SharedResources, Sharer } from "../../server/replica/sharing/shared-resources.ts";
 import type { Hooks } from "../../server/replica/trace/hooks.ts";
 import type { Watches } from "../../server/replica/watch/watches.ts";
@@ -25,8 +25,8 @@ const lostEntries =
   "them again; if there is no leader, start the other nodes; if most nodes have lost entries, restore a " +
   "backup (kv restore), or copies of all directories that were taken while every node was stopped";
 
-export interface RunningNodeOptions extends Pick<
-  NodeOptions,
+export interface RunningReplicaOptions extends Pick<
+  ReplicaOptions,
   | "configurationChanged"
   | "fatal"
   | "followedIndex"
@@ -54,16 +54,16 @@ export interface RunningNodeOptions extends Pick<
   readonly catalog?: CatalogTable;
 }
 
-export class RunningNode {
-  readonly node: Node;
+export class RunningReplica {
+  readonly replica: Replica;
   readonly watches: Watches;
   readonly formed: Formed;
   readonly group: OpenedGroup;
-  readonly #options: RunningNodeOptions;
+  readonly #options: RunningReplicaOptions;
   readonly #sharer: Sharer;
   #checks: BackgroundChecks | null = null;
 
-  constructor(options: RunningNodeOptions) {
+  constructor(options: RunningReplicaOptions) {
     const { group, hooks, log, logStore, tokens, catalog, ...given } = options;
     const { clock, formed, history: stored, shared } = given;
     const { limits } = shared;
@@ -74,7 +74,7 @@ export class RunningNode {
     const savedHistory = watchHistory.take(machine.digest());
     log.info(verdict);
     if (note.current.log !== null) log.warn(lostEntries);
-    this.node = new Node({
+    this.replica = new Replica({
       ...given,
       limits,
       // A node without group 0 serves no keyspace, so the snapshots of that group wait for no turn.
@@ -97,8 +97,8 @@ export class RunningNode {
       warn: (text) => log.warn(text),
       ...(hooks && { hooks }),
     });
-    members.update(this.node.configurations.committed);
-    this.watches = watchesOf(this.node, {
+    members.update(this.replica.configurations.committed);
+    this.watches = watchesOf(this.replica, {
       clock,
       limits,
       savedHistory,
@@ -122,14 +122,14 @@ export class RunningNode {
   start(): void {
     const { clock, fatal, group, shared } = this.#options;
     shared.join(this.#sharer);
-    this.node.start();
+    this.replica.start();
     this.#checks = new BackgroundChecks({ ...group, clock, failed: fatal });
   }
 
   /** The files stay open. */
   stop(): void {
     this.#checks?.stop();
-    this.node.stop();
+    this.replica.stop();
     this.#options.shared.leave(this.#sharer);
   }
 
@@ -141,8 +141,8 @@ export class RunningNode {
   }
 
   /** The node, as standbys see it. */
-  get offered(): OfferedNode {
+  get offered(): OfferedReplica {
     const { copies, log } = this.group;
-    return { node: this.node, watches: this.watches, log, copies };
+    return { replica: this.replica, watches: this.watches, log, copies };
   }
 }

@@ -1,7 +1,7 @@
 /** Calls of the node as promises. The node calls back in its own turn, where the exception of one request would stop it. */
 
 import type { MachineNumber } from "../../state/commands/command-header.ts";
-import type { Node } from "../loop/node.ts";
+import type { Replica } from "../loop/replica.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
 import { index, type Index, type NodeId } from "../../raft/entry.ts";
@@ -15,27 +15,29 @@ import { namingDisks, notYet, readFailure, writeFailure } from "./failures.ts";
 export type ExecutedWrite = Result<{ readonly result: Executed }>;
 
 /** Resolves when the node has applied every write that was acknowledged before. */
-export const whenCurrent = (node: Node): Promise<ReadAnswer> =>
-  new Promise((resolve) => node.read(resolve));
+export const whenCurrent = (replica: Replica): Promise<ReadAnswer> =>
+  new Promise((resolve) => replica.read(resolve));
 
 /** Brings a feature into force that waits for a request. Returns why that has failed, otherwise null. */
-export const bringIntoForce = (node: Node, feature: Feature): Promise<Failure | null> =>
+export const bringIntoForce = (replica: Replica, feature: Feature): Promise<Failure | null> =>
   new Promise((resolve) => {
-    node.changeCluster({ kind: "enable", feature }, (answer) => resolve(answer.ok ? null : answer));
+    replica.changeCluster({ kind: "enable", feature }, (answer) =>
+      resolve(answer.ok ? null : answer),
+    );
   });
 
 /** Resolves when the members are past an entry, and names those that are not. */
-export const barrierAt = (node: Node | null, revision: Index): Promise<readonly NodeId[]> =>
-  new Promise((resolve) => (node === null ? resolve([]) : node.barrier(revision, resolve)));
+export const barrierAt = (replica: Replica | null, revision: Index): Promise<readonly NodeId[]> =>
+  new Promise((resolve) => (replica === null ? resolve([]) : replica.barrier(revision, resolve)));
 
-export async function traceAt(node: Node, revision: number): Promise<TraceAnswer> {
-  if (revision > node.appliedIndex) {
+export async function traceAt(replica: Replica, revision: number): Promise<TraceAnswer> {
+  if (revision > replica.appliedIndex) {
     // Another node may have answered the write already. Then a linearizable read waits for it here.
-    const answer = await whenCurrent(node);
-    if (!answer.ok) return readFailure(answer, node);
-    if (revision > node.appliedIndex) return notYet(revision, node.appliedIndex);
+    const answer = await whenCurrent(replica);
+    if (!answer.ok) return readFailure(answer, replica);
+    if (revision > replica.appliedIndex) return notYet(revision, replica.appliedIndex);
   }
-  return new Promise((resolve) => node.trace(index(revision), resolve));
+  return new Promise((resolve) => replica.trace(index(revision), resolve));
 }
 
 /** Another node may have executed the request during the pause, and the life of its key may have ended since. */
@@ -57,19 +59,19 @@ interface WriteRules {
 }
 
 export function writeAt(
-  node: Node,
+  replica: Replica,
   { encode, options, machine }: EncodedWrite,
   { bytesMax, lowDisks }: WriteRules,
 ): Promise<ExecutedWrite> {
-  if (hasShortLife(options) && node.isAfterPause) return Promise.resolve(afterPause);
+  if (hasShortLife(options) && replica.isAfterPause) return Promise.resolve(afterPause);
   const bytes = encode();
-  if (bytes.byteLength <= bytesMax) return whenWritten(node, bytes, machine, lowDisks);
+  if (bytes.byteLength <= bytesMax) return whenWritten(replica, bytes, machine, lowDisks);
   const detail = `the transaction has ${bytes.byteLength} bytes; the maximum is ${bytesMax}`;
   return Promise.resolve(tooLarge(detail));
 }
 
 function whenWritten(
-  node: Node,
+  replica: Replica,
   command: Uint8Array,
   machine: MachineNumber | undefined,
   lowDisks: WriteRules["lowDisks"],
@@ -78,13 +80,13 @@ function whenWritten(
     const done = (answer: WriteAnswer): void => {
       try {
         if (answer.ok) return resolve(executedIn(answer.result));
-        const failure = writeFailure(answer, node);
+        const failure = writeFailure(answer, replica);
         const naming = answer.error === "noSpace" ? lowDisks?.() : undefined;
         resolve(naming?.then((ids) => namingDisks(failure, ids)) ?? failure);
       } catch (error) {
         reject(error);
       }
     };
-    node.write(command, done, machine);
+    replica.write(command, done, machine);
   });
 }

@@ -37,7 +37,7 @@ import { notApplied, staleFailure, type Failure, type Result } from "../store/fa
 import type { MemberChange, CompactAnswer, MembersAnswer } from "../store/cluster.ts";
 import { barrierMs } from "../replica/members/barriers.ts";
 import type { ClusterAnswer, ClusterRequest } from "../replica/members/membership.ts";
-import type { Node } from "../replica/loop/node.ts";
+import type { Replica } from "../replica/loop/replica.ts";
 import type { Random } from "../ports.ts";
 import { assert } from "../base/assert.ts";
 import type { NodeId } from "../raft/entry.ts";
@@ -78,7 +78,7 @@ import type {
 } from "../store/store.ts";
 import type { TraceAnswer } from "../store/trace.ts";
 import type { WatchAnswer, WatchOptions } from "../store/watching.ts";
-import { NodeSeries } from "../features/series/node-series.ts";
+import { ReplicaSeries } from "../features/series/replica-series.ts";
 import { isActive, type Feature } from "../state/keys/known-features.ts";
 import type { LeaseContent } from "../state/keys/leased-keys.ts";
 import type { Watches } from "../replica/watch/watches.ts";
@@ -110,7 +110,7 @@ import {
   whenCurrent,
   writeAt,
   type ExecutedWrite,
-} from "../replica/requests/node-calls.ts";
+} from "../replica/requests/replica-calls.ts";
 import { QueueWaits } from "../features/leases/queue-waits.ts";
 import { noHistoryBefore } from "../replica/requests/past-reads.ts";
 import { RangeReads, type PastRead } from "../replica/requests/range-reads.ts";
@@ -120,7 +120,7 @@ import {
   featureObstacle,
   membersAnswer,
   statusOf,
-  type FormedNode,
+  type FormedReplica,
   type StatusOptions,
 } from "../replica/requests/status.ts";
 import { whyNotReady } from "../replica/requests/readiness.ts";
@@ -129,7 +129,7 @@ import { StoreTokens } from "../features/tokens/tokens.ts";
 import { openWatch, watchAt } from "../replica/requests/watching.ts";
 import { changeCurrentMembers } from "./current-members.ts";
 
-export interface NodeStoreOptions extends StatusOptions {
+export interface ReplicaStoreOptions extends StatusOptions {
   /** Called when reading the state has failed: the state is damaged, and must not be read any more. */
   readonly failed: (error: unknown) => void;
   /** Gets exceptions that no request is left for. Default: `failed`. */
@@ -155,7 +155,7 @@ const newest: ReadMeta = { level: "linearizable" };
 const answerOfPut = (written: ExecutedWrite): PutAnswer =>
   written.ok ? putAnswer(written.result) : written;
 
-export class NodeStore implements Store, DenoBase {
+export class ReplicaStore implements Store, DenoBase {
   readonly sessions: SessionPort;
   readonly waits: QueueWaits;
   readonly tokens: StoreTokens;
@@ -163,17 +163,17 @@ export class NodeStore implements Store, DenoBase {
   readonly responses: ResponseBudget;
   /** The tokens in the state of this node. Pass it to `watchesOf`, which keeps it up to date. */
   readonly tokenTable = new TokenTable();
-  readonly #options: NodeStoreOptions;
+  readonly #options: ReplicaStoreOptions;
   readonly #startMs: number;
   readonly #ranges: RangeReads;
-  #formed: FormedNode | null = null;
+  #formed: FormedReplica | null = null;
   /** Continues the requests that wait until the cluster has formed. */
   readonly #whenFormed = new Set<() => void>();
   /** The watches on the node of `#formed`. */
   #watches: Watches | null = null;
   #keys: KeyCounting | null = null;
 
-  constructor(options: NodeStoreOptions) {
+  constructor(options: ReplicaStoreOptions) {
     const { clock, hasKeyspace, limits, random } = options;
     this.#options = options;
     this.#startMs = clock.monotonicMs();
@@ -186,10 +186,10 @@ export class NodeStore implements Store, DenoBase {
       random,
       hasKeyspace,
       refresh: () => this.refresh(),
-      barrier: async (revision) => barrierAt(await this.#node(), revision),
+      barrier: async (revision) => barrierAt(await this.#replica(), revision),
       obstacle: () => this.#obstacleOf("tokens", "check tokens"),
     });
-    this.series = new NodeSeries({
+    this.series = new ReplicaSeries({
       clock,
       responses: this.responses,
       write: (command, asked) => this.#writeSeries(command, asked),
@@ -205,15 +205,15 @@ export class NodeStore implements Store, DenoBase {
   }
 
   /** Called when the cluster has formed. Called again with a new node after damaged files were replaced. */
-  formed(node: Node, clusterId: string, watches: Watches): void {
+  formed(replica: Replica, clusterId: string, watches: Watches): void {
     this.#watches?.close();
     this.#watches = watches;
-    this.#formed = { node, clusterId };
+    this.#formed = { replica, clusterId };
     this.#keys = new KeyCounting({
       clock: this.#options.clock,
       keys: watches.keys,
       look: (query) => {
-        const found = this.#lookUp(node, query, newest);
+        const found = this.#lookUp(replica, query, newest);
         return found.ok && found.answer.type === "count" ? found.answer : null;
       },
     });
@@ -286,7 +286,7 @@ export class NodeStore implements Store, DenoBase {
   get(key: string, options: ReadOptions = {}): Promise<GetAnswer> {
     if (options.revision !== undefined) return this.#ranges.getPast(key, options);
     return this.#read({ type: "get", key }, options).then((answer) =>
-      getAnswer(answer, this.#formed?.node.info),
+      getAnswer(answer, this.#formed?.replica.info),
     );
   }
 
@@ -299,36 +299,36 @@ export class NodeStore implements Store, DenoBase {
   }
 
   async watch(options: WatchOptions): Promise<WatchAnswer> {
-    const node = await this.#node();
+    const replica = await this.#replica();
     const watches = this.#watches;
-    if (!node || !watches) return this.#noLeader();
-    return watchAt({ ...this.#options, node, watches, isStandby: this.isStandby }, options);
+    if (!replica || !watches) return this.#noLeader();
+    return watchAt({ ...this.#options, replica, watches, isStandby: this.isStandby }, options);
   }
 
   /** Waits until this node has applied every write that was acknowledged before. Or returns why it has not. */
   async refresh(): Promise<Failure | null> {
-    const node = await this.#node();
-    if (!node) return this.#noLeader();
+    const replica = await this.#replica();
+    if (!replica) return this.#noLeader();
     // A standby serves what it has, even if its source is gone.
     if (this.#standbyFailure !== null) return null;
-    const answer = await whenCurrent(node);
-    return answer.ok ? null : readFailure(answer, node);
+    const answer = await whenCurrent(replica);
+    return answer.ok ? null : readFailure(answer, replica);
   }
 
   /** Whether the tokens of this node count only after `refresh`. Without a leader, a node with its data cannot do that. */
   get mayRefresh(): boolean {
-    const node = this.#formed?.node;
-    return node?.leadership.leaderId !== null || this.tokenTable.isAwaited(node.appliedIndex);
+    const replica = this.#formed?.replica;
+    return replica?.leadership.leaderId !== null || this.tokenTable.isAwaited(replica.appliedIndex);
   }
 
   /** Whether the tokens may have changed without this node. The answer to a change waits `barrierMs` for it. */
   get isBehind(): boolean {
-    return this.#formed?.node.info.isOlderThan(barrierMs) !== false;
+    return this.#formed?.replica.info.isOlderThan(barrierMs) !== false;
   }
 
   /** Why a token may have been revoked without this node's knowledge. Null if the node has reached a leader lately. */
   get tokenDoubt(): Failure | null {
-    return doubtAt(this.#formed?.node.info.ageMs);
+    return doubtAt(this.#formed?.replica.info.ageMs);
   }
 
   /** Whether this node follows another cluster. */
@@ -375,15 +375,17 @@ export class NodeStore implements Store, DenoBase {
   }
 
   async trace(revision: number): Promise<TraceAnswer> {
-    const node = await this.#node();
-    return node ? traceAt(node, revision) : this.#noLeader();
+    const replica = await this.#replica();
+    return replica ? traceAt(replica, revision) : this.#noLeader();
   }
 
   async members(): Promise<MembersAnswer> {
-    const node = await this.#node();
-    if (!node) return this.#noLeader();
-    const answer = await whenCurrent(node);
-    return answer.ok ? membersAnswer(node.configurations.committed) : readFailure(answer, node);
+    const replica = await this.#replica();
+    if (!replica) return this.#noLeader();
+    const answer = await whenCurrent(replica);
+    return answer.ok
+      ? membersAnswer(replica.configurations.committed)
+      : readFailure(answer, replica);
   }
 
   changeMembers(change: MemberChange, named?: number): Promise<MembersAnswer> {
@@ -400,22 +402,22 @@ export class NodeStore implements Store, DenoBase {
   }
 
   async compact(revision?: number): Promise<CompactAnswer> {
-    const node = await this.#node();
+    const replica = await this.#replica();
     const watches = this.#watches;
-    if (!node || !watches) return notApplied(this.#noLeader());
-    const whenApplied = (minRevision: number) => this.#whenWithin(node, { minRevision });
-    return compactNode({ nodeId: this.#options.self, node, watches, whenApplied }, revision);
+    if (!replica || !watches) return notApplied(this.#noLeader());
+    const whenApplied = (minRevision: number) => this.#whenWithin(replica, { minRevision });
+    return compactNode({ nodeId: this.#options.self, replica, watches, whenApplied }, revision);
   }
 
   /** Why this node should get no requests, and no other node should be stopped. Null if it is ready. */
   get notReady(): Failure | null {
     const { self } = this.#options;
-    return whyNotReady(this.#formed?.node ?? null, { self, isStandby: this.isStandby });
+    return whyNotReady(this.#formed?.replica ?? null, { self, isStandby: this.isStandby });
   }
 
   /** The time by which keys expire and jobs are due. */
   get logTime(): { readonly ms: number; readonly isRecent: boolean } {
-    return this.#formed?.node.logTime ?? { ms: 0, isRecent: false };
+    return this.#formed?.replica.logTime ?? { ms: 0, isRecent: false };
   }
 
   // ------------------------------------------------------------------ databases of Deno KV: `DenoBase`
@@ -454,7 +456,7 @@ export class NodeStore implements Store, DenoBase {
   // ------------------------------------------------------------------ inside
 
   #isActive(feature: Feature): boolean {
-    return isActive(this.#formed?.node.configurations.committed ?? null, feature);
+    return isActive(this.#formed?.replica.configurations.committed ?? null, feature);
   }
 
   #obstacleOf(feature: Feature, what: string): Failure | null {
@@ -471,22 +473,22 @@ export class NodeStore implements Store, DenoBase {
   }
 
   async #askLeader(request: ClusterRequest): Promise<ClusterAnswer> {
-    const node = await this.#node();
-    if (!node) return notApplied(this.#noLeader());
+    const replica = await this.#replica();
+    if (!replica) return notApplied(this.#noLeader());
     if (this.#standbyFailure !== null) return notApplied(this.#standbyFailure);
-    return new Promise((resolve) => node.changeCluster(request, resolve));
+    return new Promise((resolve) => replica.changeCluster(request, resolve));
   }
 
   /** The node. Until the cluster has formed, waits for `leaderlessHoldMs`. Null after that, or if too many wait. */
-  #node(): Promise<Node | null> | Node {
-    if (this.#formed) return this.#formed.node;
+  #replica(): Promise<Replica | null> | Replica {
+    if (this.#formed) return this.#formed.replica;
     if (this.#whenFormed.size >= unformedRequestsMax) return Promise.resolve(null);
     return new Promise((resolve) => {
       const { clock, limits } = this.#options;
       const finish = (): void => {
         timer.cancel();
         this.#whenFormed.delete(finish);
-        resolve(this.#formed?.node ?? null);
+        resolve(this.#formed?.replica ?? null);
       };
       const timer = clock.after(limits.leaderlessHoldMs, finish);
       this.#whenFormed.add(finish);
@@ -547,14 +549,14 @@ export class NodeStore implements Store, DenoBase {
     options: OnceOptions,
     machine?: MachineNumber,
   ): Promise<ExecutedWrite> {
-    const waiting = this.#node();
-    const write = (node: Node | null): Promise<ExecutedWrite> => {
+    const waiting = this.#replica();
+    const write = (replica: Replica | null): Promise<ExecutedWrite> => {
       // If the client has disconnected before its write was sent, the write is dropped.
-      if (!node || options.signal?.aborted) return Promise.resolve(notApplied(this.#noLeader()));
+      if (!replica || options.signal?.aborted) return Promise.resolve(notApplied(this.#noLeader()));
       if (this.#standbyFailure !== null) return Promise.resolve(notApplied(this.#standbyFailure));
       const { limits, lowDisks } = this.#options;
       return writeAt(
-        node,
+        replica,
         { encode, options, machine },
         { bytesMax: limits.commandBytesMax, lowDisks },
       );
@@ -564,7 +566,7 @@ export class NodeStore implements Store, DenoBase {
 
   /** `wait` concerns local reads. */
   #read(query: Query, options: ReadOptions, wait?: RoomWait): Promise<QueryAnswer> {
-    const waiting = this.#node();
+    const waiting = this.#replica();
     const { level = "linearizable", minRevision, maxStaleMs } = options;
     const isPlain = level !== "local" && minRevision === undefined && maxStaleMs === undefined;
     if (isPlain && waiting !== null && !(waiting instanceof Promise)) {
@@ -580,7 +582,7 @@ export class NodeStore implements Store, DenoBase {
   }
 
   #readPast<T>(read: PastRead<T>, meter: ReadMeter): Result<T> {
-    const machine = this.#formed?.node.machine;
+    const machine = this.#formed?.replica.machine;
     const watches = this.#watches;
     if (machine === undefined || watches === null || watches.isClosed) return stoppingFailure;
     try {
@@ -592,54 +594,61 @@ export class NodeStore implements Store, DenoBase {
   }
 
   async #readAsAsked(
-    waiting: Promise<Node | null> | Node,
+    waiting: Promise<Replica | null> | Replica,
     { query, wait }: { readonly query: Query; readonly wait: RoomWait | undefined },
     options: ReadOptions,
   ): Promise<QueryAnswer> {
-    const node = waiting instanceof Promise ? await waiting : waiting;
-    if (!node) return this.#noLeader();
+    const replica = waiting instanceof Promise ? await waiting : waiting;
+    if (!replica) return this.#noLeader();
     const { level = "linearizable", minRevision, maxStaleMs } = options;
     if (minRevision !== undefined || maxStaleMs !== undefined) {
-      const late = await this.#whenWithin(node, options);
+      const late = await this.#whenWithin(replica, options);
       if (late !== null) return late;
     }
-    if (level === "local" && node.info.repairs?.state) {
+    if (level === "local" && replica.info.repairs?.state) {
       return staleFailure("this node's data was damaged and is being repaired; ask another node");
     }
-    if (level === "local" && node.info.isDoubted)
-      return readFailure({ ok: false, error: "doubted" }, node);
-    if (level !== "local") return this.#readNewest(node, query, level);
-    return this.#lookUpWithRoom(node, { query, meta: { level, ageMs: node.info.ageMs } }, wait);
+    if (level === "local" && replica.info.isDoubted)
+      return readFailure({ ok: false, error: "doubted" }, replica);
+    if (level !== "local") return this.#readNewest(replica, query, level);
+    return this.#lookUpWithRoom(
+      replica,
+      { query, meta: { level, ageMs: replica.info.ageMs } },
+      wait,
+    );
   }
 
-  #readNewest(node: Node, query: Query, level: ReadLevel): Promise<QueryAnswer> {
+  #readNewest(replica: Replica, query: Query, level: ReadLevel): Promise<QueryAnswer> {
     if (this.#standbyFailure !== null) return Promise.resolve(this.#standbyFailure);
-    const isLeased = level === "lease" && node.mayReadByLease();
-    if (isLeased) return Promise.resolve(this.#lookUpWithRoom(node, { query, meta: { level } }));
+    const isLeased = level === "lease" && replica.mayReadByLease();
+    if (isLeased) return Promise.resolve(this.#lookUpWithRoom(replica, { query, meta: { level } }));
     return new Promise((resolve) => {
-      node.read((answer) => {
+      replica.read((answer) => {
         resolve(
           answer.ok
-            ? this.#lookUpWithRoom(node, { query, meta: newest })
-            : readFailure(answer, node),
+            ? this.#lookUpWithRoom(replica, { query, meta: newest })
+            : readFailure(answer, replica),
         );
       });
     });
   }
 
-  async #whenWithin(node: Node, options: ReadOptions): Promise<Failure | null> {
+  async #whenWithin(replica: Replica, options: ReadOptions): Promise<Failure | null> {
     const { clock, limits } = this.#options;
     const watches = this.#watches;
     if (!watches) return this.#noLeader();
     const timeoutMsDefault = limits.requestDeadlineMs;
-    return whenWithin({ clock, watches, ageMs: () => node.info.ageMs, timeoutMsDefault }, options);
+    return whenWithin(
+      { clock, watches, ageMs: () => replica.info.ageMs, timeoutMsDefault },
+      options,
+    );
   }
 
   /** Describes the rows of a lease, from this node's data. Throws if the data is damaged, and starts the repair. */
   leaseContent(lease: number): LeaseContent {
-    const node = this.#watches?.isClosed ? undefined : this.#formed?.node;
+    const replica = this.#watches?.isClosed ? undefined : this.#formed?.replica;
     try {
-      return node?.machine.leaseContent(lease) ?? { count: 0, hidden: [] };
+      return replica?.machine.leaseContent(lease) ?? { count: 0, hidden: [] };
     } catch (error) {
       this.#options.failed(error);
       throw error;
@@ -647,24 +656,29 @@ export class NodeStore implements Store, DenoBase {
   }
 
   #lookUpWithRoom(
-    node: Node,
+    replica: Replica,
     { query, meta }: { readonly query: Query; readonly meta: ReadMeta },
     wait = query.type === "transaction" ? waitOf(query.reads) : undefined,
   ): QueryAnswer | Promise<QueryAnswer> {
-    const lookUp = (limited: Query): QueryAnswer => this.#lookUp(node, limited, meta);
+    const lookUp = (limited: Query): QueryAnswer => this.#lookUp(replica, limited, meta);
     return this.responses.read((meter) => lookUpMetered(meter, query, lookUp), wait);
   }
 
   #lookUpNow(query: Query): QueryAnswer {
-    const node = this.#formed?.node;
-    return node === undefined ? this.#noLeader() : this.#lookUp(node, query, newest);
+    const replica = this.#formed?.replica;
+    return replica === undefined ? this.#noLeader() : this.#lookUp(replica, query, newest);
   }
 
-  #lookUp(node: Node, query: Query, meta: ReadMeta): QueryAnswer {
+  #lookUp(replica: Replica, query: Query, meta: ReadMeta): QueryAnswer {
     // A read may have waited while the node has closed its files.
-    if (this.#watches?.isClosed || node !== this.#formed?.node) return stoppingFailure;
+    if (this.#watches?.isClosed || replica !== this.#formed?.replica) return stoppingFailure;
     try {
-      return { ok: true, answer: node.machine.lookup(query), meta, revision: node.appliedIndex };
+      return {
+        ok: true,
+        answer: replica.machine.lookup(query),
+        meta,
+        revision: replica.appliedIndex,
+      };
     } catch (error) {
       return this.#damaged(error);
     }
@@ -680,6 +694,6 @@ export class NodeStore implements Store, DenoBase {
   }
 
   #noLeader(): Failure {
-    return noLeader(this.#formed?.node ?? null);
+    return noLeader(this.#formed?.replica ?? null);
   }
 }

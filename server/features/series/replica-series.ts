@@ -56,7 +56,7 @@ import { seriesPointBytes } from "../../state/commands/result-bytes.ts";
 import type { ResponseBudget } from "../../store/response-budget.ts";
 import { delay } from "../../base/delay.ts";
 
-export interface NodeSeriesOptions {
+export interface ReplicaSeriesOptions {
   readonly clock: Pick<Clock, "wallMs" | "after">;
   readonly write: (
     command: SeriesCommand,
@@ -77,10 +77,10 @@ type KeptLevels = Result<
   ReadMeta & { readonly levels: readonly KeptLevel[]; readonly revision: Index }
 >;
 
-export class NodeSeries implements SeriesPort {
-  readonly #options: NodeSeriesOptions;
+export class ReplicaSeries implements SeriesPort {
+  readonly #options: ReplicaSeriesOptions;
 
-  constructor(options: NodeSeriesOptions) {
+  constructor(options: ReplicaSeriesOptions) {
     this.#options = options;
   }
 

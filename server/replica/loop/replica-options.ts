@@ -1,4 +1,4 @@
-/** The options of a node: its identity, its limits, and ports to everything outside it. */
+/** The options of a replica: its identity, its limits, and ports to everything outside it. */
 
 import type { Limits } from "../../limits.ts";
 import type {
@@ -21,7 +21,7 @@ import type { SharedResources } from "../sharing/shared-resources.ts";
 import type { Hooks } from "../trace/hooks.ts";
 import type { RoleStatus } from "./leadership.ts";
 
-export interface NodeOptions {
+export interface ReplicaOptions {
   readonly self: NodeId;
   /** Names this life of the node's data directory. A wiped directory gets a new incarnation. */
   readonly incarnation: string;
@@ -32,7 +32,7 @@ export interface NodeOptions {
   /** For a replica of a shard: decides its members in place of an operator. */
   readonly steer?: Steer;
   readonly limits: Limits;
-  /** What this node shares with the other replicas of its process. Default: it is alone. */
+  /** What this replica shares with the other replicas of its process. Default: it is alone. */
   readonly shared?: Pick<SharedResources, "writes"> &
     Partial<Pick<SharedResources, "hasSeveral" | "snapshotTurns">>;
   readonly clock: Clock;
@@ -49,21 +49,21 @@ export interface NodeOptions {
   readonly space: DiskSpace;
   /** Maximum size of the data (`quota.ts`). It may change at any time. Default: null, which is no limit. */
   readonly quotaBytes?: () => number | null;
-  /** The history on disk. The node limits its size, and lets it copy old rows. Default: no history. */
+  /** The history on disk. The replica limits its size, and lets it copy old rows. Default: no history. */
   readonly history?: Pick<HistoryStore, "bytes" | "fit" | "isBehind" | "catchUp">;
   readonly snapshots: SnapshotStore;
   readonly repairs: RepairStore;
-  /** Default: after a crash, the node knows only that the entries of its database were committed. */
+  /** Default: after a crash, the replica knows only that the entries of its database were committed. */
   readonly commits?: CommitStore;
-  /** The last entry that every standby of this node has. Null without standbys. Default: null. */
+  /** The last entry that every standby of this replica has. Null without standbys. Default: null. */
   readonly followedIndex?: () => Index | null;
   /** When the oldest call of an object that has no answer yet began, by the monotonic clock. Default: there is none. */
   readonly oldestCallMs?: () => number | null;
   /** The report of this node for the other members (`members/node-reports.ts`). Default: empty. */
   readonly report?: () => Promise<Uint8Array>;
-  /** Called when the disk fails or an assertion does. The process must end; the node answers nothing more. */
+  /** Called when the disk fails or an assertion does. The process must end; the replica answers nothing more. */
   readonly fatal: (error: unknown) => void;
-  /** Called when this node's role, its term or the leader has changed. */
+  /** Called when this replica's role, its term or the leader has changed. */
   readonly leadershipChanged: (now: RoleStatus) => void;
   /** Called when the log gets a configuration, and again when that configuration is committed. */
   readonly configurationChanged: (now: Configurations) => void;
