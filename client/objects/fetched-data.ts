@@ -12,8 +12,8 @@
 import type { Entry } from "../values/entry.ts";
 import type { ListOptions } from "../requests/options.ts";
 import type { ShardLayout } from "../values/shard-key.ts";
-import type { ObjectHost } from "./object-calls.ts";
 import type { ObjectData, RowRange, StoredRow } from "./object-data.ts";
+import type { ObjectHost } from "./object-host.ts";
 import { ObjectsInUse } from "./objects-in-use.ts";
 
 interface RowSource {

@@ -59,6 +59,9 @@ export interface Kind<S = unknown, M = unknown> {
   readonly sendsTo?: readonly string[];
 }
 
+/** The kinds of a service. Their methods are called with what a client sends. */
+export type AnyKind = Kind<object, FullMethods<object>>;
+
 /** The last argument of `object()`. */
 export interface KindOptions<Schemas> {
   /**

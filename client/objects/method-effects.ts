@@ -12,9 +12,8 @@ import { callError } from "./call-error.ts";
 import { deletionPlace, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallChange, CallPlace, PendingCall, StoredCall } from "./call-rows.ts";
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
-import type { PendingAlarm, FullSelf } from "./kind.ts";
+import type { PendingAlarm, FullSelf, AnyKind } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
-import type { AnyKind } from "./object-run.ts";
 
 /** Each alarm that a call reads is a condition of its transaction, which has at most 128. */
 const alarmsPerCallMax = 100;

@@ -14,11 +14,12 @@ import { KvError, type RefusalJson } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import { delayKey, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallPlace, Fired, PendingCall } from "./call-rows.ts";
+import type { AnyKind } from "./kind.ts";
 import type { Called } from "./method-run.ts";
 import type { KeyRevision } from "./noted-reads.ts";
-import type { CallAnswer, MethodCall, ObjectHost, OnceCall } from "./object-calls.ts";
 import type { ObjectData } from "./object-data.ts";
-import { ObjectRun, type AnyKind } from "./object-run.ts";
+import type { CallAnswer, MethodCall, ObjectHost, OnceCall } from "./object-host.ts";
+import { ObjectRun } from "./object-run.ts";
 import { checkRememberedResult } from "./object-values.ts";
 import { Refusal, refusalJson } from "./refusal.ts";
 

@@ -17,14 +17,15 @@
  */
 
 import { KvError } from "../values/error.ts";
-import type { ShardLayout } from "../values/shard-key.ts";
 import { callError } from "./call-error.ts";
 import type { CallPlace, Fired } from "./call-rows.ts";
+import type { AnyKind } from "./kind.ts";
 import type { KeyRevision } from "./noted-reads.ts";
 import { ObjectBatch, type QueuedObjectCall } from "./object-batch.ts";
 import type { ObjectData } from "./object-data.ts";
-import { keyOfObject, type AnyKind } from "./object-run.ts";
-import { ObjectTurn, type TurnOptions } from "./object-turn.ts";
+import type { CallAnswer, MethodCall, ObjectHost } from "./object-host.ts";
+import { keyOfObject } from "./object-run.ts";
+import { ObjectTurn } from "./object-turn.ts";
 import { purgeStep } from "./purge.ts";
 import { shardFitProblem } from "./shard-fit.ts";
 
@@ -38,47 +39,6 @@ const callerStepsMax = 20;
 const freeTriesMax = 2;
 /** A call that deletes its object removes rows in this many steps before it answers. A runner removes the rest. */
 const purgeStepsMax = 10;
-
-/** The node or the client that runs the methods. */
-export interface ObjectHost extends Pick<TurnOptions, "clock"> {
-  readonly kv: TurnOptions["kv"] & {
-    get(key: string): Promise<{ readonly revision: number } | undefined>;
-  } & Parameters<typeof purgeStep>[0];
-  /** The data for the next methods of the object with this key. Rejects with a `KvError` if there is none. */
-  readonly data: (key: string) => ObjectData | Promise<ObjectData>;
-  /** Known when data has been read. Null, or left out, for a keyspace without shards. */
-  readonly layout?: () => ShardLayout | null;
-  /** The source of the names of messages. Default: `crypto.getRandomValues`. */
-  readonly randomBytes?: (count: number) => Uint8Array;
-  /** Called after each method, with the time that it took. */
-  readonly ran?: (kind: string, method: string, ms: number) => void;
-  readonly warn: (text: string) => void;
-}
-
-export interface MethodCall {
-  readonly method: string;
-  /** Must not change during the call. Each run of the method gets a copy. */
-  readonly args: readonly unknown[];
-  readonly once?: OnceCall | undefined;
-  /** Aborts when the caller loses its access. */
-  readonly ended?: AbortSignal | undefined;
-}
-
-/** A call that is executed once, however often it arrives. */
-export interface OnceCall {
-  readonly key: string;
-  /** Tells this call from others with its key. */
-  readonly fingerprint: string;
-  /** Time for which the key and the result are kept. */
-  readonly lifeMs: number;
-}
-
-export interface CallAnswer {
-  /** JSON. Undefined if the method returned nothing. */
-  readonly result: string | undefined;
-  /** That of the object after the call. 0 if the object does not exist. */
-  readonly revision: number;
-}
 
 export class ObjectCalls {
   readonly kind: AnyKind;

@@ -15,18 +15,17 @@ import type { AnyOperation } from "../keys/transaction.ts";
 import { copyOfArguments } from "./argument-copy.ts";
 import { callWrites, recordKey, tombstone, type CallPlace, type PendingCall } from "./call-rows.ts";
 import { checkedArguments } from "./checked-arguments.ts";
-import type { Kind, FullMethods } from "./kind.ts";
+import type { AnyKind } from "./kind.ts";
 import type { CallEffect } from "./method-effects.ts";
 import { MethodRun, type Called, type MethodScope } from "./method-run.ts";
 import { NotedReads } from "./noted-reads.ts";
-import type { ObjectHost } from "./object-calls.ts";
 import type { ObjectData } from "./object-data.ts";
+import type { ObjectHost } from "./object-host.ts";
 import { parsedState } from "./object-values.ts";
 
-const contentType = "application/json";
+export type { AnyKind };
 
-/** The kinds of a service. Their methods are called with what a client sends. */
-export type AnyKind = Kind<object, FullMethods<object>>;
+const contentType = "application/json";
 
 export const keyOfObject = (kind: string, id: string): string => `${kind}/${id}`;
 

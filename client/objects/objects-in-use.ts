@@ -3,19 +3,18 @@
  * have changed it too.
  */
 
-import { warnOnce } from "../requests/option-names.ts";
 import { errorWith } from "../values/error.ts";
-import { copyOfArguments } from "./argument-copy.ts";
 import { callError } from "./call-error.ts";
 import type { CallPlace, Fired } from "./call-rows.ts";
-import { ObjectCalls, type CallAnswer, type MethodCall, type ObjectHost } from "./object-calls.ts";
+import type { AnyKind } from "./kind.ts";
+import { localStub, type LocalStub } from "./local-stub.ts";
+import { ObjectCalls } from "./object-calls.ts";
+import type { CallAnswer, MethodCall, ObjectHost } from "./object-host.ts";
 import { idProblem } from "./object-id.ts";
-import { keyOfObject, type AnyKind } from "./object-run.ts";
+import { keyOfObject } from "./object-run.ts";
 
 /** Time between two searches for objects that are no longer needed. */
 const sweepMs = 1_000;
-
-type StubMethod = (...args: readonly unknown[]) => Promise<unknown>;
 
 export class ObjectsInUse {
   readonly #host: ObjectHost;
@@ -73,28 +72,8 @@ export class ObjectsInUse {
   }
 
   /** The methods of an object as functions without `self`. */
-  stub(kind: AnyKind, id: string): Readonly<Record<string, StubMethod>> {
-    const methods = Object.keys(kind.methods).map((method) => {
-      const call: StubMethod = async (...given) => {
-        const args = copyOfArguments(given, (className, isShared) => {
-          // The schemas of a method get the JSON form of its arguments.
-          if (!Object.hasOwn(kind.args ?? {}, method))
-            this.#notJson(`${kind.name}.${method}`, className, isShared);
-        });
-        const { result } = await this.call(kind, id, { method, args });
-        return result === undefined ? undefined : (JSON.parse(result) as unknown);
-      };
-      return [method, call] as const;
-    });
-    return Object.fromEntries(methods);
-  }
-
-  #notJson(method: string, className: string, isShared: boolean): void {
-    const detail = `an argument of ${method} contains an object of the class ${className}`;
-    const problem = isShared
-      ? "which is not copied; pass plain data, or change that object neither in the method nor during the call"
-      : "which a call over HTTP, an alarm or a message cannot pass as it is; pass JSON";
-    warnOnce(this.#host.warn, `${detail}, ${problem}`);
+  stub(kind: AnyKind, id: string): LocalStub {
+    return localStub(kind, (call) => this.call(kind, id, call), this.#host.warn);
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { wrongArgument } from "../../client/objects/checked-arguments.ts";
-import type { AnyKind } from "../../client/objects/object-run.ts";
+import type { AnyKind } from "../../client/objects/kind.ts";
 import { NoJson } from "../../client/objects/stored-json.ts";
 import { badArgument, KvError } from "../../client/values/error.ts";
 import type { AskedCall } from "../../server/store/objects.ts";

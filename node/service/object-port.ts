@@ -2,12 +2,12 @@
 
 import { Buffer } from "node:buffer";
 import { KvError } from "../../client/client.ts";
+import type { OnceCall } from "../../client/objects/object-host.ts";
 import { failureOf } from "../outbound/answers.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { noSuchKind, type AskedCall, type ObjectPort } from "../../server/store/objects.ts";
 import { requestKeptMs, shortRequestKeptMs } from "../../server/state/keys/stored-requests.ts";
 import { hasShortLife } from "../../server/store/options.ts";
-import type { OnceCall } from "../../client/objects/object-calls.ts";
 import { Refusal, refusalJson } from "../../client/objects/refusal.ts";
 import { mistakeBehind } from "./caller-mistakes.ts";
 import type { ObjectRegistry } from "./object-registry.ts";

@@ -1,9 +1,9 @@
 /** The kinds of objects that this node serves, and the times that their methods take. */
 
+import type { AnyKind } from "../../client/objects/kind.ts";
+import type { ObjectHost } from "../../client/objects/object-host.ts";
 import { histogramSamples, type Metric } from "../../server/api/metrics/metrics.ts";
 import { Histogram } from "../../server/base/histogram.ts";
-import type { ObjectHost } from "../../client/objects/object-calls.ts";
-import type { AnyKind } from "../../client/objects/object-run.ts";
 import { ObjectsInUse } from "../../client/objects/objects-in-use.ts";
 
 /** A method that takes longer is a problem for the whole node. */

@@ -13,8 +13,8 @@ import {
   type Fired,
   type PendingCall,
 } from "../../../client/objects/call-rows.ts";
-import type { ObjectHost } from "../../../client/objects/object-calls.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
+import type { ObjectHost } from "../../../client/objects/object-host.ts";
 import type { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import type { Clock } from "../../../server/ports.ts";
 import { unreachable } from "../../../server/base/assert.ts";

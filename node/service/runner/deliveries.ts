@@ -11,8 +11,9 @@ import {
   type Fired,
 } from "../../../client/objects/call-rows.ts";
 import { deliverOutgoing } from "../../../client/objects/delivery.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import { shardOfKey, type ShardLayout } from "../../../client/values/shard-key.ts";
-import { keyOfObject, type AnyKind } from "../../../client/objects/object-run.ts";
+import { keyOfObject } from "../../../client/objects/object-run.ts";
 
 export class Deliveries {
   readonly #kv: Pick<Client, "get" | "txn">;

@@ -15,7 +15,7 @@ import {
   placeOfIndexKey,
   type CallLane,
 } from "../../../client/objects/call-rows.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import { compareAsNodes } from "../../../client/values/key-order.ts";
 import type { Clock, Timer } from "../../../server/ports.ts";
 import type { RunnerLog } from "./runner-log.ts";

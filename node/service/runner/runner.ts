@@ -21,7 +21,7 @@
  * watch that has ended, a read that has failed.
  */
 
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { Metric } from "../../../server/api/metrics/metrics.ts";
 import type { Timer } from "../../../server/ports.ts";
 import { CallCounts } from "./call-counts.ts";

@@ -1,7 +1,7 @@
 /** The lanes of one shard. They share one watcher, because the clients of the node need the others. */
 
 import { callsPrefix } from "../../../client/objects/call-rows.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { Watcher } from "../../../server/replica/watch/watcher.ts";
 import type { Watches } from "../../../server/replica/watch/watches.ts";
 import { IndexLane, type LaneOptions } from "./lane.ts";

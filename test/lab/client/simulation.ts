@@ -14,8 +14,8 @@
  */
 
 // Has to be the first import.
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import { afterPromises, simulateRuntime } from "./surroundings.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { SimTime } from "../../../lab/world/time.ts";
 import { claim, Coverage, Trace } from "../../../lab/world/trace.ts";

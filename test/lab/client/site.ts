@@ -1,6 +1,6 @@
 /** The addresses of the nodes, and the cluster that has them at the moment. Each node runs the real HTTP server. */
 
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { LabCluster } from "../../../lab/lab-cluster.ts";
 import type { SimProcess } from "../../../lab/process/process.ts";
 import type { LabServer } from "../../../lab/lab-server.ts";

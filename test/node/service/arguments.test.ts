@@ -5,7 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { copyOf } from "../../../client/objects/argument-copy.ts";
 import { fetchedObjects } from "../../../client/objects/fetched-data.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import { simulate } from "../../../lab/simulate.ts";
 import { object } from "../../../client/objects/object.ts";

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { deletionPlace, objectDeletionOf, tombstone } from "../../../client/objects/call-rows.ts";
 import { FetchedData } from "../../../client/objects/fetched-data.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
 import { alarmOf, desk, keysOn, numberOf, placesOn, scriptOn } from "./scripted-objects.ts";

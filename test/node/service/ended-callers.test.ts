@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import { systemClock } from "../../../node/process/system.ts";
 import type { LocalReader } from "../../../node/running/group-keeper.ts";
 import { localData } from "../../../node/service/local-data.ts";

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
 import { changesOf } from "../../../node/service/changes.ts";

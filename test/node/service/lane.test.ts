@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { indexKey } from "../../../client/objects/call-rows.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
 import { KvError } from "../../../client/values/error.ts";
 import { SimClock } from "../../../lab/world/clock.ts";
 import { SimTime } from "../../../lab/world/time.ts";

@@ -3,8 +3,7 @@
 import { KvError, type Client } from "../../../client/client.ts";
 import { placeOfRecordKey, type CallPlace } from "../../../client/objects/call-rows.ts";
 import { fetchedObjects } from "../../../client/objects/fetched-data.ts";
-import type { Kind, FullSelf } from "../../../client/objects/kind.ts";
-import type { AnyKind } from "../../../client/objects/object-run.ts";
+import type { Kind, FullSelf, AnyKind } from "../../../client/objects/kind.ts";
 import { object, Refusal } from "../../../client/objects/object.ts";
 
 export type Desk = FullSelf<{ count: number }>;

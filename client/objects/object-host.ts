@@ -1,0 +1,47 @@
+/** What the engine that runs methods (`object-calls.ts`) needs from its process, and the calls that it takes. */
+
+import type { ShardLayout } from "../values/shard-key.ts";
+import type { ObjectData } from "./object-data.ts";
+import type { TurnOptions } from "./object-turn.ts";
+import type { purgeStep } from "./purge.ts";
+
+/** The node or the client that runs the methods. */
+export interface ObjectHost extends Pick<TurnOptions, "clock"> {
+  readonly kv: TurnOptions["kv"] & {
+    get(key: string): Promise<{ readonly revision: number } | undefined>;
+  } & Parameters<typeof purgeStep>[0];
+  /** The data for the next methods of the object with this key. Rejects with a `KvError` if there is none. */
+  readonly data: (key: string) => ObjectData | Promise<ObjectData>;
+  /** Known when data has been read. Null, or left out, for a keyspace without shards. */
+  readonly layout?: () => ShardLayout | null;
+  /** The source of the names of messages. Default: `crypto.getRandomValues`. */
+  readonly randomBytes?: (count: number) => Uint8Array;
+  /** Called after each method, with the time that it took. */
+  readonly ran?: (kind: string, method: string, ms: number) => void;
+  readonly warn: (text: string) => void;
+}
+
+export interface MethodCall {
+  readonly method: string;
+  /** Must not change during the call. Each run of the method gets a copy. */
+  readonly args: readonly unknown[];
+  readonly once?: OnceCall | undefined;
+  /** Aborts when the caller loses its access. */
+  readonly ended?: AbortSignal | undefined;
+}
+
+/** A call that is executed once, however often it arrives. */
+export interface OnceCall {
+  readonly key: string;
+  /** Tells this call from others with its key. */
+  readonly fingerprint: string;
+  /** Time for which the key and the result are kept. */
+  readonly lifeMs: number;
+}
+
+export interface CallAnswer {
+  /** JSON. Undefined if the method returned nothing. */
+  readonly result: string | undefined;
+  /** That of the object after the call. 0 if the object does not exist. */
+  readonly revision: number;
+}
