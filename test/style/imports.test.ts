@@ -342,6 +342,16 @@ test("the rooms of the storage import each other in one direction", () => {
   assert.is(roomViolations(upwards).length, 1);
 });
 
+/** Returns the files or folders that reach themselves. `imports` has what each of them imports. */
+function inCycles(imports: ReadonlyMap<string, Iterable<string>>): string[] {
+  return [...imports.keys()].filter((start) => {
+    const reached = new Set(imports.get(start));
+    // The loop also visits the names that it adds.
+    for (const other of reached) for (const next of imports.get(other) ?? []) reached.add(next);
+    return reached.has(start);
+  });
+}
+
 /** Returns the folders that import themselves through other folders. Imports of types count too. */
 function circularFolders(files: readonly SourceFile[]): string[] {
   const imports = new Map<string, Set<string>>();
@@ -354,12 +364,7 @@ function circularFolders(files: readonly SourceFile[]): string[] {
       if (specifier.startsWith(".") && other !== folder) found.add(other);
     }
   }
-  return [...imports.keys()].filter((folder) => {
-    const reached = new Set(imports.get(folder));
-    // The loop also visits the folders that it adds.
-    for (const other of reached) for (const next of imports.get(other) ?? []) reached.add(next);
-    return reached.has(folder);
-  });
+  return inCycles(imports);
 }
 
 test("no circle of imports joins two folders", () => {
@@ -367,6 +372,37 @@ test("no circle of imports joins two folders", () => {
   assert.equal(circularFolders(files), []);
   const upwards = { path: "server/raft/planted.ts", text: `import type { A } from "../ports.ts";` };
   assert.ok(circularFolders([...files, upwards]).includes("server/raft"));
+});
+
+/** Returns the files that import themselves through other files, by the imports that `counts` accepts. */
+function circularFiles(files: readonly SourceFile[], counts: (each: Import) => boolean): string[] {
+  const targetsOf = ({ path, text }: SourceFile): string[] =>
+    importsOf(text)
+      .filter(counts)
+      .map(({ specifier }) => target(path, specifier));
+  return inCycles(new Map(files.map((file) => [file.path, targetsOf(file)])));
+}
+
+test("no circle of imports of values joins two files", () => {
+  const isLoaded = ({ typesOnly, isCall }: Import): boolean => !typesOnly && !isCall;
+  assert.equal(circularFiles(codeFiles(), isLoaded), []);
+  const pair = (text: string): SourceFile[] => [
+    { path: "cmd/a.ts", text: `import { b } from "./b.ts";` },
+    { path: "cmd/b.ts", text },
+  ];
+  assert.equal(circularFiles(pair(`import { a } from "./a.ts";`), isLoaded), [
+    "cmd/a.ts",
+    "cmd/b.ts",
+  ]);
+  assert.equal(circularFiles(pair(`import type { A } from "./a.ts";`), isLoaded), []);
+});
+
+test("the files of objects import each other in one direction, also their types", () => {
+  const files = codeFiles().filter(({ path }) => path.startsWith("client/objects/"));
+  assert.equal(
+    circularFiles(files, () => true),
+    [],
+  );
 });
 
 /** The files and packages that `path` loads before it runs. Its `import()` and `require` come later. */
