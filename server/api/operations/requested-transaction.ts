@@ -20,8 +20,9 @@ import {
   type TransactionWith,
 } from "../../store/format/transaction-json.ts";
 import type { NewJob } from "../../store/jobs.ts";
+import { putsOfJob, type JobIds } from "../../store/new-jobs.ts";
 import { objectValues } from "./input.ts";
-import { newJobFields, newJobOf, putsOfJob, type JobIds } from "./new-jobs.ts";
+import { newJobFields, newJobOf } from "./job-fields.ts";
 
 export interface JobAddition extends NewJob {
   readonly op: "addJob";

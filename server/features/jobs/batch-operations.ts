@@ -5,7 +5,7 @@ import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { listField } from "../../api/operations/common-fields.ts";
 import { objectValues } from "../../api/operations/input.ts";
-import { newJobFields, newJobOf } from "../../api/operations/new-jobs.ts";
+import { newJobFields, newJobOf } from "../../api/operations/job-fields.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";

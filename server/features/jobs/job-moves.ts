@@ -3,7 +3,6 @@
  * only one moves it. The transaction of a batch requires that of all its jobs.
  */
 
-import { putsOfJob } from "../../api/operations/new-jobs.ts";
 import {
   dueKey,
   failedQueue,
@@ -23,6 +22,7 @@ import type {
   TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
 import type { NewJob } from "../../store/jobs.ts";
+import { putsOfJob } from "../../store/new-jobs.ts";
 
 const remove = (key: string): TransactionOperation => ({ op: "delete", key });
 

@@ -15,9 +15,8 @@
  */
 
 import { scopedTo } from "../../api/access/key-scope.ts";
-import type { Reach } from "../../api/operations/operation.ts";
 import type { JobSurroundings } from "../../api/operations/http-options.ts";
-import { jobIdsOf, recentLogTime, type JobIds } from "../../api/operations/new-jobs.ts";
+import type { Reach } from "../../api/operations/operation.ts";
 import {
   dueKey,
   duePrefix,
@@ -39,6 +38,7 @@ import type {
   TakenJob,
   Taking,
 } from "../../store/jobs.ts";
+import { jobIdsOf, recentLogTime, type JobIds } from "../../store/new-jobs.ts";
 import type { ListAnswer, Store } from "../../store/store.ts";
 import { JobExchange } from "./job-exchange.ts";
 import {

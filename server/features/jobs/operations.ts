@@ -11,7 +11,7 @@ import {
   pauseField,
   timeParameter,
 } from "../../api/operations/common-fields.ts";
-import { newJobFields, newJobOf, queueWithoutShardKey } from "../../api/operations/new-jobs.ts";
+import { newJobFields, newJobOf } from "../../api/operations/job-fields.ts";
 import type { HttpOperation, PathPrefix } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
@@ -28,6 +28,7 @@ import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
 import { jobCounts } from "../../store/jobs.ts";
+import { queueWithoutShardKey } from "../../store/new-jobs.ts";
 import { jobBatchOperations } from "./batch-operations.ts";
 import { jobLease, ofQueue, takenJob, takenJobJson } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";

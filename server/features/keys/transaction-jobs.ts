@@ -1,7 +1,6 @@
 /** Executes a transaction that adds jobs. Its results and failures name the operations of the request, not those of the log. */
 
 import type { JobSurroundings } from "../../api/operations/http-options.ts";
-import { jobIdsOf, queueWithoutShardKey, recentLogTime } from "../../api/operations/new-jobs.ts";
 import {
   addsNoJob,
   requestedPositions,
@@ -10,6 +9,7 @@ import {
 } from "../../api/operations/requested-transaction.ts";
 import { jobValueKey } from "../../state/commands/job-rows.ts";
 import type { Failure } from "../../store/failure.ts";
+import { jobIdsOf, queueWithoutShardKey, recentLogTime } from "../../store/new-jobs.ts";
 import type { OnceOptions } from "../../store/options.ts";
 import type { Store, TransactionAnswer } from "../../store/store.ts";
 import { firstKeyOf } from "../../store/transaction-keys.ts";

@@ -11,7 +11,7 @@ import {
   valueProperties,
 } from "../../api/operations/common-fields.ts";
 import { jsonOfBody } from "../../api/operations/input.ts";
-import { newJobFields } from "../../api/operations/new-jobs.ts";
+import { newJobFields } from "../../api/operations/job-fields.ts";
 import {
   addsNoJob,
   requestedTransactionOf,
