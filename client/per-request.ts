@@ -11,7 +11,13 @@
 
 /** The methods and properties of a client whose results make calls later. */
 const derivingMethods = new Set<unknown>([
-  ...["keyspace", "shardOf", "typed", "jobs", "object", "remote", "objects"],
+  "keyspace",
+  "shardOf",
+  "typed",
+  "jobs",
+  "object",
+  "remote",
+  "objects",
 ]);
 const derivedProperties = new Set<unknown>(["series", "cluster"]);
 

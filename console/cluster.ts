@@ -67,19 +67,17 @@ export function clusterView({ signal, fail }: OpenView): View {
   const said = h("div");
   const lead = (id: number): void => void letLead(id, said, signal).catch(tellIn(said));
   const [nodes, showNodes] = liveTable(
-    ...[
-      "Nodes",
-      "Node",
-      "Role",
-      "State",
-      "Behind",
-      "Requests/s",
-      "p99",
-      "Disk",
-      "Memory",
-      "Version",
-      "",
-    ],
+    "Nodes",
+    "Node",
+    "Role",
+    "State",
+    "Behind",
+    "Requests/s",
+    "p99",
+    "Disk",
+    "Memory",
+    "Version",
+    "",
   );
   const content = h("div", { hidden: true }, warnings, tiles, h("h2", "Nodes"), nodes, said);
   const counted = new Map<number, Counted>();

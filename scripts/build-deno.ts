@@ -55,9 +55,17 @@ writeFileSync(preload, `${commitGlobal} = ${JSON.stringify(gitCommitOf("."))};\n
 const result = spawnSync(
   "node_modules/.bin/deno",
   [
-    ...["compile", "--allow-all", "--no-check", "--no-lock", "--node-modules-dir=manual"],
+    "compile",
+    "--allow-all",
+    "--no-check",
+    "--no-lock",
+    "--node-modules-dir=manual",
     ...excluded.flatMap((path) => ["--exclude", path]),
-    ...["--preload", preload, "--output", "kv-deno", "cmd/kv.ts"],
+    "--preload",
+    preload,
+    "--output",
+    "kv-deno",
+    "cmd/kv.ts",
   ],
   { stdio: "inherit" },
 );

@@ -78,9 +78,22 @@ function buildClient(format: Format, declarations?: ReadonlyMap<string, string>)
   // Each file is named, because no file imports the adapters.
   const sources = filesBelow(clientRoot).map((name) => join(clientRoot, name));
   run("tsc", [
-    ...["--ignoreConfig", ...sources, "--rootDir", clientRoot, "--outDir", directory],
-    ...["--module", kind, "--moduleResolution", resolution, "--types", "", "--strict"],
-    ...["--exactOptionalPropertyTypes", "--declaration", "--rewriteRelativeImportExtensions"],
+    "--ignoreConfig",
+    ...sources,
+    "--rootDir",
+    clientRoot,
+    "--outDir",
+    directory,
+    "--module",
+    kind,
+    "--moduleResolution",
+    resolution,
+    "--types",
+    "",
+    "--strict",
+    "--exactOptionalPropertyTypes",
+    "--declaration",
+    "--rewriteRelativeImportExtensions",
     ...language,
   ]);
   writeFileSync(join(directory, "package.json"), json({ type }));
@@ -105,9 +118,22 @@ function nodeDeclarations(): ReadonlyMap<string, string> {
   // Only the public files are read later, and their types are written out. So nothing has to be checked, and the types
   // of the runtimes may be missing.
   run("tsc", [
-    ...["--ignoreConfig", ...nodeLibraries, "--rootDir", ".", "--outDir", directory],
-    ...["--noCheck", "--declaration", "--emitDeclarationOnly", "--allowImportingTsExtensions"],
-    ...["--module", "nodenext", "--types", "", "--resolveJsonModule", ...language],
+    "--ignoreConfig",
+    ...nodeLibraries,
+    "--rootDir",
+    ".",
+    "--outDir",
+    directory,
+    "--noCheck",
+    "--declaration",
+    "--emitDeclarationOnly",
+    "--allowImportingTsExtensions",
+    "--module",
+    "nodenext",
+    "--types",
+    "",
+    "--resolveJsonModule",
+    ...language,
   ]);
   const found = new Map<string, string>();
   const mentioned = nodeLibraries.map((source) => source.replace(/\.ts$/, ".d.ts"));
@@ -145,7 +171,11 @@ function replaceWithResolvers(): void {
 function buildProgram(): void {
   const external = ["better-sqlite3", "bun:sqlite", "bun:ffi"];
   run("bun", [
-    ...["build", "cmd/kv.ts", ...nodeLibraries, "--target=node", "--splitting"],
+    "build",
+    "cmd/kv.ts",
+    ...nodeLibraries,
+    "--target=node",
+    "--splitting",
     ...["--outdir", "dist/program", "--entry-naming", "[name].[ext]", commitFlag()],
     ...external.flatMap((name) => ["--external", name]),
   ]);

@@ -14,7 +14,9 @@ export function fetcherOf(kv: DenoClient): Fetcher {
     const given = new Headers(headers);
     given.delete("authorization");
     const call = {
-      ...({ method: "POST", path: pathname, headers: Object.fromEntries(given) } as const),
+      method: "POST",
+      path: pathname,
+      headers: Object.fromEntries(given),
       body: body as Uint8Array | string,
     } as const;
     if (pathname.endsWith("/v2/watch")) {

@@ -102,7 +102,9 @@ async function inCalls(
   puts: readonly Exported[],
 ): Promise<Failure | null> {
   const items = puts.map(({ key, value, contentType, ttlMs }) => [
-    ...["put", key, value.length],
+    "put",
+    key,
+    value.length,
     { contentType: contentType ?? undefined, ttl: ttlMs && `${ttlMs}ms` },
   ]);
   const body = Buffer.concat([

@@ -28,9 +28,16 @@ export function ignoreProxies(): void {
 
 const variables: readonly string[] = [
   ...Object.keys({ ...nodeFlags, ...connectionFlags, ...keyspaceFlags }).map(variableOf),
-  ...["KV_SECRET", "KV_TOKEN", lifelineVariable, localTokenVariable, pipesVariable],
+  "KV_SECRET",
+  "KV_TOKEN",
+  lifelineVariable,
+  localTokenVariable,
+  pipesVariable,
   // kv sets these for a command that runs while a lock is held. The command may run kv.
-  ...["KV_LOCK_TOKEN", "KV_LOCK_LEASE", "KV_ELECTION_TOKEN", "KV_ELECTION_LEASE"],
+  "KV_LOCK_TOKEN",
+  "KV_LOCK_LEASE",
+  "KV_ELECTION_TOKEN",
+  "KV_ELECTION_LEASE",
 ];
 
 export const isKnownVariable = (name: string): boolean => variables.includes(name);

@@ -137,8 +137,12 @@ const certificateProblems: ReadonlyMap<string, string> = new Map<string, string>
 
 /** Some runtimes report a connection before it exists. These errors are certain all the same. */
 const unsentCodes: ReadonlySet<string> = new Set([
-  ...["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"],
-  ...["EHOSTUNREACH", "ENETUNREACH", "EADDRNOTAVAIL"],
+  "ECONNREFUSED",
+  "ENOTFOUND",
+  "EAI_AGAIN",
+  "EHOSTUNREACH",
+  "ENETUNREACH",
+  "EADDRNOTAVAIL",
   ...certificateRequired,
 ]);
 

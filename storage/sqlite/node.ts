@@ -23,8 +23,18 @@ const detailNames: Readonly<Record<string, readonly string[]>> = {
     ..."SHMLOCK SHMMAP SEEK DELETE_NOENT MMAP GETTEMPPATH CONVPATH VNODE AUTH".split(" "),
   ],
   CONSTRAINT: [
-    ...["CHECK", "COMMITHOOK", "FOREIGNKEY", "FUNCTION", "NOTNULL", "PRIMARYKEY", "TRIGGER"],
-    ...["UNIQUE", "VTAB", "ROWID", "PINNED", "DATATYPE"],
+    "CHECK",
+    "COMMITHOOK",
+    "FOREIGNKEY",
+    "FUNCTION",
+    "NOTNULL",
+    "PRIMARYKEY",
+    "TRIGGER",
+    "UNIQUE",
+    "VTAB",
+    "ROWID",
+    "PINNED",
+    "DATATYPE",
   ],
 };
 

@@ -143,6 +143,9 @@ export const clusterDeclarations: readonly Declaration[] = [
     isOfKeyspace: true,
     checkWith: "status",
   },
-  ...[transfer, compact, compactCommand, backup],
+  transfer,
+  compact,
+  compactCommand,
+  backup,
   ...traceDeclarations,
 ];

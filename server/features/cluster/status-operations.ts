@@ -108,5 +108,7 @@ export const statusDeclarations: readonly Declaration[] = [
     subject: "cluster",
     checkWith: "status",
   },
-  ...[showStatus, statusCommand, showNodes],
+  showStatus,
+  statusCommand,
+  showNodes,
 ];

@@ -85,5 +85,7 @@ export const traceDeclarations: readonly Declaration[] = [
     checkWith: "get",
   },
   // The command without an action is last, because it matches every line.
-  ...[tracePut, traceDelete, showTrace],
+  tracePut,
+  traceDelete,
+  showTrace,
 ];

@@ -28,7 +28,8 @@ export function keyspaceLine(keyspace: KeyspaceInfo): string {
   const each =
     shardCount === undefined ? "" : `${shardCount} shards of depth ${shardDepth}, each with `;
   const parts = [
-    ...[state, each + counted(replicas, "replica", "replicas") + place],
+    state,
+    each + counted(replicas, "replica", "replicas") + place,
     ...(maxBytes === null ? [] : [`at most ${byteSizeText(maxBytes)}`]),
     ...(zones === null ? [] : [`zones ${zones.join(",")}`]),
   ];
@@ -91,7 +92,9 @@ function lastEntryOf({ lastIndex: index, lastTerm: term = 0 }: ReplicaInfo): str
 function replicaLine(replica: ReplicaInfo): string {
   const { node, zone, role, isWanted, lag, bytes } = replica;
   const parts = [
-    ...[role, ...(isWanted ? [] : ["leaving"]), ...(zone === null ? [] : [`zone ${zone}`])],
+    role,
+    ...(isWanted ? [] : ["leaving"]),
+    ...(zone === null ? [] : [`zone ${zone}`]),
     ...(bytes === null ? [] : [byteSizeText(bytes)]),
     ...(lag === null || role === "leader" ? [] : [`lag ${lag}`]),
     ...[lastEntryOf(replica) ?? []].flat(),
@@ -159,8 +162,14 @@ export function detailsReply(details: KeyspaceDetails, shardKey?: string): Reply
       replicas.map((replica) => {
         const { node, zone, role, lag, bytes } = replica;
         return [
-          ...[`${shard}`, `${node}`, renderLine(zone ?? ""), role, `${lag ?? ""}`],
-          ...[sizeOf(bytes), sizeOf(quota), ...(shardCount > 1 ? [`${keys ?? ""}`] : [])],
+          `${shard}`,
+          `${node}`,
+          renderLine(zone ?? ""),
+          role,
+          `${lag ?? ""}`,
+          sizeOf(bytes),
+          sizeOf(quota),
+          ...(shardCount > 1 ? [`${keys ?? ""}`] : []),
           ...(hasLast ? [lastEntryOf(replica) ?? ""] : []),
           ...(hasRequests ? [use ? `${sizeOf(use.bytes)}, ${freeAgainText(use)}` : ""] : []),
         ];

@@ -133,5 +133,10 @@ export const moveDeclarations: readonly Declaration[] = [
     subject: "cluster",
     checkWith: "keyspace list",
   },
-  ...[rebalance, rebalanceCommand, listMoves, drainMember, undrainMember, drainCommand],
+  rebalance,
+  rebalanceCommand,
+  listMoves,
+  drainMember,
+  undrainMember,
+  drainCommand,
 ];

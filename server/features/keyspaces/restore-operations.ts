@@ -262,6 +262,7 @@ const restoreCommand = ownCommand({
 });
 
 export const restoreDeclarations: readonly Declaration[] = [
-  ...[uploadBackup, restoreKeyspace],
+  uploadBackup,
+  restoreKeyspace,
   restoreCommand,
 ];

@@ -183,7 +183,11 @@ export const leaseDeclarations: readonly Declaration[] = [
     example: "lease grant 30s",
     inShell: { help: "Manage leases" },
   }),
-  ...[listLeases, grantLease, keepLease, showLease, revokeLease],
+  listLeases,
+  grantLease,
+  keepLease,
+  showLease,
+  revokeLease,
   { below: "/v1/leases/", metricLabel: ofLease.metricLabel, failure: noSuchPath },
   ...queueDeclarations,
 ];

@@ -274,8 +274,14 @@ const otherPaths = (below: string, variables: string, advice: string): Declarati
 });
 
 export const standbyDeclarations: readonly Declaration[] = [
-  ...[readLog, copyState, listFollowers, changeFollower],
-  ...[showStandby, changeStandby, limitStandby, promoteStandby],
+  readLog,
+  copyState,
+  listFollowers,
+  changeFollower,
+  showStandby,
+  changeStandby,
+  limitStandby,
+  promoteStandby,
   otherPaths("/v1/followers/", "{standby}/{action}", "NAME/ with suspend or resume"),
   otherPaths("/v1/standby/", "{action}", " with suspend, resume, rate, off or promote"),
 ];

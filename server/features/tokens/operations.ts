@@ -232,7 +232,11 @@ const listTokens = operation({
       const table = () => ({
         header: ["id", "name", "rights", "made", "ends", "last used here"],
         rows: tokens.map(({ id, name, rights, madeMs, expiresMs, usedMs }) => [
-          ...[id, name, renderLine(rightsText(rights)), dayOf(madeMs), dayOf(expiresMs)],
+          id,
+          name,
+          renderLine(rightsText(rights)),
+          dayOf(madeMs),
+          dayOf(expiresMs),
           usedMs === undefined ? "" : new Date(usedMs).toISOString().slice(0, 19),
         ]),
       });
@@ -335,5 +339,10 @@ export const tokenDeclarations: readonly Declaration[] = [
     subject: "cluster",
     checkWith: "token list",
   },
-  ...[createToken, createCommand, listTokens, revokeToken, revokeCommand, ownToken],
+  createToken,
+  createCommand,
+  listTokens,
+  revokeToken,
+  revokeCommand,
+  ownToken,
 ];
