@@ -9,7 +9,6 @@
 
 import { additionUse, CallOrder, textOfKey, type Use } from "./call-order.ts";
 import { contentTypeAsHeader, type Written } from "./batch.ts";
-import { fetchCount } from "./count.ts";
 import { deleteSelected } from "./delete-range.ts";
 import { isDotKey } from "./dot-keys.ts";
 import { KeyedWrites } from "./keyed-writes.ts";
@@ -54,10 +53,12 @@ import {
   type WriteCallOptions,
 } from "../requests/options.ts";
 import { checkOptions } from "../requests/option-names.ts";
-import { notOfNode } from "../requests/reply.ts";
+import { jsonOf, notOfNode } from "../requests/reply.ts";
+import { ClusterPin } from "../requests/cluster-pin.ts";
+import { queryText, readParameters, selectionParameters } from "../requests/request-parts.ts";
 import { bytesOf, type Value } from "../values/bytes.ts";
 import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/entry.ts";
-import { badArgument } from "../values/error.ts";
+import { badArgument, KvError } from "../values/error.ts";
 import type { Integer } from "../values/integer.ts";
 import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
@@ -325,3 +326,33 @@ function isPlainRead(options: ReadOptions): boolean {
 /** A read that waits for a change, or for a revision, must not hold up the write that it waits for. */
 const readingOf = ({ wait, minRevision }: ReadOptions): Use =>
   wait === undefined && minRevision === undefined ? "read" : "look";
+
+/** Asks for a count in parts, so that each request has a bounded amount of work. */
+async function fetchCount(
+  read: RequestPort["read"],
+  selection: Selection & GetOptions,
+): Promise<number> {
+  const whole = { ...selectionParameters(selection), ...readParameters(selection), count: "true" };
+  // The parts of one count must come from one cluster.
+  const pin = ClusterPin.ofRevision();
+  const ask = async (part: Readonly<Record<string, string | undefined>>) => {
+    const path = `/v1/kv${queryText({ ...whole, ...part })}`;
+    const { count, cursor } = jsonOf(await read({ path, pin }, selection));
+    if (typeof count !== "number") throw notOfNode();
+    return { count, cursor: typeof cursor === "string" ? cursor : undefined };
+  };
+  try {
+    let total = 0;
+    let cursor: string | undefined;
+    do {
+      const part = await ask({ partial: "true", cursor });
+      total += part.count;
+      cursor = part.cursor;
+    } while (cursor !== undefined);
+    return total;
+  } catch (error) {
+    // A node of an older version counts only the whole range.
+    if (KvError.is(error, "bad_request") && error.field === "partial") return (await ask({})).count;
+    throw error;
+  }
+}

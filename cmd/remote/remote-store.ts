@@ -13,6 +13,7 @@
 
 import { Buffer } from "node:buffer";
 import type { Client, Fetch, KvError, RawRequest, Reply } from "../../client/client.ts";
+import { takeJob, type TakingPort } from "../../client/jobs/taking.ts";
 import { errorOf } from "../../client/values/error.ts";
 import { jsonOf, notOfNode } from "../../client/requests/reply.ts";
 import { headerText, timingOf } from "../../client/requests/request-parts.ts";
@@ -24,7 +25,7 @@ import { listRange } from "../../server/features/keys/range.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
-import { queryOf, unsendableKey } from "../../server/store/format/key-path.ts";
+import { queryOf, unsendableKey, pathOfJobs } from "../../server/store/format/key-path.ts";
 import type {
   CommandStore,
   ListedPage,
@@ -44,7 +45,6 @@ import { answered, recencyOf, mustRevisionIn, revisionIn } from "../../node/outb
 import { directClient } from "./direct-client.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { systemRandom } from "../../node/process/system.ts";
-import { takeRemoteJob } from "./remote-jobs.ts";
 import type { Taking } from "../../server/store/jobs.ts";
 import { watchRemote, watchRemoteLeaders } from "./remote-watch.ts";
 import { signalAfter } from "./signal-after.ts";
@@ -257,4 +257,28 @@ function rowOf(key: string, reply: Reply): Row {
   const row = { key, value, contentType, revision, createRevision };
   const seconds = headers.get("x-ttl");
   return seconds === null ? row : { ...row, ttlMs: Math.round(1000 * Number(seconds)) };
+}
+
+/** Takes a job through the client, which waits as long as it is asked to, and gives a job back after an abort. */
+function takeRemoteJob(kv: Client, queue: string, { leaseMs, waitMs, gone }: Taking) {
+  // Two nodes that are asked at a time could both give a job.
+  const alone = { isExclusive: true, isUncut: true };
+  const port: TakingPort = {
+    claim: (call, signal) => kv.request({ ...call, ...alone }, { idempotencyKey: false, signal }),
+    wait: (call, signal) =>
+      kv.request({ method: "GET", ...call, timing: timingOf(call.path, {}, true) }, { signal }),
+    writeUncut: (call) => kv.request({ ...call, ...alone }),
+    warn: console.warn,
+  };
+  return answered(async () => {
+    const held = await takeJob(port, {
+      path: pathOfJobs(queue),
+      ttlMs: leaseMs,
+      waitMs,
+      signal: gone,
+    });
+    if (held === undefined) return { job: null };
+    const { token, attempt, value, contentType = null } = held;
+    return { job: { token, attempt, value: { value, contentType } } };
+  });
 }

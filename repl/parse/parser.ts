@@ -18,7 +18,6 @@ import {
 } from "../../server/api/operations/requested-transaction.ts";
 import { parseDeclared, type DeclaredQuestion } from "./declared-words.ts";
 import { nearestCommand } from "./misspellings.ts";
-import { slipProblem, slipWarning } from "./slips.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
 import { commandNames, usageOf } from "./usage.ts";
 import { WordArguments, type GivenFlags } from "./word-arguments.ts";
@@ -197,4 +196,33 @@ function unknownCommand(line: string, word: Word): Problem {
       ? "help lists the commands"
       : `did you mean ${nearest}? help lists all commands`,
   ]);
+}
+
+const decoder = new TextDecoder();
+
+const isTabOrLineBreak = (byte: number): boolean => byte === 0x09 || byte === 0x0a || byte === 0x0d;
+
+/** The problem if a word certainly is not what the user means. Otherwise null. */
+function slipProblem(line: string, words: readonly Word[]): Problem | null {
+  const word = words.find(({ slip }) => slip?.isCertain === true);
+  if (word === undefined) return null;
+  const typed = line.slice(word.start, word.end);
+  const isShown = !typed.includes("'") && shorten(typed) === typed;
+  const advice = `put single quotes around it${isShown ? `: '${renderLine(typed)}'` : ""}`;
+  return problemAt(line, word.start, [
+    `the word would lose its ${word.slip?.what}`,
+    `the line was not executed; ${advice}`,
+  ]);
+}
+
+/** The warning if a word has lost quotes or backslashes that the user may have meant as text. Otherwise null. */
+function slipWarning(line: string, words: readonly Word[]): string | null {
+  const word = words.find(({ slip }) => slip !== undefined);
+  if (word === undefined) return null;
+  const [typed, read] = [line.slice(word.start, word.end), decoder.decode(word.bytes)].map((text) =>
+    renderLine(shorten(text)),
+  );
+  // A tab is shown as \t, which would look like the word that was typed.
+  const how = word.bytes.some(isTabOrLineBreak) ? "with a tab or a line break" : `as ${read}`;
+  return `${typed} is read ${how} (single quotes around the whole word keep its ${word.slip?.what})`;
 }

@@ -11,7 +11,7 @@ import { operation, ownCommand, type Declaration } from "../../api/operations/co
 import { booleanField } from "../../api/operations/common-fields.ts";
 import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import { isNodeId, nodeId, type NodeId } from "../../raft/entry.ts";
 import { isAddressText } from "../../socket/address.ts";
 import { membersJson, type MemberChange, type MemberList } from "../../store/cluster.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
@@ -26,11 +26,25 @@ import {
   type Field,
 } from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
-import { parseMemberId, parseMemberText } from "../../store/format/member-text.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
 import { shortBody } from "./fields.ts";
 import { memberWords } from "./status-text.ts";
+
+/** Returns null if `text` is not the id of a node in decimal digits. */
+function parseMemberId(text: string): NodeId | null {
+  const id = /^[1-9]\d{0,9}$/.test(text) ? Number(text) : 0;
+  return isNodeId(id) ? nodeId(id) : null;
+}
+
+/** Reads `ID=RAFT_ADDRESS/HTTP_ADDRESS`, such as `4=127.0.0.1:63004/127.0.0.1:8004`. Returns null for any other text. */
+function parseMemberText(
+  text: string,
+): { readonly id: NodeId; readonly raft: string; readonly http: string } | null {
+  const [, digits = "", raft = "", http = ""] = /^(\d+)=([^/]+)\/([^/]+)$/.exec(text) ?? [];
+  const id = parseMemberId(digits);
+  return id !== null && isAddressText(raft) && isAddressText(http) ? { id, raft, http } : null;
+}
 
 const membersKind = (status: number) => ({
   ...plainKind("The current members.", membersJson, status),

@@ -17,11 +17,20 @@
  * The source decides alone what is committed. Nothing that happens here can delay it.
  */
 
+import { decodeConfiguration } from "../../raft/configuration.ts";
 import { sourceId } from "../../replica/loop/leadership.ts";
 import type { PeerMessage, SnapshotOffer, SnapshotProgress } from "../../protocol/peer-message.ts";
 import type { Network, Timer } from "../../ports.ts";
 import { unreachable } from "../../base/assert.ts";
-import { entryBytes, index, term, type NodeId, type Term } from "../../raft/entry.ts";
+import {
+  entryBytes,
+  index,
+  term,
+  type NodeId,
+  type Term,
+  type Index,
+  type LogEntry,
+} from "../../raft/entry.ts";
 import { knownFeatures } from "../../state/keys/known-features.ts";
 import { areEqualMarks } from "../../replica/loop/replica-comparison.ts";
 import { missingFeatures } from "../../replica/members/features.ts";
@@ -34,7 +43,6 @@ import { DeliveryWindow, withoutCommitted, type Bulk } from "./delivery-window.t
 import { marksOf, readMarks, readSuspended, type StateMarks } from "./marks.ts";
 import type { StandbyReplica, StandbyOptions, StandbyStatus } from "./standby-options.ts";
 import { connectionFailure, isWaiting, type SourceConnection } from "./source-connection.ts";
-import { firstNewer, newerSource } from "./newer-source.ts";
 import type { OpenedStream } from "./source.ts";
 
 /** Time between two heartbeats to the node. It must be shorter than an election timeout. */
@@ -437,3 +445,19 @@ export class Standby implements Network {
 }
 
 const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(bytes < 1e7 ? 1 : 0);
+
+/**
+ * The first entry that a version with the features `known` cannot apply. Null if it can apply all.
+ *
+ * A source that was upgraded before its standby may send such entries. The standby stops before the first of them. So it
+ * continues to answer reads, and can still be promoted.
+ */
+function firstNewer(entries: readonly LogEntry[], known: readonly string[]): Index | null {
+  const isNewer = ({ kind, data }: LogEntry): boolean =>
+    kind === "newer" ||
+    (kind === "configuration" && missingFeatures(decodeConfiguration(data), known).length > 0);
+  return entries.find(isNewer)?.index ?? null;
+}
+
+const newerSource = (entry: Index): string =>
+  `entry ${entry} of the source needs a newer version of kv: upgrade this node`;

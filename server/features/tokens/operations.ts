@@ -31,7 +31,6 @@ import {
   withTraits,
 } from "../../store/field.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
-import { rightsText } from "../../store/format/rights-text.ts";
 import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
 import {
   rightsJson,
@@ -41,6 +40,25 @@ import {
   type TokenInfo,
   type TokenJson,
 } from "../../store/tokens.ts";
+
+const prefixTexts = ({ watch = [], read = [], write = [] }: KeyRights): string[] =>
+  Object.entries({ write, read, watch }).flatMap(([action, list]) =>
+    list.map((prefix) => `${action} ${prefix === "" ? "all keys" : prefix}`),
+  );
+
+/** The rights of a token for people, such as `write app/, read public/, write cart/ in shop`. */
+function rightsText(rights: Rights): string {
+  const { keyspaces = {}, monitor, admin } = rights;
+  const others = Object.entries(keyspaces).flatMap(([name, own]) =>
+    prefixTexts(own).map((text) => `${text} in ${name}`),
+  );
+  return [
+    ...(admin ? ["admin"] : []),
+    ...prefixTexts(rights),
+    ...others,
+    ...(monitor ? ["monitor"] : []),
+  ].join(", ");
+}
 
 const unconfirmed = documented(frozenList(natural), "Nodes that have not confirmed the change.");
 
