@@ -4,7 +4,7 @@ import type { Reach } from "../../server/api/operations/operation.ts";
 import { formatAddress } from "../../server/socket/address.ts";
 import { Audit } from "../../server/api/access/audit.ts";
 import { masterTokenOf } from "../../server/api/access/token-text.ts";
-import { Gate, trustingGate } from "../../server/api/access/gate.ts";
+import { Gate, passedGate } from "../../server/api/access/gate.ts";
 import { TokenCurrency } from "../../server/api/access/token-currency.ts";
 import { KeyspaceRequests } from "../../server/app/keyspaces/keyspace-requests.ts";
 import { notValid } from "../../server/api/access/refusals.ts";
@@ -295,7 +295,7 @@ export class HttpService {
   /** Answers requests of the program around the node. They need no token. */
   get own(): OwnRequests {
     if (this.#own === null) {
-      const gate = trustingGate(this.#port, this.gate);
+      const gate = passedGate(this.#port, this.gate);
       const options = { ...this.#nodeOptions(), gate, keyspaces: this.keyspaces.port(true) };
       this.#own = { app: createApp(options), direct: createDirect(options) };
     }

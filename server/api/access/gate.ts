@@ -91,8 +91,8 @@ export interface KeyspaceScope extends Pick<GateOptions, "open" | "storeOf"> {
   readonly keyspace: string;
 }
 
-/** The gate for the prompt and for the program around the node, which may do everything. */
-export function trustingGate(
+/** Gives every request this port: for the program around the node, and for a request that has passed the gate already. */
+export function passedGate(
   port: ClientPort,
   outer: Pick<Gate, "isOpen">,
 ): Pick<Gate, "admit" | "isOpen"> {

@@ -116,15 +116,20 @@ export class HttpDispatcher {
     }
   }
 
-  /** Answers a request for a keyspace, which has passed the guards of the node that its client has asked. Never rejects. */
+  /**
+   * Answers a request for a keyspace, which has passed the guards of the node that its client has asked. `gate` is the gate of
+   * that keyspace, or `passedGate` if the request needs no further check on this node. Never rejects.
+   */
   async execute(
     resource: Resource,
     { head, target, body, requester }: Arrived,
+    gate = this.#options.gate,
   ): Promise<OperationAnswer> {
     const call = { head, target, body, requester };
     try {
-      if (resource.operations.get(head.method)?.serve) return await this.#served(resource, call);
-      const admission = await this.#options.gate.admit(head, target, requester);
+      if (resource.operations.get(head.method)?.serve)
+        return await this.#served(resource, call, { ...this.#options, gate });
+      const admission = await gate.admit(head, target, requester);
       return await this.#admitted(resource, call, admission, "node");
     } catch (error) {
       return bugAnswer(call, error, this.#options);
@@ -156,9 +161,9 @@ export class HttpDispatcher {
     return dropped === null ? null : rejection(resource, call, dropped);
   }
 
-  #served(resource: Resource, call: Arrived): Answering {
+  #served(resource: Resource, call: Arrived, options = this.#options): Answering {
     const operation = resource.operations.get(call.head.method);
-    return operation?.serve?.(call, this.#options) ?? withoutOperation(resource, call);
+    return operation?.serve?.(call, options, resource) ?? withoutOperation(resource, call);
   }
 
   /** `admission` is null for a public path. */
@@ -177,7 +182,9 @@ export class HttpDispatcher {
     if (admission === null) {
       const rejected = this.#rejectionOf(resource, call);
       if (rejected !== null) return rejected;
-      return call.keyspace === undefined ? this.#served(resource, call) : this.#probed(call);
+      return call.keyspace === undefined
+        ? this.#served(resource, call)
+        : this.#probed(resource, call);
     }
     const answer = this.#admitted(resource, call, admission, "client");
     if (!namesCluster(call.target)) return answer;
@@ -185,10 +192,12 @@ export class HttpDispatcher {
     return Promise.resolve(answer).then((late) => withHeaders(late, clusterHeaders(this.#options)));
   }
 
-  #probed(call: Arrived): Answering {
+  #probed(resource: Resource, call: Arrived): Answering {
     const { head } = call;
     const isRead = head.method === "GET" || head.method === "HEAD";
-    const answer = isRead ? this.#options.keyspaces?.probe(meantKeyspace(head) ?? "", call) : null;
+    const answer = isRead
+      ? this.#options.keyspaces?.probe(meantKeyspace(head) ?? "", call, resource)
+      : null;
     return answer ?? refusal(call, noToken);
   }
 
@@ -223,15 +232,15 @@ export class HttpDispatcher {
     const request = {
       call,
       path,
+      resource,
       token,
       needsReplica: operation !== undefined,
-      operationId: operation?.id,
       dropped: droppedPart(resource, call, "client"),
       refuse: (failure: Failure) =>
         operation?.refuse?.(failure) ??
         (isStream ? unstreamed(call.head, failure) : refusal(call, failure)),
       answerHere: (objects = port.objects) =>
-        operation?.serve?.(call, node) ??
+        operation?.serve?.(call, node, resource) ??
         answerAdmitted(resource, { ...call, port: { ...port, objects }, node }),
     };
     return answerInKeyspace(request, node);

@@ -16,12 +16,14 @@ import type { KnownToken } from "../access/token-table.ts";
 import type { RequestHead } from "../http/answer.ts";
 import type { HttpOptions } from "./http-options.ts";
 import type { Answering, Arrived, OperationAnswer } from "./operation.ts";
+import type { Resource } from "./routes.ts";
 import { withHeaders } from "./with-headers.ts";
 
 export interface KeyspaceRequest {
   /** Its target has no prefix. */
   readonly call: Arrived;
   readonly path: KeyspacePath;
+  readonly resource: Resource;
   /** Null if the request needs none. */
   readonly token: KnownToken | null;
   /** The failure if the operation would drop a part of the request. It is reported if the keyspace exists. */
@@ -32,14 +34,13 @@ export interface KeyspaceRequest {
   readonly answerHere: (objects?: ObjectPort) => Answering;
   /** If false, the answer depends on no data, so `answerHere` gives it for every keyspace that exists. */
   readonly needsReplica: boolean;
-  readonly operationId?: string | undefined;
 }
 
 export interface KeyspaceRouter {
   /** The name is valid, and is not `default`. */
   answer(request: KeyspaceRequest): Answering;
   /** Answers `/readyz` for the keyspace with this id. Null if this node knows none. */
-  probe(id: string, call: Arrived): Answering | null;
+  probe(id: string, call: Arrived, resource: Resource): Answering | null;
 }
 
 /** Has the id of the keyspace, in every answer. A request may have it too. */

@@ -26,6 +26,7 @@ import type { Idempotency } from "../headers.ts";
 import type { HttpAnswer, Requester, RequestHead } from "../http/answer.ts";
 import type { AnswerKind } from "./answer-kinds.ts";
 import type { HttpOptions, NodeFacts } from "./http-options.ts";
+import type { Resource } from "./routes.ts";
 import type { ShardDeclaration } from "./shard-concern.ts";
 
 // This trait is declared here, because `server/store` cannot import its folder `format`.
@@ -130,7 +131,7 @@ export interface HttpOperation<
   /** In place of `run`: checks the request itself. For the most frequent requests, and for other protocols. */
   handle?(call: Admitted): Answering;
   /** In place of `run`, with `access`: answers without the gate. */
-  serve?(call: Arrived, options: HttpOptions): Answering;
+  serve?(call: Arrived, options: HttpOptions, resource: Resource): Answering;
   /** `public` needs neither a token nor a known host. `own` asks the gate and the guards itself. */
   readonly access?: "public" | "own";
   /** For another protocol: the response to a request that is rejected before the operation runs. Default: a problem document. */

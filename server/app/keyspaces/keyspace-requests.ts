@@ -11,8 +11,8 @@
  *                                                                        6. the operation    `replica-api.ts`
  *                                                                        7. its keys         `shard-store.ts`
  *
- * A node whose own replica is in good order does all steps. No node relays a request that it has got by the relay.
- * A request for all shards takes steps 4 to 7 for each, and the first node merges the answers.
+ * A node whose own replica is in good order does all steps, and checks the token once. No node relays a request that it has got
+ * by the relay. A request for all shards becomes one request for each, from step 4 on, and the first node merges the answers.
  *
  * A node that has the methods of the keyspace's objects can run their calls with or without a replica. Without shards it
  * always does. With shards, the first replica with the method runs the call, and the leader is asked first. So the calls of
@@ -39,6 +39,7 @@ import {
   type KeyspaceRequest,
 } from "../../api/operations/keyspace-request.ts";
 import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
+import type { Resource } from "../../api/operations/routes.ts";
 import type { AllShards } from "../../api/operations/shard-concern.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
 import { showingMap, showShardMap } from "../../features/keyspaces/shard-map.ts";
@@ -77,7 +78,12 @@ import {
   relayedAnswerOf,
   relayedContentOf,
 } from "./relayed-forms.ts";
-import { ReplicaApi, type ReplicaApiOptions, type ServedReplica } from "./replica-api.ts";
+import {
+  ReplicaApi,
+  type Access,
+  type ReplicaApiOptions,
+  type ServedReplica,
+} from "./replica-api.ts";
 import { chooseShard, type ShardChoice } from "./shard-choice.ts";
 
 export interface KeyspaceRequestsOptions extends Pick<ReplicaApiOptions, "contact"> {
@@ -100,9 +106,8 @@ export interface KeyspaceRequestsOptions extends Pick<ReplicaApiOptions, "contac
 }
 
 /** A request on its way to a shard. */
-interface ShardRequest extends Pick<KeyspaceRequest, "call" | "path" | "refuse"> {
-  /** It comes from the prompt, or from the program around the node. */
-  readonly isTrusted: boolean;
+interface ShardRequest extends Pick<KeyspaceRequest, "call" | "path" | "refuse" | "resource"> {
+  readonly access: Access;
   /** Whether the next replica is asked after this answer, which says that nothing was executed. */
   readonly isInsufficient?: (answer: OperationAnswer) => boolean;
   /** It calls an object in a keyspace with shards. */
@@ -167,7 +172,7 @@ export class KeyspaceRequests {
   port(isTrusted: boolean): KeyspaceRouter {
     return {
       answer: (request) => this.#answer(request, isTrusted),
-      probe: (id, call) => this.#probe(id, call),
+      probe: (id, call, resource) => this.#probe(id, call, resource),
     };
   }
 
@@ -188,7 +193,8 @@ export class KeyspaceRequests {
     }
     if (found === null || choice === null) return refuse(unknownKeyspace(path.name));
     const { shards, depth } = layoutOf(found);
-    return withHeaders(this.#answerIn(found, choice, { ...request, isTrusted }), {
+    const access = isTrusted ? "trusted" : token;
+    return withHeaders(this.#answerIn(found, choice, { ...request, access }), {
       [keyspaceIdHeader]: String(found.keyspace.id),
       ...(shards > 1 && { [layoutHeader]: `${shards}; depth=${depth}` }),
     });
@@ -199,8 +205,7 @@ export class KeyspaceRequests {
     const other = otherKeyspace(request, { id: found.keyspace.id, shards: layout.shards });
     if (other !== null) return other;
     if (request.dropped) return request.dropped;
-    const { call, path } = request;
-    const operation = routes.resourceOf(path.prefix + path.target).operations.get(call.head.method);
+    const operation = operationOf(request);
     if (operation?.id === showShardMap.id) return "map";
     if (layout.shards === 1) return 0;
     const choice = operation === undefined ? "any" : chooseShard(operation, request, layout);
@@ -219,16 +224,17 @@ export class KeyspaceRequests {
     request: KeyspaceRequest & ShardRequest,
   ): Answering {
     const { port, node } = this.#options;
-    const { call, refuse, isTrusted } = request;
+    const { access, call, refuse } = request;
     if (typeof choice === "object") return refuse(choice);
     if (choice === "map")
       return runOperation(showingMap(this.#mapOf(found)), { ...call, port, node });
     if (typeof choice === "function") {
-      const merged = choice(this.#allShards(found, isTrusted));
+      const merged = choice(this.#allShards(found, laterAccess(access)));
       return merged.then((answer) => ("code" in answer ? refuse(answer) : answer));
     }
     if (!request.needsReplica) return request.answerHere();
-    const isCall = request.operationId === callObject.id && this.#shardIn(found, choice) !== null;
+    const isCall =
+      operationOf(request)?.id === callObject.id && this.#shardIn(found, choice) !== null;
     return isCall ? this.#call(found, choice, request) : this.#answerOn(found, choice, request);
   }
 
@@ -267,7 +273,7 @@ export class KeyspaceRequests {
     return { depth: layoutOf(found).depth, shards };
   }
 
-  #allShards(found: FoundKeyspace, isTrusted: boolean): AllShards {
+  #allShards(found: FoundKeyspace, access: Access): AllShards {
     const { name } = found.keyspace;
     const ask = async (shard: number, call: Arrived): Promise<OperationAnswer> => {
       const { head, target } = call;
@@ -275,7 +281,7 @@ export class KeyspaceRequests {
       const path = { name, shard: String(shard), prefix, target };
       const refuse = (failure: Failure) =>
         problemAnswer(failure, { write: isWrite(head.method, target) });
-      const request = { call, path, refuse, isTrusted };
+      const request = { access, call, path, refuse, resource: routes.resourceOf(prefix + target) };
       const answer = await this.#answerOn(found, shard, request);
       const known = answer.status === 410 ? this.#shardIn(found, shard) : null;
       // A client could not find a node at which the replicas of all shards have enough history.
@@ -292,11 +298,11 @@ export class KeyspaceRequests {
   }
 
   /** The objects as the client may use them. Null if this node has no methods for the keyspace. */
-  #objectsFor({ path, token, isTrusted }: KeyspaceRequest & ShardRequest): ObjectPort | null {
+  #objectsFor({ access, path, token }: KeyspaceRequest & ShardRequest): ObjectPort | null {
     const { gate, objectsIn, port } = this.#options;
     const { name: keyspace } = path;
     const objects = objectsIn(keyspace);
-    if (objects === null || isTrusted) return objects;
+    if (objects === null || access === "trusted") return objects;
     const scope = { keyspace, open: { ...port, objects }, storeOf: () => port.store };
     const own = this.#objectGates.get(keyspace) ?? new KeyspaceGate(gate, scope);
     this.#objectGates.set(keyspace, own);
@@ -312,7 +318,7 @@ export class KeyspaceRequests {
   }
 
   /** The answer does not name the keyspace, because the client may be a stranger. */
-  #probe(id: string, call: Arrived): Answering | null {
+  #probe(id: string, call: Arrived, resource: Resource): Answering | null {
     const { table } = this.#options.catalog;
     const { name } = table.current.keyspaces.find((each) => String(each.id) === id) ?? {};
     const found = name === undefined ? null : table.find(name);
@@ -320,21 +326,21 @@ export class KeyspaceRequests {
     if (found === null || String(found.keyspace.id) !== id || path === null) return null;
     const shard = Number(call.keyspace?.shard ?? this.#nearestShard(found));
     if (this.#shardIn(found, shard) === null) return null;
-    const asked = { call, path, refuse: problemAnswer, isTrusted: true };
+    const asked: ShardRequest = { access: "trusted", call, path, refuse: problemAnswer, resource };
     return Promise.resolve(this.#answerOn(found, shard, asked)).then(withoutDetail);
   }
 
   #answerOn(found: FoundKeyspace, number: number, request: ShardRequest): Answering {
-    const { call, path, refuse, isTrusted } = request;
+    const { access, call, path, refuse, resource } = request;
     const [shard, place] = [this.#shardIn(found, number), placeIn(found, number)];
     if (shard === null) return refuse(missingShard(place));
     const isStandby = this.#options.isStandby();
     const replica = request.isCall && !isStandby ? null : this.#options.replicas.preferred(shard);
     if (replica === null && isStandby) return refuse(notOnStandby(path.name));
-    if (replica === null && this.#isStopping && !isTrusted) return refuse(stoppingFailure);
+    if (replica === null && this.#isStopping && access !== "trusted")
+      return refuse(stoppingFailure);
     if (replica === null) return this.#route(shard, place, request);
-    const resource = routes.resourceOf(path.prefix + path.target);
-    return this.#apiOf(replica, place).answer(resource, call, isTrusted);
+    return this.#apiOf(replica, place).answer(resource, call, access);
   }
 
   async #route(
@@ -343,21 +349,22 @@ export class KeyspaceRequests {
     request: ShardRequest,
   ): Promise<OperationAnswer> {
     const { self, catalog, node } = this.#options;
-    const { call, path, refuse, isTrusted } = request;
+    const { call, path, refuse, resource } = request;
+    const isTrusted = request.access === "trusted";
     const { head, requester } = call;
     const { method } = head;
     const target = path.prefix + path.target;
     const address = requester.address ?? null;
     const relayed = { group, method, target, address, isTrusted, ...relayedContentOf(call) };
     // A short request is answered even if its client has closed its direction of the connection.
-    const isShort = laneOf(relayed, routes.resourceOf(target).isData) !== null;
+    const isShort = laneOf(relayed, resource.isData) !== null;
     const signal = isShort ? this.#signalOfShort(call) : requester.disconnectSignal();
     const shard = (): Shard | null => {
       const now = catalog.table.shard(group);
       return now?.isDeleted === false ? now : null;
     };
     const here = async () => {
-      const answer = await this.#execute(relayed, signal);
+      const answer = await this.#execute(relayed, signal, resource);
       return answer === null
         ? ({ kind: "rejected" } as const)
         : ({ kind: "answered", answer } as const);
@@ -396,7 +403,11 @@ export class KeyspaceRequests {
   }
 
   /** Returns null if another node has to execute the request. */
-  #execute(request: RelayedRequest, signal: AbortSignal): Promise<RelayedAnswer> | null {
+  #execute(
+    request: RelayedRequest,
+    signal: AbortSignal,
+    resource = routes.resourceOf(request.target),
+  ): Promise<RelayedAnswer> | null {
     const { catalog, clock, gate, node, replicas } = this.#options;
     const { group, target, isTrusted } = request;
     if (group === 0) return this.#options.executeForNode?.(request) ?? null;
@@ -408,7 +419,7 @@ export class KeyspaceRequests {
     const call = arrivedOf(request, signal, clock.monotonicMs());
     const api = this.#apiOf(replica, placeIn(found, shard.number));
     return api
-      .answer(routes.resourceOf(target), call, isTrusted)
+      .answer(resource, call, isTrusted ? "trusted" : "unchecked")
       .then((answer) => relayedAnswerOf(answer, call, node.responses));
   }
 
@@ -425,6 +436,12 @@ export class KeyspaceRequests {
     return api;
   }
 }
+
+const operationOf = ({ call, resource }: KeyspaceRequest) =>
+  resource.operations.get(call.head.method);
+
+/** A merged watch or listing asks the shards for a long time, so each of these requests passes the gate. */
+const laterAccess = (access: Access): Access => (access === "trusted" ? access : "unchecked");
 
 /** Keeps the status and the code of an answer to `/readyz`. */
 function withoutDetail(answer: OperationAnswer): OperationAnswer {

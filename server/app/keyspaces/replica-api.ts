@@ -1,10 +1,11 @@
 /** The HTTP interface of one replica: the usual operations, on the store of this replica. */
 
 import type { ClientPort } from "../../api/access/client-port.ts";
-import { trustingGate, type Gate } from "../../api/access/gate.ts";
+import { passedGate, type Gate } from "../../api/access/gate.ts";
 import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
 import { notValid } from "../../api/access/refusals.ts";
 import type { TokenCurrency } from "../../api/access/token-currency.ts";
+import type { KnownToken } from "../../api/access/token-table.ts";
 import { isWrite } from "../../api/http/answer.ts";
 import { streamUntil } from "../../api/access/stream-until.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
@@ -48,6 +49,12 @@ export interface ReplicaApiOptions {
   readonly node: HttpOptions;
 }
 
+/**
+ * How a request gets its port. `trusted`: it comes from the prompt, or from the program around the node. `unchecked`: it still has
+ * to pass the gate of this node. Otherwise it has passed the gate, with this token or with none.
+ */
+export type Access = "trusted" | "unchecked" | KnownToken | null;
+
 const noOffer: Failure = {
   ok: false,
   code: "not_implemented",
@@ -57,8 +64,9 @@ const noOffer: Failure = {
 export class ReplicaApi {
   readonly #replica: ServedReplica;
   readonly #options: ReplicaApiOptions;
-  readonly #guarded: HttpDispatcher;
-  readonly #trusting: HttpDispatcher;
+  readonly #open: ClientPort;
+  readonly #gate: KeyspaceGate;
+  readonly #dispatcher: HttpDispatcher;
 
   constructor(replica: ServedReplica, options: ReplicaApiOptions) {
     const { store, backups, offer } = replica;
@@ -79,31 +87,38 @@ export class ReplicaApi {
         follow: async (asked) => offer?.follow(asked) ?? noOffer,
       },
     };
-    const ofReplica: HttpOptions = {
+    this.#open = open;
+    this.#gate = new KeyspaceGate(gate, {
+      keyspace,
+      open,
+      storeOf: (token) => store.ownedBy(token, notValid, keyspace),
+    });
+    this.#dispatcher = new HttpDispatcher({
       ...node,
+      gate: this.#gate,
       jobs: { ...node.jobs, time: () => store.logTime },
       notReady: () => store.notReady,
       onBug: (error) => void (replica.repairs(error) || node.onBug?.(error)),
-    };
-    this.#trusting = new HttpDispatcher({ ...ofReplica, gate: trustingGate(open, gate) });
-    this.#guarded = new HttpDispatcher({
-      ...ofReplica,
-      gate: new KeyspaceGate(gate, {
-        keyspace,
-        open,
-        storeOf: (token) => store.ownedBy(token, notValid, keyspace),
-      }),
     });
   }
 
+  #gateFor(access: Access): HttpOptions["gate"] {
+    const gate = this.#gate;
+    if (access === "trusted") return passedGate(this.#open, gate);
+    // The cluster may have got its first token while the request waited.
+    if (access === "unchecked" || (access === null && !gate.isOpen)) return gate;
+    return passedGate(gate.portOf(access), gate);
+  }
+
   /** `call` has a target without the prefix. Never rejects. */
-  async answer(resource: Resource, call: Arrived, isTrusted: boolean): Promise<OperationAnswer> {
+  async answer(resource: Resource, call: Arrived, access: Access): Promise<OperationAnswer> {
     const { place, gate } = this.#options;
     const contact = isLocalRead(call) ? undefined : this.#options.contact;
     const given = await whileInContact(contact, call, () =>
-      (isTrusted ? this.#trusting : this.#guarded).execute(resource, call),
+      this.#dispatcher.execute(resource, call, this.#gateFor(access)),
     );
-    const answer = answerUntil(given, (isTrusted ? undefined : gate.doubted) ?? contact?.doubted);
+    const doubted = access === "trusted" ? undefined : gate.doubted;
+    const answer = answerUntil(given, doubted ?? contact?.doubted);
     const { replica, store } = this.#replica;
     const leader = store.isStandby ? null : (replica?.leadership.leaderId ?? null);
     const failure = answer instanceof Response ? undefined : answer.failure;

@@ -13,6 +13,7 @@ import { foreignFailure, mayNameAnyHost } from "../../api/operations/dispatcher.
 import type { HttpOptions } from "../../api/operations/http-options.ts";
 import { answerInKeyspace } from "../../api/operations/keyspace-request.ts";
 import type { Arrived, HttpOperation, OperationAnswer } from "../../api/operations/operation.ts";
+import type { Resource } from "../../api/operations/routes.ts";
 import type { DenoPort } from "../../store/deno.ts";
 import { badRequest, bugFailure, httpStatusOf, type Failure } from "../../store/failure.ts";
 import { documented, type Field } from "../../store/field.ts";
@@ -33,7 +34,7 @@ export const noDenoOnShards = badRequest(
 
 async function answerDeno(
   arrived: Arrived,
-  action: DenoAction,
+  { action, resource }: { readonly action: DenoAction; readonly resource: Resource },
   options: HttpOptions,
 ): Promise<OperationAnswer> {
   const { head, target, body, requester, keyspace: path } = arrived;
@@ -60,7 +61,7 @@ async function answerDeno(
       : metadata();
   const token = admission.token ?? null;
   return answerInKeyspace(
-    { call: arrived, path, token, refuse, answerHere, needsReplica },
+    { call: arrived, path, resource, token, refuse, answerHere, needsReplica },
     options,
   );
 }
@@ -104,7 +105,8 @@ const served = (action: DenoAction, description: string, types: Record<string, F
     refuse: (failure: Failure) =>
       denoFailure(failure.code === "not_implemented" ? badRequest(failure.detail) : failure),
     unfitForShards: () => noDenoOnShards,
-    serve: (call: Arrived, options: HttpOptions) => answerDeno(call, action, options),
+    serve: (call: Arrived, options: HttpOptions, resource: Resource) =>
+      answerDeno(call, { action, resource }, options),
     ownAnswers: {
       200: { description, types },
       400: { description: "The request is malformed or over a limit. The text says why." },
