@@ -44,8 +44,8 @@ import { Peers } from "./peers/peers.ts";
 import { RequestBugs } from "./http/request-bugs.ts";
 import { portError } from "./config/start-errors.ts";
 import { finishRelayed, finishRequests, untilTrue } from "./running/last-requests.ts";
-import { NodeKeeper } from "./node-keeper.ts";
-import type { LocalReader } from "./running/group-keeper.ts";
+import { DefaultKeeper } from "./running/default-keeper.ts";
+import type { LocalReader } from "./running/replica-keeper.ts";
 import type { RunningReplica } from "./running/running-replica.ts";
 import { NodeShards } from "./shards/node-shards.ts";
 import type { NodeObjects, NodeServerOptions } from "./running/server-options.ts";
@@ -83,7 +83,7 @@ export class NodeServer {
   /** The backups of group 0. */
   readonly #backups: Backups;
   readonly #wholeBackups: NodeBackups;
-  readonly #keeper: NodeKeeper;
+  readonly #keeper: DefaultKeeper;
   #objects: NodeObjects = { keyspace: defaultKeyspace, port: noObjects, metrics: () => [] };
   /** The shutdown has begun, or an error has ended the node. */
   #isOver = false;
@@ -127,7 +127,7 @@ export class NodeServer {
       directory: () => this.#directory,
     };
     this.#context = context;
-    this.#keeper = new NodeKeeper({
+    this.#keeper = new DefaultKeeper({
       ...context,
       replace,
       parts: () => ({

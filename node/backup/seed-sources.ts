@@ -16,7 +16,7 @@ import type { SqliteDriver } from "../../storage/sqlite/port.ts";
 import type { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { groupIn } from "../directory/group-directory.ts";
 import type { NodeDirectory } from "../directory/node-directory.ts";
-import type { ReplicaKeeper } from "../shards/replica-keeper.ts";
+import type { ShardKeeper } from "../shards/shard-keeper.ts";
 
 export interface SeedSource extends GroupSource {
   /** The log of a replica. */
@@ -77,7 +77,7 @@ function misfitOf({ head, isOfShard }: BackupReader, target: SeedTarget): string
 
 export interface ReplicaSourceOptions {
   readonly directory: NodeDirectory;
-  readonly keepers: ReadonlyMap<number, ReplicaKeeper>;
+  readonly keepers: ReadonlyMap<number, ShardKeeper>;
   /** Whether a damaged log is truncated. That loses the entries after the damage. */
   readonly cutsLog: boolean;
 }

@@ -12,7 +12,7 @@ import type { Shard } from "../../server/state/catalog/catalog.ts";
 import { deadlinesMax } from "../../server/state/keys/deadlines.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import type { LocalReader } from "../running/group-keeper.ts";
+import type { LocalReader } from "../running/replica-keeper.ts";
 import { nowMsOf } from "./runner/runner-shard.ts";
 
 const listBytesMax = 32 << 20;

@@ -3,7 +3,7 @@
 import type { Client } from "../../client/client.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import type { NodeServer } from "../node-server.ts";
-import type { GroupKeeper } from "../running/group-keeper.ts";
+import type { ReplicaKeeper } from "../running/replica-keeper.ts";
 import {
   defaultShard,
   keyspaceShards,
@@ -18,7 +18,7 @@ export function servedShards(
 ): RunnerShard[] {
   // The source of a standby runs the calls.
   if (server.store.isStandby) return [];
-  const viewOf = (keeper: Pick<GroupKeeper, "reader" | "running"> | null): ReplicaView | null => {
+  const viewOf = (keeper: Pick<ReplicaKeeper, "reader" | "running"> | null): ReplicaView | null => {
     const reader = keeper?.reader();
     return reader && keeper?.running ? new ReplicaView(server.id, keeper.running, reader) : null;
   };

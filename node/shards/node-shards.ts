@@ -41,13 +41,13 @@ import { exitCodes, StartError } from "../process/exit.ts";
 import { diskErrorIn } from "../process/fatal-error.ts";
 import { labelledLog } from "../process/log.ts";
 import { systemRandom } from "../process/system.ts";
-import { suspectOf } from "../running/group-keeper.ts";
+import { suspectOf } from "../running/replica-keeper.ts";
 import type { NodeContext } from "../running/node-context.ts";
-import { ReplicaKeeper, type ReplicaKeeperOptions } from "./replica-keeper.ts";
+import { ShardKeeper, type ShardKeeperOptions } from "./shard-keeper.ts";
 import { shardMetrics } from "./shard-metrics.ts";
 
 export interface NodeShardsOptions
-  extends NodeContext, Pick<ReplicaKeeperOptions, "ofStores" | "offer"> {
+  extends NodeContext, Pick<ShardKeeperOptions, "ofStores" | "offer"> {
   readonly network: SharedNetwork;
   /** The node of group 0. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedReplica | null;
@@ -66,7 +66,7 @@ export interface NodeShardsOptions
 
 export class NodeShards {
   readonly catalog: CatalogAccess;
-  readonly replicas: Replicas<ReplicaKeeper>;
+  readonly replicas: Replicas<ShardKeeper>;
   readonly keyspaces: ClusterKeyspaces;
   readonly #options: NodeShardsOptions;
 
@@ -207,14 +207,14 @@ export class NodeShards {
     this.replicas.start();
   }
 
-  #run(wiring: ReplicaWiring): ReplicaKeeper | null {
+  #run(wiring: ReplicaWiring): ShardKeeper | null {
     const { place, replicas, space } = this.#directory;
     const isConfined = (error: unknown): boolean => {
       const halt = haltFor(error, replicas.pathOf(wiring.group));
       if (halt !== null) wiring.halted(halt);
       return halt !== null;
     };
-    const keeper = new ReplicaKeeper({
+    const keeper = new ShardKeeper({
       ...this.#options,
       wiring,
       place,
@@ -245,7 +245,7 @@ export class NodeShards {
   }
 
   /** From now on no replica starts or is deleted. Returns those that run. */
-  freeze(): ReplicaKeeper[] {
+  freeze(): ShardKeeper[] {
     this.replicas.stop();
     return [...this.replicas.running.values()];
   }

@@ -11,7 +11,7 @@ import type { Watches } from "../../../server/replica/watch/watches.ts";
 import type { FoundKeyspace } from "../../../server/state/catalog/catalog-table.ts";
 import type { Shard } from "../../../server/state/catalog/catalog.ts";
 import { rangeOf } from "../../../server/store/options.ts";
-import type { LocalReader } from "../../running/group-keeper.ts";
+import type { LocalReader } from "../../running/replica-keeper.ts";
 
 export interface IndexPage {
   readonly prefix: string;

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import { systemClock } from "../../../node/process/system.ts";
-import type { LocalReader } from "../../../node/running/group-keeper.ts";
+import type { LocalReader } from "../../../node/running/replica-keeper.ts";
 import { localData } from "../../../node/service/local-data.ts";
 import { object } from "../../../client/objects/object.ts";
 import { ObjectRegistry } from "../../../node/service/object-registry.ts";

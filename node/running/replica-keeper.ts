@@ -28,10 +28,10 @@ export interface LocalReader {
 /** Maximum number of repairs of one group in one process. More damage means that the disk is failing. */
 const repairsMax = 8;
 
-type GroupKeeperOptions = Pick<NodeContext, "clock" | "failed" | "hooks" | "log">;
+type ReplicaKeeperOptions = Pick<NodeContext, "clock" | "failed" | "hooks" | "log">;
 
-export abstract class GroupKeeper {
-  readonly #options: GroupKeeperOptions;
+export abstract class ReplicaKeeper {
+  readonly #options: ReplicaKeeperOptions;
   #running: RunningReplica | null = null;
   #repairs = 0;
   /** The files are being replaced. */
@@ -39,7 +39,7 @@ export abstract class GroupKeeper {
   /** The files are closed for good, so late errors mean nothing, and no repair opens them again. */
   protected isEnded = false;
 
-  constructor(options: GroupKeeperOptions) {
+  constructor(options: ReplicaKeeperOptions) {
     this.#options = options;
   }
 

@@ -11,11 +11,11 @@ import { tracedShardEntries } from "../../server/replica/trace/entry-times.ts";
 import type { Suspect } from "../../storage/directory/group-files.ts";
 import { GroupDirectory, type DiskPlace } from "../directory/group-directory.ts";
 import type { Log } from "../process/log.ts";
-import { GroupKeeper } from "../running/group-keeper.ts";
+import { ReplicaKeeper } from "../running/replica-keeper.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import { RunningReplica } from "../running/running-replica.ts";
 
-export interface ReplicaKeeperOptions extends Pick<
+export interface ShardKeeperOptions extends Pick<
   NodeContext,
   "clock" | "config" | "failed" | "log" | "shared"
 > {
@@ -30,15 +30,15 @@ export interface ReplicaKeeperOptions extends Pick<
   readonly ofStores: Omit<ReplicaStoreOptions, "plan" | "identityOf" | "failed">;
 }
 
-export class ReplicaKeeper extends GroupKeeper implements KeptReplica {
+export class ShardKeeper extends ReplicaKeeper implements KeptReplica {
   readonly store: ShardStore;
   readonly backups: Backups;
   readonly offer: Offer;
   readonly log: Log;
-  readonly #options: ReplicaKeeperOptions;
+  readonly #options: ShardKeeperOptions;
   readonly #directory: GroupDirectory;
 
-  constructor(options: ReplicaKeeperOptions) {
+  constructor(options: ShardKeeperOptions) {
     super({ ...options, hooks: null });
     const { clock, config, ofStores, place, space, wiring } = options;
     const { group, incarnation, clusterId, members, network } = wiring;

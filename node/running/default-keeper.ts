@@ -7,22 +7,22 @@ import {
   formedConfiguration,
   type Formed,
   type PlannedMember,
-} from "../server/replica/members/formation.ts";
-import type { Backups } from "../server/replica/requests/backups.ts";
-import type { ReplicaStore } from "../server/app/replica-store.ts";
-import type { RoleStatus } from "../server/replica/loop/leadership.ts";
-import { must } from "../server/base/assert.ts";
-import type { Offer } from "../server/features/standby/offer.ts";
-import type { CatalogTable } from "../server/state/catalog/catalog-table.ts";
-import type { Suspect } from "../storage/directory/group-files.ts";
-import { becomeCluster, type Promotion } from "./directory/new-cluster.ts";
-import type { HttpService } from "./http/http-service.ts";
-import type { Peers } from "./peers/peers.ts";
-import { GroupKeeper } from "./running/group-keeper.ts";
-import { RunningReplica } from "./running/running-replica.ts";
-import type { Replacements } from "./running/server-options.ts";
-import type { Following } from "./standby/following.ts";
-import type { NodeContext } from "./running/node-context.ts";
+} from "../../server/replica/members/formation.ts";
+import type { Backups } from "../../server/replica/requests/backups.ts";
+import type { ReplicaStore } from "../../server/app/replica-store.ts";
+import type { RoleStatus } from "../../server/replica/loop/leadership.ts";
+import { must } from "../../server/base/assert.ts";
+import type { Offer } from "../../server/features/standby/offer.ts";
+import type { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
+import type { Suspect } from "../../storage/directory/group-files.ts";
+import { becomeCluster, type Promotion } from "../directory/new-cluster.ts";
+import type { HttpService } from "../http/http-service.ts";
+import type { Peers } from "../peers/peers.ts";
+import { ReplicaKeeper } from "./replica-keeper.ts";
+import { RunningReplica } from "./running-replica.ts";
+import type { Replacements } from "./server-options.ts";
+import type { Following } from "../standby/following.ts";
+import type { NodeContext } from "./node-context.ts";
 
 /** The parts of the server that outlast a running node. */
 export interface LastingParts {
@@ -35,7 +35,7 @@ export interface LastingParts {
   readonly store: ReplicaStore;
 }
 
-export interface NodeKeeperOptions extends NodeContext {
+export interface DefaultKeeperOptions extends NodeContext {
   readonly replace: Replacements | undefined;
   readonly parts: () => LastingParts;
   /** Called when the files are open, before the node starts. */
@@ -45,10 +45,10 @@ export interface NodeKeeperOptions extends NodeContext {
   readonly retired: (detail: string) => void;
 }
 
-export class NodeKeeper extends GroupKeeper {
-  readonly #options: NodeKeeperOptions;
+export class DefaultKeeper extends ReplicaKeeper {
+  readonly #options: DefaultKeeperOptions;
 
-  constructor(options: NodeKeeperOptions) {
+  constructor(options: DefaultKeeperOptions) {
     super(options);
     this.#options = options;
   }
