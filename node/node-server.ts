@@ -16,14 +16,13 @@
 import { resolve as absolute } from "node:path";
 import { formatAddress } from "../server/socket/address.ts";
 import { admissionLimits } from "../server/api/http/admission-limit.ts";
-import { Backups } from "../server/replica/requests/backups.ts";
 import type { FormedReplica } from "../server/replica/requests/status.ts";
 import { clusterIdOf, type Formed } from "../server/replica/members/formation.ts";
-import { shownHttp1Limits } from "../server/api/http/http-limits.ts";
-import type { RoleStatus } from "../server/replica/loop/leadership.ts";
+import type { ReplicaStore } from "../server/app/replica-store.ts";
+import { shownHttp1Limits, type Http1Limits } from "../server/api/http/http-limits.ts";
+import { leadershipText, type RoleStatus } from "../server/replica/loop/leadership.ts";
 import type { Clock } from "../server/ports.ts";
 import { ReplicaDiffers } from "../server/replica/loop/replica-comparison.ts";
-import { Offer } from "../server/features/standby/offer.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
 import { noObjects } from "../server/store/objects.ts";
@@ -44,12 +43,11 @@ import { Peers } from "./peers/peers.ts";
 import { RequestBugs } from "./http/request-bugs.ts";
 import { portError } from "./config/start-errors.ts";
 import { finishRelayed, finishRequests, untilTrue } from "./running/last-requests.ts";
-import { DefaultKeeper } from "./running/default-keeper.ts";
-import type { LocalReader } from "./running/replica-keeper.ts";
+import { DefaultKeeper } from "./default-keeper.ts";
+import type { CommonStoreOptions, LocalReader } from "./running/replica-keeper.ts";
 import type { RunningReplica } from "./running/running-replica.ts";
 import { NodeShards } from "./shards/node-shards.ts";
 import type { NodeObjects, NodeServerOptions } from "./running/server-options.ts";
-import { PromptStore } from "./running/prompt-store.ts";
 import { systemClock, systemRandom } from "./process/system.ts";
 import { gitCommit, version } from "./process/version.ts";
 import { removedAdvice } from "../server/replica/shards/kept-advice.ts";
@@ -64,7 +62,7 @@ export class NodeServer {
   readonly id: NodeId;
   readonly clock: Clock;
   readonly log: Log;
-  readonly store: PromptStore;
+  readonly store: ReplicaStore;
   readonly http: HttpService;
   readonly shards: NodeShards;
   readonly #options: NodeServerOptions;
@@ -72,7 +70,7 @@ export class NodeServer {
   readonly #context: NodeContext;
   readonly #hooks: Hooks | null;
   readonly #peers: Peers;
-  readonly #offer: Offer;
+  readonly #bugs: RequestBugs;
   readonly #following: Following;
   #directory: NodeDirectory | null = null;
   #hasLoggedFirstLines = false;
@@ -80,44 +78,34 @@ export class NodeServer {
   readonly #removal = Promise.withResolvers<"removed">();
   /** Whether this process has known a leader. */
   #hasServed = false;
-  /** The backups of group 0. */
-  readonly #backups: Backups;
-  readonly #wholeBackups: NodeBackups;
+  readonly #backups: NodeBackups;
   readonly #keeper: DefaultKeeper;
   #objects: NodeObjects = { keyspace: defaultKeyspace, port: noObjects, metrics: () => [] };
   /** The shutdown has begun, or an error has ended the node. */
   #isOver = false;
 
+  /**
+   * Each part is given the parts before it. Three cycles remain, and a part reaches a later one only through a function:
+   *
+   * - The replica of `default` tells the other parts about members, tokens and the catalog, and they read from it.
+   * - The connections deliver messages to the shards and to the relay, which send through the connections.
+   * - A standby opens the replicas of shards, and they take their entries from it.
+   */
   constructor(options: NodeServerOptions) {
-    const { config, failed, programLimits, print, replace } = options;
+    const { config, failed, observe, print, replace } = options;
+    const clock = replace?.clock?.(systemClock) ?? systemClock;
     this.#options = options;
     this.#config = config;
-    const clock = replace?.clock?.(systemClock) ?? systemClock;
     this.id = config.nodeId;
     this.clock = clock;
-    const { httpLimits } = config;
-    const connectionsMax = connectionsWithin(httpLimits.connectionsMax);
-    const limits = { ...httpLimits, connectionsMax };
     this.log = createLog({
       level: config.logLevel,
       format: config.logFormat,
       wallMs: () => clock.wallMs(),
       write: print,
     });
-    const bugs = new RequestBugs({
-      log: this.log,
-      repairs: (error) => this.shards.repairs(error) || this.#keeper.repairs(error),
-    });
-    const { observe } = options;
     this.#hooks = observe ? new Hooks(observe, (text) => this.log.warn(text)) : null;
-    this.#backups = new Backups({
-      clock,
-      source: () => {
-        const { running } = this.#keeper;
-        return running && { replica: running.replica, store: running.group.backups };
-      },
-    });
-    const context: NodeContext = {
+    this.#context = {
       shared: new SharedResources(config.limits, clock),
       clock,
       config,
@@ -126,29 +114,83 @@ export class NodeServer {
       log: this.log,
       directory: () => this.#directory,
     };
-    this.#context = context;
-    this.#keeper = new DefaultKeeper({
-      ...context,
-      replace,
+    this.#bugs = new RequestBugs({
+      log: this.log,
+      repairs: (error) => this.shards.repairs(error) || this.#keeper.repairs(error),
+    });
+    const connectionsMax = connectionsWithin(config.httpLimits.connectionsMax);
+    const httpLimits = { ...config.httpLimits, connectionsMax };
+    const ofStores = this.#storeOptions(httpLimits);
+    this.#keeper = this.#createKeeper(ofStores);
+    this.store = this.#keeper.store;
+    this.#peers = this.#createPeers();
+    this.shards = this.#createShards(ofStores);
+    this.#following = this.#createFollowing();
+    this.#backups = this.#createBackups();
+    this.http = this.#createHttp(httpLimits);
+  }
+
+  #storeOptions(httpLimits: Http1Limits): CommonStoreOptions {
+    const { clock, config, shared } = this.#context;
+    const { programLimits } = this.#options;
+    return {
+      self: config.nodeId,
+      version,
+      gitCommit,
+      limits: config.limits,
+      clock,
+      random: systemRandom,
+      otherLimits: { ...shownHttp1Limits(httpLimits), ...admissionLimits, ...programLimits },
+      onBug: this.#bugs.report,
+      responses: shared.responses,
+      standbyFailure: () => this.#following.failure,
+    };
+  }
+
+  #createKeeper(ofStores: CommonStoreOptions): DefaultKeeper {
+    return new DefaultKeeper({
+      ...this.#context,
+      replace: this.#options.replace,
+      store: {
+        ...ofStores,
+        plan: this.#config.plan,
+        isDiskLow: () => this.shards.disk.isLow,
+        lowDisks: () => this.shards.keyspaces.checks.lowDisksOf(0),
+        identityOf: (peer) => this.#peers.transport.identityOf(peer),
+        keyspaces: () => this.shards.keyspaces,
+        hasKeyspace: (name) => this.shards.catalog.table.find(name) !== null,
+      },
+      offer: {
+        clock: this.clock,
+        clusterId: () => this.#directory?.identity.clusterId ?? null,
+        origin: () => this.#following.origin,
+        ofShards: () => this.shards.followers,
+        directories: () => [
+          this.#directory?.identity.incarnation ?? "",
+          ...this.#following.through,
+        ],
+        asksForTokens: () => !this.http.gate.isOpen,
+        usesHttps: () => this.#usesHttps,
+      },
       parts: () => ({
-        backups: this.#backups,
         following: this.#following,
         http: this.http,
-        offer: this.#offer,
         peers: this.#peers,
-        store: this.store,
         catalog: this.shards.catalog.table,
       }),
       opened: () => this.#logFirstLines(),
       leadershipChanged: (now) => this.#leadershipChanged(now),
       retired: (detail) => this.#retired(detail),
     });
-    this.#peers = new Peers({
-      ...context,
+  }
+
+  #createPeers(): Peers {
+    return new Peers({
+      ...this.#context,
       replica: () => this.#keeper.replica,
       formed: (formed) => this.#form(formed),
       retired: (detail) => this.#retired(detail),
-      onBug: bugs.report,
+      onBug: this.#bugs.report,
       isStandby: () => this.#following.isActive,
       secretsChanged: () => this.http.gate.secretsChanged(),
       asksForTokens: () => !this.http.gate.isOpen,
@@ -159,66 +201,25 @@ export class NodeServer {
         this.http.keyspaces.relay.disconnected(peer);
       },
     });
-    const ofStores = {
-      self: config.nodeId,
-      version,
-      gitCommit,
-      limits: config.limits,
-      clock,
-      random: systemRandom,
-      otherLimits: { ...shownHttp1Limits(limits), ...admissionLimits, ...programLimits },
-      onBug: bugs.report,
-      responses: context.shared.responses,
-      standbyFailure: () => this.#following.failure,
-    };
-    this.store = new PromptStore(
-      {
-        ...ofStores,
-        plan: config.plan,
-        isDiskLow: () => this.shards.disk.isLow,
-        lowDisks: () => this.shards.keyspaces.checks.lowDisksOf(0),
-        identityOf: (peer) => this.#peers.transport.identityOf(peer),
-        failed: (error) => this.#keeper.failed(error),
-        removeMember: (asked, remove) => this.shards.keyspaces.removeMember(asked, remove),
-        replaceMember: (id, change) => this.shards.keyspaces.replaceMember(id, change),
-        drainedNodes: () => this.shards.keyspaces.drainedNodes(),
-        hasKeyspace: (name) => this.shards.catalog.table.find(name) !== null,
-      },
-      () => this.http.reach,
-    );
-    this.shards = new NodeShards({
-      ...context,
+  }
+
+  #createShards(ofStores: CommonStoreOptions): NodeShards {
+    return new NodeShards({
+      ...this.#context,
       ofStores,
       network: this.#peers.transport,
       whenMember: () => this.store.becomeNewest(),
-      defaultNode: () => this.#keeper.replica,
+      defaultReplica: () => this.#keeper.replica,
       cluster: () => this.#member,
-      offer: () => this.#offer,
+      offer: this.#keeper.offer,
       following: () => this.#following,
       catalogChanged: () => this.#following.shards?.follow(),
     });
-    this.#wholeBackups = new NodeBackups({
-      ...context,
-      shards: this.shards,
-      topology: () => this.shards.keyspaces.topology(),
-      ofDefault: this.#backups,
-      cluster: () => this.#member,
-      standbyFailure: () => this.#following.failure,
-      relay: () => this.http.keyspaces.relay,
-    });
-    this.#offer = new Offer({
-      clock,
-      running: () => this.#keeper.offered,
-      failed: (error) => this.#keeper.failed(error),
-      clusterId: () => this.#directory?.identity.clusterId ?? null,
-      origin: () => this.#following.origin,
-      ofShards: () => this.shards.followers,
-      directories: () => [this.#directory?.identity.incarnation ?? "", ...this.#following.through],
-      asksForTokens: () => !this.http.gate.isOpen,
-      usesHttps: () => this.#usesHttps,
-    });
-    this.#following = new Following({
-      ...context,
+  }
+
+  #createFollowing(): Following {
+    return new Following({
+      ...this.#context,
       running: () => this.#keeper.offered,
       shards: this.shards,
       differs: (detail) => this.#keeper.failed(new ReplicaDiffers(detail)),
@@ -236,16 +237,31 @@ export class NodeServer {
         }
       },
     });
-    this.http = new HttpService({
-      ...context,
-      offer: this.#offer,
+  }
+
+  #createBackups(): NodeBackups {
+    return new NodeBackups({
+      ...this.#context,
+      shards: this.shards,
+      topology: () => this.shards.keyspaces.topology(),
+      ofDefault: this.#keeper.backups,
+      cluster: () => this.#member,
+      standbyFailure: () => this.#following.failure,
+      relay: () => this.http.keyspaces.relay,
+    });
+  }
+
+  #createHttp(limits: Http1Limits): HttpService {
+    return new HttpService({
+      ...this.#context,
+      offer: this.#keeper.offer,
       following: this.#following,
       limits,
       store: this.store,
       shards: this.shards,
       network: this.#peers.transport,
       objects: () => this.#objects,
-      backups: this.#wholeBackups,
+      backups: this.#backups,
       clusterId: () => this.#directory?.identity.clusterId ?? null,
       usesHttps: () => this.#usesHttps,
       secrets: () => this.#peers.secrets?.current ?? [],
@@ -261,11 +277,11 @@ export class NodeServer {
         counters: (peer) => this.#peers.transport.counters(peer),
       }),
       reports: () => this.#keeper.replica?.reports.collect(),
-      bugs,
+      bugs: this.#bugs,
     });
   }
 
-  /** The node of group 0. Null until the cluster has formed, and on a standby. */
+  /** The replica of `default`. Null until the cluster has formed, and on a standby. */
   get #member(): FormedReplica | null {
     const { running } = this.#keeper;
     if (running === null || this.#following.link !== null) return null;
@@ -313,7 +329,7 @@ export class NodeServer {
   /** Call it when group 0 runs as a member of a cluster. */
   #startShards(): void {
     this.shards.start();
-    this.#wholeBackups.start();
+    this.#backups.start();
   }
 
   /** Prints the first lines of the log. If the start fails earlier, the error is the only line. */
@@ -386,23 +402,18 @@ export class NodeServer {
     this.#isOver = true;
     this.log.info("stopping");
     this.http.listener?.drain();
-    const groups = [{ replica: this.#keeper.replica, store: this.store, log: this.log }];
     const { listener } = this.http;
     await Promise.all([
-      ...[...groups, ...this.shards.freeze()].map((each) => finishRequests(each, listener)),
+      ...[this.#keeper, ...this.shards.freeze()].map((each) => finishRequests(each, listener)),
       finishRelayed(this.http.keyspaces),
     ]);
-    this.#offer.end();
-    this.#keeper.running?.stop();
+    this.#keeper.halt();
     this.shards.halt();
     await this.http.listener?.close(200);
     this.http.stop();
     this.#peers.close();
-    this.#backups.closeAll();
-    this.#offer.end();
+    this.#keeper.finish();
     this.#following.close();
-    const unsaved = this.#keeper.running?.saveHistory() ?? null;
-    if (unsaved !== null) this.log.warn(`${unsaved}; watchers of this node must start again`);
     this.#closeFiles();
   }
 
@@ -451,8 +462,7 @@ export class NodeServer {
     this.#hasServed ||= now.leaderId !== null;
     this.#hooks?.leader(now.leaderId);
     if (this.#following.link !== null) return;
-    const leader = now.leaderId === null ? "no leader" : `leader ${now.leaderId}`;
-    this.log.info(`${now.role}, term ${now.term}, ${leader}`);
+    this.log.info(leadershipText(now));
     this.#options.leadershipChanged();
   }
 
@@ -483,9 +493,7 @@ export class NodeServer {
    */
   halt(): void {
     this.#isOver = true;
-    this.store.waits.stop();
-    this.store.endWatches();
-    this.#keeper.running?.stop();
+    this.#keeper.halt();
     this.shards.halt();
     this.#following.close();
     void this.http.listener?.close(0);

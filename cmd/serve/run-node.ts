@@ -7,6 +7,7 @@ import { localFetch, localOrigin } from "../../node/http/local-fetch.ts";
 import { NodeServer } from "../../node/node-server.ts";
 import { lineBytesMax } from "../../repl/parse/words.ts";
 import { nodePrompt } from "../../repl/repl.ts";
+import { localCommands } from "../../server/app/local-commands.ts";
 import { unknownVariables } from "../../node/config/environment.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { DirectoryRemoved, endAtOnce, exitCodes } from "../../node/process/exit.ts";
@@ -61,13 +62,13 @@ async function runPrompt(
 ): Promise<"exit"> {
   // The first line waits for a leader, because lines may be written before the start has finished.
   if (prompt.input === "pipe") await server.ready();
-  const { id, store } = server;
+  const store = localCommands(server.http.reach, (ms) => AbortSignal.timeout(ms));
   // The node may have no replica of a keyspace. Its own routes relay the requests then.
   const open = keyspaceOpener([localOrigin], { fetch: localFetch(() => server.http.own.app) });
   return prompt.run({
     store,
     keyspaces: { open },
-    prompt: () => nodePrompt(id, server.role),
+    prompt: () => nodePrompt(server.id, server.role),
     directory,
   });
 }

@@ -78,7 +78,7 @@ import {
 export interface KeyspaceRestorerOptions extends Pick<NodeContext, "clock" | "failed" | "log"> {
   readonly directory: NodeDirectory;
   readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
-  /** The node of group 0. */
+  /** The replica of `default`. */
   readonly cluster: () => FormedReplica;
   readonly topology: () => Topology;
 }

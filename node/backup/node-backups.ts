@@ -35,7 +35,7 @@ import { KeyspaceRestorer, type KeyspaceRestorerOptions } from "./keyspace-resto
 export interface NodeBackupsOptions
   extends NodeContext, Pick<KeyspaceRestorerOptions, "shards" | "topology"> {
   readonly ofDefault: Pick<Backups, "make" | "catchUp">;
-  /** The node of group 0. Null until the cluster has formed, and on a standby. */
+  /** The replica of `default`. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedReplica | null;
   /** Null unless this node is a standby. */
   readonly standbyFailure: () => Failure | null;
@@ -55,13 +55,6 @@ const noCopyOnStandby: Failure = {
   ...noReplica,
   detail:
     "this standby has no copy of it; choose other keyspaces with --keyspace, or make the backup at the source",
-};
-
-const noSource: Failure = {
-  ok: false,
-  code: "no_leader",
-  detail:
-    "this standby does not reach a leader of its source, so it cannot tell whether its data is the newest; see kv standby, and resume or promote it",
 };
 
 const responseOf = ({ status, headers, body }: RelayedAnswer): Response =>
@@ -90,13 +83,7 @@ export class NodeBackups implements BackupPort {
   }
 
   backup(keyspaces: readonly string[]) {
-    const { clock, directory, shards, standbyFailure } = this.#options;
-    const explained = <T extends Result<object> | null>(answer: T): T | Failure =>
-      answer?.ok === false && answer.code === "no_leader" && standbyFailure() ? noSource : answer;
-    const ofDefault = {
-      make: () => this.#options.ofDefault.make().then(explained),
-      catchUp: () => this.#options.ofDefault.catchUp().then(explained),
-    };
+    const { clock, directory, ofDefault, shards } = this.#options;
     const clusterId = () => directory()?.identity.clusterId ?? null;
     const ofShard = (shard: Shard, name: string) => this.#ofShard(shard, name);
     return clusterBackup(

@@ -88,7 +88,7 @@ export interface HttpServiceOptions {
   readonly isClosed: () => boolean;
   /** Whether a connected member rejects requests without a token. */
   readonly othersAskForTokens: () => Promise<boolean>;
-  /** The node of group 0. Null before the cluster has formed. */
+  /** The replica of `default`. Null before the cluster has formed. */
   readonly replica: () => Pick<Replica, "appliedIndex" | "configuration" | "leadership"> | null;
   /** The part of the metrics that comes from the running node. */
   readonly figures: () => Pick<
@@ -295,16 +295,19 @@ export class HttpService {
   /** Answers requests of the program around the node. They need no token. */
   get own(): OwnRequests {
     if (this.#own === null) {
-      const gate = passedGate(this.#port, this.gate);
-      const options = { ...this.#nodeOptions(), gate, keyspaces: this.keyspaces.port(true) };
+      const options = this.reach.node;
       this.#own = { app: createApp(options), direct: createDirect(options) };
     }
     return this.#own;
   }
 
-  /** The port and the node for the commands of the prompt. This port has all rights. */
-  get reach(): Reach {
-    return { port: this.#port, node: this.#routeOptions() };
+  /** The port with all rights, and options whose gate gives it to every request. For the prompt and the program around the node. */
+  get reach(): Reach & { readonly node: HttpOptions } {
+    const gate = passedGate(this.#port, this.gate);
+    return {
+      port: this.#port,
+      node: { ...this.#nodeOptions(), gate, keyspaces: this.keyspaces.port(true) },
+    };
   }
 
   /** Null before the port is open. */

@@ -1,19 +1,25 @@
 /**
- * Keeps the Raft node of one group running on its files. If the running node finds damaged files, they are repaired as at a
- * start, without a restart of the process.
+ * Keeps one replica running on its files, with the parts that outlast a repair: its store, its backups and its offer to standbys.
+ * If the replica finds damaged files, they are repaired as at a start, without a restart of the process.
+ *
+ * `node/default-keeper.ts` and `node/shards/shard-keeper.ts` add only how their replica is connected to the rest of the node.
  */
 
-import type { OfferedReplica } from "../../server/features/standby/offer.ts";
+import type { ReplicaStore, ReplicaStoreOptions } from "../../server/app/replica-store.ts";
+import type { Offer, OfferedReplica } from "../../server/features/standby/offer.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
-import type { Formed } from "../../server/replica/members/formation.ts";
+import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
+import { Backups, type BackupSource } from "../../server/replica/requests/backups.ts";
 import { limitedDeadlinesOf } from "../../server/state/keys/limited-deadlines.ts";
 import type { Query, QueryResult } from "../../server/state/commands/command.ts";
 import type { Suspect } from "../../storage/directory/group-files.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
 import { StateDamaged } from "../../storage/state/key-value-store.ts";
+import type { GroupDirectory } from "../directory/group-directory.ts";
+import type { Log } from "../process/log.ts";
 import type { NodeContext } from "./node-context.ts";
-import type { RunningReplica } from "./running-replica.ts";
+import { RunningReplica, type RunningReplicaOptions } from "./running-replica.ts";
 
 export interface LocalReader {
   /** Throws if the data is damaged. */
@@ -28,27 +34,75 @@ export interface LocalReader {
 /** Maximum number of repairs of one group in one process. More damage means that the disk is failing. */
 const repairsMax = 8;
 
-type ReplicaKeeperOptions = Pick<NodeContext, "clock" | "failed" | "hooks" | "log">;
+export type ReplicaKeeperOptions = Omit<NodeContext, "directory">;
+
+/** The options that the stores of all replicas of a node have in common. */
+export type CommonStoreOptions = Omit<ReplicaStoreOptions, "plan" | "identityOf" | "failed">;
+
+/** The options of a replica that depend on its group. */
+export type GroupWiring = Omit<
+  RunningReplicaOptions,
+  keyof ReplicaKeeperOptions | "fatal" | "followedIndex" | "formed" | "group" | "history" | "self"
+>;
 
 export abstract class ReplicaKeeper {
+  abstract readonly store: ReplicaStore;
+  abstract readonly offer: Offer;
+  readonly backups: Backups;
+  readonly log: Log;
   readonly #options: ReplicaKeeperOptions;
   #running: RunningReplica | null = null;
   #repairs = 0;
   /** The files are being replaced. */
   protected isReplacing = false;
   /** The files are closed for good, so late errors mean nothing, and no repair opens them again. */
-  protected isEnded = false;
+  #isEnded = false;
 
   constructor(options: ReplicaKeeperOptions) {
     this.#options = options;
+    this.log = options.log;
+    this.backups = new Backups({
+      clock: options.clock,
+      source: () => this.backupSource(),
+      isStandby: () => this.store.isStandby,
+    });
   }
 
-  /** Opens the files, and makes a node on them. */
-  protected abstract open(formed: Formed, suspect: Suspect | undefined): RunningReplica;
-  /** Starts the node, which is `running` by now. */
-  protected abstract serve(running: RunningReplica): void;
-  /** Stops the node and closes its files. */
-  protected abstract leave(): void;
+  protected abstract get files(): GroupDirectory;
+  /** Called each time the files have been opened. */
+  protected abstract wire(formed: Formed): GroupWiring;
+
+  #open(formed: Formed, suspect: Suspect | undefined): RunningReplica {
+    const { clock, config, hooks, log, shared } = this.#options;
+    const { nodeId: self, limits } = config;
+    const warn = (message: string): void => log.warn(message);
+    const group = this.files.open(formedConfiguration(formed), { limits, suspect, warn });
+    const history = this.files.openHistory({ shared, wallMs: () => clock.wallMs(), warn });
+    return new RunningReplica({
+      ...this.wire(formed),
+      self,
+      shared,
+      formed,
+      group,
+      history,
+      clock,
+      hooks,
+      log,
+      followedIndex: () => this.offer.keptIndex,
+      fatal: (error) => this.failed(error),
+    });
+  }
+
+  /** Starts the replica, which is `running` by now. */
+  protected serve(running: RunningReplica): void {
+    running.start();
+    this.store.formed(running.replica, running.formed.clusterId, running.watches);
+  }
+
+  protected backupSource(): BackupSource | null {
+    const running = this.#running;
+    return running && { replica: running.replica, store: running.group.backups };
+  }
 
   /** Null before the first start. */
   get running(): RunningReplica | null {
@@ -59,9 +113,9 @@ export abstract class ReplicaKeeper {
     return this.#running?.replica ?? null;
   }
 
-  /** The running node, as standbys see it. Null while it does not run. */
+  /** The running replica, as standbys see it. Null while it does not run. */
   get offered(): OfferedReplica | null {
-    return this.isReplacing || this.isEnded ? null : (this.running?.offered ?? null);
+    return this.isReplacing || this.#isEnded ? null : (this.running?.offered ?? null);
   }
 
   /** Reads the data of this node at this moment. Null if this node has no data that it can vouch for. */
@@ -86,10 +140,10 @@ export abstract class ReplicaKeeper {
     }
   }
 
-  /** A node reads some rows before it runs, such as its tokens. If they are damaged, the files are repaired. */
+  /** A replica reads some rows before it runs, such as its tokens. If they are damaged, the files are repaired. */
   start(formed: Formed, suspect?: Suspect): void {
     try {
-      this.#running = this.open(formed, suspect);
+      this.#running = this.#open(formed, suspect);
       this.serve(this.#running);
     } catch (error) {
       const found = suspectOf(error);
@@ -100,13 +154,13 @@ export abstract class ReplicaKeeper {
     }
   }
 
-  /** Handles an error of the running node. Damaged files are repaired, unless that happens again and again. */
+  /** Handles an error of the running replica. Damaged files are repaired, unless that happens again and again. */
   failed(error: unknown): void {
     const { clock, failed } = this.#options;
     const suspect = suspectOf(error);
     const running = this.#running;
     // Several requests may find one damage.
-    if (this.isEnded || (suspect && this.isReplacing)) return;
+    if (this.#isEnded || (suspect && this.isReplacing)) return;
     if (!suspect || !running || this.#repairs >= repairsMax) {
       failed(error);
       return;
@@ -115,7 +169,7 @@ export abstract class ReplicaKeeper {
     this.#beginRepair(error as Error);
     running.stop();
     clock.soon(() => {
-      if (this.isEnded) return;
+      if (this.#isEnded) return;
       try {
         this.leave();
         this.start(running.formed, suspect);
@@ -131,6 +185,31 @@ export abstract class ReplicaKeeper {
     this.#repairs++;
     hooks?.call("damaged", message);
     log.warn(`${message}; the node stops serving until the damage is repaired`);
+  }
+
+  /** Stops the replica and closes its files without a flush. */
+  protected leave(): void {
+    this.#running?.stop();
+    this.offer.end();
+    this.backups.closeAll();
+    this.files.leave();
+  }
+
+  /** Ends all requests and the replica. The files stay open. */
+  halt(): void {
+    this.#isEnded = true;
+    this.store.waits.stop();
+    this.store.endWatches();
+    this.offer.end();
+    this.#running?.stop();
+  }
+
+  /** Call it at an orderly end of the process, before the files are closed. */
+  finish(): void {
+    this.halt();
+    this.backups.closeAll();
+    const unsaved = this.isReplacing ? null : (this.#running?.saveHistory() ?? null);
+    if (unsaved !== null) this.log.warn(`${unsaved}; watchers of this node must start again`);
   }
 
   /** Calls `failed` and returns true if the error says that files are damaged. */

@@ -1,5 +1,5 @@
 /**
- * The Raft node on its open files, with the parts that live as long: the change history of the watchers, and the
+ * A replica on its open files, with the parts that live as long: the change history of the watchers, and the
  * checks of the files. If the files are replaced, another `RunningReplica` follows. The ports stay open meanwhile.
  */
 
@@ -47,7 +47,7 @@ export interface RunningReplicaOptions extends Pick<
   readonly hooks: Hooks | null;
   readonly log: Log;
   /** Makes the log that takes the place of the node's own. */
-  readonly logStore: ((own: LogStore) => LogStore) | undefined;
+  readonly logStore?: ((own: LogStore) => LogStore) | undefined;
   readonly shared: SharedResources;
   /** Only group 0 has tokens and a catalog. */
   readonly tokens?: TokenTable;
@@ -140,7 +140,7 @@ export class RunningReplica {
     return savedHistory && watchHistory.save(machine.digest(), savedHistory);
   }
 
-  /** The node, as standbys see it. */
+  /** The replica, as standbys see it. */
   get offered(): OfferedReplica {
     const { copies, log } = this.group;
     return { replica: this.replica, watches: this.watches, log, copies };

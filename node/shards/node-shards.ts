@@ -49,10 +49,10 @@ import { shardMetrics } from "./shard-metrics.ts";
 export interface NodeShardsOptions
   extends NodeContext, Pick<ShardKeeperOptions, "ofStores" | "offer"> {
   readonly network: SharedNetwork;
-  /** The node of group 0. Null until the cluster has formed, and on a standby. */
+  /** The replica of `default`. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedReplica | null;
-  /** The node of group 0, also on a standby. */
-  readonly defaultNode: () => Replica | null;
+  /** The replica of `default`, also on a standby. */
+  readonly defaultReplica: () => Replica | null;
   readonly whenMember: ClusterKeyspacesOptions["whenMember"];
   /** The side of this node that is a standby. On a member, its fields are null or empty. */
   readonly following: () => {
@@ -122,8 +122,8 @@ export class NodeShards {
   }
 
   get report(): ReplicasReport {
-    const { config, defaultNode, network } = this.#options;
-    const replica = defaultNode();
+    const { config, defaultReplica, network } = this.#options;
+    const replica = defaultReplica();
     const unreachable = (replica?.configuration.members ?? [])
       .map(({ id }) => id)
       .filter((id) => id !== config.nodeId && network.identityOf(id) === null);
@@ -133,7 +133,7 @@ export class NodeShards {
   /** The disk as the replica sees it that needs most of it. */
   get disk(): { readonly isLow: boolean; readonly neededBytes: number } {
     const nodes = [...this.replicas.running.values()].map(({ replica }) => replica);
-    const disks = [this.#options.defaultNode(), ...nodes].flatMap(
+    const disks = [this.#options.defaultReplica(), ...nodes].flatMap(
       (replica) => replica?.info.disk ?? [],
     );
     return {
@@ -154,7 +154,7 @@ export class NodeShards {
   }
 
   get #growthWarnings(): string[] {
-    const { config, defaultNode } = this.#options;
+    const { config, defaultReplica } = this.#options;
     const catalog = this.catalog.table.current;
     const ofShards = catalog.shards.map((shard) => {
       const isSharded = catalog.keyspaces.some(
@@ -163,7 +163,7 @@ export class NodeShards {
       const name = `keyspace ${nameOfShard(catalog, shard)}${isSharded ? `, shard ${shard.number}` : ""}`;
       return { name, replica: this.replicas.running.get(shard.group)?.replica };
     });
-    const all = [{ name: "keyspace default", replica: defaultNode() }, ...ofShards];
+    const all = [{ name: "keyspace default", replica: defaultReplica() }, ...ofShards];
     return growthWarnings(
       config.nodeId,
       all.flatMap(({ name, replica }) => (replica ? [{ name, replica }] : [])),

@@ -1,7 +1,9 @@
 /** A store in memory behind the client port, for the tests of the prompt. */
 
-import { sendLocally } from "../../server/app/local-send.ts";
+import { sendLocally } from "../../server/app/local-commands.ts";
 import type { Taking } from "../../server/store/jobs.ts";
+import { passedGate } from "../../server/api/access/gate.ts";
+import type { HttpOptions } from "../../server/api/operations/http-options.ts";
 import type { Reach } from "../../server/api/operations/operation.ts";
 import type {
   DeleteAnswer,
@@ -79,6 +81,10 @@ export class MemoryStore extends RowsClient implements CommandStore {
     port: { store: this },
     node: { jobs: { time: () => ({ ms: this.timeMs, isRecent: true }), random: zeros } },
   } as unknown as Reach;
+  readonly #options = {
+    ...this.#reach.node,
+    gate: passedGate(this.#reach.port, { isOpen: true }),
+  } as HttpOptions;
   /** What was asked for, oldest first. */
   readonly calls: string[] = [];
   /** Writes wait for it while it is set. */
@@ -100,7 +106,7 @@ export class MemoryStore extends RowsClient implements CommandStore {
   }
 
   send(request: SentRequest, options: SendOptions) {
-    return sendLocally(this.#reach, request, options);
+    return sendLocally(this.#options, request, options);
   }
 
   takeJob(queue: string, asked: Taking) {

@@ -60,7 +60,7 @@ export function bugAnswer(call: Asked, error: unknown, options: HttpOptions): Ht
   return refusal(call, bugFailure);
 }
 
-/** Answers a request that has passed the gate. The prompt of a node sends its requests here. */
+/** Answers a request that has passed the gate. */
 export function answerAdmitted(resource: Resource, call: Admitted): Answering {
   const operation = resource.operations.get(call.head.method);
   if (operation === undefined) return withoutOperation(resource, call);

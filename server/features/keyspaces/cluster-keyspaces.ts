@@ -66,7 +66,7 @@ export interface ClusterKeyspacesOptions extends Pick<
 > {
   readonly clock: Clock;
   readonly catalog: CatalogAccess;
-  /** The node of group 0. Null until the cluster has formed, and on a standby. */
+  /** The replica of `default`. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedReplica | null;
   /** Called if `cluster` has no node. Resolves to null when it has one, or to the reason why it has none. */
   readonly whenMember: () => Promise<Failure | null>;

@@ -5,7 +5,6 @@
 
 import * as v from "valibot";
 import { shardKeyOf } from "../../../client/values/shard-key.ts";
-import { shardHeader } from "../../api/operations/keyspace-request.ts";
 import { groupedBy } from "../../state/commands/grouped.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
@@ -62,8 +61,7 @@ export async function crowdedShardKey(
   if (skew?.unit !== "keys") return undefined;
   const path = `/keyspaces/${name}/shards/${skew.shard}/v1/kv?keys=true&level=local&limit=${sampleKeysMax}`;
   const sent = await store.send({ method: "GET", path }, { signal });
-  // The prompt of a node reaches only the data of `default` this way.
-  const json = sent.ok && sent.headers.get(shardHeader) !== null ? parseJson(sent.bytes) : null;
+  const json = sent.ok ? parseJson(sent.bytes) : null;
   if (json?.ok !== true || !v.is(sampleJson, json.value)) return undefined;
   const { rows } = json.value;
   const groups = groupedBy(rows, ({ key }) => shardKeyOf(key, shardDepth));

@@ -50,3 +50,7 @@ export function bestSuccessor(
     .sort((a, b) => isFresh(b) - isFresh(a) || match(b) - match(a));
   return found[0] ?? null;
 }
+
+/** For the log, such as `follower, term 3, leader 2`. */
+export const leadershipText = ({ role, term, leaderId }: RoleStatus): string =>
+  `${role}, term ${term}, ${leaderId === null ? "no leader" : `leader ${leaderId}`}`;

@@ -11,7 +11,7 @@ import type { BackupMaking, BackupStore, Clock } from "../../ports.ts";
 import { whenCurrent } from "./replica-calls.ts";
 import { delay } from "../../base/delay.ts";
 
-interface BackupSource {
+export interface BackupSource {
   readonly replica: Replica;
   readonly store: BackupStore;
   /** Set if the group is one of several shards. */
@@ -22,6 +22,8 @@ export interface BackupsOptions {
   readonly clock: Clock;
   /** Null until the cluster has formed. */
   readonly source: () => BackupSource | null;
+  /** Default: the node is no standby. */
+  readonly isStandby?: () => boolean;
 }
 
 /** Size of the pieces in which the file is made and sent. */
@@ -43,6 +45,12 @@ const noLeader: Failure = {
   code: "no_leader",
   detail:
     "there is no leader, so this node cannot tell whether its data is the newest; try again, or ask another node",
+};
+const noSource: Failure = {
+  ok: false,
+  code: "no_leader",
+  detail:
+    "this standby does not reach a leader of its source, so it cannot tell whether its data is the newest; see kv standby, and resume or promote it",
 };
 const busy: Failure = {
   ok: false,
@@ -73,15 +81,19 @@ export class Backups {
   /** Waits until the group has every write that was acknowledged before, as `make` does. It also works on a standby. */
   async catchUp(): Promise<Failure | null> {
     const source = this.#options.source();
-    return source && (await whenCurrent(source.replica)).ok ? null : noLeader;
+    return source && (await whenCurrent(source.replica)).ok ? null : this.#noLeader;
+  }
+
+  get #noLeader(): Failure {
+    return this.#options.isStandby?.() === true ? noSource : noLeader;
   }
 
   /** Makes a backup file. The body must be read or canceled, because the file exists until then. */
   async make(): Promise<Made> {
     const source = this.#options.source();
-    if (!source) return noLeader;
+    if (!source) return this.#noLeader;
     const { replica } = source;
-    if (!(await whenCurrent(replica)).ok) return noLeader;
+    if (!(await whenCurrent(replica)).ok) return this.#noLeader;
     const begun = await this.#begin(source);
     if (begun === "busy") return busy;
     if (begun === "full" || replica.info.disk.room !== "ok") {

@@ -18,7 +18,7 @@ export interface CatalogAccessOptions {
   readonly table: CatalogTable;
   readonly clock: Clock;
   readonly random: Pick<Random, "fraction">;
-  /** The node of group 0. Null until the cluster has formed. */
+  /** The replica of `default`. Null until the cluster has formed. */
   readonly replica: () => Replica | null;
 }
 

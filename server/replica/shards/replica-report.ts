@@ -60,10 +60,10 @@ export type ReplicasReport = v.InferOutput<typeof replicasShape>;
 /** These keep a report below `reportBytesMax`. The log of the node has all problems. */
 const [problemsMax, problemLengthMax, keptMax] = [8, 600, 64];
 
-/** `defaultNode` is the replica of group 0. */
+/** `defaultReplica` is the replica of group 0. */
 export function reportOfReplicas(
   all: Pick<Replicas<KeptReplica>, "running" | "problems" | "keyCountOf" | "kept" | "removal">,
-  defaultNode: Replica | null,
+  defaultReplica: Replica | null,
 ): ReplicasReport {
   const { running, problems, kept, removal } = all;
   return {
@@ -74,7 +74,7 @@ export function reportOfReplicas(
         { ...reportOf(group, replica), ...leaderPartOf(replica), ...(keys !== null && { keys }) },
       ];
     }),
-    ...(defaultNode !== null && { ofDefault: reportOf(0, defaultNode) }),
+    ...(defaultReplica !== null && { ofDefault: reportOf(0, defaultReplica) }),
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
     ...(kept.length > 0 && { kept: kept.slice(0, keptMax) }),
     ...(removal !== null && { removal }),

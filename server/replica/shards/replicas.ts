@@ -91,7 +91,7 @@ export interface ReplicasOptions<Running extends KeptReplica> {
   readonly catalog: CatalogAccess;
   /** Called after `start` only. */
   readonly directories: () => ReplicaDirectories;
-  /** The node of group 0. Null until the cluster has formed, and on a standby. */
+  /** The replica of `default`. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedReplica | null;
   /** On a standby: the id of its source. Otherwise null. Default: null. */
   readonly followedCluster?: () => string | null;

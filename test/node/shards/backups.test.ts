@@ -8,7 +8,6 @@ import * as assert from "uvu/assert";
 import { check } from "../../../cmd/directory/check.ts";
 import { restore } from "../../../cmd/directory/restore.ts";
 import { NodeSettings } from "../../../node/config/node-settings.ts";
-import type { HttpOptions } from "../../../server/api/operations/http-options.ts";
 import { must } from "../../../server/base/assert.ts";
 import { readIdentity } from "../../../storage/directory/identity.ts";
 import { NodeDisk } from "../../../storage/disk/node-disk.ts";
@@ -92,7 +91,7 @@ scenario(
     assert.is(outcome, "kv-backup.json shop.0.sqlite");
 
     // Streams and objects report their errors to the node as a whole.
-    const options = scene.serverOf(2).http.reach.node as HttpOptions;
+    const options = scene.serverOf(2).http.reach.node;
     for (const group of [9, 1])
       options.onBug?.(
         new StateDamaged(`${scene.dataDir}/node-2/group-${group}/state.sqlite`, "a wrong row"),

@@ -6,7 +6,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { backup } from "../../../cmd/directory/backup.ts";
 import { recover } from "../../../cmd/directory/recover.ts";
-import { executeLine } from "../../../repl/execute/execute.ts";
 import type { Clock } from "../../../server/ports.ts";
 import { must } from "../../../server/base/assert.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
@@ -17,12 +16,9 @@ import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { endpointOf, loneNode, restoreAt } from "./backup-scene.ts";
 import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
-import { freeMember } from "./managed-nodes.ts";
+import { freeMember, typeAt as type } from "./managed-nodes.ts";
 
 const from = (id: number) => ({ fromNode: nodeId(id), force: true });
-
-const type = async ({ store }: NodeServer, line: string): Promise<string> =>
-  (await executeLine(store, line, { columns: null })).text ?? "";
 
 /** A clock for all nodes of a test, which the test sets forward. */
 function movableClock() {

@@ -2,12 +2,20 @@
 
 import * as assert from "uvu/assert";
 import { executeLine } from "../../../repl/execute/execute.ts";
+import type { NodeServer } from "../../../node/node-server.ts";
+import { localCommands } from "../../../server/app/local-commands.ts";
 import { must } from "../../../server/base/assert.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import type { Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { loneNode } from "./backup-scene.ts";
 import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
+
+/** Types a line at the prompt of the node, and returns what it prints. */
+export async function typeAt({ http }: NodeServer, line: string): Promise<string> {
+  const store = localCommands(http.reach, (ms) => AbortSignal.timeout(ms));
+  return must((await executeLine(store, line, { columns: null })).text, "it answers");
+}
 
 /** `ID=RAFT/HTTP` with free ports. */
 export async function freeMember(id: number): Promise<string> {
@@ -20,8 +28,7 @@ export async function managedNodes(scope: Scope) {
   const features = async () =>
     (await nodes.ask(1, "GET /v1/status")).json()["features"] as string[];
   await until("the features are in force", settleMs, async () => (await features()).length);
-  const type = async (line: string, id = 1) =>
-    must((await executeLine(nodes.serverOf(id).store, line, { columns: null })).text, "it answers");
+  const type = (line: string, id = 1) => typeAt(nodes.serverOf(id), line);
   return {
     ...{ ...nodes, features, type },
     /** Starts a new machine after `member add` or `member replace`. */
