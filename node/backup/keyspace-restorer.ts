@@ -34,6 +34,7 @@ import { configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { bringIntoForce } from "../../server/replica/requests/replica-calls.ts";
 import type { FormedReplica } from "../../server/replica/requests/status.ts";
+import type { KeptReplica, Replicas } from "../../server/replica/shards/replicas.ts";
 import { memberOfShard } from "../../server/replica/shards/steering.ts";
 import { layoutOf } from "../../server/state/catalog/catalog-table.ts";
 import {
@@ -52,35 +53,45 @@ import {
   type Failure,
   type Result,
 } from "../../server/store/failure.ts";
-import {
-  seedGroup,
-  shardIndexAfterLoss,
-  type MakingSteps,
-} from "../../storage/directory/group-making.ts";
+import { shardIndexAfterLoss, type MakingSteps } from "../../storage/directory/group-making.ts";
 import { writeIdentity } from "../../storage/directory/identity.ts";
 import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
 import { isFullDatabase, SqliteError } from "../../storage/sqlite/port.ts";
 import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { isLogFile } from "../directory/directory-errors.ts";
-import { groupIn } from "../directory/group-directory.ts";
-import { drawIncarnation, type NodeDirectory } from "../directory/node-directory.ts";
+import type { DiskPlace } from "../directory/group-directory.ts";
+import type { NodeDirectory } from "../directory/node-directory.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
-import { BackupUpload, unknownUpload } from "./backup-upload.ts";
+import { unknownUpload } from "./backup-upload.ts";
 import {
+  seedFilesIn,
   sourceEndOf,
-  replicaSource,
-  uploadedSource,
+  type SeedFiles,
   type SeedSource,
   type SeedTarget,
 } from "./seed-sources.ts";
 
-export interface KeyspaceRestorerOptions extends Pick<NodeContext, "clock" | "failed" | "log"> {
-  readonly directory: NodeDirectory;
-  readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
+/** All that a restore needs of its node. */
+interface RestorerPorts extends Pick<NodeContext, "clock" | "failed"> {
+  readonly log: Pick<NodeContext["log"], "info">;
+  readonly directory: Pick<NodeDirectory, "replicas" | "space"> & {
+    readonly place: Pick<DiskPlace, "disk" | "path">;
+    readonly identity: { readonly nodeId: NodeId };
+  };
+  readonly files: SeedFiles;
+  readonly shards: Pick<NodeShards, "catalog" | "keyspaces"> & {
+    readonly replicas: Replicas<KeptReplica>;
+  };
   /** The replica of `default`. */
   readonly cluster: () => FormedReplica;
   readonly topology: () => Topology;
+}
+
+/** A node with a real directory, from which `files` follows. */
+export interface KeyspaceRestorerOptions extends Omit<RestorerPorts, "files"> {
+  readonly directory: NodeDirectory;
+  readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
 }
 
 interface CheckedRestore {
@@ -121,18 +132,22 @@ const noSpace: Failure = {
 const stopping = staleFailure("this node is stopping; try again");
 
 export class KeyspaceRestorer {
-  readonly #options: KeyspaceRestorerOptions;
-  readonly #upload: BackupUpload;
+  readonly #options: RestorerPorts;
+  readonly #upload: SeedFiles["upload"];
   #isBusy = false;
   #isStopped = false;
   /** Closes the files of the copy that is under way. */
   #interrupt: (() => void) | null = null;
 
   /** Settles the seeds that a crash has left. Call it after the replicas have started. */
-  constructor(options: KeyspaceRestorerOptions) {
+  constructor(options: KeyspaceRestorerOptions | RestorerPorts) {
     const { clock, directory } = options;
-    this.#options = options;
-    this.#upload = new BackupUpload(directory.place, clock);
+    const files =
+      "files" in options
+        ? options.files
+        : seedFilesIn(options.directory, options.shards.replicas, clock);
+    this.#options = { ...options, files };
+    this.#upload = files.upload;
     for (const group of directory.replicas.provisionalGroups()) this.#settleLater(group);
   }
 
@@ -309,14 +324,13 @@ export class KeyspaceRestorer {
     old: ReplacedShard,
     { file, target, cutsLog, obstacleOf }: SeedPlan,
   ): Promise<Result<{ readonly seed: ShardSeed; readonly entry: number }>> {
-    const { directory, shards } = this.#options;
+    const { directory, files } = this.#options;
     if (this.#isStopped) return stopping;
-    const keepers = shards.replicas.running;
     try {
       const source =
         file === null
-          ? replicaSource(must(old, "a replica has a shard").shard, { directory, keepers, cutsLog })
-          : uploadedSource(directory.place.driver, file, target);
+          ? files.replicaSource(must(old, "a replica has a shard").shard, cutsLog)
+          : files.uploadedSource(file, target);
       if (!source.ok) return source;
       const obstacle = old && obstacleOf(sourceEndOf(source, old.shard));
       if (obstacle === null) return await this.#copy(group, old, source);
@@ -329,7 +343,7 @@ export class KeyspaceRestorer {
   }
 
   async #copy(group: number, old: ReplacedShard, source: SeedSource) {
-    const { clock, cluster, directory, shards } = this.#options;
+    const { clock, cluster, directory, files, shards } = this.#options;
     const { place, replicas, identity: own } = directory;
     const { appliedIndex, appliedTimeMs, configuration: last } = source.head.applied;
     const features = last?.features ?? [];
@@ -349,15 +363,12 @@ export class KeyspaceRestorer {
     const end = { index: source.log?.lastIndex ?? appliedIndex, timeMs: appliedTimeMs };
     const known = old === null ? [end] : [end, old.shard.start];
     const index = shardIndexAfterLoss(known, timeMs, shards.catalog.table.current.head.indexLead);
-    const founder = { node: own.nodeId, incarnation: drawIncarnation() };
+    const founder = { node: own.nodeId, incarnation: files.drawIncarnation() };
     const members = configuration([memberOfShard(founder, "voter")]);
     const { node: nodeId, incarnation } = founder;
     const identity = { nodeId, incarnation, clusterId: this.#clusterId, members: members.members };
-    const target = {
-      ...groupIn(place, identity, group),
-      directory: replicas.unfinishedPathOf(group),
-    };
-    const steps = seedGroup({ ...target, members, index, log: source.log }, source);
+    const target = { group, identity, members, index, directory: replicas.unfinishedPathOf(group) };
+    const steps = files.seed(target, source);
     if (!(await this.#work(steps, source))) return stopping;
     writeIdentity(place.disk, target.directory, identity);
     replicas.finishProvisionally(group);

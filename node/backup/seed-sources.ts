@@ -4,19 +4,29 @@ import type { ShardLayout } from "../../client/values/shard-key.ts";
 import type { SourceEnd } from "../../server/features/keyspaces/copies.ts";
 import { layoutPhrase } from "../../server/features/keyspaces/phrases.ts";
 import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
+import type { Clock } from "../../server/ports.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
+import type { Replicas } from "../../server/replica/shards/replicas.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
-import type { RowBatch, StateView } from "../../server/state/keys/port.ts";
+import type { RowBatch, StateMachine, StateView } from "../../server/state/keys/port.ts";
 import { badRequest, staleFailure, type Result } from "../../server/store/failure.ts";
 import type { GroupFiles } from "../../storage/directory/group-files.ts";
-import { abandonFiles, openAlone, type GroupSource } from "../../storage/directory/group-making.ts";
+import {
+  abandonFiles,
+  openAlone,
+  seedGroup,
+  type GroupSource,
+  type MakingSteps,
+  type SeedGroupOptions,
+} from "../../storage/directory/group-making.ts";
+import type { Identity } from "../../storage/directory/identity.ts";
 import { readReplica } from "../../storage/directory/replica-directories.ts";
 import { BackupReader, shardOfBackup } from "../../storage/snapshots/backup-file.ts";
 import type { SqliteDriver } from "../../storage/sqlite/port.ts";
-import type { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { groupIn } from "../directory/group-directory.ts";
-import type { NodeDirectory } from "../directory/node-directory.ts";
+import { drawIncarnation, type NodeDirectory } from "../directory/node-directory.ts";
 import type { ShardKeeper } from "../shards/shard-keeper.ts";
+import { BackupUpload } from "./backup-upload.ts";
 
 export interface SeedSource extends GroupSource {
   /** The log of a replica. */
@@ -44,8 +54,42 @@ export interface SeedTarget {
   readonly layout: ShardLayout | null;
 }
 
+/** The steps of a restore that need a database or random bytes. */
+export interface SeedFiles {
+  readonly upload: Pick<BackupUpload, "add" | "isBehind" | "take" | "remove">;
+  uploadedSource(path: string, target: SeedTarget): Result<SeedSource>;
+  replicaSource(shard: Shard, cutsLog: boolean): Result<SeedSource>;
+  drawIncarnation(): string;
+  /** Creates the files of a group with the data of `source`. */
+  seed(place: SeedPlace, source: SeedSource): MakingSteps;
+}
+
+export interface SeedPlace extends Pick<
+  SeedGroupOptions,
+  "group" | "directory" | "members" | "index"
+> {
+  readonly identity: Identity;
+}
+
+export function seedFilesIn(
+  directory: NodeDirectory,
+  replicas: Pick<Replicas<ShardKeeper>, "running">,
+  clock: Clock,
+): SeedFiles {
+  const { place } = directory;
+  return {
+    upload: new BackupUpload(place, clock),
+    uploadedSource: (path, target) => uploadedSource(place.driver, path, target),
+    replicaSource: (shard, cutsLog) =>
+      replicaSource(shard, { directory, keepers: replicas.running, cutsLog }),
+    drawIncarnation,
+    seed: ({ identity, ...seed }, source) =>
+      seedGroup({ ...groupIn(place, identity, seed.group), ...seed, log: source.log }, source),
+  };
+}
+
 /** The rows are verified while they are copied. */
-export function uploadedSource(
+function uploadedSource(
   driver: SqliteDriver,
   path: string,
   target: SeedTarget,
@@ -75,7 +119,7 @@ function misfitOf({ head, isOfShard }: BackupReader, target: SeedTarget): string
     : `this is a backup of shard ${shard}, not of shard ${target.shard}; restore it with --shard ${shard}`;
 }
 
-export interface ReplicaSourceOptions {
+interface ReplicaSourceOptions {
   readonly directory: NodeDirectory;
   readonly keepers: ReadonlyMap<number, ShardKeeper>;
   /** Whether a damaged log is truncated. That loses the entries after the damage. */
@@ -83,7 +127,7 @@ export interface ReplicaSourceOptions {
 }
 
 /** The replica may run. A directory of another cluster does not. Throws if its files are damaged. */
-export function replicaSource(
+function replicaSource(
   shard: Shard,
   { directory, keepers, cutsLog }: ReplicaSourceOptions,
 ): Result<SeedSource> {
@@ -115,8 +159,9 @@ const withoutData = (path: string) =>
     `this node has no data of the keyspace in ${path}; name another node, or a backup (--file)`,
   );
 
-function sourceIn(
-  { machine, log, note }: GroupFiles<KeyValueStore>,
+/** The open files of the replica at `path` as a source. */
+export function sourceIn(
+  { machine, log, note }: Pick<GroupFiles<StateMachine>, "machine" | "log" | "note">,
   path: string,
 ): Result<SeedSource> {
   if (note.current.state !== null || machine.applied.configuration === null)

@@ -17,7 +17,7 @@ import { must } from "../../server/base/assert.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { FormedReplica } from "../../server/replica/requests/status.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
-import { cutOffMs } from "../../server/replica/shards/last-removal.ts";
+import { mayBeRemoved } from "../../server/replica/shards/last-removal.ts";
 import {
   reportOfReplicas,
   type ReplicasReport,
@@ -172,7 +172,8 @@ export class NodeShards {
 
   /** Whether this member must not serve keyspaces, because the cluster may have removed it without its knowledge. */
   get isCutOff(): boolean {
-    return this.#options.cluster()?.replica.info.isOlderThan(cutOffMs) === true;
+    const cluster = this.#options.cluster();
+    return cluster !== null && mayBeRemoved(cluster.replica.info);
   }
 
   metrics(relayed: number): Metric[] {

@@ -159,17 +159,24 @@ export interface SeedGroupOptions extends Omit<NewClusterOptions, "wallMs"> {
  * the rows do not have the hashes of the source.
  */
 export function* seedGroup(options: SeedGroupOptions, source: GroupSource): MakingSteps {
+  yield* making(options, (files) => fillSeed(files, options, source));
+}
+
+/** The part of `seedGroup` that works with any state machine. `files` are open and empty. */
+export function* fillSeed(
+  files: Parameters<typeof beginLogAfter>[0],
+  options: Pick<SeedGroupOptions, "directory" | "members" | "index" | "log">,
+  source: GroupSource,
+): MakingSteps {
+  const { machine, hardState } = files;
   const { log } = options;
-  yield* making(options, function* (files) {
-    const { machine, hardState } = files;
-    yield* fill(machine, { ...options, applied: source.head.applied }, source);
-    if (log) yield* applyRest(options, { machine, log });
-    const { appliedTerm, appliedTimeMs: timeMs, configuration: last } = machine.applied;
-    hardState.save({ term: appliedTerm, vote: null });
-    const rest = { features: last?.features ?? [], revision: options.index };
-    const members = configuration(options.members.members, rest);
-    beginLogAfter(files, { ...options, members, timeMs });
-  });
+  yield* fill(machine, { ...options, applied: source.head.applied }, source);
+  if (log) yield* applyRest(options, { machine, log });
+  const { appliedTerm, appliedTimeMs: timeMs, configuration: last } = machine.applied;
+  hardState.save({ term: appliedTerm, vote: null });
+  const rest = { features: last?.features ?? [], revision: options.index };
+  const members = configuration(options.members.members, rest);
+  beginLogAfter(files, { ...options, members, timeMs });
 }
 
 /** Creates empty files, and closes them after `work`, also if the caller takes no further step. */
@@ -188,7 +195,7 @@ function* making(options: Opening, work: (files: Files) => MakingSteps): MakingS
 
 /** The caller deletes the files after a failure, so the log may follow the state. */
 function* fill(
-  machine: KeyValueStore,
+  machine: StateMachine,
   target: Pick<GroupOptions, "directory"> & { readonly applied: AppliedState },
   source: GroupSource,
 ): MakingSteps {

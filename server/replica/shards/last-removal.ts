@@ -12,6 +12,10 @@ import type { Configuration } from "../../raft/configuration.ts";
 /** A node serves no keyspace if it has not known the newest state of group 0 for this long, or since its start. */
 export const cutOffMs = 600_000;
 
+/** Whether the node must not serve keyspaces. `ofCluster` is the status of its replica of group 0. */
+export const mayBeRemoved = (ofCluster: { isOlderThan(ms: number): boolean }): boolean =>
+  ofCluster.isOlderThan(cutOffMs);
+
 export interface RemovalAge {
   /** The directory that was removed last. */
   readonly incarnation: string;
