@@ -243,6 +243,10 @@ const sim: Record<string, Program> = {
     summary: "a standby of keyspaces whose replicas move: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/sim/groups/run-standby.ts"],
   },
+  recovery: {
+    summary: "removals by force and restores of shards: --minutes M, --seeds A-B, or --seed N",
+    command: ["bun", "test/sim/groups/run-recovery.ts"],
+  },
   services: {
     summary: "the example services, with as many seeds as the argument says",
     command: ["node", "test/lab/run-stories.ts"],

@@ -21,7 +21,7 @@ import { SharedResources } from "../../server/replica/sharing/shared-resources.t
 import type { Watches } from "../../server/replica/watch/watches.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
-import { createGroup, openGroup } from "../../storage/directory/group-files.ts";
+import { createGroup, openGroup, type GroupFiles } from "../../storage/directory/group-files.ts";
 import { beginLogAfter, foundingEntry } from "../../storage/directory/group-making.ts";
 import { groupDirectory, ReplicaFiles } from "../../storage/directory/replica-directories.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
@@ -68,6 +68,7 @@ interface GroupPlace {
 export interface SimReplica extends ServedReplica {
   readonly replica: Replica;
   readonly watches: Watches;
+  readonly files: Pick<GroupFiles<SimMachine>, "machine" | "log" | "note">;
   /** The node, as standbys see it. Null after `abandon`. */
   readonly offered: OfferedReplica | null;
 }
@@ -203,7 +204,9 @@ export class GroupProcess {
     const remove = directories.remove.bind(directories);
     directories.remove = (group) => {
       const found = directories.read(group);
-      if (found.kind === "found" && found.clusterId !== null) {
+      const isUnusedSeed =
+        directories.provisionalGroups().includes(group) && this.catalog.table.shard(group) === null;
+      if (found.kind === "found" && found.clusterId !== null && !isUnusedSeed) {
         checks.deletes(group, { ...found, catalog: this.catalog.table.current });
       }
       coverage.add("a replica is deleted");
@@ -363,6 +366,7 @@ export class GroupProcess {
       watches,
       store,
       abandon,
+      files: { machine, log, note },
       backups: { make: unsimulated },
       repairs: () => false,
       get offered() {

@@ -27,7 +27,7 @@ export interface PlantedBug extends SourceChange {
   /** Where a second line of defence would hide it. */
   readonly also?: SourceChange;
   /** The simulator that has to find it. Default: that of the nodes. */
-  readonly simulator?: "client" | "examples" | "keyspaces" | "leases" | "shards";
+  readonly simulator?: "client" | "examples" | "keyspaces" | "leases" | "recovery" | "shards";
   /** With the simulator `examples`: the story that has to find it. */
   readonly story?: string;
 }

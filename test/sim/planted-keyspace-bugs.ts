@@ -1,4 +1,4 @@
-/** Mistakes in the life of replicas and in the relay. The simulator of keyspaces has to notice each. */
+/** Mistakes in the life of replicas, in the relay and in restores. The simulators of `groups/` have to notice each. */
 
 import type { PlantedBug } from "./planted-bugs.ts";
 
@@ -43,7 +43,34 @@ const bugs: readonly PlantedBug[] = [
   },
 ];
 
-export const plantedKeyspaceBugs = bugs.map((bug): PlantedBug => ({
-  ...bug,
-  simulator: "keyspaces",
-}));
+const recoveryBugs: readonly PlantedBug[] = [
+  {
+    name: "recovery: a restore does not wait for removed nodes that still run",
+    file: "node/backup/keyspace-restorer.ts",
+    find: "oldNodesObstacle(survey, old.shard, asked) ?? ",
+    replace: "",
+  },
+  {
+    name: "recovery: a disconnected node serves its shards with no time limit",
+    file: "server/replica/shards/last-removal.ts",
+    find: "ofCluster.isOlderThan(cutOffMs)",
+    replace: "ofCluster.isOlderThan(Infinity)",
+  },
+  {
+    name: "recovery: a restore takes an older copy although a newer one answers",
+    file: "server/features/keyspaces/copies.ts",
+    find: "source !== null && isNewer(newest.last, source)",
+    replace: "false",
+  },
+  {
+    name: "recovery: a restore deletes a replica whose node does not answer",
+    file: "server/features/keyspaces/copies.ts",
+    find: "  if (unknown.length === 0) return null;\n",
+    replace: "  return null;\n",
+  },
+];
+
+export const plantedKeyspaceBugs = [
+  ...bugs.map((bug): PlantedBug => ({ ...bug, simulator: "keyspaces" })),
+  ...recoveryBugs.map((bug): PlantedBug => ({ ...bug, simulator: "recovery" })),
+];

@@ -26,6 +26,8 @@ const sample = [
   "client: a method gets arguments that were changed after the call",
   "keyspaces: an acknowledgement leaves before its sync",
   "keyspaces: a new directory has the incarnation of an earlier one",
+  "recovery: a restore does not wait for removed nodes that still run",
+  "recovery: a restore takes an older copy although a newer one answers",
   "shards: a watcher resumes a shard from the wrong revision",
   "shards: a node resumes only the first shard of a watch, and begins the others anew",
   "examples: an alarm runs 40 ms early",

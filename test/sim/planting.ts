@@ -22,6 +22,7 @@ const simulators = {
   leases: [...runtimeCommand("node"), "test/sim/run.ts"],
   client: [...runtimeCommand("bun"), "test/lab/client/run.ts"],
   keyspaces: [...runtimeCommand("bun"), "test/sim/groups/run.ts"],
+  recovery: [...runtimeCommand("bun"), "test/sim/groups/run-recovery.ts"],
   shards: [...runtimeCommand("bun"), "test/lab/shards/run.ts"],
   examples: [...runtimeCommand("bun"), "test/lab/examples/run.ts"],
 } as const;

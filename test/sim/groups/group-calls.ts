@@ -28,6 +28,8 @@ interface Router {
   readonly process: GroupProcess;
   readonly relay: Relay;
   readonly routing: ShardRouting;
+  /** Returns null if the node rejects the request. */
+  readonly execute: (request: RelayedRequest) => Promise<RelayedAnswer> | null;
 }
 
 /** A cluster whose nodes take these requests, without HTTP. */
@@ -36,17 +38,24 @@ export class CountingCluster extends GroupCluster {
 
   serve(process: GroupProcess): Relay {
     const { id, clock, life, network, random, replicas } = process;
+    const execute: Router["execute"] = (request) =>
+      this.servesKeyspaces(process) ? executeIn(process, request) : null;
     const relay = new Relay({
       ...{ clock, random, network, onBug: life.fatal },
-      execute: (request) => executeIn(process, request),
+      execute,
     });
     const routing = new ShardRouting({
       ...{ clock, limits: this.options.limits },
       nodesFor: (shard) => replicas.nodesFor(shard),
       isSilent: (node) => node !== id && relay.isSilent(node),
     });
-    this.#routers.set(process, { process, relay, routing });
+    this.#routers.set(process, { process, relay, routing, execute });
     return relay;
+  }
+
+  /** Whether the node executes requests for its replicas. */
+  protected servesKeyspaces(_process: GroupProcess): boolean {
+    return true;
   }
 
   call(process: GroupProcess, call: CounterCall): Promise<CallAnswer> {
@@ -63,7 +72,7 @@ async function sendCall(router: Router, { group, key, isWrite }: CounterCall): P
   };
   const ask = async (to: NodeId): Promise<RelayResult> => {
     if (to !== router.process.id) return router.relay.send(to, request, never);
-    const answer = await executeIn(router.process, request);
+    const answer = await router.execute(request);
     return answer === null ? { kind: "rejected" } : { kind: "answered", answer };
   };
   const routed = await router.routing.route<CallAnswer>({

@@ -1,7 +1,7 @@
 /** Clients that count in keyspaces through any node, and the history of their calls. */
 
 import type { GroupProcess } from "../../../lab/groups/group-process.ts";
-import { claim } from "../../../lab/world/trace.ts";
+import { claim, type Coverage } from "../../../lab/world/trace.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { FoundKeyspace } from "../../../server/state/catalog/catalog-table.ts";
 import { checkHistory } from "../../linearizability/checker.ts";
@@ -10,7 +10,18 @@ import { counterModel, type CounterInput } from "../../linearizability/models.ts
 import type { CountingCluster } from "./group-calls.ts";
 import { simKeyspaces } from "./group-operator.ts";
 
-const counters = ["a", "b", "c", "d"];
+export const counters = ["a", "b", "c", "d"];
+
+export function checkCounters(
+  history: HistoryRecorder<CounterInput, number>,
+  coverage: Coverage,
+): void {
+  const verdict = checkHistory(counterModel, history.operations(), { stepsMax: 200_000 });
+  if (verdict.kind === "undecided") coverage.add("an undecided history");
+  claim(verdict.kind !== "violation", () =>
+    verdict.kind === "violation" ? `key ${verdict.key}: ${verdict.explanation}` : "",
+  );
+}
 
 export class GroupClients {
   readonly #world: CountingCluster;
@@ -53,11 +64,7 @@ export class GroupClients {
 
   check(): void {
     claim(this.#lastReads === 0, () => `${this.#lastReads} reads fail although all is well`);
-    const verdict = checkHistory(counterModel, this.#history.operations(), { stepsMax: 200_000 });
-    if (verdict.kind === "undecided") this.#world.coverage.add("an undecided history");
-    claim(verdict.kind !== "violation", () =>
-      verdict.kind === "violation" ? `key ${verdict.key}: ${verdict.explanation}` : "",
-    );
+    checkCounters(this.#history, this.#world.coverage);
   }
 
   async #call(

@@ -1,0 +1,124 @@
+/** The `KeyspaceRestorer` of the product on a simulated node. Only the databases and the files of backups are replaced. */
+
+import type { GroupCluster } from "../../../lab/groups/group-cluster.ts";
+import type { GroupProcess, SimReplica } from "../../../lab/groups/group-process.ts";
+import { MachineFile, SimMachine } from "../../../lab/state/machine.ts";
+import { SimulatedCrash } from "../../../lab/world/disk.ts";
+import { claim } from "../../../lab/world/trace.ts";
+import { KeyspaceRestorer } from "../../../node/backup/keyspace-restorer.ts";
+import {
+  sourceIn,
+  type SeedFiles,
+  type SeedPlace,
+  type SeedSource,
+} from "../../../node/backup/seed-sources.ts";
+import { must } from "../../../server/base/assert.ts";
+import { restoreConflict } from "../../../server/features/keyspaces/restoring.ts";
+import { createGroup, openGroup } from "../../../storage/directory/group-files.ts";
+import { fillSeed } from "../../../storage/directory/group-making.ts";
+import { ownerOf } from "../../../storage/disk/owner.ts";
+import { ReservedSpace } from "../../../storage/disk/reserved-space.ts";
+
+const nodePath = "node";
+
+export interface RestoringWorld extends GroupCluster {
+  /** The content of every upload. */
+  readonly backup: SeedSource | null;
+  /** Called when the first replica of a new group has all data of its source. */
+  seeded(group: number, machine: SimMachine): void;
+}
+
+/** The applied state of a replica, without its log. Null if the replica has no state. */
+export function backupOf({ files }: SimReplica): SeedSource | null {
+  const source = sourceIn(files, "the replica");
+  if (!source.ok) return null;
+  const batches = [...source.batches()];
+  source.close();
+  return { head: source.head, batches: () => batches, close: () => {} };
+}
+
+export function restorerOn(process: GroupProcess, world: RestoringWorld): KeyspaceRestorer {
+  const { id: nodeId, clock, directories, keyspaces, life } = process;
+  const { clusterId, time, trace } = world;
+  const { disk } = world.machine(nodeId);
+  return new KeyspaceRestorer({
+    clock,
+    failed: life.fatal,
+    log: { info: (text) => trace.note(time.nowMs, "says", nodeId, text) },
+    directory: {
+      place: { disk, path: nodePath },
+      identity: { nodeId },
+      replicas: directories,
+      space: new ReservedSpace(disk, nodePath),
+    },
+    files: seedFilesOn(process, world),
+    shards: process,
+    cluster: () => ({ replica: process.cluster.replica, clusterId }),
+    topology: () => keyspaces.topology(),
+  });
+}
+
+function seedFilesOn(
+  { id, directories, replicas }: GroupProcess,
+  world: RestoringWorld,
+): SeedFiles {
+  const hardware = world.machine(id);
+
+  const create = ({ group, directory, identity, members }: SeedPlace) => {
+    const file = new MachineFile();
+    const options = {
+      disk: hardware.disk,
+      directory,
+      group,
+      logSizes: world.options.logSizes,
+      owner: ownerOf(world.clusterId, identity.incarnation),
+      drawSalt: () => world.random.below(2 ** 32),
+    };
+    hardware.files.set(group, file);
+    hardware.disk.makeDirectory(directory);
+    createGroup(options);
+    const store = new SimMachine(file, {
+      formed: members,
+      changes: null,
+      version: "newer",
+      onApplied: () => {},
+    });
+    const opened = openGroup({
+      ...options,
+      openMachine: () => ({ ok: true, store }),
+      setMachineAside: () => file.wipe(),
+      hasPeers: () => false,
+    });
+    claim(opened.ok, () => `node ${id} cannot open the new group ${group}`);
+    return opened.files;
+  };
+
+  return {
+    upload: {
+      add: ({ bytes }) => ({ ok: true, bytes: bytes.byteLength }),
+      isBehind: false,
+      take: (upload) => upload,
+      remove: () => {},
+    },
+    uploadedSource: () => ({ ok: true, ...must(world.backup, "a backup was made") }),
+    replicaSource({ group }) {
+      const running = replicas.at(group);
+      if (running === null) return restoreConflict("the replica does not run");
+      return sourceIn(running.files, directories.pathOf(group));
+    },
+    drawIncarnation: () => hardware.drawIncarnation(),
+    *seed(place, source) {
+      try {
+        const files = create(place);
+        yield* fillSeed(files, { ...place, log: source.log }, source);
+        world.seeded(place.group, files.machine);
+        files.log.close();
+        files.hardState.close();
+      } catch (error) {
+        // The restorer turns every error into an answer, which would hide a failed assertion.
+        if (!(error instanceof SimulatedCrash)) world.fail(error);
+        throw error;
+      }
+    },
+  };
+}
