@@ -198,7 +198,6 @@ export class LabCluster {
   }
 
   #send(from: SimProcess, to: NodeId, message: PeerMessage): boolean {
-    this.#checks.sent(from.id, to, message);
     if (!this.#isConnected(from.id, to)) return false;
     this.#network.send(from.id, to, { message, sentAtMs: from.nowMs });
     return true;

@@ -10,6 +10,9 @@
  *
  * The checks keep a *shadow* of each data directory: what the node has written to it. A directory is
  * identified by its *incarnation*. A *trail* is the list of configurations in a log.
+ *
+ * One object checks one Raft group. Its *origin* is the index after which its log begins: 0, unless the
+ * founders of the group begin with a state, as those of a shard do.
  */
 
 import { must } from "../../server/base/assert.ts";
@@ -35,14 +38,7 @@ import {
 import { KnownEntries } from "./known-entries.ts";
 import type { Observed } from "./observed.ts";
 import type { AppliedPoint } from "../state/machine.ts";
-import {
-  cutTrail,
-  indexesMax,
-  placeOf,
-  type FoundFiles,
-  type Looked,
-  type Shadow,
-} from "./shadow.ts";
+import { cutTrail, placeOf, type FoundFiles, type Looked, type Shadow } from "./shadow.ts";
 import { claim } from "../world/trace.ts";
 
 interface Committed {
@@ -54,34 +50,34 @@ interface Committed {
 }
 
 export class Checks {
-  /** All machines in the order of their node ids, each with the shadow of its current data directory. */
+  /** All machines, each with the shadow of its current data directory. */
   readonly #nodes: () => readonly Looked[];
   /** Shadows of all data directories by incarnation, including deleted directories. */
   readonly #everyShadow = new Map<string, Shadow>();
-  /** Committed entries by index. Index 0 is the position before the first entry. */
+  /** Committed entries in their order. The first one stands for the origin. */
   readonly #committed: Committed[] = [{ term: 0, inTerm: 0, trail: [] }];
+  #origin = 0;
   /** Committed configurations, oldest first. The cluster was formed with the first one. */
   readonly #configurations: DatedConfiguration[];
   /** Incarnation of the leader's data directory, by term. */
   readonly #leaders = new Map<number, string>();
   readonly #entries = new KnownEntries();
-  readonly #points: (AppliedPoint | undefined)[] = [];
+  readonly #points = new Map<number, AppliedPoint>();
   /** The candidate that a node voted for, by the incarnation of the node and the term. */
   readonly #votes = new Map<string, NodeId>();
   /** Index of the newest write that was acknowledged to a client. 0 if there is none. */
   lastAcknowledged = 0;
+  /** The leader of the newest term. Null before the first election. */
+  newestLeader: { readonly id: NodeId; readonly term: number } | null = null;
 
-  /**
-   * `nodes` returns the machines in the order of their node ids, which start at 1. `formed` is the
-   * configuration with which the cluster was formed.
-   */
+  /** `formed` is the configuration with which the group was formed. */
   constructor(nodes: () => readonly Looked[], formed: Configuration) {
     this.#nodes = nodes;
     this.#configurations = [{ index: 0, configuration: formed }];
   }
 
   get lastCommitted(): number {
-    return this.#committed.length - 1;
+    return this.#origin + this.#committed.length - 1;
   }
 
   /** Committed configurations, oldest first. */
@@ -92,6 +88,27 @@ export class Checks {
   /** Called when a new data directory is created. */
   opened(shadow: Shadow): void {
     this.#everyShadow.set(shadow.incarnation, shadow);
+  }
+
+  /** Null if no directory with this incarnation was opened. */
+  shadowOf(incarnation: string): Shadow | null {
+    return this.#everyShadow.get(incarnation) ?? null;
+  }
+
+  /** Called before the first start of a founder that begins with a state. All founders must begin with the same one. */
+  founded(
+    id: NodeId,
+    first: { point: AppliedPoint; term: HardState["term"]; configuration: Configuration },
+  ): void {
+    const { point, term, configuration } = first;
+    if (this.lastCommitted === 0) {
+      this.#origin = point.index;
+      this.#committed[0] = { term, inTerm: 0, trail: [] };
+      this.#configurations[0] = { index: point.index, configuration };
+    }
+    claim(point.index === this.#origin, () => `node ${id} begins the group at ${point.index}`);
+    this.applied(id, point);
+    this.saved(id, { term, vote: null });
   }
 
   // ------------------------------------------------------------------ disk
@@ -109,7 +126,7 @@ export class Checks {
       () => `node ${id} cuts off entry ${first}, which it knows to be committed`,
     );
     shadow.synced = Math.min(shadow.synced, first - 1);
-    this.#record(id, entries, must(shadow.terms[first - 1], "the log reaches down to it"));
+    this.#record(id, entries, must(shadow.terms.get(first - 1), "the log reaches down to it"));
   }
 
   /**
@@ -118,14 +135,14 @@ export class Checks {
    */
   refused(id: NodeId, first: number, log: Pick<LogStore, "lastIndex" | "term">): void {
     const shadow = this.#shadow(id);
+    for (let at = log.lastIndex + 1; at <= shadow.lastIndex; at++) shadow.terms.delete(at);
     shadow.lastIndex = log.lastIndex;
-    shadow.terms.length = log.lastIndex + 1;
     for (let at = first; at <= log.lastIndex; at++) {
-      shadow.terms[at] = must(log.term(index(at)), "it is in the log");
+      shadow.terms.set(at, must(log.term(index(at)), "it is in the log"));
     }
     cutTrail(shadow, first);
     for (let at = first; at <= log.lastIndex; at++) {
-      const configuration = this.#entries.configurationAt(shadow.terms[at] ?? 0, at);
+      const configuration = this.#entries.configurationAt(shadow.terms.get(at) ?? 0, at);
       if (configuration) shadow.trail.push({ index: at, configuration });
     }
   }
@@ -164,7 +181,7 @@ export class Checks {
     if (this.#isReplaced(shadow, base, found.baseTerm)) shadow.synced = base;
     if (found.isRecovering && last < shadow.synced) {
       for (let at = last + 1; at <= shadow.synced; at++) {
-        shadow.lost.add(placeOf(must(shadow.terms[at], "it was synced"), at));
+        shadow.lost.set(placeOf(must(shadow.terms.get(at), "it was synced"), at), at);
       }
       shadow.synced = last;
     }
@@ -176,7 +193,7 @@ export class Checks {
     claim(found.appliedIndex >= base, () => `node ${id} has neither entry ${base} nor its effect`);
     for (let at = firstIndex; at <= shadow.synced; at++) {
       claim(
-        entries[at - firstIndex]?.term === shadow.terms[at],
+        entries[at - firstIndex]?.term === shadow.terms.get(at),
         () => `node ${id} holds another entry ${at} than it had synced`,
       );
     }
@@ -203,8 +220,8 @@ export class Checks {
    * If the log agrees with the last entry of the snapshot, the entries after it must be kept.
    */
   #isReplaced({ synced, terms }: Shadow, base: number, baseTerm: number): boolean {
-    const isCommitted = this.#committed[base]?.term === baseTerm;
-    return isCommitted && base < synced && terms[base] !== baseTerm;
+    const isCommitted = this.#committedAt(base)?.term === baseTerm;
+    return isCommitted && base < synced && terms.get(base) !== baseTerm;
   }
 
   /**
@@ -249,11 +266,10 @@ export class Checks {
    */
   #missing(id: NodeId): number | null {
     const { lost, synced, terms } = this.#shadow(id);
-    for (const place of lost) {
-      const at = place % indexesMax;
-      const term = this.#committed[at]?.term;
+    for (const [place, at] of lost) {
+      const term = this.#committedAt(at)?.term;
       if (term === undefined || placeOf(term, at) !== place) continue;
-      if (at > synced || terms[at] !== term) return at;
+      if (at > synced || terms.get(at) !== term) return at;
     }
     return null;
   }
@@ -283,10 +299,11 @@ export class Checks {
     if (through === 0) return;
     const { terms } = this.#shadow(id);
     claim(
-      this.#committed[through]?.term === term,
+      this.#committedAt(through)?.term === term,
       () => `node ${id} begins behind entry ${through} of term ${term}, which is not committed`,
     );
-    for (let at = 1; at <= through; at++) terms[at] = must(this.#committed[at], "it is").term;
+    for (let at = this.#origin; at <= through; at++)
+      terms.set(at, must(this.#committedAt(at), "it is").term);
   }
 
   // ------------------------------------------------------------------ messages
@@ -384,7 +401,7 @@ export class Checks {
    */
   committed({ id, term, commitIndex, configuration }: Observed): void {
     const shadow = this.#shadow(id);
-    for (let at = shadow.commitIndex + 1; at <= commitIndex; at++) {
+    for (let at = Math.max(shadow.commitIndex, this.#origin) + 1; at <= commitIndex; at++) {
       this.#checkCommitted(id, { at, term, configuration });
     }
     shadow.commitIndex = Math.max(shadow.commitIndex, commitIndex);
@@ -411,12 +428,12 @@ export class Checks {
     const pending = trail.filter(({ index: at }) => at > this.lastCommitted);
     claim(pending.length < 2, () => `node ${id} has two changes of the members under way`);
     const [change] = pending;
-    if (!change || !isLeader || terms[change.index] !== this.#shadow(id).term) return;
+    if (!change || !isLeader || terms.get(change.index) !== this.#shadow(id).term) return;
     // The first entry of an empty log may be a configuration that adds features. The rule does not
     // apply to it, because the members stay the same.
     const { configuration: formed } = this.#configurationAt(0);
     if (change.index === 1 && haveSameMembers(change.configuration, formed)) return;
-    const inTerm = terms[change.index];
+    const inTerm = terms.get(change.index);
     // Entries of later terms are skipped: other nodes may already have committed entries of a newer
     // leader.
     const isEarlier = this.#committed.findLast(({ term }) => term <= (inTerm ?? 0));
@@ -427,9 +444,9 @@ export class Checks {
   }
 
   applied(id: NodeId, point: AppliedPoint): void {
-    const known = this.#points[point.index];
+    const known = this.#points.get(point.index);
     if (known === undefined) {
-      this.#points[point.index] = point;
+      this.#points.set(point.index, point);
       return;
     }
     const isSame =
@@ -447,14 +464,21 @@ export class Checks {
    */
   acknowledged(id: NodeId, revision: Index): void {
     this.lastAcknowledged = Math.max(this.lastAcknowledged, revision);
-    const committed = this.#committed[revision];
+    const committed = this.#committedAt(revision);
     claim(committed !== undefined, () => `node ${id} acknowledges ${revision}, not committed`);
     const { term, trail } = committed;
     this.#checkDurable(id, { at: revision, term, trail });
   }
 
   #shadow(id: NodeId): Shadow {
-    return must(this.#nodes()[id - 1], "every node has a shadow").shadow;
+    return must(
+      this.#nodes().find((node) => node.id === id),
+      "every node has a shadow",
+    ).shadow;
+  }
+
+  #committedAt(at: number): Committed | undefined {
+    return this.#committed[at - this.#origin];
   }
 
   /** Adds entries to the shadow of a node. */
@@ -465,7 +489,7 @@ export class Checks {
     for (const entry of entries) {
       const configuration = this.#entries.add(id, entry, previousTerm);
       if (configuration) shadow.trail.push({ index: entry.index, configuration });
-      shadow.terms[entry.index] = entry.term;
+      shadow.terms.set(entry.index, entry.term);
       shadow.lastIndex = entry.index;
       previousTerm = entry.term;
     }
@@ -478,6 +502,7 @@ export class Checks {
     const { incarnation, trail } = shadow;
     claim(known === undefined, () => `${known} and ${incarnation} both lead term ${term}`);
     this.#leaders.set(term, incarnation);
+    if (term > (this.newestLeader?.term ?? 0)) this.newestLeader = { id, term };
     const hasVoted = (voter: Member): boolean =>
       this.#votes.get(`${voter.incarnation} ${term}`) === id;
     const newest = must(trail[trail.length - 1], "a log has a configuration").configuration;
@@ -488,10 +513,10 @@ export class Checks {
     // A leader needs only the entries that were committed in earlier terms: other nodes may already
     // have committed entries in later terms. By log matching, it is enough to check the newest entry
     // that the leader needs.
-    for (let at = this.lastCommitted; at > 0; at--) {
-      const { term: entryTerm, inTerm } = must(this.#committed[at], "it is committed");
+    for (let at = this.lastCommitted; at > this.#origin; at--) {
+      const { term: entryTerm, inTerm } = must(this.#committedAt(at), "it is committed");
       if (inTerm >= term) continue;
-      const has = at <= shadow.lastIndex && shadow.terms[at] === entryTerm;
+      const has = at <= shadow.lastIndex && shadow.terms.get(at) === entryTerm;
       claim(has, () => `node ${id} leads term ${term} without the committed entry ${at}`);
       break;
     }
@@ -503,8 +528,8 @@ export class Checks {
   ): void {
     const shadow = this.#shadow(id);
     claim(at <= shadow.lastIndex, () => `node ${id} commits entry ${at}, which it does not have`);
-    const entryTerm = must(shadow.terms[at], "it is in the log");
-    const known = this.#committed[at];
+    const entryTerm = must(shadow.terms.get(at), "it is in the log");
+    const known = this.#committedAt(at);
     if (known) {
       claim(
         known.term === entryTerm,
@@ -539,7 +564,7 @@ export class Checks {
       last = own[own.length - 1]?.index ?? 0;
     }
     for (const { life } of this.#nodes()) {
-      const current = life?.replica.configurations.current;
+      const current = life?.replica?.configurations.current;
       if (current === undefined || current.revision <= Math.max(at, last)) continue;
       own.push({ index: current.revision, configuration: current });
       last = current.revision;
@@ -581,7 +606,7 @@ export class Checks {
       for (const dated of shadow.trail) {
         const { index: at } = dated;
         if (at <= committed || at >= (next?.index ?? Infinity)) continue;
-        const isHolder = this.#holders(at, must(shadow.terms[at], "it is in the log"));
+        const isHolder = this.#holders(at, must(shadow.terms.get(at), "it is in the log"));
         if (mayBeCommitted(shadow.trail, at, isHolder)) next = dated;
       }
     }
@@ -605,7 +630,7 @@ export class Checks {
       // The member may have acknowledged the entry before damage removed it, and a leader may have
       // counted it.
       if (shadow.lost.has(placeOf(term, at))) return true;
-      return shadow.synced >= at && shadow.terms[at] === term;
+      return shadow.synced >= at && shadow.terms.get(at) === term;
     };
   }
 }

@@ -19,7 +19,7 @@ export interface Shadow {
    */
   trail: DatedConfiguration[];
   /** Terms of the log's entries, by index. After a crash, entries after `synced` may be missing. */
-  readonly terms: number[];
+  readonly terms: Map<number, number>;
   lastIndex: number;
   /** Index up to which the log is synced. These entries survive every crash, unless the disk is damaged. */
   synced: number;
@@ -31,8 +31,8 @@ export interface Shadow {
   attempted: HardState[];
   term: number;
   commitIndex: number;
-  /** Synced entries that damage has removed, as numbers of `placeOf`. */
-  readonly lost: Set<number>;
+  /** Indexes of the synced entries that damage has removed, by `placeOf`. */
+  readonly lost: Map<number, number>;
   /**
    * Whether the node knew at its start that its log was damaged, and has not reported the end of the
    * repair.
@@ -61,28 +61,28 @@ export interface Looked {
    * The running node, with the configurations that it uses. They may not be on disk yet. Null or missing if
    * no node runs.
    */
-  readonly life?: { readonly replica: { readonly configurations: Configurations } } | null;
+  readonly life?: { readonly replica: { readonly configurations: Configurations } | null } | null;
 }
 
 export const emptyShadow = (incarnation: string): Shadow => ({
   incarnation,
   trail: [],
-  terms: [0],
+  terms: new Map([[0, 0]]),
   lastIndex: 0,
   synced: 0,
   hardState: { term: 0 as HardState["term"], vote: null },
   attempted: [],
   term: 0,
   commitIndex: 0,
-  lost: new Set(),
+  lost: new Map(),
   isRecovering: false,
 });
 
-/** Greater than every index in a simulated log. */
-export const indexesMax = 2 ** 24;
+/** Greater than the number of entries of a simulated group. */
+const indexesMax = 2 ** 24;
 
-/** Encodes a term and an index as one number. */
-export const placeOf = (term: number, at: number): number => term * indexesMax + at;
+/** Encodes a term and an index as one number. It is unique within a group. */
+export const placeOf = (term: number, at: number): number => term * indexesMax + (at % indexesMax);
 
 /**
  * Removes the configurations from index `from` on, because their entries were truncated. The oldest

@@ -1,29 +1,79 @@
-/** What must hold for every Raft group of a simulated cluster, and what the simulator knows of each. */
+/**
+ * The checks of each Raft group of a simulated cluster (`../checks/checks.ts`), and the one rule that only shards
+ * have: no replica is deleted that its group may need.
+ */
 
+import { must } from "../../server/base/assert.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import type { Catalog, ReplicaId } from "../../server/state/catalog/catalog.ts";
-import type { AppliedPoint } from "../state/machine.ts";
-import { claim } from "../world/trace.ts";
+import type { Catalog } from "../../server/state/catalog/catalog.ts";
+import type { GroupFiles } from "../../storage/directory/group-files.ts";
+import { Checks } from "../checks/checks.ts";
+import { emptyShadow, type Looked } from "../checks/shadow.ts";
+import type { SimMachine } from "../state/machine.ts";
+import { claim, SimFailure } from "../world/trace.ts";
+
+/** The directory of a group that a node has opened last. */
+export interface OpenedDirectory extends Looked {
+  life: NonNullable<Looked["life"]> | null;
+}
+
+interface Group {
+  readonly checks: Checks;
+  readonly directories: OpenedDirectory[];
+}
+
+/** The checks name only the node. This adds the group to their failure, and returns other errors as they are. */
+export function namingGroup(group: number, error: unknown): unknown {
+  if (!(error instanceof SimFailure)) return error;
+  const named = new SimFailure(`group ${group}: ${error.message}`);
+  named.stack = `${named.name}: ${named.message}${error.stack?.replace(/.*/, "") ?? ""}`;
+  return named;
+}
+
+export function inGroup<T>(group: number, run: () => T): T {
+  try {
+    return run();
+  } catch (error) {
+    throw namingGroup(group, error);
+  }
+}
 
 export class GroupChecks {
-  /** By group and index. */
-  readonly #points = new Map<string, string>();
-  /** By group and term. */
-  readonly #leaders = new Map<string, string>();
-  /** The leader of the newest term, by group. */
-  readonly #newestLeaders = new Map<number, { readonly term: number; readonly node: NodeId }>();
-  /** The newest configuration that a replica has applied. */
+  readonly #groups = new Map<number, Group>();
+  /** The newest configuration that a replica has applied. With a full disk, it may be in no log that the checks know. */
   readonly #committed = new Map<number, Configuration>();
   readonly #retired = new Set<string>();
   readonly #deletedGroups = new Set<number>();
 
-  applied(group: number, point: AppliedPoint, configuration: Configuration | null): void {
-    const [place, text] = [`${group} ${point.index}`, JSON.stringify(point)];
-    const known = this.#points.get(place) ?? text;
-    claim(known === text, () => `group ${group} has applied ${known} and ${text}`);
-    this.#points.set(place, text);
-    if (configuration !== null) this.committed(group, configuration);
+  /** `formed` has the founders of the group. */
+  of(group: number, formed: Configuration): Checks {
+    const known = this.#groups.get(group);
+    if (known !== undefined) return known.checks;
+    const directories: OpenedDirectory[] = [];
+    const checks = new Checks(() => directories, formed);
+    this.#groups.set(group, { checks, directories });
+    return checks;
+  }
+
+  /** Called when a node has opened a directory of the group. A new directory with a state is that of a founder. */
+  opened(
+    group: number,
+    { id, incarnation, files }: { id: NodeId; incarnation: string; files: GroupFiles<SimMachine> },
+  ): OpenedDirectory {
+    const { checks, directories } = must(this.#groups.get(group), "the group has checks");
+    const known = checks.shadowOf(incarnation);
+    const directory = { id, shadow: known ?? emptyShadow(incarnation), life: null };
+    const before = directories.findIndex((each) => each.id === id);
+    directories[before < 0 ? directories.length : before] = directory;
+    if (known !== null) return directory;
+    checks.opened(directory.shadow);
+    const { applied, point } = files.machine;
+    const { configuration, appliedTerm: term } = applied;
+    if (configuration === null) return directory;
+    checks.founded(id, { point, term, configuration });
+    this.committed(group, configuration);
+    return directory;
   }
 
   committed(group: number, configuration: Configuration): void {
@@ -32,17 +82,9 @@ export class GroupChecks {
     for (const incarnation of configuration.retired) this.#retired.add(`${group} ${incarnation}`);
   }
 
-  leads(group: number, term: number, { node, incarnation: replica }: ReplicaId): void {
-    const known = this.#leaders.get(`${group} ${term}`) ?? replica;
-    claim(known === replica, () => `term ${term} of group ${group} has two leaders`);
-    this.#leaders.set(`${group} ${term}`, replica);
-    if (term > (this.#newestLeaders.get(group)?.term ?? 0))
-      this.#newestLeaders.set(group, { term, node });
-  }
-
   /** The node that leads the group, or that led it last. Null before the first election. */
   leaderOf(group: number): NodeId | null {
-    return this.#newestLeaders.get(group)?.node ?? null;
+    return this.#groups.get(group)?.checks.newestLeader?.id ?? null;
   }
 
   /** `catalog` is that of the node, so all that it says is committed. */

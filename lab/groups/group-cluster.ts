@@ -6,7 +6,7 @@
  *   this file          the machines, their network and their time
  *   group-machine.ts   a disk, a clock, and a process that may crash, pause and start again
  *   group-process.ts   the catalog and the replicas of one process
- *   group-checks.ts    the rules that hold for every group
+ *   group-checks.ts    the checks of Raft for each group
  *
  * A subclass decides how requests reach the replicas. `../keyspace-cluster.ts` uses the HTTP interface.
  */

@@ -2,11 +2,13 @@
 
 import type { NodeId } from "../../server/raft/entry.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
+import type { CheckedReplica } from "../process/checked-replica.ts";
 import { incarnationOf } from "../process/directories.ts";
 import { MachineFile } from "../state/machine.ts";
 import { SimClock } from "../world/clock.ts";
 import { SimDisk, SimulatedCrash } from "../world/disk.ts";
 import type { SimTask } from "../world/time.ts";
+import { inGroup } from "./group-checks.ts";
 import { GroupProcess } from "./group-process.ts";
 import type { GroupWorld } from "./group-world.ts";
 
@@ -16,6 +18,8 @@ export class GroupMachine {
   readonly clock: SimClock;
   /** The databases, by group. */
   readonly files = new Map<number, MachineFile>([[0, new MachineFile()]]);
+  /** The replicas of the running process, by group. */
+  readonly checked = new Map<number, CheckedReplica>();
   process: GroupProcess | null = null;
   /** Until then, messages of group 0 do not reach this node, so its catalog ages. */
   deafUntilMs = 0;
@@ -103,6 +107,7 @@ export class GroupMachine {
   #guarded(run: () => void): void {
     try {
       run();
+      for (const [group, checked] of this.checked) inGroup(group, () => checked.look());
     } catch (error) {
       this.#ended(error);
     }
@@ -159,6 +164,8 @@ export class GroupMachine {
     const isFull = error instanceof DiskError && error.code === "ENOSPC" && this.process === null;
     if (!(error instanceof SimulatedCrash) && !isFull) return this.#world.fail(error);
     trace.note(time.nowMs, this.#losesPower ? "loses power" : "ends", this.id, error.message);
+    for (const checked of this.checked.values()) checked.end();
+    this.checked.clear();
     this.#life++;
     this.process = null;
     this.#backlog = [];

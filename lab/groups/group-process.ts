@@ -10,9 +10,14 @@ import { encodeJson } from "../../server/protocol/peer-json.ts";
 import type { PeerMessage } from "../../server/protocol/peer-message.ts";
 import type { Clock, Random, ReplicaRoute, SharedNetwork } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
-import { configuration, hasOtherVoter, type Member } from "../../server/raft/configuration.ts";
+import {
+  configuration,
+  hasOtherVoter,
+  type Configuration,
+  type Member,
+} from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import { Replica } from "../../server/replica/loop/replica.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import { watchesOf } from "../../server/replica/requests/watching.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
 import { reportOfReplicas } from "../../server/replica/shards/replica-report.ts";
@@ -21,25 +26,24 @@ import { SharedResources } from "../../server/replica/sharing/shared-resources.t
 import type { Watches } from "../../server/replica/watch/watches.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
-import { createGroup, openGroup, type GroupFiles } from "../../storage/directory/group-files.ts";
+import { createGroup, type GroupFiles } from "../../storage/directory/group-files.ts";
 import { beginLogAfter, foundingEntry } from "../../storage/directory/group-making.ts";
 import { groupDirectory, ReplicaFiles } from "../../storage/directory/replica-directories.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import { ownerOf } from "../../storage/disk/owner.ts";
-import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";
 import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
-import { incarnationOf } from "../process/directories.ts";
+import { CheckedReplica, openFiles } from "../process/checked-replica.ts";
+import { incarnationOf, nodePath } from "../process/directories.ts";
 import { formatGroup } from "../process/formatting.ts";
-import { MachineFile, SimMachine } from "../state/machine.ts";
+import { MachineFile, type AppliedPoint, type SimMachine } from "../state/machine.ts";
 import { unsimulated } from "../process/unsimulated.ts";
 import type { SimClock } from "../world/clock.ts";
 import type { SimDisk } from "../world/disk.ts";
 import type { Delivery } from "../world/network.ts";
 import { claim } from "../world/trace.ts";
+import { inGroup, namingGroup } from "./group-checks.ts";
 import type { GroupWorld } from "./group-world.ts";
-
-const nodePath = "node";
 
 /** What outlasts a process. */
 interface Hardware {
@@ -47,6 +51,8 @@ interface Hardware {
   readonly disk: SimDisk;
   readonly clock: SimClock;
   readonly files: Map<number, MachineFile>;
+  /** The replicas of the running process, by group. */
+  readonly checked: Map<number, CheckedReplica>;
   readonly work: { entries: number; messages: number };
   drawIncarnation(): string;
   spend(ms: number): number;
@@ -141,6 +147,8 @@ export class GroupProcess {
 
   receive({ from, message, incarnation, route }: Delivery): void {
     this.#spendOn(message);
+    if (message.type !== "relay")
+      this.#hardware.checked.get(route?.group ?? 0)?.contact.heard(from);
     if (route !== undefined) this.replicas.receive(from, route, message);
     else if (message.type === "relay") this.#relay.receive(from, message);
     else this.cluster.replica.receive(from, message, incarnation);
@@ -165,11 +173,6 @@ export class GroupProcess {
       this.life.isAlive() && this.#world.isUp(peer) && network.isUp(this.id, peer);
     const send = (to: NodeId, message: PeerMessage, route?: ReplicaRoute): boolean => {
       if (!isConnected(to)) return false;
-      const log = `${groupDirectory(nodePath, route?.group)}/log/`;
-      claim(
-        message.type !== "appendAccepted" || this.#hardware.disk.isSynced(log),
-        () => `node ${this.id} acknowledges entries before ${log} is synced`,
-      );
       network.send(this.id, to, { message, route, sentAtMs: this.#spendOn(message) });
       return true;
     };
@@ -228,30 +231,25 @@ export class GroupProcess {
     };
   }
 
-  #open(place: GroupPlace) {
+  #fileOf(group: number): MachineFile {
+    return must(this.#hardware.files.get(group), "the group has a database");
+  }
+
+  #open(place: GroupPlace, applied?: (point: AppliedPoint) => void) {
     const { group } = place;
-    const file = must(this.#hardware.files.get(group), "the group has a database");
+    const { options } = this.#world;
     const formed = configuration(place.members);
-    const opened = openGroup({
-      ...this.#groupOptions(place),
-      openMachine: (path) => {
-        if (file.isDamaged) return { ok: false, damage: { path, detail: "a page is damaged" } };
-        const store: SimMachine = new SimMachine(file, {
-          formed,
-          changes: this.#world.changesOf(group),
-          version: "newer",
-          onApplied: (point) => {
-            const { checks, options } = this.#world;
-            if (options.costs !== undefined) this.#hardware.spend(options.costs.entryMs);
-            this.#hardware.work.entries++;
-            checks.applied(group, point, store.applied.configuration);
-          },
-        });
-        return { ok: true, store };
+    const hasPeers = (newest: Configuration | null): boolean =>
+      this.#world.linkOf !== undefined || hasOtherVoter(newest ?? formed, this.id);
+    const opened = openFiles({ ...this.#groupOptions(place), hasPeers }, this.#fileOf(group), {
+      formed,
+      changes: this.#world.changesOf(group),
+      version: "newer",
+      onApplied: (point) => {
+        if (options.costs !== undefined) this.#hardware.spend(options.costs.entryMs);
+        this.#hardware.work.entries++;
+        applied?.(point);
       },
-      setMachineAside: () => file.wipe(),
-      hasPeers: (newest) =>
-        this.#world.linkOf !== undefined || hasOtherVoter(newest ?? formed, this.id),
     });
     claim(opened.ok, () => `node ${this.id} cannot open group ${group}: ${JSON.stringify(opened)}`);
     const { log: lost } = opened.files.note.current;
@@ -260,6 +258,29 @@ export class GroupProcess {
       () => `node ${this.id} finds damage without a fault: ${lost}`,
     );
     return opened.files;
+  }
+
+  /** Opens the files of a replica, and puts it under the checks of its group. */
+  #openChecked(place: GroupPlace) {
+    const { group, incarnation } = place;
+    const { id, disk } = this.#hardware;
+    const checks = this.#world.checks.of(group, configuration(place.members));
+    const files = this.#open(place, (point) => checks.applied(id, point));
+    const opened = this.#world.checks.opened(group, { id, incarnation, files });
+    const checked = new CheckedReplica({
+      id,
+      checks,
+      coverage: this.#world.coverage,
+      limits: this.#shared.limits,
+      disk,
+      directory: groupDirectory(nodePath, group),
+      files,
+      machineFile: this.#fileOf(group),
+      isAnythingDamaged: () => false,
+    });
+    opened.life = checked;
+    this.#hardware.checked.set(group, checked);
+    return { checked, files };
   }
 
   #runUnlessFull(wiring: ReplicaWiring): SimReplica | null {
@@ -285,36 +306,31 @@ export class GroupProcess {
   }
 
   #run(wiring: GroupPlace & Pick<ReplicaWiring, "network"> & Partial<ReplicaWiring>): SimReplica {
-    const { group, incarnation, changed } = wiring;
+    const { group, changed } = wiring;
     const { checks, clusterId, coverage, random, time, trace } = this.#world;
     const { clock, id: self, life } = this;
     const shared = this.#shared;
     const { limits } = shared;
     const sharer = { watcherCount: () => 0, historyBytes: () => 0, resize: () => {} };
-    const { log, hardState, machine, note, members } = this.#open(wiring);
+    const { checked, files } = inGroup(group, () => this.#openChecked(wiring));
+    const { machine, members } = files;
+    const { log } = checked;
     const history = this.#history(group, machine);
     const formed = configuration(wiring.members);
     const drawId = (): number => random.below(2 ** 48);
     const ofSnapshots = { ...this.#groupOptions(wiring), clusterId, drawId, machine, log, formed };
-    const replica = new Replica({
+    const replica = checked.create({
       ...wiring,
-      self,
       formed,
-      limits,
-      clock,
-      log,
-      hardState,
-      machine,
-      fatal: life.fatal,
+      clock: this.#hardware.clock.port((run) => life.enter(() => inGroup(group, run))),
+      fatal: (error) => life.fatal(namingGroup(group, error)),
       network: this.#world.linkOf?.(this, group) ?? wiring.network,
       random: this.random,
       ...(history && { history }),
-      repairs: note,
       report: async () =>
         encodeJson({ shards: reportOfReplicas(this.replicas, this.cluster.replica) }),
       shared: group === 0 ? { writes: shared.writes } : shared,
       snapshots: new SnapshotFiles(ofSnapshots),
-      space: new ReservedSpace(this.#hardware.disk, nodePath),
       syncsInBackground: () => shared.hasSeveral && !this.#world.options.costs?.blocksForSyncs,
       configurationChanged: (now) => {
         members.update(now.committed);
@@ -323,12 +339,9 @@ export class GroupProcess {
       },
       leadershipChanged: ({ role, term }) => {
         trace.note(time.nowMs, `group ${group}: ${role} in term`, self, term);
-        if (role === "leader") checks.leads(group, term, { node: self, incarnation });
         if (role === "leader" && group > 0) coverage.add("a shard has elected");
         changed?.();
       },
-      warn: (text) =>
-        claim(!text.startsWith("rejected a message"), () => `group ${group}: ${text}`),
     });
     const catalog = group === 0 ? this.catalog.table : undefined;
     const watches = watchesOf(replica, {
@@ -356,6 +369,8 @@ export class GroupProcess {
     let [copies, isAbandoned] = [null as SnapshotFiles | null, false];
     const abandon = (): void => {
       isAbandoned = true;
+      checked.end();
+      this.#hardware.checked.delete(group);
       store.endWatches();
       replica.stop();
       history?.close();
@@ -366,7 +381,7 @@ export class GroupProcess {
       watches,
       store,
       abandon,
-      files: { machine, log, note },
+      files,
       backups: { make: unsimulated },
       repairs: () => false,
       get offered() {

@@ -3,6 +3,12 @@
 import type { Member } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 
+/** The data directory on every simulated disk. */
+export const nodePath = "node";
+
+/** Directory of group 0 on every simulated disk. */
+export const simulatedGroup: string = `${nodePath}/group-0`;
+
 /**
  * Incarnation of a node's data directory: 32 hex digits, as in a real directory. `number` counts the
  * directories of the node from 1.

@@ -21,45 +21,37 @@
 
 import { Formation, type Formed } from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/protocol/peer-identity.ts";
-import { Replica } from "../../server/replica/loop/replica.ts";
+import type { Replica } from "../../server/replica/loop/replica.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import type { Clock, LogStore, Network } from "../../server/ports.ts";
 import { configuration, hasOtherVoter } from "../../server/raft/configuration.ts";
-import { index, type NodeId } from "../../server/raft/entry.ts";
+import type { NodeId } from "../../server/raft/entry.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { Roster } from "../../server/replica/members/roster.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
-import {
-  openGroup,
-  type GroupFiles,
-  type GroupOptions,
-  type Suspect,
-} from "../../storage/directory/group-files.ts";
+import type { GroupFiles, GroupOptions, Suspect } from "../../storage/directory/group-files.ts";
 import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
 import { readIdentity, writeIdentity, type Identity } from "../../storage/directory/identity.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
-import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { ownerOf } from "../../storage/disk/owner.ts";
 import { SeededRandom } from "../world/random.ts";
 import { SimClock } from "../world/clock.ts";
 import { formatGroup } from "./formatting.ts";
-import { incarnationOf, memberNamed } from "./directories.ts";
+import { CheckedReplica, openFiles } from "./checked-replica.ts";
+import { incarnationOf, memberNamed, nodePath, simulatedGroup } from "./directories.ts";
 import { emptyShadow, type Shadow } from "../checks/shadow.ts";
-import { Contact } from "../checks/contact.ts";
+import type { Contact } from "../checks/contact.ts";
 import { SimDisk, SimulatedCrash } from "../world/disk.ts";
-import { type AppliedPoint, MachineFile, SimMachine } from "../state/machine.ts";
-import { observedIn, type Observed } from "../checks/observed.ts";
+import { type AppliedPoint, MachineFile, type SimMachine } from "../state/machine.ts";
 import type { Surroundings } from "./surroundings.ts";
-import { simulatedNodeClock } from "./node-clock.ts";
 import { claim } from "../world/trace.ts";
-import { simulatedGroup, WatchedHardState, WatchedLog } from "./watched.ts";
-import { watchedNote, watchWarning } from "./watched.ts";
 import { versionFeatures, type Version } from "../state/versions.ts";
 import { Watching } from "./watching.ts";
 
 /** One run of the process as a member of the cluster, from its start to its end. */
 export interface Life {
   readonly replica: Replica;
+  readonly checked: CheckedReplica;
   readonly number: number;
   readonly log: LogStore;
   readonly contact: Contact;
@@ -67,8 +59,6 @@ export interface Life {
   /** Null if the simulation has no watchers. */
   readonly watching: Watching | null;
 }
-
-const directory = "node";
 
 export class SimProcess {
   readonly id: NodeId;
@@ -138,7 +128,7 @@ export class SimProcess {
   /** Creates the files of a founding member of the cluster. Call before the first start. */
   format(): void {
     const { clusterId, formed } = this.#world;
-    this.disk.makeDirectory(directory);
+    this.disk.makeDirectory(nodePath);
     this.#saveFormation({ clusterId, members: formed.members });
   }
 
@@ -148,10 +138,10 @@ export class SimProcess {
    */
   #saveFormation({ clusterId, members }: Formed): Identity {
     formatGroup(this.#groupOptions(), this.#random.float() < 0.3);
-    this.disk.syncDirectory(directory);
+    this.disk.syncDirectory(nodePath);
     const { incarnation } = this.shadow;
     const identity = { nodeId: this.id, incarnation, clusterId, members };
-    writeIdentity(this.disk, directory, identity);
+    writeIdentity(this.disk, nodePath, identity);
     return identity;
   }
 
@@ -264,7 +254,7 @@ export class SimProcess {
    * null if the identity is damaged. Then the node refuses to start.
    */
   #readIdentity(): Identity | null {
-    const found = readIdentity(this.disk, directory);
+    const found = readIdentity(this.disk, nodePath);
     switch (found.kind) {
       case "found":
         return found.identity;
@@ -275,8 +265,8 @@ export class SimProcess {
       case "none": {
         const { incarnation } = this.shadow;
         const identity = { nodeId: this.id, incarnation, clusterId: null, members: [] };
-        this.disk.makeDirectory(directory);
-        writeIdentity(this.disk, directory, identity);
+        this.disk.makeDirectory(nodePath);
+        writeIdentity(this.disk, nodePath, identity);
         return identity;
       }
     }
@@ -312,22 +302,19 @@ export class SimProcess {
   }
 
   #open(identity: Identity): void {
-    const { checks, coverage, trace, time } = this.#world;
-    const opened = openGroup({
-      ...this.#groupOptions(),
-      openMachine: (path) => {
-        if (this.machineFile.isDamaged)
-          return { ok: false, damage: { path, detail: "a page is damaged" } };
-        const onApplied = (point: AppliedPoint): void => checks.applied(this.id, point);
-        const { formed, changes } = this.#world;
-        const { limits, seriesTree } = this.#world.options;
-        const options = { formed, onApplied, changes, limits, seriesTree, version: this.#version };
-        return { ok: true, store: new SimMachine(this.machineFile, options) };
+    const { checks, coverage, trace, time, formed, changes, isAnythingDamaged } = this.#world;
+    const { limits, seriesTree } = this.#world.options;
+    const { id, disk, machineFile } = this;
+    const onApplied = (point: AppliedPoint): void => checks.applied(id, point);
+    const opened = openFiles(
+      {
+        ...this.#groupOptions(),
+        hasPeers: (newest) => hasOtherVoter(newest ?? configuration(identity.members), id),
+        ...(this.#suspect && { suspect: this.#suspect }),
       },
-      setMachineAside: () => this.machineFile.wipe(),
-      hasPeers: (newest) => hasOtherVoter(newest ?? configuration(identity.members), this.id),
-      ...(this.#suspect && { suspect: this.#suspect }),
-    });
+      machineFile,
+      { formed, onApplied, changes, limits, seriesTree, version: this.#version },
+    );
     this.#suspect = null;
     if (!opened.ok) {
       const { path, detail } = opened.damage;
@@ -339,17 +326,18 @@ export class SimProcess {
       this.#refuse(`${file}: ${detail.replace(/^at byte \d+, /, "")}`);
       return;
     }
-    const { log, hardState, machine, note, verdict } = opened.files;
-    if (verdict.includes("unfinished write")) coverage.add("a torn tail was dropped");
-    const entries =
-      log.lastIndex < log.firstIndex ? [] : log.entries(log.firstIndex, log.lastIndex, Infinity);
-    checks.restarted(this.id, {
-      firstIndex: log.firstIndex,
-      baseTerm: log.term(index(log.firstIndex - 1)) ?? 0,
-      entries,
-      hardState: hardState.current,
-      appliedIndex: machine.applied.appliedIndex,
-      isRecovering: note.current.log !== null,
+    const { files } = opened;
+    const { machine, note, verdict } = files;
+    const checked = new CheckedReplica({
+      id,
+      checks,
+      coverage,
+      limits,
+      disk,
+      directory: simulatedGroup,
+      files,
+      machineFile,
+      isAnythingDamaged,
     });
     if (verdict.includes("is being repaired")) {
       claim(this.isDamaged, () => `node ${this.id} repairs files without damage: ${verdict}`);
@@ -362,22 +350,20 @@ export class SimProcess {
     this.#lives++;
     this.#blockedUntilMs = time.nowMs;
     this.#backlog = [];
-    const watched = { id: this.id, checks, coverage, disk: this.disk };
-    const watchedLog = new WatchedLog({ ...watched, machine, log });
-    const surroundings = { ...this.#world, ...watched, machine, clock: this.#clock() };
-    const { changes } = this.#world;
+    const surroundings = { ...this.#world, id, disk, machine, clock: this.#clock() };
     const hasLeader = (): boolean =>
       this.life !== null && this.life.replica.leadership.leaderId !== null;
     // Created before the node, so that the history gets the changes of each entry that the node applies.
     const watching =
       changes && new Watching({ ...surroundings, changes, hasLeader, version: this.#version });
-    const replica = this.#createNode({ ...opened.files, watchedLog, identity, watching });
+    const replica = this.#createReplica({ checked, files, identity, watching });
     watching?.formed(replica);
     const { clusterId } = this.#world;
     const { incarnation } = identity;
     const { configurations } = replica;
     const life: Life = {
       replica,
+      checked,
       roster: new Roster({
         self: this.id,
         incarnation,
@@ -387,8 +373,8 @@ export class SimProcess {
         features: versionFeatures(this.#version),
       }),
       number: this.#lives,
-      log: watchedLog,
-      contact: new Contact(this.id, this.#world.options.limits),
+      log: checked.log,
+      contact: checked.contact,
       watching,
     };
     this.life = life;
@@ -396,32 +382,30 @@ export class SimProcess {
     this.enter(life, () => life.replica.start());
   }
 
-  #createNode({
-    hardState,
-    machine,
-    note,
-    watchedLog: log,
-    members: memberNote,
+  #createReplica({
+    checked,
+    files: { machine, members: memberNote },
     identity: { incarnation, members },
     watching,
-  }: GroupFiles<SimMachine> &
-    Pick<Life, "watching"> & { watchedLog: WatchedLog; identity: Identity }): Replica {
-    const { options, checks, coverage, clusterId } = this.#world;
+  }: Pick<Life, "checked" | "watching"> & {
+    files: GroupFiles<SimMachine>;
+    identity: Identity;
+  }): Replica {
+    const { coverage, clusterId } = this.#world;
     const formed = configuration(members);
     const snapshots = new SnapshotFiles({
       ...this.#groupOptions(),
       clusterId,
       drawId: () => this.#random.below(2 ** 48),
       machine,
-      log,
+      log: checked.log,
       formed,
     });
     const isCurrent = this.#inThisLife;
     const { backgroundSyncs } = this.#world;
     const clock = this.#clock();
     this.disk.inBackground = (sync) => void clock.after(backgroundSyncs?.begin(this) ?? 0, sync);
-    return new Replica({
-      self: this.id,
+    return checked.create({
       incarnation,
       features: versionFeatures(this.#version),
       configurationChanged: (now) => {
@@ -431,25 +415,13 @@ export class SimProcess {
         this.#world.metOthers();
       },
       formed,
-      limits: options.limits,
-      clock: simulatedNodeClock({
-        clock: this.#clock(),
-        tickMs: options.limits.tickMs,
-        coverage,
-        life: () => this.life,
-      }),
+      clock,
       random: { fraction: () => this.#random.float(), bytes: (count) => new Uint8Array(count) },
       network: this.#network(isCurrent),
-      log,
       syncsInBackground: () => backgroundSyncs?.isUsed() ?? false,
-      hardState: new WatchedHardState({ file: hardState, id: this.id, checks, disk: this.disk }),
-      machine,
-      repairs: watchedNote(note, { id: this.id, checks, coverage }),
       snapshots,
-      space: new ReservedSpace(this.disk, directory),
       ...(watching?.history && { history: watching.history }),
       fatal: (error) => this.#ended(error),
-      warn: (text) => watchWarning(this.#world, this.id, text),
       leadershipChanged: ({ role, term }) => {
         coverage.add(`became ${role}`);
         this.#world.trace.note(this.#world.time.nowMs, `${role} in term`, this.id, term);
@@ -462,7 +434,7 @@ export class SimProcess {
    * then the node has a bug.
    */
   #ended(error: unknown): void {
-    const { time, trace, coverage, checks } = this.#world;
+    const { time, trace, coverage } = this.#world;
     // Read before `life` becomes null, because damage counts as unrepaired while the node is down. Repaired
     // damage does not explain an error.
     const { isDamaged, life } = this;
@@ -483,10 +455,7 @@ export class SimProcess {
     if (life?.replica.pausedAs) {
       coverage.add(`${this.crashLosesPower ? "lost power" : "ended"} during a background sync`);
     }
-    // A leader may have committed entries in the event that ends it. Other nodes are skipped, because in the
-    // middle of an event their log in memory may differ from the log that the checks know.
-    const seen = life && this.#observed(life);
-    if (seen?.isLeader) checks.committed(seen);
+    life?.checked.end();
     trace.note(time.nowMs, "ends:", this.id, error.message);
     this.life = null;
     this.newcomer = null;
@@ -544,11 +513,7 @@ export class SimProcess {
 
   /** Passes the current state of the node to the checks. Does nothing if it does not run. */
   look(): void {
-    if (this.life) this.#world.checks.observed(this.#observed(this.life));
-  }
-
-  #observed({ replica }: Life): Observed {
-    return observedIn(this.id, replica, this.machineFile.syncedIndex);
+    this.life?.checked.look();
   }
 
   #wakeLater(life: Life): void {

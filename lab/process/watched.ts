@@ -19,21 +19,21 @@ import type { RaftLog } from "../../storage/log/raft-log.ts";
 import type { Checks } from "../checks/checks.ts";
 import type { SimDisk } from "../world/disk.ts";
 import type { SimMachine } from "../state/machine.ts";
-import { claim, SimFailure, type Coverage } from "../world/trace.ts";
-import type { Surroundings } from "./surroundings.ts";
-
-/** Directory of the Raft group on every simulated disk. */
-export const simulatedGroup = "node/group-0";
+import { SimFailure, type Coverage } from "../world/trace.ts";
 
 interface Watched {
   readonly id: NodeId;
   readonly checks: Checks;
   readonly disk: SimDisk;
+  /** The directory of the group. */
+  readonly directory: string;
 }
 
 interface LogSurroundings extends Watched {
   readonly coverage: Coverage;
   readonly machine: SimMachine;
+  /** False after the end of the replica. The node may then have another directory of the group. */
+  readonly isRunning: () => boolean;
 }
 
 export class WatchedLog implements LogStore {
@@ -111,14 +111,14 @@ export class WatchedLog implements LogStore {
   syncInBackground(done: (error: Error | null) => void): void {
     this.#log.syncInBackground((error) => {
       this.#watched.coverage.add(`a background sync ${error === null ? "ended" : "failed"}`);
-      if (error === null) this.#synced();
+      if (error === null && this.#watched.isRunning()) this.#synced();
       done(error);
     });
   }
 
   #synced(): void {
-    const { id, checks, disk } = this.#watched;
-    if (!disk.isSynced(`${simulatedGroup}/log/`))
+    const { id, checks, disk, directory } = this.#watched;
+    if (!disk.isSynced(`${directory}/log/`))
       throw new SimFailure(`node ${id} left its log unsynced`);
     checks.synced(id);
   }
@@ -138,10 +138,10 @@ export class WatchedHardState implements HardStateStore {
   }
 
   save(state: HardState): void {
-    const { id, checks, disk } = this.#watched;
+    const { id, checks, disk, directory } = this.#watched;
     checks.saving(id, state);
     this.#file.save(state);
-    if (!disk.isSynced(`${simulatedGroup}/hard-state`))
+    if (!disk.isSynced(`${directory}/hard-state`))
       throw new SimFailure(`node ${id} left its vote unsynced`);
     checks.saved(id, state);
   }
@@ -166,16 +166,4 @@ export function watchedNote(
       coverage.add("what was damaged is whole again");
     },
   };
-}
-
-/** Counts a warning of a node. Only damage may explain a message that cannot be true. */
-export function watchWarning(
-  { coverage, isAnythingDamaged }: Pick<Surroundings, "coverage" | "isAnythingDamaged">,
-  id: NodeId,
-  text: string,
-): void {
-  if (text.startsWith("the disk ")) coverage.add(text.replace(/ \(.*/, ""));
-  if (!text.startsWith("rejected a message")) return;
-  coverage.add("a message was refused");
-  claim(isAnythingDamaged(), () => `node ${id}: ${text}`);
 }

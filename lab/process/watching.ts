@@ -15,7 +15,7 @@ import type { SimMachine } from "../state/machine.ts";
 import type { Version } from "../state/versions.ts";
 import type { ProcessOptions } from "./options.ts";
 import type { Coverage } from "../world/trace.ts";
-import { simulatedGroup } from "./watched.ts";
+import { simulatedGroup } from "./directories.ts";
 
 export interface WatchingOptions {
   readonly id: NodeId;

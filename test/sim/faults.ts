@@ -7,7 +7,7 @@ import type { SimNetwork } from "../../lab/world/network.ts";
 import { leaseClockRates, LeaseFaults } from "./lease-faults.ts";
 import type { SimFault } from "./options.ts";
 import type { SimProcess } from "../../lab/process/process.ts";
-import { simulatedGroup } from "../../lab/process/watched.ts";
+import { simulatedGroup } from "../../lab/process/directories.ts";
 import type { SimWorld } from "./world.ts";
 
 /** What hangs over one node's disk. */

@@ -3,6 +3,7 @@
  * to the source. The simulator has to notice every one.
  */
 
+import { must } from "../../server/base/assert.ts";
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
 import { plantedExampleBugs } from "./planted-example-bugs.ts";
@@ -32,7 +33,7 @@ export interface PlantedBug extends SourceChange {
   readonly story?: string;
 }
 
-export const plantedBugs: readonly PlantedBug[] = [
+const replicaBugs: readonly PlantedBug[] = [
   {
     name: "a vote is not synced",
     file: "storage/directory/hard-state.ts",
@@ -375,6 +376,24 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: "a.entryChain === b.entryChain && a.state === b.state;",
     replace: "a.entryChain === b.entryChain;",
   },
+];
+
+/** No client notices these bugs in the simulator of keyspaces. They show that its groups have the checks of Raft. */
+const bugsOfEveryGroup = [
+  "promises leave although the term is not on disk",
+  "the leader counts itself before its background sync",
+  "a leader without a majority does not step down",
+].map((name): PlantedBug => {
+  const bug = must(
+    replicaBugs.find((each) => each.name === name),
+    `"${name}" is a planted bug`,
+  );
+  return { ...bug, name: `keyspaces: ${name}`, simulator: "keyspaces" };
+});
+
+export const plantedBugs: readonly PlantedBug[] = [
+  ...replicaBugs,
+  ...bugsOfEveryGroup,
   ...plantedCaseBugs,
   ...plantedMemberBugs,
   ...plantedReadBugs,

@@ -24,6 +24,7 @@ const sample = [
   "read lease: it begins when the grant arrives",
   "client: a put stores bytes that were written after the call",
   "client: a method gets arguments that were changed after the call",
+  "keyspaces: the leader counts itself before its background sync",
   "keyspaces: an acknowledgement leaves before its sync",
   "keyspaces: a new directory has the incarnation of an earlier one",
   "recovery: a restore does not wait for removed nodes that still run",

@@ -545,7 +545,6 @@ class Simulation {
       identityOf: (from: NodeId, to: NodeId) =>
         this.#isConnected(from, to) ? this.#process(to).identity : null,
       send: (from: SimProcess, to: NodeId, message: Parameters<Checks["sent"]>[2]) => {
-        this.#checks.sent(from.id, to, message);
         if (!this.#isConnected(from.id, to)) return false;
         if (message.type === "append") this.#otherAppends.send(from, this.#process(to), message);
         this.#network.send(from.id, to, { message, sentAtMs: from.nowMs });

@@ -200,7 +200,7 @@ const labRooms: Readonly<Record<string, readonly string[]>> = {
   "lab/state/": ["lab/world/"],
   "lab/checks/": ["lab/world/", "lab/state/"],
   "lab/process/": ["lab/world/", "lab/state/", "lab/checks/"],
-  "lab/groups/": ["lab/world/", "lab/state/", "lab/process/"],
+  "lab/groups/": ["lab/world/", "lab/state/", "lab/checks/", "lab/process/"],
 };
 
 /** Files beside the rooms, such as `client/client.ts`, put the rooms together. Only adapters import them. */
