@@ -19,8 +19,7 @@ import type { HttpOptions } from "../server/api/operations/http-options.ts";
 import { createApp } from "../server/app/app.ts";
 import { KeyspaceRequests } from "../server/app/keyspaces/keyspace-requests.ts";
 import type { ReplicaStore } from "../server/app/replica-store.ts";
-import { DenoDatabases } from "../server/features/deno/databases.ts";
-import { StoreSessionLists } from "../server/features/leases/session-lists.ts";
+import { portsOfStore } from "../server/app/store-ports.ts";
 import type { Clock } from "../server/ports.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import type { Replica } from "../server/replica/loop/replica.ts";
@@ -105,12 +104,10 @@ export class LabServer {
     });
     const objects = objectPort(this.registry, logError);
     const port: ClientPort = {
-      store,
+      ...portsOfStore(store, clock),
       operations,
       objects: shards === null ? objects : noObjects,
       keyspaces: shards?.process.keyspaces ?? noKeyspaces,
-      deno: new DenoDatabases(store, clock),
-      lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
     };
     const gate = new Gate({
       clock,

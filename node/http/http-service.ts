@@ -12,14 +12,13 @@ import { admissionLimits } from "../../server/api/http/admission-limit.ts";
 import { Admission } from "../../server/api/http/admission.ts";
 import type { Http1Limits } from "../../server/api/http/http-limits.ts";
 import { listen, type Listener, type ListenOptions } from "../../server/api/http/server.ts";
-import { DenoDatabases } from "../../server/features/deno/databases.ts";
+import { portsOfStore } from "../../server/app/store-ports.ts";
 import type { ReplicaStore } from "../../server/app/replica-store.ts";
 import type { Clock, Network } from "../../server/ports.ts";
 import { assert } from "../../server/base/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { staleFailure } from "../../server/store/failure.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
-import { StoreSessionLists } from "../../server/features/leases/session-lists.ts";
 import type { ReceivedReport } from "../../server/replica/members/node-reports.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
@@ -155,10 +154,8 @@ export class HttpService {
     const objectsIn = (keyspace: string): ObjectPort | null =>
       objects().keyspace === keyspace ? this.calls : null;
     this.#port = {
-      store,
+      ...portsOfStore(store, clock),
       objects: { call: (asked) => (objectsIn(defaultKeyspace) ?? noObjects).call(asked) },
-      deno: new DenoDatabases(store, clock),
-      lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
       keyspaces: options.shards.keyspaces,
       operations: {
         nodes: async () => ({ ok: true, answer: await this.#nodes() }),

@@ -15,8 +15,7 @@ import { shardHeader, shardHeaderValue } from "../../api/operations/keyspace-req
 import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import type { Resource } from "../../api/operations/routes.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
-import { DenoDatabases } from "../../features/deno/databases.ts";
-import { StoreSessionLists } from "../../features/leases/session-lists.ts";
+import { portsOfStore } from "../store-ports.ts";
 import type { Clock } from "../../ports.ts";
 import type { Backups } from "../../replica/requests/backups.ts";
 import type { KeptReplica } from "../../replica/shards/replicas.ts";
@@ -75,11 +74,9 @@ export class ReplicaApi {
     this.#replica = replica;
     this.#options = options;
     const open: ClientPort = {
-      store,
+      ...portsOfStore(store, clock),
       objects: objectsOfShard(objects, options.place),
       keyspaces: port.keyspaces,
-      deno: new DenoDatabases(store, clock),
-      lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
       operations: {
         ...port.operations,
         backup: () => backups.make(),

@@ -236,4 +236,14 @@ scenario("a token lists its own keyspaces, and only an admin changes them", asyn
   assert.is(await type("keyspace delete lost --confirm lost"), "lost: deleted");
 });
 
+scenario("the prompt of a node names the shard key that crowds a shard", async (scope) => {
+  const { nodeOf, type } = await managedNodes(scope);
+  await type("keyspace create shop --shards 2 --shard-depth 1");
+  const shop = nodeOf(1).kv.keyspace("shop");
+  await Promise.all(Array.from({ length: 300 }, (_, at) => shop.put(`orders/${at}`, "")));
+  await until("it names the key", settleMs, async () =>
+    (await type("keyspace show shop")).includes("all keys with the shard key orders are"),
+  );
+});
+
 test.run();

@@ -91,6 +91,32 @@ async function assertRejected({ ask }: KeyspaceNodes): Promise<void> {
   }
 }
 
+scenario("a request passes the gate once on each node", async (scope) => {
+  const { ask, serverOf } = await keyspaceNodes(scope);
+  await recordKeyspace(serverOf(3), { name: "shop", on: [3] });
+  await untilShardsSettle(serverOf(3));
+  const passed: string[] = [];
+  for (const id of [1, 3]) {
+    const { gate } = serverOf(id).http;
+    const admit = gate.admit.bind(gate);
+    gate.admit = (head, target, requester) => {
+      passed.push(`${id} ${target}`);
+      return admit(head, target, requester);
+    };
+  }
+  await until("the replica serves its own node", settleMs, () => {
+    const { catalog, replicas } = serverOf(3).shards;
+    return catalog.table.current.shards.some((shard) => replicas.preferred(shard));
+  });
+  await ask(3, "GET /v1/kv/default");
+  await ask(3, "GET /keyspaces/shop/v1/kv/here");
+  assert.equal(passed.splice(0), ["3 /v1/kv/default", "3 /v1/kv/here"]);
+  await ask(1, "GET /keyspaces/shop/v1/kv/relayed");
+  // The relay may ask again, if the replica is not ready.
+  assert.equal([...new Set(passed)], ["1 /v1/kv/relayed", "3 /v1/kv/relayed"]);
+  assert.is(passed.lastIndexOf("1 /v1/kv/relayed"), 0);
+});
+
 scenario("every node answers for a keyspace, and rejects what is wrong", async (scope) => {
   const nodes = await keyspaceNodes(scope, { allowedOrigins: [origin] });
   const { ask, serverOf } = nodes;
