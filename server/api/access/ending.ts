@@ -8,7 +8,7 @@ import type { DenoPort } from "../../store/deno.ts";
 import type { Store } from "../../store/store.ts";
 import type { ClientPort, OperationsPort } from "./client-port.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
-import { forwarded, type AnyMethod } from "./forward.ts";
+import { wrappedMethods, type AnyMethod } from "./forward.ts";
 import {
   keyspaceNeeds,
   listNeeds,
@@ -16,8 +16,6 @@ import {
   sessionNeeds,
   storeNeeds,
   tokenNeeds,
-  type MethodName,
-  type MethodNeeds,
   type NeedsOf,
 } from "./needs.ts";
 import { mayChange } from "./rights.ts";
@@ -38,20 +36,12 @@ export function portUntil(port: ClientPort, ended: AbortSignal, failure: Failure
     const { signal } = options;
     return { ...options, signal: signal ? AbortSignal.any([signal, ended]) : ended };
   };
-  /** The methods as an object of their own. The table of needs has all their names. */
-  const methodsOf = <Port extends object>(
-    of: Port,
-    needs: NeedsOf<Port>,
-  ): Pick<Port, MethodName<Port>> => {
-    const methods = Object.entries<MethodNeeds<never>>(needs).map(([name, { effect }]) => {
-      const forward = forwarded(of, name);
+  const methodsOf = <Port extends object>(of: Port, needs: NeedsOf<Port>) =>
+    wrappedMethods(of, needs, (forward, { effect }) => {
       const method: AnyMethod = (a, b, c) => (isOver ? Promise.resolve(failure) : forward(a, b, c));
-      const read: AnyMethod = (a, b, c) =>
-        method(a, b, c).then((answer) => (isOver ? failure : answer));
-      return [name, effect === "read" ? read : method];
+      if (effect !== "read") return method;
+      return (a, b, c) => method(a, b, c).then((answer) => (isOver ? failure : answer));
     });
-    return Object.fromEntries(methods) as Pick<Port, MethodName<Port>>;
-  };
   return {
     ...port,
     store: {

@@ -402,7 +402,10 @@ export class Gate {
 
 /** A standby whose source is lost has the newest state that there is, and an operator has to promote it. */
 const ofThisNode: ReadonlySet<string> = new Set([
-  ...["compact", "promote", "changeStandby", "changeFollower"],
+  "compact",
+  "promote",
+  "changeStandby",
+  "changeFollower",
 ]);
 
 /** Whether the call may change the data. Writes to Deno KV read the newest state themselves, if that is needed. */

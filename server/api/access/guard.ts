@@ -2,7 +2,7 @@
 
 import type { Failure } from "../../store/failure.ts";
 import type { AuditedAnswer } from "./audit.ts";
-import { forwarded, type AnyMethod } from "./forward.ts";
+import { wrappedMethods } from "./forward.ts";
 import type { ClientPort } from "./client-port.ts";
 import {
   denoNeeds,
@@ -15,7 +15,6 @@ import {
   storeNeeds,
   tokenNeeds,
   type MethodName,
-  type MethodNeeds,
   type NeedsOf,
 } from "./needs.ts";
 import { mayChange, type Need } from "./rights.ts";
@@ -46,10 +45,8 @@ function guarded<Port extends object>(
   needs: NeedsOf<Port>,
   { guard, group = "" }: { readonly guard: Guard; readonly group?: string },
 ): Pick<Port, MethodName<Port>> {
-  const methods = Object.entries(needs).map(([name, row]) => {
+  return wrappedMethods(port, needs, (forward, { effect, needs: find }, name) => {
     const method = group + name;
-    const { effect, needs: find } = row as MethodNeeds;
-    const forward = forwarded(port, name);
     const runAny = ({ given: [a, b, c] }: GuardedCall): Promise<unknown> => forward(a, b, c);
     const read = (call: GuardedCall): Promise<unknown> =>
       runAny(call).then((answer) => {
@@ -69,16 +66,14 @@ function guarded<Port extends object>(
     };
     const admitted = (call: GuardedCall): Promise<unknown> =>
       guard.hears?.(call) === true ? audited(call) : run(call);
-    const guardedMethod: AnyMethod = (a, b, c) => {
+    return (a, b, c) => {
       const call = { method, needs: find(a, b, c), given: [a, b, c] };
       const failure = guard.check(call);
       if (failure === null) return admitted(call);
       if (!(failure instanceof Promise)) return Promise.resolve(failure);
       return failure.then((late) => late ?? admitted(call));
     };
-    return [name, guardedMethod];
   });
-  return Object.fromEntries(methods) as Pick<Port, MethodName<Port>>;
 }
 
 export const guardedPort = (

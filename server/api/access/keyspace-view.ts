@@ -2,14 +2,13 @@
 
 import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { Rights } from "../../store/tokens.ts";
-import { forwarded } from "./forward.ts";
+import { wrappedMethods } from "./forward.ts";
 import { keyspaceNeeds } from "./needs.ts";
 import { concerns } from "./rights.ts";
 
 export function keyspacesFor(port: KeyspacePort, rights: Rights): KeyspacePort {
-  const methods = Object.keys(keyspaceNeeds).map((name) => [name, forwarded(port, name)]);
   return {
-    ...(Object.fromEntries(methods) as KeyspacePort),
+    ...wrappedMethods(port, keyspaceNeeds, (forward) => forward),
     async list() {
       const found = await port.list();
       if (!found.ok) return found;

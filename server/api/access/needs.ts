@@ -44,8 +44,9 @@ export interface MethodNeeds<Given extends readonly unknown[] = unknown[]> {
   readonly needs: (...given: Given) => Need | readonly Need[];
 }
 
+/** It maps the keys of `Port` itself, so an editor leads from a method to its row, and from a row to its method. */
 export type NeedsOf<Port> = {
-  readonly [Name in MethodName<Port>]: MethodNeeds<
+  readonly [Name in keyof Port as Port[Name] extends Method ? Name : never]: MethodNeeds<
     Port[Name] extends (...given: infer Given) => unknown ? Given : never
   >;
 };

@@ -94,8 +94,23 @@ export function givenQuery(operation: HttpOperation, target: string) {
  * permits a weaker read, so ignoring it is harmless.
  */
 const selectingParameters = [
-  ...["keyspace", "keyspaces", "shard", "node", "key", "prefix", "start", "end", "limit", "cursor"],
-  ...["revision", "min_revision", "max_stale", "since", "after", "wait", "watch"],
+  "keyspace",
+  "keyspaces",
+  "shard",
+  "node",
+  "key",
+  "prefix",
+  "start",
+  "end",
+  "limit",
+  "cursor",
+  "revision",
+  "min_revision",
+  "max_stale",
+  "since",
+  "after",
+  "wait",
+  "watch",
 ];
 
 /** Keeps the first value of each parameter in `names`, and drops all other parameters. */

@@ -71,7 +71,9 @@ const unsupportedHeaders: ReadonlyMap<string, string> = new Map([
  */
 const harmlessInReads: ReadonlySet<string> = new Set([
   ...unsupportedHeaders.keys(),
-  ...["if-none-match", "x-ttl", "x-lease"],
+  "if-none-match",
+  "x-ttl",
+  "x-lease",
 ]);
 
 function undeclaredHeader(

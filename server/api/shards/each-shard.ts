@@ -108,8 +108,10 @@ export async function failureOfShard(
   answer: OperationAnswer,
 ): Promise<Failure> {
   const { code, detail, field, outcome, oldestRevision } = (await jsonOf(answer)) as Failure;
-  const failure = {
-    ...({ ok: false, code: isFailureCode(code) ? code : "internal", detail } as const),
+  const failure: Failure = {
+    ok: false,
+    code: isFailureCode(code) ? code : "internal",
+    detail,
     ...(field !== undefined && { field }),
     ...(outcome !== undefined && { outcome }),
     ...(oldestRevision !== undefined && { oldestRevision }),

@@ -79,10 +79,8 @@ export class ClusterHealth {
   /** The nodes whose disks stop the writes of a group. Empty if no node reports that. */
   async lowDisksOf(group: number): Promise<readonly NodeId[]> {
     const nodesIn = (findings: readonly Finding[]): readonly NodeId[] =>
-      findings.find(
-        ({ cause, isProblem, place }) =>
-          cause === "disk_low" && isProblem && place?.shard?.group === group,
-      )?.nodes ?? [];
+      findings.find(({ cause, place }) => cause === "disk_low" && place?.shard?.group === group)
+        ?.nodes ?? [];
     const { atMs = -Infinity, findings = [] } = this.#recent ?? {};
     const known = this.#options.clock.monotonicMs() - atMs < recentMs ? nodesIn(findings) : [];
     return known.length > 0 ? known : nodesIn((await this.check()).findings);
