@@ -1,4 +1,4 @@
-/** What the engine that runs methods (`object-calls.ts`) needs from its process, and the calls that it takes. */
+/** The engine in `object-calls.ts` runs methods. These types describe its process, and the calls that it takes. */
 
 import type { ShardLayout } from "../values/shard-key.ts";
 import type { ObjectData } from "./object-data.ts";

@@ -1,5 +1,5 @@
 /**
- * What is wrong with the shards of a survey. A *problem* fails `kv health`: a shard does not serve or rejects writes, or a replica of
+ * Finds the faults of the shards of a survey. A *problem* fails `kv health`: a shard does not serve or rejects writes, or a replica of
  * the asked node lags. A *warning* does not. To add a finding, add its cause, and a check to `checksOfServingShard`.
  */
 

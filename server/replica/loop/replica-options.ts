@@ -32,7 +32,7 @@ export interface ReplicaOptions {
   /** For a replica of a shard: decides its members in place of an operator. */
   readonly steer?: Steer;
   readonly limits: Limits;
-  /** What this replica shares with the other replicas of its process. Default: it is alone. */
+  /** The resources that this replica shares with the other replicas of its process. Default: it is alone. */
   readonly shared?: Pick<SharedResources, "writes"> &
     Partial<Pick<SharedResources, "hasSeveral" | "snapshotTurns">>;
   readonly clock: Clock;

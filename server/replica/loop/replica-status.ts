@@ -1,5 +1,5 @@
 /**
- * What a replica reports about itself. `ReplicaStatus` shows its present state: positions in the log, the age of the
+ * The figures of a replica. `ReplicaStatus` shows its present state: positions in the log, the age of the
  * state, the disk, damage. `ReplicaMeasures` collects durations and counts while the replica runs, for `/metrics`.
  */
 

@@ -1,5 +1,5 @@
 /**
- * What can be wrong with one replica, as only its own node can tell. The report of a replica lists the conditions that hold, and
+ * The faults of a replica that only its own node can find. The report of a replica lists the conditions that hold, and
  * `server/features/keyspaces/findings.ts` turns them into findings. Reports carry these names, so a name never changes.
  */
 
