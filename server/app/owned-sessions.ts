@@ -41,15 +41,15 @@ export function ownedSessions(sessions: StoreSessions, owner: TokenOwner): Owned
       return owner.endFailure() ?? answer;
     },
 
-    async leave(queue, token, options) {
-      if ((await refused(token)) !== null) {
-        const place = await sessions.place(queue, token);
+    async leave(queue, fencingToken, options) {
+      if ((await refused(fencingToken)) !== null) {
+        const place = await sessions.place(queue, fencingToken);
         if (!place.ok) return place;
         if (place.endsLease) return heldByOther;
         const ended = owner.endFailure();
         if (ended !== null) return ended;
       }
-      return sessions.leave(queue, token, owner.scoped(options));
+      return sessions.leave(queue, fencingToken, owner.scoped(options));
     },
 
     proclaim: (name, about, options) => sessions.proclaim(name, about, owner.scoped(options)),

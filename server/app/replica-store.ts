@@ -547,7 +547,7 @@ export class ReplicaStore implements Store, DenoBase {
   #writeBytes(
     encode: () => Uint8Array,
     options: OnceOptions,
-    machine?: MachineNumber,
+    machineNumber?: MachineNumber,
   ): Promise<ExecutedWrite> {
     const waiting = this.#replica();
     const write = (replica: Replica | null): Promise<ExecutedWrite> => {
@@ -557,7 +557,7 @@ export class ReplicaStore implements Store, DenoBase {
       const { limits, lowDisks } = this.#options;
       return writeAt(
         replica,
-        { encode, options, machine },
+        { encode, options, machineNumber },
         { bytesMax: limits.commandBytesMax, lowDisks },
       );
     };
@@ -620,8 +620,9 @@ export class ReplicaStore implements Store, DenoBase {
 
   #readNewest(replica: Replica, query: Query, level: ReadLevel): Promise<QueryAnswer> {
     if (this.#standbyFailure !== null) return Promise.resolve(this.#standbyFailure);
-    const isLeased = level === "lease" && replica.mayReadByLease();
-    if (isLeased) return Promise.resolve(this.#lookUpWithRoom(replica, { query, meta: { level } }));
+    const hasReadLease = level === "lease" && replica.mayReadByLease();
+    if (hasReadLease)
+      return Promise.resolve(this.#lookUpWithRoom(replica, { query, meta: { level } }));
     return new Promise((resolve) => {
       replica.read((answer) => {
         resolve(

@@ -19,8 +19,8 @@ import "./workers.test.ts";
 import "./object-life.test.ts";
 import "./alarms.test.ts";
 
-function operationsOf({ command, machine }: OfferedWrite): readonly TransactionOperation[] {
-  if (machine !== machineNumbers.keys) return [];
+function operationsOf({ command, machineNumber }: OfferedWrite): readonly TransactionOperation[] {
+  if (machineNumber !== machineNumbers.keys) return [];
   const decoded = decodeCommand(command);
   const plain = decoded.op === "once" ? decoded.command : decoded;
   if (plain.op === "put" || plain.op === "delete") return [plain];

@@ -63,7 +63,7 @@ export interface DispatcherOptions {
   readonly maintenance: Maintenance;
   readonly reports: NodeReports;
   readonly freshness: Freshness;
-  readonly lease: ReadLease;
+  readonly readLease: ReadLease;
   readonly promise: LeasePromise;
   readonly tracer: Tracer;
   readonly nowMs: () => number;
@@ -90,7 +90,7 @@ export class Dispatcher {
       barriers,
       maintenance,
       freshness,
-      lease,
+      readLease,
       promise,
       tracer,
       reports,
@@ -128,7 +128,7 @@ export class Dispatcher {
         promise.grant(from, message);
         break;
       case "leaseGrant":
-        if (raft.isMember(from, incarnation)) lease.granted(from, message);
+        if (raft.isMember(from, incarnation)) readLease.granted(from, message);
         break;
       case "snapshotOffer":
       case "snapshotChunk":

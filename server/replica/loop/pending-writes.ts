@@ -46,7 +46,7 @@ type Place =
 export interface PendingWrite {
   readonly command: Uint8Array;
   /** The state machine that executes the command. */
-  readonly machine: MachineNumber;
+  readonly machineNumber: MachineNumber;
   readonly startMs: number;
   /** When it was sent to the leader; 0 if this node leads. */
   forwardedMs: number;
@@ -60,7 +60,7 @@ export interface PendingWrite {
   settled: boolean;
 }
 
-export type CommandTest = (command: Uint8Array, machine: MachineNumber) => boolean;
+export type CommandTest = (command: Uint8Array, machineNumber: MachineNumber) => boolean;
 
 export interface PendingWritesOptions {
   readonly self: NodeId;
@@ -121,13 +121,13 @@ export class PendingWrites {
     command: Uint8Array,
     startMs: number,
     done: (answer: WriteAnswer) => void,
-    machine: MachineNumber = machineNumbers.keys,
+    machineNumber: MachineNumber = machineNumbers.keys,
   ): boolean {
     const { writesMax, pool } = this.#options;
     if (this.#order.size >= writesMax || !pool.take(command.byteLength, this.#bytes)) return false;
     const write: PendingWrite = {
       command,
-      machine,
+      machineNumber,
       startMs,
       forwardedMs: 0,
       done,
@@ -181,7 +181,8 @@ export class PendingWrites {
    */
   repeatForwarded(isRepeatable: CommandTest): void {
     for (const write of this.#order) {
-      if (write.place.kind !== "forwarded" || !isRepeatable(write.command, write.machine)) continue;
+      if (write.place.kind !== "forwarded" || !isRepeatable(write.command, write.machineNumber))
+        continue;
       write.earlier = [...(write.earlier ?? []), write.attempt];
       write.place = waiting;
       this.#waiting.push(write);
@@ -294,7 +295,7 @@ export class PendingWrites {
         sequence: write.attempt % sequencesPerRun,
       },
       write.command,
-      write.machine,
+      write.machineNumber,
     );
   }
 

@@ -73,7 +73,7 @@ export class Replica {
   readonly #router: WriteRouter;
   readonly #reads: PendingReads;
   readonly #freshness: Freshness;
-  readonly #lease: ReadLease;
+  readonly #readLease: ReadLease;
   readonly #promise: LeasePromise;
   readonly #disk: DiskMonitor;
   readonly #logTime: LogTime;
@@ -153,7 +153,7 @@ export class Replica {
       nowMs: () => this.#nowMs(),
       answeredMs: (id: NodeId) => this.#freshness.answeredMs(id),
     };
-    this.#lease = new ReadLease(parts);
+    this.#readLease = new ReadLease(parts);
     this.#promise = new LeasePromise(parts);
     this.#router = new WriteRouter(parts);
     this.#commitSaver = new CommitSaver(options, this.#raft);
@@ -208,7 +208,7 @@ export class Replica {
     this.reports = new NodeReports(parts);
     const others = {
       reports: this.reports,
-      lease: this.#lease,
+      readLease: this.#readLease,
       promise: this.#promise,
       router: this.#router,
       comparison: this.#comparison,
@@ -243,12 +243,16 @@ export class Replica {
   }
 
   /** Sends a command through the log. `done` is called exactly once, never before this call returns. */
-  write(command: Uint8Array, done: (answer: WriteAnswer) => void, machine?: MachineNumber): void {
+  write(
+    command: Uint8Array,
+    done: (answer: WriteAnswer) => void,
+    machineNumber?: MachineNumber,
+  ): void {
     const reject = (error: "stopping" | "overloaded" | "doubted"): void =>
       this.#options.clock.soon(() => done({ ok: false, error, outcome: "not_applied" }));
     if (this.#isStopped || this.#isRejecting) reject("stopping");
     else if (this.#comparison.isDoubted) reject("doubted");
-    else if (this.#writes.add(command, this.#nowMs(), done, machine)) this.#schedule();
+    else if (this.#writes.add(command, this.#nowMs(), done, machineNumber)) this.#schedule();
     else reject("overloaded");
   }
 
@@ -271,7 +275,7 @@ export class Replica {
    */
   mayReadByLease(): boolean {
     if (this.#isStopped || this.#isRejecting || this.#comparison.isDoubted) return false;
-    if (!this.#lease.allowsRead()) return false;
+    if (!this.#readLease.allowsRead()) return false;
     this.measures.leaseReads++;
     return true;
   }
@@ -422,7 +426,7 @@ export class Replica {
       this.#writes.count > 0 ||
       !this.#clusterRequests.isEmpty ||
       !this.#barriers.isEmpty ||
-      this.#lease.isWanted ||
+      this.#readLease.isWanted ||
       this.#promise.isHolding;
     if (isNeeded || !this.#maintenance.isAtRest) return 1;
     const untilExpiry = Math.ceil(this.#expiry.idleMs / this.#options.limits.tickMs);
@@ -486,7 +490,7 @@ export class Replica {
       this.#tickRaft(this.#ticker.takePassed());
       this.#stepInbox();
       this.#router.route();
-      this.#lease.renew();
+      this.#readLease.renew();
       if (this.#raft.leaderId !== null) this.#askForReads();
       this.#finishTurn();
     });

@@ -47,7 +47,7 @@ export interface Shortage {
 /** A command without its header. */
 export interface OfferedWrite {
   readonly command: Uint8Array;
-  readonly machine: MachineNumber;
+  readonly machineNumber: MachineNumber;
 }
 
 export type ReserveState = EffectState & Pick<StateMachine, "dataBytes" | "unflushedBytes">;
@@ -102,8 +102,8 @@ export class SpaceReserve {
     this.#settle(shortage);
     const flight: InFlight = { lastIndex, keys: [], heldBytes: 0, growthBytes: 0 };
     let isAlone = this.#state.applied.appliedIndex >= lastIndex;
-    const accepted = requestsIn(writes).flatMap(({ machine, commands, isWhole }) => {
-      const effect = isWhole ? machines[machine].effectOf(this.#state, commands) : null;
+    const accepted = requestsIn(writes).flatMap(({ machineNumber, commands, isWhole }) => {
+      const effect = isWhole ? machines[machineNumber].effectOf(this.#state, commands) : null;
       const isAccepted = effect !== null && this.#take(effect, shortage, { flight, isAlone });
       if (isAccepted) isAlone = false;
       return commands.map(() => isAccepted);
@@ -191,7 +191,7 @@ export class SpaceReserve {
 
 /** The commands of one request. */
 interface OfferedRequest {
-  readonly machine: MachineNumber;
+  readonly machineNumber: MachineNumber;
   readonly commands: Uint8Array[];
   /** False if the end of a chain is missing. */
   isWhole: boolean;
@@ -201,14 +201,14 @@ interface OfferedRequest {
 function requestsIn(writes: readonly OfferedWrite[]): OfferedRequest[] {
   const requests: OfferedRequest[] = [];
   let lastKey: string | null = null;
-  for (const { command, machine } of writes) {
-    const link = machine === machineNumbers.keys ? chainLinkIn(command) : null;
+  for (const { command, machineNumber } of writes) {
+    const link = machineNumber === machineNumbers.keys ? chainLinkIn(command) : null;
     const isWhole = link?.hasNext !== true;
     const open = requests.at(-1);
     if (open?.isWhole === false && link !== null && link.after === lastKey) {
       open.commands.push(command);
       open.isWhole = isWhole;
-    } else requests.push({ machine, commands: [command], isWhole });
+    } else requests.push({ machineNumber, commands: [command], isWhole });
     lastKey = link?.requestKey ?? null;
   }
   return requests;

@@ -107,8 +107,8 @@ export class WriteRouter {
     const { leaderId, term } = this.#options.raft;
     if (leaderId === null || term === this.#leaderTerm) return;
     if (this.#leaderTerm !== null) {
-      this.#options.writes.repeatForwarded((command, machine) =>
-        machines[machine].isRepeatable(command),
+      this.#options.writes.repeatForwarded((command, machineNumber) =>
+        machines[machineNumber].isRepeatable(command),
       );
     }
     this.#leaderTerm = term;
@@ -246,7 +246,7 @@ export class WriteRouter {
     const offered = frames.map((frame) => ({
       frame,
       command: commandBytes(frame),
-      machine: machineIn(frame),
+      machineNumber: machineIn(frame),
     }));
     const framesOf = (writes: readonly { frame: Uint8Array }[]) => writes.map(({ frame }) => frame);
     return framesOf(

@@ -48,7 +48,7 @@ const afterPause: Failure = notApplied(
 interface EncodedWrite {
   readonly encode: () => Uint8Array;
   readonly options: OnceOptions;
-  readonly machine: MachineNumber | undefined;
+  readonly machineNumber: MachineNumber | undefined;
 }
 
 interface WriteRules {
@@ -60,12 +60,12 @@ interface WriteRules {
 
 export function writeAt(
   replica: Replica,
-  { encode, options, machine }: EncodedWrite,
+  { encode, options, machineNumber }: EncodedWrite,
   { bytesMax, lowDisks }: WriteRules,
 ): Promise<ExecutedWrite> {
   if (hasShortLife(options) && replica.isAfterPause) return Promise.resolve(afterPause);
   const bytes = encode();
-  if (bytes.byteLength <= bytesMax) return whenWritten(replica, bytes, machine, lowDisks);
+  if (bytes.byteLength <= bytesMax) return whenWritten(replica, bytes, machineNumber, lowDisks);
   const detail = `the transaction has ${bytes.byteLength} bytes; the maximum is ${bytesMax}`;
   return Promise.resolve(tooLarge(detail));
 }
@@ -73,7 +73,7 @@ export function writeAt(
 function whenWritten(
   replica: Replica,
   command: Uint8Array,
-  machine: MachineNumber | undefined,
+  machineNumber: MachineNumber | undefined,
   lowDisks: WriteRules["lowDisks"],
 ): Promise<ExecutedWrite> {
   return new Promise((resolve, reject) => {
@@ -87,6 +87,6 @@ function whenWritten(
         reject(error);
       }
     };
-    replica.write(command, done, machine);
+    replica.write(command, done, machineNumber);
   });
 }

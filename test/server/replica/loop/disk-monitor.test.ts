@@ -45,7 +45,7 @@ function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Co
   if (shortage === null || shortage === "full") return () => shortage === "full";
   const { appliedIndex } = machine.applied;
   return (command) => {
-    const write = { command: encodeCommand(command), machine: machineNumbers.keys };
+    const write = { command: encodeCommand(command), machineNumber: machineNumbers.keys };
     return !new SpaceReserve(machine, appliedIndex).admit([write], shortage, appliedIndex)[0];
   };
 }
