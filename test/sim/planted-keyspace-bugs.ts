@@ -63,6 +63,18 @@ const recoveryBugs: readonly PlantedBug[] = [
     replace: "false",
   },
   {
+    name: "recovery: a restore from a replica does not compare it with the other replicas",
+    file: "server/features/keyspaces/copies.ts",
+    find: "return compareLastEntries(last, source.last) > 0;",
+    replace: "return false;",
+  },
+  {
+    name: "recovery: a start deletes a provisional replica without asking the catalog",
+    file: "node/backup/keyspace-restorer.ts",
+    find: "provisionalGroups()) this.#settleLater(group);",
+    replace: "provisionalGroups()) this.#settle(group, false);",
+  },
+  {
     name: "recovery: a restore deletes a replica whose node does not answer",
     file: "server/features/keyspaces/copies.ts",
     find: "  if (unknown.length === 0) return null;\n",

@@ -14,6 +14,7 @@ import {
 } from "../../../node/backup/seed-sources.ts";
 import { must } from "../../../server/base/assert.ts";
 import { restoreConflict } from "../../../server/features/keyspaces/restoring.ts";
+import type { NodeId } from "../../../server/raft/entry.ts";
 import { createGroup, openGroup } from "../../../storage/directory/group-files.ts";
 import { fillSeed } from "../../../storage/directory/group-making.ts";
 import { ownerOf } from "../../../storage/disk/owner.ts";
@@ -25,7 +26,7 @@ export interface RestoringWorld extends GroupCluster {
   /** The content of every upload. */
   readonly backup: SeedSource | null;
   /** Called when the first replica of a new group has all data of its source. */
-  seeded(group: number, machine: SimMachine): void;
+  seeded(id: NodeId, group: number, machine: SimMachine): void;
 }
 
 /** The applied state of a replica, without its log. Null if the replica has no state. */
@@ -111,7 +112,7 @@ function seedFilesOn(
       try {
         const files = create(place);
         yield* fillSeed(files, { ...place, log: source.log }, source);
-        world.seeded(place.group, files.machine);
+        world.seeded(id, place.group, files.machine);
         files.log.close();
         files.hardState.close();
       } catch (error) {

@@ -130,9 +130,22 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
     return super.step(endMs);
   }
 
-  seeded(group: number, machine: SimMachine): void {
+  seeded(id: NodeId, group: number, machine: SimMachine): void {
     this.#clients.seeded(group, machine);
     if (this.#acceptsLoss) this.#lossyGroups.add(group);
+    if (this.time.nowMs < this.#faultsUntilMs && this.random.float() < 0.4) this.#interrupt(id);
+  }
+
+  /** The last steps of a restore take only some milliseconds, so the other faults rarely strike them. */
+  #interrupt(id: NodeId): void {
+    const { coverage, options, random, time } = this;
+    const afterMs = 8 * (options.syncMs + options.latencyMs) * random.float();
+    time.after(afterMs, () => {
+      const machine = this.machine(id);
+      if (machine.process?.replicas.provisional.size)
+        coverage.add("a node ends with a provisional replica");
+      machine.kill(random.float() < 0.5);
+    });
   }
 
   async run(): Promise<null> {

@@ -8,7 +8,7 @@ import { simulateRecovery } from "./recovery-simulation.ts";
 
 const coverage = new Coverage();
 
-for (let seed = 1; seed <= 12; seed++) {
+for (let seed = 11; seed <= 26; seed++) {
   test(`seed ${seed} holds`, async () => {
     const run = await simulateRecovery(seed);
     coverage.merge(run.coverage);
@@ -32,7 +32,7 @@ test("these seeds reach the situations that matter", () => {
 });
 
 test("equal seeds give equal runs", async () => {
-  assert.is((await simulateRecovery(4)).trace.hash, (await simulateRecovery(4)).trace.hash);
+  assert.is((await simulateRecovery(16)).trace.hash, (await simulateRecovery(16)).trace.hash);
 });
 
 test.run();
