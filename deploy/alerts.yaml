@@ -72,6 +72,16 @@ groups:
             {{ $labels.cause }}{{ with $labels.node }} on node {{ . }}{{ end }}
           description: The next failure may stop the shard, so do not stop a node. `kv health` says what to do.
 
+      - alert: KvShardAtRisk
+        expr: kv:finding{cause=~"learner_disk_low|concentrated|skew"}
+        for: 10m
+        labels: { severity: info }
+        annotations:
+          summary: >-
+            The keyspace {{ $labels.keyspace }} of {{ $labels.job }} is at risk:
+            {{ $labels.cause }}{{ with $labels.node }} on node {{ . }}{{ end }}
+          description: It serves, but its replicas or keys are spread unevenly, or a learner lacks space. `kv health` says what to do.
+
       - alert: KvShardFull
         expr: max without (instance) (kv_shard_data_bytes / kv_shard_quota_bytes) > 0.9
         for: 5m
@@ -81,11 +91,11 @@ groups:
           description: Above the quota, its writes are rejected. Delete keys, or raise it with `kv keyspace set`.
 
       - alert: KvShardDirectory
-        expr: kv_shard_directory_problems > 0
+        expr: kv:finding{cause="directory"} or on (job) kv_shard_directory_problems > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: A directory of a replica on {{ $labels.instance }} is damaged or unknown
+          summary: A directory of a replica on {{ with $labels.node }}node {{ . }}{{ else }}{{ $labels.instance }}{{ end }} of {{ $labels.job }} is damaged or unknown
           description: A keyspace may have one copy less. `kv health` names the directory, and says what to do.
 
       - alert: KvUnreachable

@@ -6,6 +6,7 @@
 import type { NodeId } from "../../raft/entry.ts";
 import {
   hasLostMajority,
+  recordOn,
   votesOn,
   type Keyspace,
   type Shard,
@@ -122,12 +123,7 @@ function outageOf({ survey, shard }: CheckedShard): Fault | null {
     const text = "missing in this cluster; use kv keyspace restore, or kv keyspace delete";
     return problem("missing", [], text);
   }
-  if (shard.revision === 0) {
-    const down = shard.wanted.filter((id) => !survey.reports.has(id));
-    const text =
-      down.length === 0 ? "still forming" : `cannot form, because ${nodesAre(down, "down")}`;
-    return problem("forming", down, text);
-  }
+  if (shard.revision === 0) return formingOf(survey, shard);
   if (hasMajority(survey, shard)) return null;
   const silent = silentVoters(survey, shard);
   if (2 * silent.length < shard.voters.length) return problem("no_leader", [], "no leader");
@@ -148,6 +144,16 @@ function outageOf({ survey, shard }: CheckedShard): Fault | null {
       : "";
   const text = `no majority, because the replicas of ${nodesPhrase(lost)} ${state}; ${first}${remedy}`;
   return problem("lost", lost, text);
+}
+
+/** A shard forms when every wanted node has recorded its directory in the catalog. */
+function formingOf({ reports }: ShardSurvey, shard: Shard): Fault {
+  const down = shard.wanted.filter((id) => !reports.has(id));
+  if (down.length > 0)
+    return problem("forming", down, `cannot form, because ${nodesAre(down, "down")}`);
+  const late = shard.wanted.filter((id) => recordOn(shard, id) === undefined);
+  const waiting = late.length === 0 ? "" : `; waiting for ${nodesPhrase(late)}`;
+  return problem("forming", late, `still forming${waiting}`);
 }
 
 /** Null if no node that answers has a copy, or if the cluster does not count the shard as lost yet. */
@@ -195,17 +201,33 @@ function damageOf({ survey, shard }: CheckedShard): Fault[] {
   const reports = [...survey.reports.keys()].map((id) => replicaOn(survey, shard, id));
   const named = new Set(reports.flatMap((report) => report?.differing ?? []));
   const differing = survey.topology.nodes.map(({ id }) => id).filter((id) => named.has(id));
+  const damaged = `damaged data on ${nodesPhrase(repairing)}`;
+  const hasIntactVoter = shard.voters.some(({ node }) => !repairing.includes(node));
+  const differs = `the data on ${nodesPhrase(differing)} differs`;
+  // A comparison names most voters only if no majority has equal data. All of these voters reject requests then.
+  const isUndecided = reports.some(
+    (report) =>
+      2 *
+        (report?.differing ?? []).filter((id) => shard.voters.some(({ node }) => node === id))
+          .length >
+      shard.voters.length,
+  );
+  const seeLogs = "see the logs of the nodes";
   return ofSomeNode(
     warning(
       "repairing",
       repairing,
-      `damaged data on ${nodesPhrase(repairing)} is being repaired from the other nodes`,
+      hasIntactVoter
+        ? `${damaged} is being repaired from the other nodes`
+        : `${damaged}, and no voter has an intact copy; ${seeLogs}`,
     ),
-    warning(
-      "differs",
-      differing,
-      `the data on ${nodesPhrase(differing)} differs from that of another replica; see the logs of the nodes`,
-    ),
+    isUndecided
+      ? problem(
+          "differs",
+          differing,
+          `requests are rejected, because ${differs}, and no majority decides; start the other voters, or ${seeLogs}`,
+        )
+      : warning("differs", differing, `${differs} from that of another replica; ${seeLogs}`),
   );
 }
 
