@@ -20,8 +20,9 @@ const megabyte = new Uint8Array(1_000_000);
 
 interface BadState {
   readonly cause: string;
+  /** Empty if the finding is about a node alone. */
   readonly keyspaces: readonly string[];
-  /** Empty if the nodes at fault are no members any more. */
+  /** Empty if no member is at fault. */
   readonly nodes: readonly number[];
   /** The line of `kv health`. */
   readonly line: RegExp;
@@ -40,9 +41,12 @@ export async function scrapedSeries(cluster: Cluster) {
 
 async function assertAlert(cluster: Cluster, state: BadState): Promise<void> {
   const { alert, cause, keyspaces, nodes } = state;
-  const labelSets = keyspaces.flatMap((keyspace) => {
-    const labels = `cause="${cause}",keyspace="${keyspace}"`;
-    return nodes.length === 0 ? [labels] : nodes.map((id) => `${labels},shard="0",node="${id}"`);
+  const places = keyspaces.map(
+    (name) => `,keyspace="${name}"${nodes.length > 0 ? ',shard="0"' : ""}`,
+  );
+  const labelSets = (places.length === 0 ? [""] : places).flatMap((place) => {
+    const labels = `cause="${cause}"${place}`;
+    return nodes.length === 0 ? [labels] : nodes.map((id) => `${labels},node="${id}"`);
   });
   const series = await until(`the metrics show ${cause}`, noticeMs, async () => {
     const all = await scrapedSeries(cluster);
@@ -83,7 +87,7 @@ export async function assertShown(scope: Scope, cluster: Cluster, state: BadStat
   await page.getByText(line.replace(/^\w+: /, "")).waitFor();
   assert.is(await page.locator(".headline .good").count(), 0, "the headline is green");
   const directory = process.env["KV_SCREENSHOTS"];
-  const name = `${state.cause}-${state.keyspaces.join("-")}.png`;
+  const name = `${[state.cause, ...state.keyspaces].join("-")}.png`;
   if (directory !== undefined) await page.screenshot({ path: join(directory, name) });
 }
 
@@ -99,13 +103,16 @@ export async function started(scope: Scope, cluster: Cluster): Promise<void> {
 }
 
 export const isSafe = async (node: ClusterNode) => (await node.ask("GET", "/safez")).status === 200;
-export const putMail = (node: ClusterNode, key: string, body: Uint8Array | string) =>
-  node.ask("PUT", `/keyspaces/mail/v1/kv/${key}`, { body });
 
-export async function store(node: ClusterNode, megabytes: number): Promise<void> {
+export async function store(
+  node: ClusterNode,
+  megabytes: number,
+  keyspace = "mail",
+): Promise<void> {
   for (let at = 0; at < megabytes; at++) {
     await until("a put", noticeMs, async () => {
-      return (await putMail(node, `k${at}`, megabyte)).status <= 201;
+      const path = `/keyspaces/${keyspace}/v1/kv/k${at}`;
+      return (await node.ask("PUT", path, { body: megabyte })).status <= 201;
     });
   }
 }

@@ -8,7 +8,6 @@ import {
   badScenario,
   isSafe,
   noticeMs,
-  putMail,
   scrapedSeries,
   started,
   store,
@@ -166,9 +165,11 @@ badScenario("a disk stops the writes of a shard, and then those of default", asy
     alert: "KvWritesRejected",
   });
   for (const node of cluster.nodes) {
-    for (const put of [() => node.put("more", "x"), () => putMail(node, "more", "x")]) {
+    for (const path of ["/v1/kv/more", "/keyspaces/mail/v1/kv/more"]) {
       await until("a rejection names the node", noticeMs, async () =>
-        (await put()).text.includes("the disk of node 3 is nearly full"),
+        (await node.ask("PUT", path, { body: "x" })).text.includes(
+          "the disk of node 3 is nearly full",
+        ),
       );
     }
   }
@@ -198,6 +199,16 @@ badScenario("a move to a node without room says so, and can be cancelled", async
     alert: "KvCopyMissing",
   });
   assert.match((await node.ask("GET", "/v1/moves")).text, /"obstacle":"node 4 has no room/);
+
+  disk.fill(1 << 20);
+  await assertShown(scope, cluster, {
+    cause: "learner_disk_low",
+    keyspaces: ["default", "mail"],
+    nodes: [4],
+    line: /^warning: keyspaces default, mail: the disk of node 4 is almost full, so a learner/,
+    alert: "KvShardAtRisk",
+  });
+  disk.empty();
 
   await kvOutput(scope, [node], "member", "drain", "3", "--undo");
   await kvOutput(scope, [node], "member", "drain", "4");
