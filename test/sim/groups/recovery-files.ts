@@ -2,7 +2,9 @@
 
 import type { GroupCluster } from "../../../lab/groups/group-cluster.ts";
 import type { GroupProcess, SimReplica } from "../../../lab/groups/group-process.ts";
-import { MachineFile, SimMachine } from "../../../lab/state/machine.ts";
+import { openFiles } from "../../../lab/process/checked-replica.ts";
+import { nodePath } from "../../../lab/process/directories.ts";
+import { MachineFile, type SimMachine } from "../../../lab/state/machine.ts";
 import { SimulatedCrash } from "../../../lab/world/disk.ts";
 import { claim } from "../../../lab/world/trace.ts";
 import { KeyspaceRestorer } from "../../../node/backup/keyspace-restorer.ts";
@@ -15,12 +17,10 @@ import {
 import { must } from "../../../server/base/assert.ts";
 import { restoreConflict } from "../../../server/features/keyspaces/restoring.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
-import { createGroup, openGroup } from "../../../storage/directory/group-files.ts";
+import { createGroup } from "../../../storage/directory/group-files.ts";
 import { fillSeed } from "../../../storage/directory/group-making.ts";
 import { ownerOf } from "../../../storage/disk/owner.ts";
 import { ReservedSpace } from "../../../storage/disk/reserved-space.ts";
-
-const nodePath = "node";
 
 export interface RestoringWorld extends GroupCluster {
   /** The content of every upload. */
@@ -78,17 +78,11 @@ function seedFilesOn(
     hardware.files.set(group, file);
     hardware.disk.makeDirectory(directory);
     createGroup(options);
-    const store = new SimMachine(file, {
+    const opened = openFiles({ ...options, hasPeers: () => false }, file, {
       formed: members,
       changes: null,
       version: "newer",
       onApplied: () => {},
-    });
-    const opened = openGroup({
-      ...options,
-      openMachine: () => ({ ok: true, store }),
-      setMachineAside: () => file.wipe(),
-      hasPeers: () => false,
     });
     claim(opened.ok, () => `node ${id} cannot open the new group ${group}`);
     return opened.files;
