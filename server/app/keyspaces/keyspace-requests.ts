@@ -429,6 +429,7 @@ export class KeyspaceRequests {
       api = new ReplicaApi(replica, {
         ...this.#options,
         place,
+        isDeleted: () => this.#options.catalog.table.find(place.keyspace) === null,
         objects: this.#options.objectsIn(place.keyspace) ?? noObjects,
       });
       this.#apis.set(replica, api);

@@ -11,7 +11,11 @@ import { streamUntil } from "../../api/access/stream-until.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { HttpDispatcher } from "../../api/operations/dispatcher.ts";
 import type { HttpOptions } from "../../api/operations/http-options.ts";
-import { shardHeader, shardHeaderValue } from "../../api/operations/keyspace-request.ts";
+import {
+  shardHeader,
+  shardHeaderValue,
+  unknownKeyspace,
+} from "../../api/operations/keyspace-request.ts";
 import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import type { Resource } from "../../api/operations/routes.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
@@ -38,6 +42,8 @@ export interface ServedReplica extends KeptReplica {
 
 export interface ReplicaApiOptions {
   readonly place: ShardPlace;
+  /** Whether the keyspace has been deleted, which ends the replica. */
+  readonly isDeleted: () => boolean;
   readonly clock: Clock;
   readonly gate: Gate;
   /** Whether this node has reached group 0 lately. Unlike the gate, it binds every client. Default: it has. */
@@ -109,7 +115,7 @@ export class ReplicaApi {
 
   /** `call` has a target without the prefix. Never rejects. */
   async answer(resource: Resource, call: Arrived, access: Access): Promise<OperationAnswer> {
-    const { place, gate } = this.#options;
+    const { place, gate, isDeleted } = this.#options;
     const contact = isLocalRead(call) ? undefined : this.#options.contact;
     const given = await whileInContact(contact, call, () =>
       this.#dispatcher.execute(resource, call, this.#gateFor(access)),
@@ -120,6 +126,10 @@ export class ReplicaApi {
     const leader = store.isStandby ? null : (replica?.leadership.leaderId ?? null);
     const failure = answer instanceof Response ? undefined : answer.failure;
     const isOfState = failure !== undefined && answer.status >= 503;
+    if (isOfState && failure.outcome !== "unknown" && isDeleted()) {
+      const write = isWrite(call.head.method, call.target);
+      return problemAnswer(unknownKeyspace(place.keyspace), { write });
+    }
     return withHeaders(isOfState ? problemAnswer(namingShard(place, failure)) : answer, {
       [shardHeader]: shardHeaderValue(place.shard, leader),
     });

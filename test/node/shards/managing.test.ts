@@ -246,4 +246,16 @@ scenario("the prompt of a node names the shard key that crowds a shard", async (
   );
 });
 
+scenario("a long poll learns that its keyspace was deleted", async (scope) => {
+  const { ask, serverOf, type } = await managedNodes(scope);
+  await type("keyspace create mail --replicas 1");
+  const polls = [1, 2, 3].map((id) => ask(id, "GET /keyspaces/mail/v1/kv/k?wait=50s"));
+  await until("the polls wait", settleMs, () =>
+    [1, 2, 3].some((id) => serverOf(id).shards.replicas.serving(1)?.store.watcherCount === 3),
+  );
+  await type("keyspace delete mail --confirm mail");
+  for (const poll of await Promise.all(polls))
+    assert.equal([poll.status, poll.json()["code"]], [404, "no_keyspace"], poll.text);
+});
+
 test.run();
