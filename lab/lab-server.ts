@@ -1,7 +1,7 @@
 /** The HTTP interface and the objects of one simulated process. They are those of the product, and end with the process. */
 
 import { connect, type Client, type Fetch } from "../client/client.ts";
-import type { AnyKind } from "../client/objects/object-run.ts";
+import type { AnyKind } from "../client/objects/kind.ts";
 import { localFetch, localOrigin } from "../node/http/local-fetch.ts";
 import { keyspaceData, localData } from "../node/service/local-data.ts";
 import { objectPort } from "../node/service/object-port.ts";

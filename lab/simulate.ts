@@ -13,8 +13,7 @@
  */
 
 import { keyspaceNameProblem } from "../client/keyspaces/keyspace-name.ts";
-import type { AnyKind } from "../client/objects/object-run.ts";
-import type { Kind } from "../client/objects/kind.ts";
+import type { AnyKind, Kind } from "../client/objects/kind.ts";
 import { membersMax } from "../server/raft/configuration.ts";
 import type { LabKeyspace, Story } from "./lab.ts";
 import { runStory } from "./story-run.ts";

@@ -2,8 +2,7 @@
 
 import { connect, type Client, type Duration, type Fetch } from "../client/client.ts";
 import { copyOfArguments } from "../client/objects/argument-copy.ts";
-import type { Kind, Stub } from "../client/objects/kind.ts";
-import type { AnyKind } from "../client/objects/object-run.ts";
+import type { AnyKind, Kind, Stub } from "../client/objects/kind.ts";
 import { shardOfKey } from "../client/values/shard-key.ts";
 import { pauseMsOf } from "../client/values/time.ts";
 import { must } from "../server/base/assert.ts";

@@ -1,6 +1,6 @@
 /** Runs a story once: one event of the simulation, then the story until it waits for another one, and so on. */
 
-import type { AnyKind } from "../client/objects/object-run.ts";
+import type { AnyKind } from "../client/objects/kind.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
 import { labOptions } from "./lab-cluster.ts";
 import type { LabKeyspace, Story } from "./lab.ts";

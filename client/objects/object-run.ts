@@ -23,8 +23,6 @@ import type { ObjectData } from "./object-data.ts";
 import type { ObjectHost } from "./object-host.ts";
 import { parsedState } from "./object-values.ts";
 
-export type { AnyKind };
-
 const contentType = "application/json";
 
 export const keyOfObject = (kind: string, id: string): string => `${kind}/${id}`;
