@@ -64,16 +64,10 @@ import type { NodeDirectory } from "../directory/node-directory.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
 import { unknownUpload } from "./backup-upload.ts";
-import {
-  seedFilesIn,
-  sourceEndOf,
-  type SeedFiles,
-  type SeedSource,
-  type SeedTarget,
-} from "./seed-sources.ts";
+import { sourceEndOf, type SeedFiles, type SeedSource, type SeedTarget } from "./seed-sources.ts";
 
 /** All that a restore needs of its node. */
-interface RestorerPorts extends Pick<NodeContext, "clock" | "failed"> {
+export interface RestorerPorts extends Pick<NodeContext, "clock" | "failed"> {
   readonly log: Pick<NodeContext["log"], "info">;
   readonly directory: Pick<NodeDirectory, "replicas" | "space"> & {
     readonly place: Pick<DiskPlace, "disk" | "path">;
@@ -89,11 +83,6 @@ interface RestorerPorts extends Pick<NodeContext, "clock" | "failed"> {
 }
 
 /** A node with a real directory, from which `files` follows. */
-export interface KeyspaceRestorerOptions extends Omit<RestorerPorts, "files"> {
-  readonly directory: NodeDirectory;
-  readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
-}
-
 interface CheckedRestore {
   readonly old: ReplacedShard;
   readonly survey: ShardSurvey;
@@ -140,13 +129,9 @@ export class KeyspaceRestorer {
   #interrupt: (() => void) | null = null;
 
   /** Settles the seeds that a crash has left. Call it after the replicas have started. */
-  constructor(options: KeyspaceRestorerOptions | RestorerPorts) {
-    const { clock, directory } = options;
-    const files =
-      "files" in options
-        ? options.files
-        : seedFilesIn(options.directory, options.shards.replicas, clock);
-    this.#options = { ...options, files };
+  constructor(options: RestorerPorts) {
+    const { directory, files } = options;
+    this.#options = options;
     this.#upload = files.upload;
     for (const group of directory.replicas.provisionalGroups()) this.#settleLater(group);
   }

@@ -29,11 +29,13 @@ import {
   type Result,
 } from "../../server/store/failure.ts";
 import type { NodeContext } from "../running/node-context.ts";
+import type { NodeShards } from "../shards/node-shards.ts";
 import { clusterBackup } from "./cluster-backups.ts";
-import { KeyspaceRestorer, type KeyspaceRestorerOptions } from "./keyspace-restorer.ts";
+import { KeyspaceRestorer, type RestorerPorts } from "./keyspace-restorer.ts";
+import { seedFilesIn } from "./seed-sources.ts";
 
-export interface NodeBackupsOptions
-  extends NodeContext, Pick<KeyspaceRestorerOptions, "shards" | "topology"> {
+export interface NodeBackupsOptions extends NodeContext, Pick<RestorerPorts, "topology"> {
+  readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
   readonly ofDefault: Pick<Backups, "make" | "catchUp">;
   /** The replica of `default`. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedReplica | null;
@@ -70,10 +72,12 @@ export class NodeBackups implements BackupPort {
 
   /** Call it when the replicas have started. */
   start(): void {
-    const { cluster, directory } = this.#options;
+    const { clock, cluster, shards } = this.#options;
+    const directory = must(this.#options.directory(), "the directory is open");
     this.#restorer ??= new KeyspaceRestorer({
       ...this.#options,
-      directory: must(directory(), "the directory is open"),
+      directory,
+      files: seedFilesIn(directory, shards.replicas, clock),
       cluster: () => must(cluster(), "the node is a member"),
     });
   }
