@@ -145,7 +145,7 @@ function notLost(
   return intactShard(
     `${subject} exists, and most of its replicas are left (${nodesPhrase(left)}), but do not run on ${stopped}; ` +
       "start the nodes that are down; if a machine is lost for good, use kv member remove --force; " +
-      `if kv health calls a group-${shard.group} damaged, move it out of the data directory, and keep it`,
+      `if kv health calls a group-${shard.group} damaged, move it out of the data directory, and keep it; if it was the only replica, restore a backup with --file`,
   );
 }
 
