@@ -262,10 +262,14 @@ function scenarios(path: string): void {
 
   scenario("a value that contains markup stays text", async (scope) => {
     const markup = "<script>document.title='ran'</script><img src=x onerror=alert(1)>";
-    await scene().cluster.node(1).mustPut("markup/<b>key</b>", markup);
     const page = await opened(scope, "#changes?prefix=markup/");
-    await scene().cluster.node(1).mustPut("markup/<b>key</b>", markup);
-    await page.getByRole("link", { name: "markup/<b>key</b>" }).first().click();
+    const links = page.getByRole("link", { name: "markup/<b>key</b>" });
+    // The page shows only the changes after its watch has begun.
+    await until("a change appears", electionMs, async () => {
+      await scene().cluster.node(1).mustPut("markup/<b>key</b>", markup);
+      return (await links.count()) > 0;
+    });
+    await links.first().click();
     assert.is(await text(page), markup);
     assert.match(await page.title(), /^markup\/<b>key<\/b> · kv$/);
     assert.is(await page.locator("main img, main script, main b").count(), 0);
