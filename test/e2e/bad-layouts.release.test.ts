@@ -56,8 +56,8 @@ badScenario("a zone has most replicas, and a shard has most keys", async (scope)
   await assertShown(scope, cluster, {
     cause: "skew",
     keyspaces: ["shop"],
-    nodes: [],
-    line: /^warning: keyspace shop: shard \d has 100 % of the keys/,
+    nodes: [1, 2, 3],
+    line: /^warning: keyspace shop: shard \d \(nodes 1, 2, 3\) has 100 % of the keys/,
     alert: "KvShardAtRisk",
   });
 });
@@ -93,8 +93,8 @@ badScenario("default has two voters beside a learner", async (scope) => {
   await assertShown(scope, cluster, {
     cause: "too_few_replicas",
     keyspaces: ["default"],
-    nodes: [],
-    line: /^warning: keyspace default: only 2 voters, .* kv member promote$/,
+    nodes: [1, 2],
+    line: /^warning: keyspace default: only 2 voters \(nodes 1, 2\), .* kv member promote$/,
     alert: "KvCopyMissing",
   });
 });
@@ -112,8 +112,8 @@ badScenario("a keyspace is missing after a recovery", async (scope) => {
   await assertShown(scope, cluster, {
     cause: "missing",
     keyspaces: ["mail"],
-    nodes: [],
-    line: /^problem: keyspace mail: missing in this cluster; use kv keyspace restore/,
+    nodes: [1],
+    line: /^problem: keyspace mail: missing in this cluster; .* node 1 has the newest copy$/,
     alert: "KvShardDown",
   });
 });

@@ -61,8 +61,8 @@ badScenario("all logs are damaged, so the repair waits and no node leads", async
     await assertShown(scope, cluster, {
       cause: "no_leader",
       keyspaces: [keyspace],
-      nodes: [],
-      line: new RegExp(`^problem: keyspaces? ${keyspace}.*: no leader$`),
+      nodes: [1, 2, 3],
+      line: new RegExp(`^problem: keyspaces? ${keyspace}.*: no leader among nodes 1, 2, 3$`),
       alert: "KvShardDown",
     });
   }
@@ -129,7 +129,7 @@ badScenario("a voter stays behind, because no snapshot fits on its disk", async 
   await store(node, 56, "default");
   disk.fill(40 << 20);
   poor.start();
-  const state = { keyspaces: ["default", "mail"], nodes: [3], alert: "KvCopyMissing" };
+  const state = { keyspaces: ["default", "mail"], nodes: [3], alert: "KvCopyMissing" } as const;
   await assertShown(scope, cluster, {
     ...state,
     cause: "no_room_for_snapshot",

@@ -22,8 +22,7 @@ interface BadState {
   readonly cause: string;
   /** Empty if the finding is about a node alone. */
   readonly keyspaces: readonly string[];
-  /** Empty if no member is at fault. */
-  readonly nodes: readonly number[];
+  readonly nodes: readonly [number, ...number[]];
   /** The line of `kv health`. */
   readonly line: RegExp;
   readonly alert: string;
@@ -41,13 +40,11 @@ export async function scrapedSeries(cluster: Cluster) {
 
 async function assertAlert(cluster: Cluster, state: BadState): Promise<void> {
   const { alert, cause, keyspaces, nodes } = state;
-  const places = keyspaces.map(
-    (name) => `,keyspace="${name}"${nodes.length > 0 ? ',shard="0"' : ""}`,
+  const shard = cause === "skew" ? "" : ',shard="0"';
+  const places = keyspaces.map((name) => `,keyspace="${name}"${shard}`);
+  const labelSets = (places.length === 0 ? [""] : places).flatMap((place) =>
+    nodes.map((id) => `cause="${cause}"${place},node="${id}"`),
   );
-  const labelSets = (places.length === 0 ? [""] : places).flatMap((place) => {
-    const labels = `cause="${cause}"${place}`;
-    return nodes.length === 0 ? [labels] : nodes.map((id) => `${labels},node="${id}"`);
-  });
   const series = await until(`the metrics show ${cause}`, noticeMs, async () => {
     const all = await scrapedSeries(cluster);
     return labelSets.every((labels) => all.some((each) => each.series.includes(labels))) && all;

@@ -119,8 +119,8 @@ badScenario("a shard is above its quota, and then lacks a replica", async (scope
   await assertShown(scope, cluster, {
     cause: "too_few_replicas",
     keyspaces: ["mail"],
-    nodes: [],
-    line: /^warning: keyspace mail: only 2 of 3 replicas/,
+    nodes: [1, 2],
+    line: /^warning: keyspace mail: only 2 of 3 replicas \(nodes 1, 2\)/,
     alert: "KvCopyMissing",
   });
   await until("the metrics count the replicas", noticeMs, async () => {

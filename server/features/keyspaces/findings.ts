@@ -7,6 +7,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import {
   hasLostMajority,
   recordOn,
+  shardsOf,
   votesOn,
   type Keyspace,
   type Shard,
@@ -56,7 +57,7 @@ type FindingCause =
 interface Fault {
   readonly cause: FindingCause;
   readonly isProblem: boolean;
-  /** The nodes at fault. */
+  /** The nodes at fault. If no node is at fault: the nodes with the replicas that the finding concerns. */
   readonly nodes: readonly NodeId[];
   /** The cause and the remedy, without the name of the keyspace. */
   readonly text: string;
@@ -106,9 +107,11 @@ export function findingsIn(survey: ShardSurvey, self: NodeId): Finding[] {
     if (shardDepth === undefined || isDeleted) return [];
     const skew = skewOf(keyspaceDetails(survey, keyspace));
     if (skew === null) return [];
-    return [
-      { ...warning("skew", [], skewText(skew, shardDepth)), place: { keyspace, shard: null } },
-    ];
+    const nodes = shardsOf(catalog, keyspace).flatMap(({ number, wanted }) =>
+      number === skew.shard ? wanted : [],
+    );
+    const text = skewText(skew, shardDepth, { nodes });
+    return [{ ...warning("skew", nodes, text), place: { keyspace, shard: null } }];
   });
   const ofDirectories = [...reports]
     .sort(([a], [b]) => a - b)
@@ -119,14 +122,14 @@ export function findingsIn(survey: ShardSurvey, self: NodeId): Finding[] {
 }
 
 function outageOf({ survey, shard }: CheckedShard): Fault | null {
-  if (shard.clusterId !== survey.topology.clusterId) {
-    const text = "missing in this cluster; use kv keyspace restore, or kv keyspace delete";
-    return problem("missing", [], text);
-  }
+  if (shard.clusterId !== survey.topology.clusterId) return missingOf(survey, shard);
   if (shard.revision === 0) return formingOf(survey, shard);
   if (hasMajority(survey, shard)) return null;
   const silent = silentVoters(survey, shard);
-  if (2 * silent.length < shard.voters.length) return problem("no_leader", [], "no leader");
+  if (2 * silent.length < shard.voters.length) {
+    const running = shard.voters.map(({ node }) => node).filter((id) => !silent.includes(id));
+    return problem("no_leader", running, `no leader among ${nodesPhrase(running)}`);
+  }
   const down = silent.filter((id) => nodeIn(survey.topology, id) && !survey.reports.has(id));
   const lost = silent.filter((id) => !down.includes(id));
   if (2 * lost.length < shard.voters.length)
@@ -144,6 +147,16 @@ function outageOf({ survey, shard }: CheckedShard): Fault | null {
       : "";
   const text = `no majority, because the replicas of ${nodesPhrase(lost)} ${state}; ${first}${remedy}`;
   return problem("lost", lost, text);
+}
+
+/** The ids in the catalog are those of another cluster, so only a node that keeps a copy can be named. */
+function missingOf(survey: ShardSurvey, shard: Shard): Fault {
+  const [newest] = copiesOf(survey, shard);
+  const missing = "missing in this cluster; use kv keyspace restore";
+  if (newest === undefined) return problem("missing", [], `${missing}, or kv keyspace delete`);
+  const { node } = newest;
+  const text = `${missing} with --from-node ${node}, because node ${node} has the newest copy`;
+  return problem("missing", [node], text);
 }
 
 /** A shard forms when every wanted node has recorded its directory in the catalog. */
@@ -249,11 +262,12 @@ function lossesOf({ survey, shard, keyspace: { replicas } }: CheckedShard): Faul
   const { group, wanted } = shard;
   const members = wanted.filter((id) => nodeIn(survey.topology, id) !== undefined);
   if (members.length < replicas) {
+    const where = members.length === 0 ? "" : ` (${nodesPhrase(members)})`;
     const text =
       group === 0
-        ? "only 2 voters, so neither may fail; give a learner the vote with kv member promote"
-        : `only ${members.length} of ${replicas} replicas; add a node if none is free, and run kv rebalance`;
-    return [warning("too_few_replicas", [], text)];
+        ? `only 2 voters${where}, so neither may fail; give a learner the vote with kv member promote`
+        : `only ${members.length} of ${replicas} replicas${where}; add a node if none is free, and run kv rebalance`;
+    return [warning("too_few_replicas", members, text)];
   }
   const down = wanted.filter((id) => !survey.reports.has(id));
   const separated = separatedVoters(survey, shard);

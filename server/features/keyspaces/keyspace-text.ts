@@ -181,7 +181,7 @@ export function detailsReply(details: KeyspaceDetails, shardKey?: string): Reply
     ...spaceLines(each, quota),
   ]);
   const [skew, usual] = [skewOf(details), keyspaceReply(details)];
-  const warning = skew && renderLine(`warning: ${skewText(skew, shardDepth ?? 1, shardKey)}`);
+  const warning = skew && renderLine(`warning: ${skewText(skew, shardDepth ?? 1, { shardKey })}`);
   const text = () => [keyspaceLine(details), ...lines].join("\n");
   return { ...usual, text, table, remark: usual.remark ?? warning };
 }

@@ -9,6 +9,7 @@ import { groupedBy } from "../../state/commands/grouped.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
 import type { KeyspaceDetails, ShardInfo } from "../../store/keyspaces.ts";
+import { nodesPhrase } from "./phrases.ts";
 
 export interface Skew {
   readonly shard: number;
@@ -68,12 +69,23 @@ export async function crowdedShardKey(
   return [...groups].find(([, own]) => 2 * own.length > rows.length)?.[0];
 }
 
-/** The cause and the remedy. `shardKey` is the most frequent one of the shard, if it is known. */
-export function skewText({ shard, unit, percent }: Skew, depth: number, shardKey?: string): string {
+interface CrowdedShard {
+  /** Its most frequent shard key. */
+  readonly shardKey?: string | undefined;
+  readonly nodes?: readonly number[];
+}
+
+/** The cause and the remedy, with what is known of the shard. */
+export function skewText(
+  { shard, unit, percent }: Skew,
+  depth: number,
+  { shardKey, nodes = [] }: CrowdedShard,
+): string {
+  const where = nodes.length === 0 ? "" : ` (${nodesPhrase(nodes)})`;
   const segments = depth === 1 ? "segment" : `${depth} segments`;
   const cause = shardKey === undefined ? `the same first ${segments}` : `the shard key ${shardKey}`;
   return (
-    `shard ${shard} has ${percent} % of the ${unit}, because all keys with ${cause} are on one shard; ` +
+    `shard ${shard}${where} has ${percent} % of the ${unit}, because all keys with ${cause} are on one shard; ` +
     `put the part that varies into the first ${segments} or into {braces}, or import the keys into a keyspace with a larger --shard-depth`
   );
 }

@@ -102,7 +102,7 @@ const cases: readonly (readonly [name: string, scene: Scene, asked: number, find
     "no replica has a leader",
     { replicas: { 1: { ...lagging, role: "candidate" }, 2: lagging, 3: lagging } },
     4,
-    /^problem.*no leader$/,
+    /^problem.*no leader among nodes 1, 2, 3$/,
   ],
   ["the shard is of another cluster", { shard: { clusterId: "old" } }, 1, /^problem.*missing/],
   ["a founder is down", { shard: { revision: 0 }, down: [3] }, 1, /^problem.*cannot form/],
@@ -278,7 +278,7 @@ test("a restored shard keeps its place in the list, and in the warning about ske
     keyspaceDetails(restored, sharded).shards.map(({ shard }) => shard),
     [0, 1, 2],
   );
-  assert.match(linesOf(restored, 1), /^warning keyspace mail: shard 0 has 97 % of the keys/);
+  assert.match(linesOf(restored, 1), /^warning keyspace mail: shard 0 \(nodes 1, 2, 3\) has 97 %/);
 });
 
 test("lags are those that the newest leader knows", () => {
