@@ -20,7 +20,7 @@ import type { GroupClusterOptions } from "./groups/group-world.ts";
 import { LabServer, type ServerSetting } from "./lab-server.ts";
 import type { LabKeyspace } from "./lab.ts";
 import { epochMs } from "./simulated-globals.ts";
-import type { StoryCluster, StoryMachine } from "./story-cluster.ts";
+import type { StoryCluster } from "./story-cluster.ts";
 import { StoryWaits } from "./story-waits.ts";
 import type { SeededRandom } from "./world/random.ts";
 
@@ -34,14 +34,13 @@ const moveMsMax = 60_000;
 
 export class KeyspaceCluster extends GroupCluster implements StoryCluster {
   readonly waits = new StoryWaits(this.time);
-  readonly nodes: readonly StoryMachine[];
   /** The name of the keyspace. */
   readonly name: string;
   isReady = false;
   readonly #options: KeyspaceClusterOptions;
   /** The servers of all processes, also of those that have ended. */
   readonly #servers: LabServer[] = [];
-  readonly #running = new Map<NodeId, LabServer>();
+  readonly #running = new Map<number, LabServer>();
   /** The newest catalog that `catalog` has found on a node. */
   #newest: { readonly index: number; readonly catalog: Catalog } | null = null;
 
@@ -50,17 +49,10 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
     this.#options = options;
     this.name = options.keyspace.name ?? "test";
     for (const { clock } of this.machines) clock.wallOffsetMs = epochMs;
-    this.nodes = this.machines.map((machine) => ({
-      id: machine.id,
-      server: () => this.#running.get(machine.id) ?? null,
-      isRunning: () => machine.process !== null,
-      kill: () => machine.kill(true),
-      start: () => machine.start(),
-      pause: (ms) => machine.pause(ms),
-      slowDisk: (syncMs) => machine.slowDisk(syncMs),
-      fullDisk: () => machine.fullDisk(),
-      clock: machine.clock,
-    }));
+  }
+
+  serverOf(id: number): LabServer | null {
+    return this.#running.get(id) ?? null;
   }
 
   serve(process: GroupProcess): Relay {
@@ -174,15 +166,6 @@ export class KeyspaceCluster extends GroupCluster implements StoryCluster {
       ({ ok }) => ok,
       () => false,
     );
-  }
-
-  partition(groups: readonly (readonly number[])[]): void {
-    this.network.partition(groups);
-  }
-
-  heal(): void {
-    this.network.heal();
-    for (const machine of this.machines) machine.heal();
   }
 
   close(): void {

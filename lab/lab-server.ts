@@ -1,4 +1,4 @@
-/** The HTTP interface and the objects of one simulated process. They are those of the product, and end with the process. */
+/** Runs the HTTP interface and the objects of the product in one simulated process. They end with the process. */
 
 import { connect, type Client, type Fetch } from "../client/client.ts";
 import type { AnyKind } from "../client/objects/kind.ts";
@@ -41,7 +41,7 @@ export interface ServerSetting {
   readonly onBug?: (error: unknown) => void;
 }
 
-/** A running process. `replica`, `watches` and `store` are those of group 0. */
+/** A running process. `replica`, `watches` and `store` belong to group 0. */
 export interface ServedProcess {
   readonly id: NodeId;
   readonly clusterId: string;
@@ -82,7 +82,7 @@ export class LabServer {
   readonly keyspaces: KeyspaceRequests | null;
   readonly #setting: ServerSetting;
   readonly #ask: Fetch;
-  /** The client of the program in the process. */
+  /** The client with which objects reach their own node. */
   readonly #kv: Client;
   /** Functions that reject the open requests. Null when the process has ended. */
   #open: Set<(error: Error) => void> | null = new Set();
@@ -122,14 +122,14 @@ export class LabServer {
     this.routes = { ...node, ...(this.keyspaces && { keyspaces: this.keyspaces.port(true) }) };
     const app = createApp(this.routes);
     this.#ask = localFetch(() => app);
-    // The process is complete after this event.
+    // The runner starts in a later event, because the process is still starting.
     if (setting.kinds.length > 0) clock.soon(() => this.runner.start());
   }
 
   /** Takes URLs that begin with `localOrigin`. */
   readonly fetch: Fetch = async (url, init) => this.run(() => this.#ask(url, init), init.signal);
 
-  /** Runs in the process when it is free, as all its work does. Rejects if the process ends before. */
+  /** Runs `work` as an event of the process. Rejects if the process ends first, or if `signal` aborts. */
   async run<T>(work: () => Promise<T>, signal?: AbortSignal | null): Promise<T> {
     const [open, { waits }] = [this.#open, this.#setting];
     if (open === null) throw refusedBy(this.process.id);
@@ -149,7 +149,7 @@ export class LabServer {
     });
   }
 
-  /** The process has ended, and its connections with it. */
+  /** Call when the process has ended. Rejects all open requests. */
   died(): void {
     const open = this.#open ?? [];
     this.#open = null;
@@ -157,7 +157,7 @@ export class LabServer {
     for (const reject of open) reject(new TypeError("the connection was closed"));
   }
 
-  /** An open request, also one that is being relayed, would keep the whole cluster in memory. */
+  /** Call when the simulation has ended. Otherwise an open or relayed request keeps the whole cluster in memory. */
   close(): void {
     this.runner.stop();
     this.#kv.close();

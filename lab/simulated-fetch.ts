@@ -2,7 +2,6 @@
 
 import type { Fetch } from "../client/client.ts";
 import { localOrigin } from "../node/http/local-fetch.ts";
-import { must } from "../server/base/assert.ts";
 import { refusedBy } from "./lab-server.ts";
 import type { StoryCluster } from "./story-cluster.ts";
 import type { SeededRandom } from "./world/random.ts";
@@ -13,16 +12,16 @@ const latencyMs = 0.5;
 /** The host of a node in the requests of a story. */
 export const originOf = (id: number): string => `http://node-${id}`;
 
-export function simulatedFetch({ nodes, waits }: StoryCluster, random: SeededRandom): Fetch {
+export function simulatedFetch(cluster: StoryCluster, random: SeededRandom): Fetch {
+  const { waits } = cluster;
   const onTheWay = (): Promise<void> => waits.sleep(latencyMs * (0.5 + random.float()));
   return async (url, init) => {
     const [, id = "", path = ""] = /^http:\/\/node-(\d+)(.*)$/.exec(url) ?? [];
-    const node = must(nodes[Number(id) - 1], "ids count from 1");
     waits.requests++;
     try {
       await onTheWay();
-      const server = node.server();
-      if (server === null) throw refusedBy(node.id);
+      const server = cluster.serverOf(Number(id));
+      if (server === null) throw refusedBy(Number(id));
       const answer = await server.fetch(localOrigin + path, init);
       await onTheWay();
       waits.hasWatched ||= /^(?:\/keyspaces\/[^/]+(?:\/shards\/\d+)?)?\/v1\/watch\b/.test(path);

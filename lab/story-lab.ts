@@ -8,8 +8,9 @@ import { pauseMsOf } from "../client/values/time.ts";
 import { must } from "../server/base/assert.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
 import type { Lab, LabNode, LabShard } from "./lab.ts";
+import type { SimProcess } from "./process/process.ts";
 import { originOf } from "./simulated-fetch.ts";
-import type { StoryCluster, StoryMachine } from "./story-cluster.ts";
+import type { StoryCluster } from "./story-cluster.ts";
 import { StoryShard } from "./story-shard.ts";
 import type { SeededRandom } from "./world/random.ts";
 
@@ -36,7 +37,7 @@ export class StoryLab implements Lab {
     this.seed = seed;
     this.#options = options;
     this.#startMs = cluster.waits.time.nowMs;
-    this.nodes = cluster.nodes.map((machine) => new StoryNode(machine, options));
+    this.nodes = cluster.machines.map((machine) => new StoryNode(machine, options));
     this.kv = clientOf(
       options,
       this.nodes.map(({ id }) => id),
@@ -91,11 +92,11 @@ export class StoryLab implements Lab {
     const all = `the nodes are 1 to ${this.nodes.length}`;
     if (unknown !== undefined) throw new TypeError(`there is no node ${unknown}; ${all}`);
     if (new Set(ids).size < ids.length) throw new TypeError("a node is in one group at most");
-    this.#options.cluster.partition(groups);
+    this.#options.cluster.network.partition(groups);
   }
 
   heal(): void {
-    this.#options.cluster.heal();
+    this.#options.cluster.healAll();
   }
 
   close(): void {
@@ -107,10 +108,10 @@ export class StoryLab implements Lab {
 class StoryNode implements LabNode {
   readonly id: number;
   readonly kv: Client;
-  readonly #machine: StoryMachine;
+  readonly #machine: SimProcess;
   readonly #options: StoryLabOptions;
 
-  constructor(machine: StoryMachine, options: StoryLabOptions) {
+  constructor(machine: SimProcess, options: StoryLabOptions) {
     this.id = machine.id;
     this.#machine = machine;
     this.#options = options;
@@ -118,7 +119,7 @@ class StoryNode implements LabNode {
   }
 
   get isRunning(): boolean {
-    return this.#machine.isRunning();
+    return this.#machine.life !== null;
   }
 
   get<S extends object, M>(kind: Kind<S, M>, id: string): Stub<M> {
@@ -126,7 +127,7 @@ class StoryNode implements LabNode {
     if (!kinds.includes(kind as unknown as AnyKind)) {
       throw new TypeError(`add ${kind.name} to \`objects\` in the options of \`simulate\``);
     }
-    const server = this.#machine.server();
+    const server = this.#options.cluster.serverOf(this.id);
     const call = async (method: string, given: readonly unknown[]): Promise<unknown> => {
       // A paused or busy node runs the call later.
       const args = copyOfArguments(given);
@@ -143,11 +144,11 @@ class StoryNode implements LabNode {
   }
 
   kill(): void {
-    if (this.isRunning) this.#machine.kill();
+    if (this.isRunning) this.#machine.kill(true);
   }
 
   start(): void {
-    if (!this.isRunning) this.#machine.start();
+    if (!this.isRunning) this.#options.cluster.startNode(this.id);
   }
 
   pause(time: Duration): void {
@@ -155,7 +156,7 @@ class StoryNode implements LabNode {
   }
 
   slowDisk(sync: Duration): void {
-    this.#machine.slowDisk(pauseMsOf(sync, "sync"));
+    this.#machine.slowSyncMs = pauseMsOf(sync, "sync");
   }
 
   fullDisk(): void {

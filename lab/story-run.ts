@@ -2,9 +2,9 @@
 
 import type { AnyKind } from "../client/objects/kind.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
-import { labOptions } from "./lab-cluster.ts";
 import type { LabKeyspace, Story } from "./lab.ts";
 import { PlainCluster } from "./plain-cluster.ts";
+import { labOptions } from "./process/options.ts";
 import { simulatedFetch } from "./simulated-fetch.ts";
 import { SimulatedGlobals } from "./simulated-globals.ts";
 import type { StoryCluster } from "./story-cluster.ts";
@@ -54,7 +54,7 @@ export async function runStory(options: StoryOptions, story: Story): Promise<Sto
 
 function clusterFor(options: StoryOptions, random: SeededRandom): StoryCluster {
   const { seed, nodeCount, kinds, keyspace } = options;
-  if (keyspace === undefined) return new PlainCluster({ seed, count: nodeCount, kinds, random });
+  if (keyspace === undefined) return new PlainCluster({ seed, nodeCount, kinds, random });
   const world = { ...labOptions, syncMs: 0.5, latencyMs: 0.5, hasHistory: true };
   return new KeyspaceCluster(new SeededRandom(seed), { ...world, nodeCount, kinds, keyspace });
 }
@@ -138,7 +138,10 @@ class StoryRun {
   get #nodesUsePromises(): boolean {
     const { keyspace, kinds } = this.#options;
     if (keyspace !== undefined) return true;
-    return kinds.length > 0 && this.#cluster.nodes.some((node) => node.server()?.runner.isBusy);
+    const cluster = this.#cluster;
+    return (
+      kinds.length > 0 && cluster.machines.some(({ id }) => cluster.serverOf(id)?.runner.isBusy)
+    );
   }
 
   #step(endMs: number, late: string): void {

@@ -5,13 +5,14 @@
 
 import { must } from "../../server/base/assert.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
-import type { NodeId } from "../../server/raft/entry.ts";
+import type { Index, NodeId } from "../../server/raft/entry.ts";
 import type { Catalog } from "../../server/state/catalog/catalog.ts";
 import type { GroupFiles } from "../../storage/directory/group-files.ts";
 import { Checks } from "../checks/checks.ts";
 import { emptyShadow, type Looked } from "../checks/shadow.ts";
+import { inGroup } from "../process/checked-replica.ts";
 import type { SimMachine } from "../state/machine.ts";
-import { claim, SimFailure } from "../world/trace.ts";
+import { claim } from "../world/trace.ts";
 
 /** The directory of a group that a node has opened last. */
 export interface OpenedDirectory extends Looked {
@@ -23,28 +24,17 @@ interface Group {
   readonly directories: OpenedDirectory[];
 }
 
-/** The checks name only the node. This adds the group to their failure, and returns other errors as they are. */
-export function namingGroup(group: number, error: unknown): unknown {
-  if (!(error instanceof SimFailure)) return error;
-  const named = new SimFailure(`group ${group}: ${error.message}`);
-  named.stack = `${named.name}: ${named.message}${error.stack?.replace(/.*/, "") ?? ""}`;
-  return named;
-}
-
-export function inGroup<T>(group: number, run: () => T): T {
-  try {
-    return run();
-  } catch (error) {
-    throw namingGroup(group, error);
-  }
-}
-
 export class GroupChecks {
   readonly #groups = new Map<number, Group>();
   /** The newest configuration that a replica has applied. With a full disk, it may be in no log that the checks know. */
   readonly #committed = new Map<number, Configuration>();
   readonly #retired = new Set<string>();
   readonly #deletedGroups = new Set<number>();
+
+  /** `ofCluster` checks group 0. It gets the directories from the machines. */
+  constructor(ofCluster: Checks) {
+    this.#groups.set(0, { checks: ofCluster, directories: [] });
+  }
 
   /** `formed` has the founders of the group. */
   of(group: number, formed: Configuration): Checks {
@@ -82,6 +72,12 @@ export class GroupChecks {
     for (const incarnation of configuration.retired) this.#retired.add(`${group} ${incarnation}`);
   }
 
+  /** Called when a node has acknowledged a write to a client. The entry `revision` must be committed and durable. */
+  acknowledged(group: number, id: NodeId, revision: Index): void {
+    const { checks } = must(this.#groups.get(group), "the group has checks");
+    inGroup(group, () => checks.acknowledged(id, revision));
+  }
+
   /** The node that leads the group, or that led it last. Null before the first election. */
   leaderOf(group: number): NodeId | null {
     return this.#groups.get(group)?.checks.newestLeader?.id ?? null;
@@ -105,6 +101,7 @@ export class GroupChecks {
 
   /** Null until the group has applied a configuration. */
   configurationOf(group: number): Configuration | null {
-    return this.#committed.get(group) ?? null;
+    if (group > 0) return this.#committed.get(group) ?? null;
+    return this.#groups.get(0)?.checks.configurations.at(-1)?.configuration ?? null;
   }
 }

@@ -2,68 +2,57 @@
  * # A simulated cluster with keyspaces
  *
  * Each node runs group 0 and its replicas of shards, with the code of the product. Nodes 1 to 3 vote in group 0.
+ * The machines are those of every simulation (`../process/process.ts`).
  *
- *   this file          the machines, their network and their time
- *   group-machine.ts   a disk, a clock, and a process that may crash, pause and start again
- *   group-process.ts   the catalog and the replicas of one process
+ *   this file          the connections between the machines, and the time that their work takes
+ *   group-process.ts   the catalog, the shards and the relay of one process
  *   group-checks.ts    the checks of Raft for each group
  *
  * A subclass decides how requests reach the replicas. `../keyspace-cluster.ts` uses the HTTP interface.
  */
 
-import { must } from "../../server/base/assert.ts";
-import { configuration } from "../../server/raft/configuration.ts";
+import type { PeerMessage } from "../../server/protocol/peer-message.ts";
 import { nodeId, type NodeId } from "../../server/raft/entry.ts";
-import { clusterIdOf } from "../../server/replica/members/formation.ts";
-import { incarnationOf, memberNamed } from "../process/directories.ts";
+import { SimCluster } from "../process/cluster.ts";
+import { labOptions } from "../process/options.ts";
+import type { SimProcess } from "../process/process.ts";
+import type { Surroundings } from "../process/surroundings.ts";
 import type { CommittedChanges } from "../state/changes.ts";
-import { SimNetwork, type Delivery } from "../world/network.ts";
+import type { Delivery } from "../world/network.ts";
 import type { SeededRandom } from "../world/random.ts";
-import { SimTime } from "../world/time.ts";
-import { Coverage, Trace } from "../world/trace.ts";
 import { GroupChecks } from "./group-checks.ts";
-import { GroupMachine } from "./group-machine.ts";
-import type { GroupProcess } from "./group-process.ts";
-import type { GroupWorld } from "./group-world.ts";
+import { GroupProcess } from "./group-process.ts";
+import type { GroupClusterOptions, GroupWorld } from "./group-world.ts";
 
-export abstract class GroupCluster implements GroupWorld {
-  readonly time = new SimTime();
-  readonly trace = new Trace();
-  readonly coverage = new Coverage();
-  readonly checks = new GroupChecks();
-  readonly random: SeededRandom;
-  readonly options: GroupWorld["options"];
-  readonly network: SimNetwork;
-  readonly members: GroupWorld["members"];
-  readonly clusterId: string;
-  readonly machines: readonly GroupMachine[];
-  #failure: { readonly error: unknown } | null = null;
+/** A machine whose processes have keyspaces. */
+export type GroupNode = SimProcess<GroupProcess>;
 
-  constructor(random: SeededRandom, options: GroupWorld["options"]) {
-    this.random = random;
-    this.options = options;
-    const { nodeCount, latencyMs } = options;
-    const ids = Array.from({ length: nodeCount }, (_, at) => nodeId(at + 1));
-    this.members = configuration(
-      ids.map((id) => ({
-        ...memberNamed(id, incarnationOf(id, 1)),
-        role: id > 3 ? "learner" : "voter",
-      })),
-    );
-    this.clusterId = clusterIdOf(this.members.members);
-    this.network = new SimNetwork({
-      time: this.time,
-      random,
-      nodeCount,
-      latencyMs,
-      incarnationOf: (id) => incarnationOf(id, 1),
-      deliver: (delivery) => this.#deliver(delivery),
+/** The entries that a node has applied, its syncs, and the messages that it has sent and received. */
+export type Work = Record<"entries" | "syncs" | "messages", number>;
+
+export abstract class GroupCluster extends SimCluster<GroupProcess> implements GroupWorld {
+  readonly checks = new GroupChecks(this.clusterChecks);
+  readonly options: GroupClusterOptions;
+  readonly machines: readonly GroupNode[];
+  readonly #work: Work[] = [];
+  /** Until this time, messages of group 0 do not reach the node, so its catalog ages. By node. */
+  readonly #deafUntilMs = new Map<NodeId, number>();
+
+  constructor(random: SeededRandom, options: GroupClusterOptions) {
+    const { limits, logSizes, hasHistory = false } = options;
+    super(random, {
+      ...options,
+      voterCount: 3,
+      process: {
+        ...labOptions,
+        limits,
+        logSizes,
+        firstVersion: "current",
+        historyVersions: hasHistory ? ["current"] : [],
+      },
     });
-    this.machines = ids.map((id) => new GroupMachine(id, this));
-  }
-
-  isUp(id: NodeId): boolean {
-    return this.machine(id).process !== null;
+    this.options = options;
+    this.machines = this.members.members.map(({ id }) => this.#newNode(id, this));
   }
 
   abstract serve(process: GroupProcess): ReturnType<GroupWorld["serve"]>;
@@ -72,44 +61,83 @@ export abstract class GroupCluster implements GroupWorld {
     return null;
   }
 
+  /** Makes a machine outside the cluster and its network. The checks of each group include its replicas. */
+  newStandby(world: GroupWorld, died: () => void): GroupNode {
+    const unconnected = { isConnected: () => false, identityOf: () => null, send: () => false };
+    return this.#newNode(nodeId(this.options.nodeCount + 1), world, { ...unconnected, died });
+  }
+
+  #newNode(id: NodeId, world: GroupWorld, own?: Partial<Surroundings<GroupProcess>>): GroupNode {
+    const { costs, syncMs } = this.options;
+    const isBlocking = costs?.blocksForSyncs === true;
+    const node = this.newMachine(id, {
+      partOf: (host, first, wiring) => new GroupProcess(host, world, { first, wiring }),
+      applied: (machine) => this.#spend(machine, "entries", costs?.entryMs ?? 0),
+      interfere: (machine, operation) => {
+        if (operation === "backgroundSync") this.#spend(machine, "syncs", 0);
+        if (operation === "sync")
+          this.#spend(machine, "syncs", machine.slowSyncMs ?? (isBlocking ? syncMs : 0));
+        return { kind: "none" };
+      },
+      backgroundSyncs: {
+        isUsed: () => !isBlocking,
+        begin: ({ slowSyncMs }) =>
+          slowSyncMs ?? (costs ? syncMs : 2 * syncMs * this.random.float()),
+      },
+      ...own,
+    });
+    node.clock.wallOffsetMs = Date.UTC(2026, 5) + this.random.below(5_000);
+    return node;
+  }
+
   /** For a while, messages of group 0 do not reach the node. */
   ageCatalog(id: NodeId): void {
-    this.machine(id).deafUntilMs = this.time.nowMs + 6_000 * this.random.float();
+    this.#deafUntilMs.set(id, this.time.nowMs + 6_000 * this.random.float());
   }
 
-  died(id: NodeId): void {
-    const { network, time } = this;
-    for (const { id: other, process } of this.machines) {
-      // Messages on the way to the ended process do not reach the next one.
-      network.link(other, id).epoch++;
-      if (network.link(id, other).isCut) continue;
-      time.after(1, () => process?.life.enter(() => process.disconnected(id)));
-    }
+  /** Ends the faults of the network, including those of `ageCatalog`. */
+  override healNetwork(): void {
+    super.healNetwork();
+    this.#deafUntilMs.clear();
   }
 
-  fail(error: unknown): void {
-    this.#failure ??= { error };
+  /** Messages on the way to the ended process do not reach the next one. */
+  override died(id: NodeId): void {
+    for (const other of this.machines) this.network.link(other.id, id).epoch++;
   }
 
-  machine(id: NodeId): GroupMachine {
-    return must(this.machines[id - 1], "ids count from 1");
+  protected areConnected(a: SimProcess, b: SimProcess): boolean {
+    return a.life !== null && b.life !== null;
   }
 
-  #deliver(delivery: Delivery): void {
-    const { process, deafUntilMs } = this.machine(delivery.to);
+  protected deliver(delivery: Delivery): void {
     const isOfCatalog = delivery.route === undefined && delivery.message.type !== "relay";
-    if (isOfCatalog && this.time.nowMs < deafUntilMs) return;
-    process?.life.enter(() => process.receive(delivery));
-  }
-
-  /** Runs the next event. Returns false if none is due by `endMs`. Throws the first failure of the simulation. */
-  step(endMs: number): boolean {
-    if (this.#failure !== null) throw this.#failure.error;
-    return this.time.step(endMs);
+    if (isOfCatalog && this.time.nowMs < (this.#deafUntilMs.get(delivery.to) ?? 0)) return;
+    this.machine(delivery.to).receive(delivery);
   }
 
   async runUntil(endMs: number): Promise<void> {
     // Each promise of a chain continues one event later, which is one of the orders that a real process has.
     while (this.step(endMs)) await Promise.resolve();
+  }
+
+  // ------------------------------------------------------------------ work
+
+  workOf(id: NodeId): Work {
+    return (this.#work[id] ??= { entries: 0, syncs: 0, messages: 0 });
+  }
+
+  protected override sending(machine: SimProcess, { type }: PeerMessage): void {
+    this.#spend(machine, "messages", type === "append" ? (this.options.costs?.appendMs ?? 0) : 0);
+  }
+
+  /** To receive a message costs as much as to send it. */
+  receiving(machine: SimProcess, message: PeerMessage): void {
+    this.sending(machine, message);
+  }
+
+  #spend(machine: SimProcess, kind: keyof Work, ms: number): void {
+    this.workOf(machine.id)[kind]++;
+    machine.stall(ms);
   }
 }

@@ -1,4 +1,7 @@
-/** One run of a node with group 0 and its replicas. All but the ports and the databases is the code of the product. */
+/**
+ * The part of a simulated process that only a cluster with keyspaces has: the catalog, the shards and the relay. It
+ * connects the code of the product with the replicas of one life of a `SimProcess`.
+ */
 
 import type { ServedReplica } from "../../server/app/keyspaces/replica-api.ts";
 import { ShardStore } from "../../server/app/keyspaces/shard-store.ts";
@@ -7,15 +10,9 @@ import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspa
 import type { OfferedReplica } from "../../server/features/standby/offer.ts";
 import type { Limits } from "../../server/limits.ts";
 import { encodeJson } from "../../server/protocol/peer-json.ts";
-import type { PeerMessage } from "../../server/protocol/peer-message.ts";
-import type { Clock, Random, ReplicaRoute, SharedNetwork } from "../../server/ports.ts";
+import type { Clock, Random, SharedNetwork } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
-import {
-  configuration,
-  hasOtherVoter,
-  type Configuration,
-  type Member,
-} from "../../server/raft/configuration.ts";
+import { configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import { watchesOf } from "../../server/replica/requests/watching.ts";
@@ -25,51 +22,19 @@ import { Replicas, type ReplicaWiring } from "../../server/replica/shards/replic
 import { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
 import type { Watches } from "../../server/replica/watch/watches.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
-import { knownFeatures } from "../../server/state/keys/known-features.ts";
-import { createGroup, type GroupFiles } from "../../storage/directory/group-files.ts";
+import type { GroupFiles } from "../../storage/directory/group-files.ts";
 import { beginLogAfter, foundingEntry } from "../../storage/directory/group-making.ts";
-import { groupDirectory, ReplicaFiles } from "../../storage/directory/replica-directories.ts";
+import { ReplicaFiles } from "../../storage/directory/replica-directories.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
-import { ownerOf } from "../../storage/disk/owner.ts";
-import { HistoryFiles } from "../../storage/history/history-files.ts";
-import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
-import { CheckedReplica, openFiles } from "../process/checked-replica.ts";
-import { incarnationOf, nodePath } from "../process/directories.ts";
-import { formatGroup } from "../process/formatting.ts";
-import { MachineFile, type AppliedPoint, type SimMachine } from "../state/machine.ts";
+import type { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
+import { CheckedReplica, inGroup, type Host, type Wiring } from "../process/checked-replica.ts";
+import { nodePath } from "../process/directories.ts";
+import type { ProcessPart } from "../process/surroundings.ts";
 import { unsimulated } from "../process/unsimulated.ts";
-import type { SimClock } from "../world/clock.ts";
-import type { SimDisk } from "../world/disk.ts";
+import type { SimMachine } from "../state/machine.ts";
+import { SimulatedCrash } from "../world/disk.ts";
 import type { Delivery } from "../world/network.ts";
-import { claim } from "../world/trace.ts";
-import { inGroup, namingGroup } from "./group-checks.ts";
 import type { GroupWorld } from "./group-world.ts";
-
-/** What outlasts a process. */
-interface Hardware {
-  readonly id: NodeId;
-  readonly disk: SimDisk;
-  readonly clock: SimClock;
-  readonly files: Map<number, MachineFile>;
-  /** The replicas of the running process, by group. */
-  readonly checked: Map<number, CheckedReplica>;
-  readonly work: { entries: number; messages: number };
-  drawIncarnation(): string;
-  spend(ms: number): number;
-}
-
-interface ProcessLife {
-  /** Runs an event, unless the process has ended. */
-  readonly enter: (run: () => void) => void;
-  readonly isAlive: () => boolean;
-  readonly fatal: (error: unknown) => void;
-}
-
-interface GroupPlace {
-  readonly group: number;
-  readonly incarnation: string;
-  readonly members: readonly Member[];
-}
 
 export interface SimReplica extends ServedReplica {
   readonly replica: Replica;
@@ -79,9 +44,10 @@ export interface SimReplica extends ServedReplica {
   readonly offered: OfferedReplica | null;
 }
 
-export class GroupProcess {
+export class GroupProcess implements ProcessPart {
   readonly id: NodeId;
-  readonly life: ProcessLife;
+  /** These functions never throw, so promises may call them. An error ends the process or fails the simulation. */
+  readonly life: Pick<Host, "enter" | "isAlive" | "fatal">;
   readonly clock: Clock;
   readonly catalog: CatalogAccess;
   readonly replicas: Replicas<SimReplica>;
@@ -91,31 +57,38 @@ export class GroupProcess {
   readonly random: Random;
   readonly directories: ReplicaFiles;
   readonly cluster: SimReplica;
-  readonly #hardware: Hardware;
+  readonly #host: Host;
   readonly #world: GroupWorld;
-  readonly #relay: ReturnType<GroupWorld["serve"]>;
   readonly #shared: SharedResources;
+  /** Null until `start` has ended. */
+  #relay: ReturnType<GroupWorld["serve"]> | null = null;
 
-  constructor(hardware: Hardware, world: GroupWorld, life: ProcessLife) {
-    const { id, disk } = hardware;
-    const { clusterId, random } = world;
+  /** `first` and `wiring` are for the replica of group 0. */
+  constructor(
+    host: Host,
+    world: GroupWorld,
+    { first, wiring }: { first: CheckedReplica; wiring: Wiring },
+  ) {
+    const { isAlive, machine, network, random } = host;
+    const { clusterId, options, time, trace } = host.world;
+    const { id } = machine;
+    const enter = (run: () => void): void =>
+      this.#guarded(() => host.enter(() => this.#guarded(run)));
+    const clock = machine.clock.port(enter);
     this.id = id;
-    this.life = life;
-    this.#hardware = hardware;
+    this.#host = host;
     this.#world = world;
+    this.life = { enter, isAlive, fatal: (error) => this.#fatal(error) };
     this.random = {
       fraction: () => random.float(),
       bytes: (count) => Uint8Array.from({ length: count }, () => random.below(256)),
     };
-    const clock = hardware.clock.port(life.enter);
-    const network = this.#network();
-    const table = new CatalogTable(() => this.replicas.follow());
-    this.#shared = new SharedResources(world.options.limits, clock);
     this.clock = clock;
     this.network = network;
-    this.limits = world.options.limits;
+    this.limits = options.limits;
+    this.#shared = new SharedResources(options.limits, clock);
     this.catalog = new CatalogAccess({
-      table,
+      table: new CatalogTable(() => this.replicas.follow()),
       clock,
       random: this.random,
       replica: () => this.cluster.replica,
@@ -131,77 +104,80 @@ export class GroupProcess {
     });
     this.replicas = new Replicas({
       ...member,
-      fatal: life.fatal,
+      fatal: this.life.fatal,
       directories: () => this.directories,
       followedCluster: () => (isStandby ? clusterId : null),
-      run: (wiring) => this.#runUnlessFull(wiring),
-      warn: (text) => world.trace.note(world.time.nowMs, "warns", id, text),
+      run: (ofShard) => this.#runUnlessFull(ofShard),
+      warn: (text) => trace.note(time.nowMs, "warns", id, text),
     });
-    const place = { group: 0, incarnation: incarnationOf(id, 1), members: world.members.members };
-    if (!disk.exists(groupDirectory(nodePath))) formatGroup(this.#groupOptions(place), false);
-    this.cluster = this.#run({ ...place, network });
-    this.directories.removeUnfinished();
-    this.replicas.start();
-    this.#relay = world.serve(this);
+    this.cluster = this.#served(first, wiring);
+  }
+
+  start(): void {
+    this.#guarded(() => {
+      this.cluster.replica.start();
+      this.#throwIfEnded();
+      this.directories.removeUnfinished();
+      this.replicas.start();
+      this.#throwIfEnded();
+      this.#relay = this.#world.serve(this);
+    });
   }
 
   receive({ from, message, incarnation, route }: Delivery): void {
-    this.#spendOn(message);
-    if (message.type !== "relay")
-      this.#hardware.checked.get(route?.group ?? 0)?.contact.heard(from);
-    if (route !== undefined) this.replicas.receive(from, route, message);
-    else if (message.type === "relay") this.#relay.receive(from, message);
-    else this.cluster.replica.receive(from, message, incarnation);
+    this.#world.receiving?.(this.#host.machine, message);
+    this.#guarded(() => {
+      if (route !== undefined) this.replicas.receive(from, route, message);
+      else if (message.type === "relay") this.#relay?.receive(from, message);
+      else this.cluster.replica.receive(from, message, incarnation);
+    });
   }
 
-  disconnected(peer: NodeId): void {
+  unreachable(peer: NodeId): void {
     this.cluster.replica.unreachable(peer);
     this.replicas.unreachable(peer);
-    this.#relay.disconnected(peer);
+    this.#relay?.disconnected(peer);
   }
 
-  /** Returns the time at which the work on the message is done. */
-  #spendOn({ type }: PeerMessage): number {
-    const { appendMs = 0 } = this.#world.options.costs ?? {};
-    this.#hardware.work.messages++;
-    return this.#hardware.spend(type === "append" ? appendMs : 0);
+  /** The code of keyspaces uses the disk outside the loops of the replicas, so a fault may interrupt it anywhere. */
+  #guarded(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.#fatal(error);
+    }
   }
 
-  #network(): SharedNetwork {
-    const { network, clusterId } = this.#world;
-    const isConnected = (peer: NodeId): boolean =>
-      this.life.isAlive() && this.#world.isUp(peer) && network.isUp(this.id, peer);
-    const send = (to: NodeId, message: PeerMessage, route?: ReplicaRoute): boolean => {
-      if (!isConnected(to)) return false;
-      network.send(this.id, to, { message, route, sentAtMs: this.#spendOn(message) });
-      return true;
-    };
-    const about = { clusterId, members: [], revision: 0, features: knownFeatures };
-    return {
-      send,
-      isConnected,
-      flush: () => {},
-      sendToReplica: (to, route, message) => send(to, message, route),
-      identityOf: (nodeId) =>
-        isConnected(nodeId) ? { ...about, nodeId, incarnation: incarnationOf(nodeId, 1) } : null,
-    };
+  #fatal(error: unknown): void {
+    try {
+      if (this.#host.isAlive()) this.#host.fatal(error);
+    } catch (bug) {
+      this.#world.fail(bug);
+    }
+  }
+
+  /** If a fault ends the process within a replica, the caller of that replica continues. It must open no files. */
+  #throwIfEnded(): void {
+    if (!this.#host.isAlive()) throw new SimulatedCrash("the process is gone");
   }
 
   #directories(): ReplicaFiles {
-    const { disk, files, id: nodeId } = this.#hardware;
-    const { checks, coverage } = this.#world;
+    const { machine, world } = this.#host;
+    const { coverage } = world;
+    const { checks } = this.#world;
     const directories = new ReplicaFiles({
-      disk,
+      disk: machine.disk,
       path: nodePath,
-      nodeId,
-      drawIncarnation: () => this.#hardware.drawIncarnation(),
+      nodeId: machine.id,
+      drawIncarnation: () => machine.nextIncarnation(),
       createFiles: (group, identity, start) => {
         const place = { ...identity, group };
-        const options = { ...this.#groupOptions(place), members: configuration(identity.members) };
-        files.set(group, new MachineFile());
-        createGroup(options);
+        const members = configuration(identity.members);
+        machine.createFiles(place);
         coverage.add(start === null ? "a replica joins" : "a replica is a founder");
-        if (start !== null) beginLogAfter(this.#open(place), foundingEntry(options, start));
+        if (start === null) return;
+        const entry = foundingEntry({ ...machine.groupOptions(place), members }, start);
+        beginLogAfter(must(machine.openFiles(place), "new files have no damage"), entry);
       },
     });
     const remove = directories.remove.bind(directories);
@@ -218,74 +194,9 @@ export class GroupProcess {
     return directories;
   }
 
-  #groupOptions({ group, incarnation }: GroupPlace) {
-    const { clusterId, options, random } = this.#world;
-    const { logSizes } = options;
-    return {
-      disk: this.#hardware.disk,
-      directory: groupDirectory(nodePath, group),
-      group,
-      logSizes,
-      owner: ownerOf(clusterId, incarnation),
-      drawSalt: () => random.below(2 ** 32),
-    };
-  }
-
-  #fileOf(group: number): MachineFile {
-    return must(this.#hardware.files.get(group), "the group has a database");
-  }
-
-  #open(place: GroupPlace, applied?: (point: AppliedPoint) => void) {
-    const { group } = place;
-    const { options } = this.#world;
-    const formed = configuration(place.members);
-    const hasPeers = (newest: Configuration | null): boolean =>
-      this.#world.linkOf !== undefined || hasOtherVoter(newest ?? formed, this.id);
-    const opened = openFiles({ ...this.#groupOptions(place), hasPeers }, this.#fileOf(group), {
-      formed,
-      changes: this.#world.changesOf(group),
-      version: "newer",
-      onApplied: (point) => {
-        if (options.costs !== undefined) this.#hardware.spend(options.costs.entryMs);
-        this.#hardware.work.entries++;
-        applied?.(point);
-      },
-    });
-    claim(opened.ok, () => `node ${this.id} cannot open group ${group}: ${JSON.stringify(opened)}`);
-    const { log: lost } = opened.files.note.current;
-    claim(
-      group === 0 || lost === null,
-      () => `node ${this.id} finds damage without a fault: ${lost}`,
-    );
-    return opened.files;
-  }
-
-  /** Opens the files of a replica, and puts it under the checks of its group. */
-  #openChecked(place: GroupPlace) {
-    const { group, incarnation } = place;
-    const { id, disk } = this.#hardware;
-    const checks = this.#world.checks.of(group, configuration(place.members));
-    const files = this.#open(place, (point) => checks.applied(id, point));
-    const opened = this.#world.checks.opened(group, { id, incarnation, files });
-    const checked = new CheckedReplica({
-      id,
-      checks,
-      coverage: this.#world.coverage,
-      limits: this.#shared.limits,
-      disk,
-      directory: groupDirectory(nodePath, group),
-      files,
-      machineFile: this.#fileOf(group),
-      isAnythingDamaged: () => false,
-    });
-    opened.life = checked;
-    this.#hardware.checked.set(group, checked);
-    return { checked, files };
-  }
-
   #runUnlessFull(wiring: ReplicaWiring): SimReplica | null {
     try {
-      return this.#run(wiring);
+      return inGroup(wiring.group, () => this.#runShard(wiring));
     } catch (error) {
       if (!(error instanceof DiskError) || error.code !== "ENOSPC") throw error;
       wiring.halted({ detail: error.message, mayPass: true });
@@ -293,55 +204,52 @@ export class GroupProcess {
     }
   }
 
-  #history(group: number, machine: SimMachine): HistoryFiles | undefined {
-    if (this.#world.options.hasHistory !== true) return undefined;
-    return new HistoryFiles({
-      disk: this.#hardware.disk,
-      machine,
-      limits: this.#shared.limits,
-      warn: () => {},
-      directory: `${groupDirectory(nodePath, group)}/history`,
-      wallMs: () => this.clock.wallMs(),
+  /** Opens the files of a shard, and starts its replica under the checks of its group. */
+  #runShard(wiring: ReplicaWiring): SimReplica {
+    const { group, incarnation, members, changed } = wiring;
+    const { machine, world } = this.#host;
+    const all = this.#world.checks;
+    this.#throwIfEnded();
+    const place = { group, incarnation, members };
+    const checks = all.of(group, configuration(members));
+    const changes = this.#world.changesOf(group);
+    const files = must(machine.openFiles(place, { checks, changes }), "shards have no damage");
+    const directory = all.opened(group, { id: this.id, incarnation, files });
+    const checked = new CheckedReplica(this.#host, { place, files, checks });
+    directory.life = checked;
+    const served = this.#served(checked, {
+      ...wiring,
+      fatal: this.life.fatal,
+      syncsInBackground: () => world.backgroundSyncs?.isUsed() ?? false,
+      leadershipChanged: changed,
+      configurationChanged: (now) => {
+        files.members.update(now.committed);
+        all.committed(group, now.committed);
+        changed();
+      },
     });
+    served.replica.start();
+    return served;
   }
 
-  #run(wiring: GroupPlace & Pick<ReplicaWiring, "network"> & Partial<ReplicaWiring>): SimReplica {
-    const { group, changed } = wiring;
-    const { checks, clusterId, coverage, random, time, trace } = this.#world;
-    const { clock, id: self, life } = this;
+  /** Creates a replica that shares the resources of the process, with its watches and its store. */
+  #served(checked: CheckedReplica, wiring: Wiring & Partial<ReplicaWiring>): SimReplica {
+    const { files, log } = checked;
+    const { group } = checked.place;
+    const { clock, life } = this;
     const shared = this.#shared;
     const { limits } = shared;
     const sharer = { watcherCount: () => 0, historyBytes: () => 0, resize: () => {} };
-    const { checked, files } = inGroup(group, () => this.#openChecked(wiring));
-    const { machine, members } = files;
-    const { log } = checked;
-    const history = this.#history(group, machine);
-    const formed = configuration(wiring.members);
-    const drawId = (): number => random.below(2 ** 48);
-    const ofSnapshots = { ...this.#groupOptions(wiring), clusterId, drawId, machine, log, formed };
+    const history = checked.openHistory(limits);
     const replica = checked.create({
       ...wiring,
-      formed,
-      clock: this.#hardware.clock.port((run) => life.enter(() => inGroup(group, run))),
-      fatal: (error) => life.fatal(namingGroup(group, error)),
+      limits,
+      fatal: life.fatal,
       network: this.#world.linkOf?.(this, group) ?? wiring.network,
-      random: this.random,
-      ...(history && { history }),
       report: async () =>
         encodeJson({ shards: reportOfReplicas(this.replicas, this.cluster.replica) }),
       shared: group === 0 ? { writes: shared.writes } : shared,
-      snapshots: new SnapshotFiles(ofSnapshots),
-      syncsInBackground: () => shared.hasSeveral && !this.#world.options.costs?.blocksForSyncs,
-      configurationChanged: (now) => {
-        members.update(now.committed);
-        checks.committed(group, now.committed);
-        changed?.();
-      },
-      leadershipChanged: ({ role, term }) => {
-        trace.note(time.nowMs, `group ${group}: ${role} in term`, self, term);
-        if (role === "leader" && group > 0) coverage.add("a shard has elected");
-        changed?.();
-      },
+      syncsInBackground: () => shared.hasSeveral && wiring.syncsInBackground?.() === true,
     });
     const catalog = group === 0 ? this.catalog.table : undefined;
     const watches = watchesOf(replica, {
@@ -351,7 +259,7 @@ export class GroupProcess {
       ...(history && { stored: history }),
     });
     const ofStore: ReplicaStoreOptions = {
-      self,
+      self: this.id,
       version: "",
       limits,
       clock,
@@ -364,13 +272,12 @@ export class GroupProcess {
     };
     const store = new ShardStore(ofStore, () => wiring.place?.() ?? null);
     shared.join(sharer);
-    replica.start();
-    store.formed(replica, clusterId, watches);
-    let [copies, isAbandoned] = [null as SnapshotFiles | null, false];
+    store.formed(replica, this.#host.world.clusterId, watches);
+    let copies: SnapshotFiles | null = null;
+    let isAbandoned = false;
     const abandon = (): void => {
       isAbandoned = true;
       checked.end();
-      this.#hardware.checked.delete(group);
       store.endWatches();
       replica.stop();
       history?.close();
@@ -386,13 +293,7 @@ export class GroupProcess {
       repairs: () => false,
       get offered() {
         if (isAbandoned) return null;
-        const directory = `${ofSnapshots.directory}/standbys`;
-        return {
-          replica,
-          watches,
-          log,
-          copies: (copies ??= new SnapshotFiles({ ...ofSnapshots, directory })),
-        };
+        return { replica, watches, log, copies: (copies ??= checked.openSnapshots("standbys")) };
       },
     };
   }

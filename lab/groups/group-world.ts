@@ -1,16 +1,12 @@
-/** The surroundings that the machines of a simulation with keyspaces share. */
+/** The options of a simulation with keyspaces, and what its processes need besides their `Surroundings`. */
 
 import type { Limits } from "../../server/limits.ts";
 import type { Network } from "../../server/ports.ts";
-import type { Configuration } from "../../server/raft/configuration.ts";
-import type { NodeId } from "../../server/raft/entry.ts";
+import type { PeerMessage } from "../../server/protocol/peer-message.ts";
 import type { Relay } from "../../server/replica/relay/relay.ts";
-import type { LogSizes } from "../../storage/directory/group-files.ts";
+import type { ProcessOptions } from "../process/options.ts";
+import type { SimProcess } from "../process/process.ts";
 import type { CommittedChanges } from "../state/changes.ts";
-import type { SimNetwork } from "../world/network.ts";
-import type { SeededRandom } from "../world/random.ts";
-import type { SimTime } from "../world/time.ts";
-import type { Coverage, Trace } from "../world/trace.ts";
 import type { GroupChecks } from "./group-checks.ts";
 import type { GroupProcess } from "./group-process.ts";
 
@@ -20,7 +16,7 @@ export interface GroupClusterOptions {
   /** Mean time of a sync in the background. */
   readonly syncMs: number;
   readonly latencyMs: number;
-  readonly logSizes: LogSizes;
+  readonly logSizes: ProcessOptions["logSizes"];
   /** Each replica keeps a history on its disk, for watchers and for reads at a revision. Default: false. */
   readonly hasHistory?: boolean;
   /** Default: work takes no time, and the time of a sync varies. */
@@ -38,25 +34,15 @@ export interface AssumedCosts {
 }
 
 export interface GroupWorld {
-  readonly options: GroupClusterOptions;
-  readonly time: SimTime;
-  readonly random: SeededRandom;
-  readonly network: SimNetwork;
-  readonly trace: Trace;
-  readonly coverage: Coverage;
   readonly checks: GroupChecks;
-  readonly clusterId: string;
-  /** The members of group 0. They do not change. */
-  readonly members: Configuration;
-  isUp(id: NodeId): boolean;
-  /** Records the committed changes of a group. Null if no check needs them. */
+  /** Records the committed changes of a shard. Null if no check needs them. */
   changesOf(group: number): CommittedChanges | null;
-  /** Called when a process has started. Returns the relay of the part that takes its requests. */
+  /** Called when a process has started. Returns the relay of the server that takes its requests. */
   serve(process: GroupProcess): Pick<Relay, "receive" | "disconnected">;
   /** Only the world of a standby has this. It gives each group the link to its source, in place of the network. */
   linkOf?(process: GroupProcess, group: number): Network;
-  /** Called when the process of a node has ended. */
-  died(id: NodeId): void;
-  /** Ends the simulation with an error that a promise has caught. */
+  /** Called before a process handles a message. */
+  receiving?(machine: SimProcess, message: PeerMessage): void;
+  /** Ends the simulation with an error that no fault explains. */
   fail(error: unknown): void;
 }

@@ -1,7 +1,8 @@
 /** Settings of the simulated processes. They stay the same for a whole simulation. */
 
-import type { Limits } from "../../server/limits.ts";
+import { defaultLimits, type Limits } from "../../server/limits.ts";
 import type { WatcherLimits } from "../../server/replica/watch/watcher.ts";
+import { defaultWatcherLimits } from "../../server/replica/watch/watches.ts";
 import type { TreeLimits } from "../../server/state/series/pending-values.ts";
 import type { Version } from "../state/versions.ts";
 
@@ -17,3 +18,12 @@ export interface ProcessOptions {
   /** The versions that keep a history on disk. */
   readonly historyVersions: readonly Version[];
 }
+
+/** The settings for stories. They are close to those of a real node. */
+export const labOptions: ProcessOptions = {
+  limits: { ...defaultLimits, diskFreeBytesMin: 0, diskReserveBytes: 0 },
+  logSizes: { segmentBytes: 1 << 20, preallocateBytes: 1 << 12, cacheBytes: 1 << 20 },
+  watcherLimits: defaultWatcherLimits,
+  firstVersion: "newer",
+  historyVersions: ["newer"],
+};

@@ -1,75 +1,92 @@
 /**
- * One simulated machine: a disk, a clock, and the process of one node. The process runs the real node and the
- * real storage code. Disk, clock, network, random numbers and the file of the state machine are simulated.
+ * One simulated machine: a disk, a clock, and the process of one node. The process runs the real replicas and the
+ * real storage code. Disk, clock, network, random numbers and the files of the state machines are simulated.
  *
  * Terms:
  *
  * - *life*: one run of the process as a member of the cluster. The disk outlasts it.
  * - *directory*: the data directory of the node. After `wipe` the node gets a new one, with a new incarnation.
  * - *newcomer*: a node with an empty directory, which waits until the cluster adds it.
+ * - *part*: the catalog, the shards and the relay of a life. Only a simulation with keyspaces has parts.
+ *
+ * Each life runs the replica of group 0. Its part may open any number of other replicas (`checked-replica.ts`).
  *
  * Messages, timers and requests reach the node as events:
  *
  *   1. `enter` runs the event. If the process is paused or busy, the event waits in the backlog.
  *   2. A slow disk operation calls `stall`. Everything that the event does after it happens later, and the
  *      process is busy until then.
- *   3. `look` passes the new state of the node to the checks.
+ *   3. `look` passes the new state of each replica to the checks.
  *
  * A simulated fault or a downgrade may end the process in the middle of an event. Any other error is a bug,
  * and fails the simulation.
  */
 
+import { must } from "../../server/base/assert.ts";
 import { Formation, type Formed } from "../../server/replica/members/formation.ts";
 import type { PeerIdentity } from "../../server/protocol/peer-identity.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
-import type { Clock, LogStore, Network } from "../../server/ports.ts";
+import type { LogStore } from "../../server/ports.ts";
 import { configuration, hasOtherVoter } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
 import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
 import { Roster } from "../../server/replica/members/roster.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
-import type { GroupFiles, GroupOptions, Suspect } from "../../storage/directory/group-files.ts";
-import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
+import {
+  createGroup,
+  openGroup,
+  type GroupFiles,
+  type GroupOptions,
+  type Suspect,
+} from "../../storage/directory/group-files.ts";
 import { readIdentity, writeIdentity, type Identity } from "../../storage/directory/identity.ts";
+import { groupDirectory } from "../../storage/directory/replica-directories.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
 import { ownerOf } from "../../storage/disk/owner.ts";
 import { SeededRandom } from "../world/random.ts";
 import { SimClock } from "../world/clock.ts";
-import { formatGroup } from "./formatting.ts";
-import { CheckedReplica, openFiles } from "./checked-replica.ts";
-import { incarnationOf, memberNamed, nodePath, simulatedGroup } from "./directories.ts";
+import { CheckedReplica, type GroupPlace, type Host, type Wiring } from "./checked-replica.ts";
+import { incarnationOf, memberNamed, nodePath } from "./directories.ts";
+import type { Checks } from "../checks/checks.ts";
 import { emptyShadow, type Shadow } from "../checks/shadow.ts";
 import type { Contact } from "../checks/contact.ts";
 import { SimDisk, SimulatedCrash } from "../world/disk.ts";
-import { type AppliedPoint, MachineFile, type SimMachine } from "../state/machine.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { Delivery } from "../world/network.ts";
+import type { CommittedChanges } from "../state/changes.ts";
+import { MachineFile, SimMachine } from "../state/machine.ts";
+import type { ProcessPart, Surroundings } from "./surroundings.ts";
 import { claim } from "../world/trace.ts";
 import { versionFeatures, type Version } from "../state/versions.ts";
 import { Watching } from "./watching.ts";
 
-/** One run of the process as a member of the cluster, from its start to its end. */
-export interface Life {
+/** One run of the process as a member of the cluster. `replica`, `log` and `contact` belong to group 0. */
+export interface Life<Part extends ProcessPart = ProcessPart> {
+  readonly host: Host;
   readonly replica: Replica;
-  readonly checked: CheckedReplica;
-  readonly number: number;
   readonly log: LogStore;
   readonly contact: Contact;
   readonly roster: Roster;
-  /** Null if the simulation has no watchers. */
+  /** Null if the simulation has no watchers of group 0. */
   readonly watching: Watching | null;
+  /** Null if the simulation has no keyspaces. */
+  readonly part: Part | null;
 }
 
-export class SimProcess {
+export class SimProcess<Part extends ProcessPart = ProcessPart> {
   readonly id: NodeId;
   readonly disk: SimDisk;
+  /** The database of group 0. */
   readonly machineFile = new MachineFile();
+  /** The databases of all groups, by group. */
+  readonly #machineFiles = new Map([[0, this.machineFile]]);
+  /** What the checks know about the files of group 0. */
   shadow: Shadow;
   /** Set while the node waits with an empty directory. Null if it is a member or does not run. */
   newcomer: { readonly identity: PeerIdentity; readonly formation: Formation } | null = null;
-  readonly #world: Surroundings;
+  readonly #world: Surroundings<Part>;
   readonly #random: SeededRandom;
-  life: Life | null = null;
+  life: Life<Part> | null = null;
   /** Reason why the node refuses to start until its directory is wiped. Null if it can start. */
   refusal: string | null = null;
   #wasDamaged = false;
@@ -83,8 +100,9 @@ export class SimProcess {
   hadDamage = false;
   /** True if the machine loses power at the next end of the process. Unsynced data may then be lost. */
   crashLosesPower = false;
+  /** The time of each sync while the disk is slow. The surroundings apply it. Null if the disk is not slow. */
+  slowSyncMs: number | null = null;
   #suspect: Suspect | null = null;
-  #lives = 0;
   #directories = 0;
   #blockedUntilMs = 0;
   #backlog: (() => void)[] = [];
@@ -94,7 +112,7 @@ export class SimProcess {
   #stallMs = 0;
   readonly clock: SimClock;
 
-  constructor(id: NodeId, world: Surroundings, seed: number) {
+  constructor(id: NodeId, world: Surroundings<Part>, seed: number) {
     this.id = id;
     this.#world = world;
     this.#random = new SeededRandom(seed);
@@ -102,7 +120,7 @@ export class SimProcess {
     this.#version = this.installed;
     this.clock = new SimClock({ time: world.time, nowMs: () => this.nowMs });
     this.disk = new SimDisk(this.#random);
-    this.shadow = emptyShadow(this.#nextIncarnation());
+    this.shadow = emptyShadow(this.nextIncarnation());
   }
 
   /**
@@ -137,27 +155,39 @@ export class SimProcess {
    * the directory still belongs to no cluster.
    */
   #saveFormation({ clusterId, members }: Formed): Identity {
-    formatGroup(this.#groupOptions(), this.#random.float() < 0.3);
-    this.disk.syncDirectory(nodePath);
+    // The format of the first released version. The next start upgrades these files.
+    const hasFirstFormat = this.#random.float() < 0.3;
+    const { disk } = this;
     const { incarnation } = this.shadow;
+    const options = this.groupOptions({ group: 0, incarnation });
+    const { directory } = options;
+    if (disk.exists(directory)) disk.remove(directory);
+    disk.makeDirectory(directory);
+    if (hasFirstFormat) {
+      createGroup({ ...options, owner: 0 });
+      disk.remove(`${directory}/synced`);
+      disk.syncDirectory(directory);
+    } else createGroup(options);
+    disk.syncDirectory(nodePath);
     const identity = { nodeId: this.id, incarnation, clusterId, members };
     writeIdentity(this.disk, nodePath, identity);
     return identity;
   }
 
-  #nextIncarnation(): string {
+  /** The incarnation for a new directory of the node, or of one of its replicas. */
+  nextIncarnation(): string {
     this.#directories++;
     return incarnationOf(this.id, this.#directories);
   }
 
   // ------------------------------------------------------------------ starting and ending
 
+  /** Does nothing if the process runs, or if the node refuses to start. */
   start(): void {
-    claim(this.life === null, () => `node ${this.id} is started twice`);
-    if (this.refusal !== null) return;
+    if (this.life !== null || this.refusal !== null) return;
     this.#version = this.installed;
     this.wasUpgraded ||= this.#version === "newer";
-    this.disk.interfere = (operation, path) => this.#world.interfere(this, operation, path);
+    this.#connectDisk();
     try {
       const identity = this.#readIdentity();
       if (identity && identity.clusterId !== null) this.#open(identity);
@@ -179,6 +209,11 @@ export class SimProcess {
     } catch (error) {
       this.#ended(error);
     }
+  }
+
+  /** The part of the running process. Null if the process does not run, or if the simulation has no keyspaces. */
+  get process(): Part | null {
+    return this.life?.part ?? null;
   }
 
   /** The identity that this node sends to its peers. Null if it does not run. */
@@ -234,7 +269,7 @@ export class SimProcess {
     this.disk.capacityBytes = Infinity;
     this.machineFile.wipe();
     this.#suspect = null;
-    this.shadow = emptyShadow(this.#nextIncarnation());
+    this.shadow = emptyShadow(this.nextIncarnation());
     this.#world.checks.opened(this.shadow);
   }
 
@@ -247,6 +282,39 @@ export class SimProcess {
   resume(): void {
     this.#blockedUntilMs = this.#world.time.nowMs;
     if (this.life && this.#backlog.length > 0) this.#wakeLater(this.life);
+  }
+
+  /** The machine loses power at a disk operation on a path that contains `text`, after `operationsBefore` of them. */
+  crashAt(text: string, operationsBefore: number): void {
+    let left = operationsBefore;
+    this.disk.interfere = (operation, path) => {
+      if (!path.includes(text) || left-- > 0) return this.#world.interfere(this, operation, path);
+      this.crashLosesPower = true;
+      return { kind: "crash" };
+    };
+  }
+
+  fullDisk(): void {
+    this.disk.capacityBytes = this.disk.usedBytes;
+    for (const file of this.#machineFiles.values()) file.isFull = true;
+  }
+
+  /** Ends a pause, a slow or full disk, and `crashAt`. A process that has ended stays down. */
+  heal(): void {
+    this.resume();
+    this.slowSyncMs = null;
+    this.#connectDisk();
+    this.disk.capacityBytes = Infinity;
+    for (const file of this.#machineFiles.values()) file.isFull = false;
+  }
+
+  /** True if a replica waits for a sync in the background. */
+  get isSyncing(): boolean {
+    return [...(this.life?.host.replicas.values() ?? [])].some(({ replica }) => replica?.pausedAs);
+  }
+
+  #connectDisk(): void {
+    this.disk.interfere = (operation, path) => this.#world.interfere(this, operation, path);
   }
 
   /**
@@ -301,132 +369,75 @@ export class SimProcess {
     this.#world.trace.note(this.#world.time.nowMs, "refuses to start:", this.id, reason);
   }
 
-  #open(identity: Identity): void {
-    const { checks, coverage, trace, time, formed, changes, isAnythingDamaged } = this.#world;
-    const { limits, seriesTree } = this.#world.options;
-    const { id, disk, machineFile } = this;
-    const onApplied = (point: AppliedPoint): void => checks.applied(id, point);
-    const opened = openFiles(
-      {
-        ...this.#groupOptions(),
-        hasPeers: (newest) => hasOtherVoter(newest ?? configuration(identity.members), id),
-        ...(this.#suspect && { suspect: this.#suspect }),
-      },
-      machineFile,
-      { formed, onApplied, changes, limits, seriesTree, version: this.#version },
-    );
-    this.#suspect = null;
-    if (!opened.ok) {
-      const { path, detail } = opened.damage;
-      claim(
-        this.isDamaged,
-        () => `node ${this.id} finds damage without a fault: ${path} ${detail}`,
-      );
-      const file = path.endsWith(".log") ? "the log" : path;
-      this.#refuse(`${file}: ${detail.replace(/^at byte \d+, /, "")}`);
-      return;
-    }
-    const { files } = opened;
-    const { machine, note, verdict } = files;
-    const checked = new CheckedReplica({
-      id,
-      checks,
-      coverage,
-      limits,
-      disk,
-      directory: simulatedGroup,
-      files,
-      machineFile,
-      isAnythingDamaged,
-    });
-    if (verdict.includes("is being repaired")) {
-      claim(this.isDamaged, () => `node ${this.id} repairs files without damage: ${verdict}`);
-      coverage.add(
-        note.current.log === null ? "a damaged state is mended" : "a damaged log is mended",
-      );
-    }
+  #open({ incarnation, members }: Identity): void {
+    const { id } = this;
+    const { backgroundSyncs, changes, checks, clusterId, time, trace } = this.#world;
+    const place = { group: 0, incarnation, members };
+    const files = this.openFiles(place, { checks, changes });
+    if (files === null) return;
+    const host = this.#newHost();
+    const checked = new CheckedReplica(host, { place, files, checks });
     this.#world.started(this);
-    trace.note(time.nowMs, "starts:", this.id, verdict);
-    this.#lives++;
+    trace.note(time.nowMs, "starts:", id, files.verdict);
     this.#blockedUntilMs = time.nowMs;
     this.#backlog = [];
-    const surroundings = { ...this.#world, id, disk, machine, clock: this.#clock() };
-    const hasLeader = (): boolean =>
-      this.life !== null && this.life.replica.leadership.leaderId !== null;
-    // Created before the node, so that the history gets the changes of each entry that the node applies.
-    const watching =
-      changes && new Watching({ ...surroundings, changes, hasLeader, version: this.#version });
-    const replica = this.#createReplica({ checked, files, identity, watching });
-    watching?.formed(replica);
-    const { clusterId } = this.#world;
-    const { incarnation } = identity;
-    const { configurations } = replica;
-    const life: Life = {
-      replica,
-      checked,
-      roster: new Roster({
-        self: this.id,
-        incarnation,
-        clusterId,
-        configurations,
-        address: memberNamed(this.id, ""),
-        features: versionFeatures(this.#version),
-      }),
-      number: this.#lives,
-      log: checked.log,
-      contact: checked.contact,
-      watching,
-    };
-    this.life = life;
-    this.#world.metOthers();
-    this.enter(life, () => life.replica.start());
-  }
-
-  #createReplica({
-    checked,
-    files: { machine, members: memberNote },
-    identity: { incarnation, members },
-    watching,
-  }: Pick<Life, "checked" | "watching"> & {
-    files: GroupFiles<SimMachine>;
-    identity: Identity;
-  }): Replica {
-    const { coverage, clusterId } = this.#world;
-    const formed = configuration(members);
-    const snapshots = new SnapshotFiles({
-      ...this.#groupOptions(),
-      clusterId,
-      drawId: () => this.#random.below(2 ** 48),
-      machine,
-      log: checked.log,
-      formed,
-    });
-    const isCurrent = this.#inThisLife;
-    const { backgroundSyncs } = this.#world;
-    const clock = this.#clock();
-    this.disk.inBackground = (sync) => void clock.after(backgroundSyncs?.begin(this) ?? 0, sync);
-    return checked.create({
-      incarnation,
-      features: versionFeatures(this.#version),
+    // Created before the replica, so that the history gets the changes of each entry that the replica applies.
+    const watching = changes && new Watching(host, checked, changes);
+    this.disk.inBackground = (sync) =>
+      void host.clock.after(backgroundSyncs?.begin(this) ?? 0, sync);
+    const wiring: Wiring = {
+      network: host.network,
+      fatal: host.fatal,
+      syncsInBackground: () => backgroundSyncs?.isUsed() ?? false,
       configurationChanged: (now) => {
-        if (!isCurrent()) return;
-        memberNote.save(now.committed);
+        if (!host.isAlive()) return;
+        files.members.save(now.committed);
         this.life?.roster.update(now);
         this.#world.metOthers();
       },
-      formed,
-      clock,
-      random: { fraction: () => this.#random.float(), bytes: (count) => new Uint8Array(count) },
-      network: this.#network(isCurrent),
-      syncsInBackground: () => backgroundSyncs?.isUsed() ?? false,
-      snapshots,
-      ...(watching?.history && { history: watching.history }),
-      fatal: (error) => this.#ended(error),
-      leadershipChanged: ({ role, term }) => {
-        coverage.add(`became ${role}`);
-        this.#world.trace.note(this.#world.time.nowMs, `${role} in term`, this.id, term);
-      },
+    };
+    const part = this.#world.partOf?.(host, checked, wiring) ?? null;
+    const replica = part?.cluster.replica ?? checked.create(wiring);
+    watching?.formed(replica);
+    const roster = new Roster({
+      self: id,
+      incarnation,
+      clusterId,
+      configurations: replica.configurations,
+      address: memberNamed(id, ""),
+      features: versionFeatures(this.#version),
     });
+    const { log, contact } = checked;
+    this.life = { host, replica, log, contact, roster, watching, part };
+    this.#world.metOthers();
+    host.enter(() => (part ?? replica).start());
+  }
+
+  #newHost(): Host {
+    const world = this.#world;
+    const isAlive = (): boolean => this.life?.host === host;
+    const enter = (run: () => void): void => {
+      if (this.life?.host === host) this.enter(this.life, run);
+    };
+    const host: Host = {
+      machine: this,
+      world,
+      random: this.#random,
+      version: this.#version,
+      replicas: new Map(),
+      isAlive,
+      enter,
+      fatal: (error) => this.#ended(error),
+      clock: this.clock.port(enter),
+      network: {
+        send: (to, message) => isAlive() && world.send(this, to, message),
+        sendToReplica: (to, route, message) => isAlive() && world.send(this, to, message, route),
+        flush: () => {},
+        isConnected: (peer) => world.isConnected(this.id, peer),
+        identityOf: (peer) => world.identityOf(this.id, peer),
+      },
+    };
+    return host;
   }
 
   /**
@@ -452,10 +463,10 @@ export class SimProcess {
     );
     const name = error instanceof DiskError ? error.code : error.name;
     coverage.add(`ended by ${name}`);
-    if (life?.replica.pausedAs) {
+    if (this.isSyncing) {
       coverage.add(`${this.crashLosesPower ? "lost power" : "ended"} during a background sync`);
     }
-    life?.checked.end();
+    for (const checked of life?.host.replicas.values() ?? []) checked.end();
     trace.note(time.nowMs, "ends:", this.id, error.message);
     this.life = null;
     this.newcomer = null;
@@ -468,7 +479,7 @@ export class SimProcess {
     if (this.crashLosesPower) {
       const keep = this.#random.pick([0, 0.1, 0.5, 0.9, this.#random.float()]);
       this.disk.losePower(keep);
-      this.machineFile.losePower(this.#random, keep);
+      for (const file of this.#machineFiles.values()) file.losePower(this.#random, keep);
       this.crashLosesPower = false;
       coverage.add("lost power");
     }
@@ -503,6 +514,26 @@ export class SimProcess {
     });
   }
 
+  /** Passes a message of another node to its replica, or to the relay. Does nothing if the process does not run. */
+  receive(delivery: Delivery): void {
+    const { from, message, incarnation, route } = delivery;
+    const { life } = this;
+    life?.host.enter(() => {
+      if (message.type !== "relay") life.host.replicas.get(route?.group ?? 0)?.contact.heard(from);
+      if (life.part) life.part.receive(delivery);
+      else life.replica.receive(from, message, incarnation);
+    });
+  }
+
+  /** Tells the running process after `afterMs` that its connection to `peer` has broken. */
+  disconnect(peer: NodeId, afterMs: number): void {
+    const { life } = this;
+    if (!life) return;
+    this.#world.time.after(afterMs, () =>
+      this.enter(life, () => (life.part ?? life.replica).unreachable(peer)),
+    );
+  }
+
   #runNow(life: Life, run: () => void): void {
     this.#stallMs = 0;
     run();
@@ -511,9 +542,9 @@ export class SimProcess {
     if (this.life === life) this.look();
   }
 
-  /** Passes the current state of the node to the checks. Does nothing if it does not run. */
+  /** Passes the current state of each replica to the checks. Does nothing if the process does not run. */
   look(): void {
-    this.life?.checked.look();
+    for (const checked of this.life?.host.replicas.values() ?? []) checked.look();
   }
 
   #wakeLater(life: Life): void {
@@ -549,38 +580,78 @@ export class SimProcess {
     return this.#world.time.nowMs + this.#stallMs;
   }
 
-  // ------------------------------------------------------------------ ports
+  // ------------------------------------------------------------------ the files of a group
 
-  /** Returns a function that tells whether the life that starts now still runs. */
-  get #inThisLife(): () => boolean {
-    const number = this.#lives;
-    return () => this.life?.number === number;
-  }
-
-  #clock(): Clock {
-    const isCurrent = this.#inThisLife;
-    return this.clock.port((run) => {
-      if (isCurrent() && this.life) this.enter(this.life, run);
-    });
-  }
-
-  #network(isCurrent: () => boolean): Network {
-    return {
-      send: (to, message) => isCurrent() && this.#world.send(this, to, message),
-      flush: () => {},
-      isConnected: (peer) => this.#world.isConnected(this.id, peer),
-      identityOf: (peer) => this.#world.identityOf(this.id, peer),
-    };
-  }
-
-  #groupOptions(): GroupOptions {
+  groupOptions(place: Omit<GroupPlace, "members">): GroupOptions {
+    const { group, incarnation, directory = groupDirectory(nodePath, group) } = place;
     return {
       disk: this.disk,
-      directory: simulatedGroup,
-      group: 0,
-      owner: ownerOf(this.#world.clusterId, this.shadow.incarnation),
+      directory,
+      group,
+      owner: ownerOf(this.#world.clusterId, incarnation),
       drawSalt: () => this.#random.below(2 ** 32),
       logSizes: this.#world.options.logSizes,
     };
+  }
+
+  machineFileOf(group: number): MachineFile {
+    return must(this.#machineFiles.get(group), "the group has a database");
+  }
+
+  /** Creates the files of a shard in an empty directory, with an empty database. */
+  createFiles(place: GroupPlace): void {
+    this.#machineFiles.set(place.group, new MachineFile());
+    createGroup(this.groupOptions(place));
+  }
+
+  /**
+   * Opens the files of a group. `checks` and `changes` get each entry that the database applies. Returns null if the
+   * node refuses to start because of damage. Faults damage only group 0, so damage in a shard fails the simulation.
+   */
+  openFiles(
+    place: GroupPlace,
+    { checks, changes = null }: { checks?: Checks; changes?: CommittedChanges | null } = {},
+  ): GroupFiles<SimMachine> | null {
+    const { id } = this;
+    const { coverage, options } = this.#world;
+    const file = this.machineFileOf(place.group);
+    const formed = configuration(place.members);
+    const openMachine = (): SimMachine =>
+      new SimMachine(file, {
+        formed,
+        changes,
+        limits: options.limits,
+        seriesTree: options.seriesTree,
+        version: this.#version,
+        onApplied: (point) => {
+          this.#world.applied?.(this);
+          checks?.applied(id, point);
+        },
+      });
+    const opened = openGroup({
+      ...this.groupOptions(place),
+      hasPeers: (newest) => hasOtherVoter(newest ?? formed, id),
+      ...(this.#suspect && { suspect: this.#suspect }),
+      openMachine: (path) =>
+        file.isDamaged
+          ? { ok: false, damage: { path, detail: "a page is damaged" } }
+          : { ok: true, store: openMachine() },
+      setMachineAside: () => file.wipe(),
+    });
+    this.#suspect = null;
+    const hasFault = (): boolean => place.group === 0 && this.isDamaged;
+    if (!opened.ok) {
+      const { path, detail } = opened.damage;
+      claim(hasFault(), () => `node ${id} finds damage without a fault: ${path} ${detail}`);
+      const name = path.endsWith(".log") ? "the log" : path;
+      this.#refuse(`${name}: ${detail.replace(/^at byte \d+, /, "")}`);
+      return null;
+    }
+    const { note, verdict } = opened.files;
+    if (verdict.includes("is being repaired")) {
+      claim(hasFault(), () => `node ${id} repairs files without damage: ${verdict}`);
+      coverage.add(`a damaged ${note.current.log === null ? "state" : "log"} is mended`);
+    }
+    return opened.files;
   }
 }

@@ -21,16 +21,16 @@ import type { SimDisk } from "../world/disk.ts";
 import type { SimMachine } from "../state/machine.ts";
 import { SimFailure, type Coverage } from "../world/trace.ts";
 
-interface Watched {
+export interface Watched {
   readonly id: NodeId;
   readonly checks: Checks;
+  readonly coverage: Coverage;
   readonly disk: SimDisk;
   /** The directory of the group. */
   readonly directory: string;
 }
 
 interface LogSurroundings extends Watched {
-  readonly coverage: Coverage;
   readonly machine: SimMachine;
   /** False after the end of the replica. The node may then have another directory of the group. */
   readonly isRunning: () => boolean;
@@ -151,10 +151,7 @@ export class WatchedHardState implements HardStateStore {
  * Wraps the repair note. The node clears the note when a repair is complete. Before the note is cleared, the
  * checks verify that the node has every committed entry that it had lost.
  */
-export function watchedNote(
-  note: RepairNote,
-  { id, checks, coverage }: { id: NodeId; checks: Checks; coverage: Coverage },
-): RepairStore {
+export function watchedNote(note: RepairNote, { id, checks, coverage }: Watched): RepairStore {
   return {
     get current() {
       return note.current;

@@ -4,31 +4,16 @@ import type { Replica } from "../../server/replica/loop/replica.ts";
 import { ReplicaStore } from "../../server/app/replica-store.ts";
 import type { Clock } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
-import type { Index, NodeId } from "../../server/raft/entry.ts";
+import type { Index } from "../../server/raft/entry.ts";
 import type { ChangeSink } from "../../server/state/keys/changes.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
-import { HistoryFiles } from "../../storage/history/history-files.ts";
+import type { HistoryFiles } from "../../storage/history/history-files.ts";
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";
 import type { CommittedChange, CommittedChanges } from "../state/changes.ts";
-import type { SimDisk } from "../world/disk.ts";
 import type { SimMachine } from "../state/machine.ts";
-import type { Version } from "../state/versions.ts";
-import type { ProcessOptions } from "./options.ts";
-import type { Coverage } from "../world/trace.ts";
+import type { CheckedReplica, Host } from "./checked-replica.ts";
 import { simulatedGroup } from "./directories.ts";
-
-export interface WatchingOptions {
-  readonly id: NodeId;
-  readonly disk: SimDisk;
-  readonly clusterId: string;
-  readonly machine: SimMachine;
-  readonly clock: Clock;
-  readonly options: ProcessOptions;
-  readonly coverage: Coverage;
-  readonly changes: CommittedChanges;
-  readonly hasLeader: () => boolean;
-  readonly version: Version;
-}
+import type { Surroundings } from "./surroundings.ts";
 
 /** Directory of the history on every simulated disk. */
 export const simulatedHistory: string = `${simulatedGroup}/history`;
@@ -48,20 +33,26 @@ export class Watching {
   readonly startIndex: Index;
   readonly #file: HistoryFile;
   readonly #machine: SimMachine;
-  readonly #options: WatchingOptions;
+  readonly #world: Surroundings;
+  readonly #changes: CommittedChanges;
   /** The history has no changes up to and including this revision, whatever its limits are. */
   #base: number;
 
-  constructor(given: WatchingOptions) {
-    const { id, disk, clusterId, machine, clock, options, coverage, hasLeader } = given;
-    const { limits, watcherLimits } = options;
-    this.#options = given;
+  constructor(host: Host, checked: CheckedReplica, changes: CommittedChanges) {
+    const { clock, world } = host;
+    const { id, disk } = host.machine;
+    const { clusterId, coverage } = world;
+    const { limits, watcherLimits } = world.options;
+    const { machine } = checked.files;
+    const hasLeader = (): boolean => (checked.replica?.leadership.leaderId ?? null) !== null;
+    this.#world = world;
+    this.#changes = changes;
     const { appliedIndex } = machine.applied;
     this.#file = new HistoryFile({ disk, directory: simulatedGroup, clusterId });
     this.#machine = machine;
     this.startIndex = appliedIndex;
     const savedHistory = this.#file.take(machine.digest());
-    this.history = options.historyVersions.includes(given.version) ? openHistory(given) : null;
+    this.history = checked.openHistory(limits);
     const own = {
       clock,
       limits,
@@ -90,7 +81,7 @@ export class Watching {
 
   /** Connects the store with the node. The node is created after this object. */
   formed(replica: Replica): void {
-    this.store.formed(replica, this.#options.clusterId, this.watches);
+    this.store.formed(replica, this.#world.clusterId, this.watches);
   }
 
   #sink(): ChangeSink {
@@ -116,11 +107,10 @@ export class Watching {
 
   /** The history must still have every change after this revision, because its limits have room for them. */
   get oldestDue(): number {
-    const { changes, options } = this.#options;
-    const { watchChangesMax, watchBytesMax } = options.limits;
+    const { watchChangesMax, watchBytesMax } = this.#world.options.limits;
     let [count, bytes] = [0, 0];
     for (let at: number = this.watches.appliedIndex; at > this.#base; at--) {
-      for (const change of changes.of(at)) {
+      for (const change of this.#changes.of(at)) {
         count++;
         bytes += bytesMaxOf(change);
         // If the changes of one revision do not all fit, the history may drop all of them.
@@ -142,22 +132,6 @@ export class Watching {
   save(): void {
     this.#file.save(this.#machine.digest(), this.watches.savedHistory);
   }
-}
-
-function openHistory({ disk, machine, clock, options, coverage }: WatchingOptions): HistoryFiles {
-  const history = new HistoryFiles({
-    disk,
-    machine,
-    directory: simulatedHistory,
-    limits: options.limits,
-    wallMs: () => clock.wallMs(),
-    warn: (text) => {
-      if (text.includes("now begins after"))
-        coverage.add("a damaged part of a history was deleted");
-    },
-  });
-  if (history.bytes > 0) coverage.add("a history on disk outlived its process");
-  return history;
 }
 
 const bytesMaxOf = ({ key, before, after }: CommittedChange): number =>

@@ -4,6 +4,8 @@
  * - `older` knows no features, like the versions before the first feature.
  * - `newer` knows all features of this program and one more, `trial`. That feature adds a command whose code
  *   the program has not given to any command, so `older` must stop before an entry that carries it.
+ *
+ * Simulations with keyspaces run `current`, which knows exactly the features of this program. A standby accepts no others.
  */
 
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
@@ -11,12 +13,13 @@ import type { PutCommand } from "../../server/state/commands/command.ts";
 import { commandHeaderBytes } from "../../server/state/commands/command-header.ts";
 import type { LogEntry } from "../../server/raft/entry.ts";
 
-export type Version = "older" | "newer";
+export type Version = "older" | "current" | "newer";
 
 const trial = "trial";
 
 const features: Readonly<Record<Version, readonly string[]>> = {
   older: [],
+  current: knownFeatures,
   newer: [...knownFeatures, trial],
 };
 

@@ -1,6 +1,6 @@
 /** The tests of locks, jobs and objects once more, while every disk is low. */
 
-import { labOptions } from "../../lab/lab-cluster.ts";
+import { labOptions } from "../../lab/process/options.ts";
 import { SimDisk } from "../../lab/world/disk.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { letAdditionsThrough } from "./shortage.ts";

@@ -113,16 +113,14 @@ class Simulation {
       nodeCount: machineCount,
       latencyMs: options.latencyMs,
       incarnationOf: (id) => this.#process(id).shadow.incarnation,
-      deliver: ({ from, to, message, incarnation }) => {
+      deliver: (delivery) => {
+        const { from, to, message } = delivery;
         const process = this.#process(to);
         const { life } = process;
         if (!life) return;
         this.#trace.note(this.#time.nowMs, message.type, to, from);
         this.#coverage.add(`${message.type} to a ${life.replica.leadership.role}`);
-        process.enter(life, () => {
-          life.contact.heard(from);
-          life.replica.receive(from, message, incarnation);
-        });
+        process.receive(delivery);
       },
     });
     this.#otherAppends = new OtherAppends({
@@ -583,11 +581,8 @@ class Simulation {
       [a, b],
       [b, a],
     ] as const) {
-      const { life } = process;
-      if (!life || this.#network.link(peer.id, process.id).isCut) continue;
-      this.#time.at(this.#time.nowMs + this.#options.latencyMs, () => {
-        if (process.life === life) process.enter(life, () => life.replica.unreachable(peer.id));
-      });
+      if (!this.#network.link(peer.id, process.id).isCut)
+        process.disconnect(peer.id, this.#options.latencyMs);
     }
   }
 }

@@ -48,7 +48,7 @@ export class ClientFaults {
   begin(fault: ClientFault, ms: number): () => void {
     const { cluster } = this.#site;
     const { random } = this.#connections;
-    const node = random.float() < 0.7 ? cluster.leader : random.pick(cluster.processes);
+    const node = random.float() < 0.7 ? cluster.leader : random.pick(cluster.machines);
     switch (fault) {
       case "freeze":
         node.pause(ms);
@@ -62,8 +62,10 @@ export class ClientFaults {
           this.#site.restart(node);
         });
       case "isolate":
-        cluster.partition([cluster.processes.filter((each) => each !== node).map(({ id }) => id)]);
-        return this.#takeAway(node, () => cluster.heal());
+        cluster.network.partition([
+          cluster.machines.filter((each) => each !== node).map(({ id }) => id),
+        ]);
+        return this.#takeAway(node, () => cluster.healAll());
       case "silence":
         this.#silence(this.#someConnections());
         break;

@@ -1,7 +1,6 @@
 /** The addresses of the nodes, and the cluster that has them at the moment. Each node runs the real HTTP server. */
 
 import type { AnyKind } from "../../../client/objects/kind.ts";
-import type { LabCluster } from "../../../lab/lab-cluster.ts";
 import type { SimProcess } from "../../../lab/process/process.ts";
 import type { LabServer } from "../../../lab/lab-server.ts";
 import { PlainCluster } from "../../../lab/plain-cluster.ts";
@@ -49,22 +48,22 @@ export class Site {
     this.#current = this.#newCluster();
   }
 
-  get cluster(): LabCluster {
-    return this.#current.cluster;
+  get cluster(): PlainCluster {
+    return this.#current;
   }
 
   get endpoints(): string[] {
-    return this.cluster.processes.map(({ id }) => `${hostOf(id)}:1`);
+    return this.cluster.machines.map(({ id }) => `${hostOf(id)}:1`);
   }
 
   start(): void {
     this.cluster.start();
-    for (const process of this.cluster.processes) this.#serve(process);
+    for (const process of this.cluster.machines) this.#serve(process);
   }
 
   /** Ends all nodes, and starts an empty cluster at their addresses. */
   replace(): void {
-    for (const process of this.cluster.processes) if (process.life) this.kill(process);
+    for (const process of this.cluster.machines) if (process.life) this.kill(process);
     this.close();
     this.#current = this.#newCluster();
     this.start();
@@ -85,20 +84,20 @@ export class Site {
   }
 
   #newCluster(): PlainCluster {
-    const { connections, nodeCount: count, kinds, onBug } = this.#options;
+    const { connections, nodeCount, kinds, onBug } = this.#options;
     const { time, random } = connections;
     const made = new PlainCluster({
-      ...{ seed: random.below(2 ** 32), count, time, kinds, random, onBug },
+      ...{ seed: random.below(2 ** 32), nodeCount, time, kinds, random, onBug },
       clusterId: String(this.histories.length + 1)
         .repeat(32)
         .slice(0, 32),
     });
-    this.histories.push(made.cluster.changes);
+    this.histories.push(made.changes);
     return made;
   }
 
   #serve(process: SimProcess): void {
     const { connections, onBug } = this.#options;
-    listenOn(connections, must(this.#current.serverOf(process), "the node runs")).catch(onBug);
+    listenOn(connections, must(this.#current.serverOf(process.id), "the node runs")).catch(onBug);
   }
 }

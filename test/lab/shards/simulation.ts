@@ -115,7 +115,7 @@ async function callAndWatch(world: ShardWorld, options: GroupRunOptions): Promis
   world.isCalm = true;
   // A fault may wait for a sync or for a disk operation.
   const healing = setInterval(() => {
-    world.heal();
+    world.healAll();
     for (const machine of world.machines) machine.start();
   }, 200);
   await Promise.all(moves);

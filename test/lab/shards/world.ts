@@ -27,7 +27,7 @@ export class ShardWorld extends KeyspaceCluster {
 
   override serve(process: GroupProcess): Relay {
     const relay = super.serve(process);
-    const server = must(this.nodes[process.id - 1]?.server(), "the node runs");
+    const server = must(this.serverOf(process.id), "the node runs");
     listenOn(this.connections, server).catch((error: unknown) => this.fail(error));
     return relay;
   }

@@ -3,8 +3,8 @@
 import { GroupCluster } from "../../../lab/groups/group-cluster.ts";
 import type { GroupProcess } from "../../../lab/groups/group-process.ts";
 import type { ReplicaStore } from "../../../server/app/replica-store.ts";
-import { must } from "../../../server/base/assert.ts";
-import type { NodeId } from "../../../server/raft/entry.ts";
+import { assert, must } from "../../../server/base/assert.ts";
+import { index, type Index, type NodeId } from "../../../server/raft/entry.ts";
 import {
   Relay,
   type RelayedAnswer,
@@ -16,6 +16,9 @@ import { integerOfBytes } from "../../../server/state/commands/integer.ts";
 import type { Result } from "../../../server/store/failure.ts";
 
 type CallAnswer = Result<{ readonly value: number }>;
+
+/** Called with the revision of each successful write. */
+type Acknowledged = (revision: Index) => void;
 
 interface CounterCall {
   readonly group: number;
@@ -39,7 +42,7 @@ export class CountingCluster extends GroupCluster {
   serve(process: GroupProcess): Relay {
     const { id, clock, life, network, random, replicas } = process;
     const execute: Router["execute"] = (request) =>
-      this.servesKeyspaces(process) ? executeIn(process, request) : null;
+      this.servesKeyspaces(process) ? this.#execute(process, request) : null;
     const relay = new Relay({
       ...{ clock, random, network, onBug: life.fatal },
       execute,
@@ -56,6 +59,20 @@ export class CountingCluster extends GroupCluster {
   /** Whether the node executes requests for its replicas. */
   protected servesKeyspaces(_process: GroupProcess): boolean {
     return true;
+  }
+
+  #execute({ id, replicas }: GroupProcess, request: RelayedRequest): Promise<RelayedAnswer> | null {
+    const { group } = request;
+    const acknowledged = (revision: Index): void => {
+      // The relay would turn a failed check into a response.
+      try {
+        this.checks.acknowledged(group, id, revision);
+      } catch (error) {
+        this.fail(error);
+      }
+    };
+    const replica = replicas.serving(group);
+    return replica && executeCall(replica.store, request, acknowledged);
   }
 
   call(process: GroupProcess, call: CounterCall): Promise<CallAnswer> {
@@ -91,14 +108,15 @@ async function sendCall(router: Router, { group, key, isWrite }: CounterCall): P
   return { ok: false, code: "no_leader", detail: routed.kind, outcome };
 }
 
-function executeIn(process: GroupProcess, request: RelayedRequest): Promise<RelayedAnswer> | null {
-  const replica = process.replicas.serving(request.group);
-  return replica && executeCall(replica.store, request);
-}
-
-async function executeCall(store: ReplicaStore, request: RelayedRequest): Promise<RelayedAnswer> {
+async function executeCall(
+  store: ReplicaStore,
+  request: RelayedRequest,
+  acknowledged: Acknowledged,
+): Promise<RelayedAnswer> {
   const key = request.target.slice(1);
-  const answer = await (request.method === "GET" ? read(store, key) : increment(store, key));
+  const answer = await (request.method === "GET"
+    ? read(store, key)
+    : increment(store, key, acknowledged));
   return { status: 200, headers: {}, body: Buffer.from(JSON.stringify(answer)) };
 }
 
@@ -111,9 +129,15 @@ async function read(store: ReplicaStore, key: string): Promise<CallAnswer> {
   return { ok: true, value: answer.row === null ? 0 : Number(integerOfBytes(answer.row.value)) };
 }
 
-async function increment(store: ReplicaStore, key: string): Promise<CallAnswer> {
+async function increment(
+  store: ReplicaStore,
+  key: string,
+  acknowledged: Acknowledged,
+): Promise<CallAnswer> {
   const answer = await store.atomic({ op: "incr", key, by: 1n, min: null, max: null });
-  return answer.ok
-    ? { ok: true, value: Number("value" in answer.result && answer.result.value) }
-    : answer;
+  if (!answer.ok) return answer;
+  const { result } = answer;
+  assert("value" in result && "revision" in result, "an increment has a value and a revision");
+  acknowledged(index(result.revision));
+  return { ok: true, value: Number(result.value) };
 }

@@ -1,13 +1,13 @@
 /** The faults of a simulation with keyspaces. */
 
-import type { GroupCluster } from "../../../lab/groups/group-cluster.ts";
-import type { GroupMachine } from "../../../lab/groups/group-machine.ts";
+import type { GroupCluster, GroupNode } from "../../../lab/groups/group-cluster.ts";
 import { voters } from "../../../server/raft/configuration.ts";
+import type { NodeId } from "../../../server/raft/entry.ts";
 
-type Strike = (machine: GroupMachine) => void;
+type Strike = (machine: GroupNode) => void;
 
 /** Starts the node again after a while, as a supervisor does. */
-export function restartLater(world: GroupCluster, id: GroupMachine["id"]): void {
+export function restartLater(world: GroupCluster, id: NodeId): void {
   const { random, time } = world;
   time.after(random.pick([20, 500, 3_000]) * (0.5 + random.float()), () =>
     world.machine(id).start(),
@@ -16,7 +16,7 @@ export function restartLater(world: GroupCluster, id: GroupMachine["id"]): void 
 
 export class GroupFaults {
   readonly #world: GroupCluster;
-  readonly #machines: readonly GroupMachine[];
+  readonly #machines: readonly GroupNode[];
   readonly #strikes: readonly (readonly [string, Strike])[];
   /** The last lost directory of each group. No other is lost until the group has replaced it. */
   readonly #lost = new Map<number, string>();
@@ -61,9 +61,9 @@ export class GroupFaults {
   }
 
   /** Runs `strike` when a sync of the machine is pending, or after a while. */
-  #duringSync(machine: GroupMachine, strike: () => void, triesLeft = 200): void {
+  #duringSync(machine: GroupNode, strike: () => void, triesLeft = 200): void {
     const { time, options } = this.#world;
-    if (machine.pendingSyncs > 0 || triesLeft === 0) strike();
+    if (machine.isSyncing || triesLeft === 0) strike();
     else time.after(options.syncMs, () => this.#duringSync(machine, strike, triesLeft - 1));
   }
 
@@ -80,24 +80,22 @@ export class GroupFaults {
     time.after(this.#drawMs(), () => network.heal());
   }
 
-  #reset(id: GroupMachine["id"], other: GroupMachine): void {
+  #reset(id: NodeId, other: GroupNode): void {
     if (id === other.id) return;
     this.#world.network.reset(id, other.id, this.#drawMs() / 10);
-    for (const { id: own, process } of this.#machines) {
-      if (own !== id && own !== other.id) continue;
-      process?.life.enter(() => process.disconnected(own === id ? other.id : id));
-    }
+    this.#world.machine(id).disconnect(other.id, 0);
+    other.disconnect(id, 0);
   }
 
   /** A learner of group 0 loses its database, so it applies every old catalog again. */
-  #damageCatalog(machine: GroupMachine): void {
-    const file = machine.files.get(0);
-    if (file === undefined || voters(this.#world.members).includes(machine.id)) return;
+  #damageCatalog(machine: GroupNode): void {
+    if (voters(this.#world.members).includes(machine.id)) return;
     machine.kill(false);
-    file.isDamaged = true;
+    machine.damaged();
+    machine.machineFile.isDamaged = true;
   }
 
-  #loseDirectory(machine: GroupMachine): void {
+  #loseDirectory(machine: GroupNode): void {
     const { checks, coverage } = this.#world;
     const { process } = machine;
     const groups = process?.catalog.table.find("sturdy")?.shards.map(({ group }) => group);

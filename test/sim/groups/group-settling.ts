@@ -1,6 +1,6 @@
 /** The two phases of a simulation with keyspaces: repeated events, and then the wait until the cluster has settled. */
 
-import type { GroupMachine } from "../../../lab/groups/group-machine.ts";
+import type { GroupNode } from "../../../lab/groups/group-cluster.ts";
 import { claim } from "../../../lab/world/trace.ts";
 import { isSettled } from "../../../server/state/catalog/catalog.ts";
 import { CountingCluster } from "./group-calls.ts";
@@ -12,7 +12,7 @@ export class SettlingCluster extends CountingCluster {
   #isCalm = false;
 
   /** The machines that the cluster has not removed. */
-  protected get remaining(): readonly GroupMachine[] {
+  protected get remaining(): readonly GroupNode[] {
     return this.machines;
   }
 
@@ -38,7 +38,7 @@ export class SettlingCluster extends CountingCluster {
     this.#isCalm = true;
     const endMs = this.time.nowMs + settleMsMax;
     for (let calmSeconds = 0; calmSeconds < 4;) {
-      this.network.heal();
+      this.healNetwork();
       this.heal();
       for (const machine of this.remaining) {
         machine.heal();
@@ -54,7 +54,7 @@ export class SettlingCluster extends CountingCluster {
 }
 
 /** The differences between a machine and what the catalog wants of it. */
-function whatIsOpen({ id, process }: GroupMachine, all: readonly GroupMachine[]): string[] {
+function whatIsOpen({ id, process }: GroupNode, all: readonly GroupNode[]): string[] {
   if (process === null || !process.cluster.replica.info.isCaughtUp) return [`node ${id} is behind`];
   const { shards } = process.catalog.table.current;
   const wanted = shards.filter((shard) => shard.wanted.includes(id)).map(({ group }) => group);

@@ -3,10 +3,10 @@
  * the faults end, and the cluster must reach what the catalog wants. The history of each keyspace must be linearizable.
  */
 
-import type { GroupMachine } from "../../../lab/groups/group-machine.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import type { Coverage, Trace } from "../../../lab/world/trace.ts";
 import { must } from "../../../server/base/assert.ts";
+import type { NodeId } from "../../../server/raft/entry.ts";
 import { GroupClients } from "./group-clients.ts";
 import { GroupFaults, restartLater } from "./group-faults.ts";
 import { changeAKeyspace } from "./group-operator.ts";
@@ -44,7 +44,7 @@ class GroupSimulation extends SettlingCluster {
   declare readonly options: GroupRunOptions;
   #standby: GroupStandby | null = null;
 
-  override died(id: GroupMachine["id"]): void {
+  override died(id: NodeId): void {
     super.died(id);
     restartLater(this, id);
   }

@@ -4,35 +4,28 @@
  * and no directory of a deleted shard. A promotion is not simulated, because it needs real databases.
  */
 
-import type { GroupCluster } from "../../../lab/groups/group-cluster.ts";
-import { GroupMachine } from "../../../lab/groups/group-machine.ts";
+import type { GroupCluster, GroupNode } from "../../../lab/groups/group-cluster.ts";
 import type { GroupProcess } from "../../../lab/groups/group-process.ts";
 import type { GroupWorld } from "../../../lab/groups/group-world.ts";
 import { FollowedShards } from "../../../server/features/standby/followed-shards.ts";
 import { Standby } from "../../../server/features/standby/standby.ts";
 import { must } from "../../../server/base/assert.ts";
-import { nodeId } from "../../../server/raft/entry.ts";
 import { FollowedGroups } from "./group-source.ts";
 
 export class GroupStandby {
   readonly #cluster: GroupCluster;
-  readonly #machine: GroupMachine;
+  readonly #machine: GroupNode;
   readonly #source: FollowedGroups;
   /** The parts of the running process. */
   #first: Standby | null = null;
   #shards: FollowedShards | null = null;
 
   constructor(cluster: GroupCluster) {
-    const { checks, clusterId, coverage, members, network, options, random, time, trace } = cluster;
+    const { checks, random, time } = cluster;
     const world: GroupWorld = {
-      ...{ checks, clusterId, coverage, members, network, options, random, time, trace },
-      isUp: () => false,
+      checks,
       changesOf: () => null,
       fail: (error) => cluster.fail(error),
-      died: () => {
-        this.#source.closeStreams();
-        time.after(2_000 * random.float(), () => this.#machine.start());
-      },
       linkOf: (process, group) => {
         if (group > 0) return must(this.#shards?.linkOf(group), "a followed shard has a link");
         const running = () => process.cluster.offered;
@@ -45,7 +38,10 @@ export class GroupStandby {
     };
     this.#cluster = cluster;
     this.#source = new FollowedGroups(cluster);
-    this.#machine = new GroupMachine(nodeId(options.nodeCount + 1), world);
+    this.#machine = cluster.newStandby(world, () => {
+      this.#source.closeStreams();
+      time.after(2_000 * random.float(), () => this.#machine.start());
+    });
     this.#machine.start();
   }
 
@@ -84,13 +80,15 @@ export class GroupStandby {
     const machine = this.#machine;
     const [name, strike] = random.pick(
       Object.entries({
-        kill: () => machine.kill(false),
+        kill: (): void => machine.kill(false),
         "power loss": () => machine.kill(true),
         "crash at a directory": () =>
           machine.crashAt(random.pick([".unfinished", "/identity", "/group-"]), random.below(12)),
         pause: () => machine.pause(2_000 * random.float()),
         "broken streams": () => this.#source.closeStreams(),
-        "slow disk": () => machine.slowDisk(50),
+        "slow disk": (): void => {
+          machine.slowSyncMs = 50;
+        },
         heal: () => machine.heal(),
       }),
     );

@@ -25,7 +25,7 @@ for (let seed = 1; seed <= 3; seed++) {
 
 test("these seeds reach the situations that matter", () => {
   const wanted = [
-    ...["a power loss during a pending sync", "a directory is lost", "a replica joins"],
+    ...["lost power during a background sync", "a directory is lost", "a replica joins"],
     ...["a keyspace is deleted", "a call ends: answered", "a call ends: unknown"],
     "a standby has copied a shard",
   ];

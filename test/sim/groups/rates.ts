@@ -37,7 +37,7 @@ async function putsPerSecond(keyspaces: number, blocksForSyncs: boolean): Promis
     const { replica, store } = must(replicas.serving(at + 1), "the replica votes");
     claim(replica.leadership.role === "leader", () => `node ${machine.id} does not lead`);
     const put = async (): Promise<void> => {
-      machine.spend(assumed.requestMs);
+      machine.stall(assumed.requestMs);
       const answer = await store.put(`key-${client}`, value);
       claim(answer.ok, () => JSON.stringify(answer));
       puts++;

@@ -2,11 +2,9 @@
 
 import type { GroupCluster } from "../../../lab/groups/group-cluster.ts";
 import type { GroupProcess, SimReplica } from "../../../lab/groups/group-process.ts";
-import { openFiles } from "../../../lab/process/checked-replica.ts";
 import { nodePath } from "../../../lab/process/directories.ts";
-import { MachineFile, type SimMachine } from "../../../lab/state/machine.ts";
+import type { SimMachine } from "../../../lab/state/machine.ts";
 import { SimulatedCrash } from "../../../lab/world/disk.ts";
-import { claim } from "../../../lab/world/trace.ts";
 import { KeyspaceRestorer } from "../../../node/backup/keyspace-restorer.ts";
 import {
   sourceIn,
@@ -17,9 +15,7 @@ import {
 import { must } from "../../../server/base/assert.ts";
 import { restoreConflict } from "../../../server/features/keyspaces/restoring.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
-import { createGroup } from "../../../storage/directory/group-files.ts";
 import { fillSeed } from "../../../storage/directory/group-making.ts";
-import { ownerOf } from "../../../storage/disk/owner.ts";
 import { ReservedSpace } from "../../../storage/disk/reserved-space.ts";
 
 export interface RestoringWorld extends GroupCluster {
@@ -66,26 +62,10 @@ function seedFilesOn(
   const hardware = world.machine(id);
 
   const create = ({ group, directory, identity, members }: SeedPlace) => {
-    const file = new MachineFile();
-    const options = {
-      disk: hardware.disk,
-      directory,
-      group,
-      logSizes: world.options.logSizes,
-      owner: ownerOf(world.clusterId, identity.incarnation),
-      drawSalt: () => world.random.below(2 ** 32),
-    };
-    hardware.files.set(group, file);
+    const place = { group, directory, incarnation: identity.incarnation, members: members.members };
     hardware.disk.makeDirectory(directory);
-    createGroup(options);
-    const opened = openFiles({ ...options, hasPeers: () => false }, file, {
-      formed: members,
-      changes: null,
-      version: "newer",
-      onApplied: () => {},
-    });
-    claim(opened.ok, () => `node ${id} cannot open the new group ${group}`);
-    return opened.files;
+    hardware.createFiles(place);
+    return must(hardware.openFiles(place), "new files have no damage");
   };
 
   return {
@@ -101,7 +81,7 @@ function seedFilesOn(
       if (running === null) return restoreConflict("the replica does not run");
       return sourceIn(running.files, directories.pathOf(group));
     },
-    drawIncarnation: () => hardware.drawIncarnation(),
+    drawIncarnation: () => hardware.nextIncarnation(),
     *seed(place, source) {
       try {
         const files = create(place);

@@ -11,7 +11,7 @@
  * `recovery-clients.ts` has the checks.
  */
 
-import type { GroupMachine } from "../../../lab/groups/group-machine.ts";
+import type { GroupNode } from "../../../lab/groups/group-cluster.ts";
 import type { GroupProcess } from "../../../lab/groups/group-process.ts";
 import type { SimMachine } from "../../../lab/state/machine.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
@@ -101,7 +101,7 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
   /** The group that has the shard, as far as any remaining node knows. 0 before its creation. */
   #group = 0;
 
-  protected override get remaining(): readonly GroupMachine[] {
+  protected override get remaining(): readonly GroupNode[] {
     return this.machines.filter(({ id }) => !this.options.lost.includes(id));
   }
 

@@ -5,6 +5,7 @@
  */
 
 import { shardOfKey } from "../../../client/values/shard-key.ts";
+import type { Work } from "../../../lab/groups/group-cluster.ts";
 import { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { claim } from "../../../lab/world/trace.ts";
@@ -17,7 +18,6 @@ import { assumed, costedOptions } from "./assumed-costs.ts";
 const [few, many, shareMax] = [3, 48, 1 / 12];
 const [clientsOfNode, warmUpMs, measuredMs] = [64, 50, 200];
 const kinds = ["entries", "syncs", "messages"] as const;
-type Work = Record<(typeof kinds)[number], number>;
 
 const body = new Uint8Array(100);
 const requester = { disconnectSignal: () => new AbortController().signal };
@@ -42,7 +42,7 @@ function startClients(cluster: KeyspaceCluster): () => number {
   const { layout, machines, name, random, shards, time } = cluster;
   const leaders = shards.map(({ wanted }) => {
     const machine = cluster.machine(must(wanted[0], "a shard has a leader"));
-    const server = must(cluster.nodes[machine.id - 1]?.server(), "the node runs");
+    const server = must(cluster.serverOf(machine.id), "the node runs");
     return { machine, server, dispatcher: new HttpDispatcher(server.routes) };
   });
   let puts = 0;
@@ -52,7 +52,7 @@ function startClients(cluster: KeyspaceCluster): () => number {
     const target = `/keyspaces/${name}/v1/kv/${key}`;
     const call = { head: { method: "PUT", headers: new HeaderFields() }, target, body, requester };
     const put = async (): Promise<void> => {
-      machine.spend(assumed.requestMs);
+      machine.stall(assumed.requestMs);
       const { status } = await dispatcher.answer(routes.resourceOf(target), call);
       claim(status < 300, () => `a put is answered with ${status}`);
       puts++;
@@ -71,12 +71,14 @@ async function busiestWork(nodeCount: number): Promise<Work> {
   const { machines, time } = cluster;
   const putCount = startClients(cluster);
   await cluster.runUntil(time.nowMs + warmUpMs);
-  const before = { puts: putCount(), work: machines.map(({ work }) => ({ ...work })) };
+  const before = { puts: putCount(), work: machines.map(({ id }) => ({ ...cluster.workOf(id) })) };
   await cluster.runUntil(time.nowMs + measuredMs);
   cluster.close();
   const puts = putCount() - before.puts;
   const most = (kind: keyof Work): number =>
-    Math.max(...machines.map(({ work }, at) => work[kind] - (before.work[at]?.[kind] ?? 0))) / puts;
+    Math.max(
+      ...machines.map(({ id }, at) => cluster.workOf(id)[kind] - (before.work[at]?.[kind] ?? 0)),
+    ) / puts;
   const work = { entries: most("entries"), syncs: most("syncs"), messages: most("messages") };
   const figures = kinds.map((kind) => `${work[kind].toPrecision(3)} ${kind}`).join(", ");
   console.log(

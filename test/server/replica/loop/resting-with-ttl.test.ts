@@ -2,7 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { LabCluster } from "../../../../lab/lab-cluster.ts";
+import { PlainCluster } from "../../../../lab/plain-cluster.ts";
+import { SeededRandom } from "../../../../lab/world/random.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
 
@@ -10,7 +11,12 @@ const dayMs = 86_400_000;
 
 /** A cluster ten seconds after a put. `run` returns the number of simulated events. */
 function afterPut(life: { readonly ttlMs?: number }) {
-  const cluster = new LabCluster({ seed: 1, count: 3, died() {} });
+  const cluster = new PlainCluster({
+    seed: 1,
+    nodeCount: 3,
+    kinds: [],
+    random: new SeededRandom(1),
+  });
   const { time } = cluster;
   const run = (ms: number): number => {
     let events = 0;
@@ -50,7 +56,7 @@ test("the further away the next deadline is, the fewer time stamps the log gets"
 test("a node that has restarted knows the time of the log within two seconds", () => {
   const { cluster, replica, run } = afterPut({ ttlMs: dayMs });
   const follower = must(
-    cluster.processes.find((each) => each !== cluster.leader),
+    cluster.machines.find((each) => each !== cluster.leader),
     "there are three",
   );
   run(20_000);
