@@ -11,11 +11,16 @@ import { readUint64, writeUint64 } from "./record.ts";
 const checksumOf = (name: string, bytes: Buffer): number =>
   crc32(bytes.subarray(0, -4), crc32(`kv ${name}`));
 
-/** Writes the note. Durable when this returns. Throws if the disk is full, and then leaves no note. */
-export function writeNote(disk: Disk, directory: string, name: string, ...numbers: number[]): void {
+function encodeNote(name: string, numbers: readonly number[]): Buffer {
   const bytes = Buffer.alloc(8 * numbers.length + 4);
   for (const [i, number] of numbers.entries()) writeUint64(bytes, number, 8 * i);
   bytes.writeUInt32LE(checksumOf(name, bytes), bytes.byteLength - 4);
+  return bytes;
+}
+
+/** Writes the note. Durable when this returns. Throws if the disk is full, and then leaves no note. */
+export function writeNote(disk: Disk, directory: string, name: string, ...numbers: number[]): void {
+  const bytes = encodeNote(name, numbers);
   const file = disk.open(`${directory}/${name}`, "create");
   try {
     writeFully(file, 0, bytes);
@@ -65,6 +70,21 @@ export const writeTruncationNote = (disk: Disk, directory: string, from: number)
 /** Index from which a truncation was under way. Null if there was none. */
 export const readTruncationNote = (disk: Disk, directory: string): number | null =>
   readNote(disk, directory, name, 1)?.[0] ?? null;
+
+/**
+ * Makes the note durable that a start has found. The process before may have ended before its syncs. The note is
+ * written again, because after a failed sync another sync would write nothing.
+ */
+export function syncTruncationNote(disk: Disk, directory: string, from: number): void {
+  const file = disk.open(`${directory}/${name}`, "readWrite");
+  try {
+    writeFully(file, 0, encodeNote(name, [from]));
+    file.sync();
+  } finally {
+    file.close();
+  }
+  disk.syncDirectory(directory);
+}
 
 /** Call this when the truncation is durable, and before new entries are appended. */
 export const removeTruncationNote = (disk: Disk, directory: string): void =>

@@ -6,7 +6,7 @@ import { readFully, writeFully, type Disk } from "../disk/disk.ts";
 import { foreignDetail, type Owner } from "../disk/owner.ts";
 import type { LogDamage } from "./damage.ts";
 import { damageAtEnd, unknownEnd } from "./log-end.ts";
-import { readTruncationNote } from "./note.ts";
+import { readTruncationNote, syncTruncationNote } from "./note.ts";
 import { scanSegment, type Segment, type SegmentTable } from "./segment-scan.ts";
 import {
   decodeSegmentHeader,
@@ -80,6 +80,7 @@ const damaged = (damage: LogDamage): Failed => ({ ok: false, damage });
 export function openSegments(options: Required<RaftLogOptions>): OpenSegments {
   const { disk, directory, group, replayFrom } = options;
   const until = readTruncationNote(disk, directory) ?? undefined;
+  if (until !== undefined) syncTruncationNote(disk, directory, until);
   const found = disk
     .list(directory)
     .map(segmentFirstIndex)

@@ -541,4 +541,37 @@ test("power loss at every operation of truncating across segments keeps all that
   assert.ok(points > 10);
 });
 
+/** Ends `work` before its disk operation number `at`. Returns false if it has fewer operations. */
+function isInterrupted(disk: MemoryDisk, at: number, work: () => void): boolean {
+  const start = disk.operations;
+  disk.beforeOperation = () => {
+    if (disk.operations - start === at) throw new Crash();
+  };
+  try {
+    work();
+    return false;
+  } catch (error) {
+    if (!(error instanceof Crash)) throw error;
+    return true;
+  } finally {
+    disk.beforeOperation = () => {};
+  }
+}
+
+test("power loss while a start completes the truncation of a killed process leaves no damage", () => {
+  // The first four operations create the note, write it, sync it, and sync its name.
+  for (let killAt = 1; killAt <= 5; killAt++) {
+    for (let lossAt = 1; lossAt <= 12; lossAt++) {
+      for (const seed of sharedNumbers(8)) {
+        const { disk, log } = created(small);
+        fill(log, 40);
+        assert.ok(isInterrupted(disk, killAt, () => log.append(entries(5, 6, 2))));
+        isInterrupted(disk, lossAt, () => opened(disk, small));
+        disk.crash(seeded(lossAt * 100 + seed));
+        assert.equal(all(opened(disk, small)).slice(0, 4), entries(1, 4));
+      }
+    }
+  }
+});
+
 test.run();
