@@ -206,7 +206,8 @@ const soak: Record<string, Program> = {
 
 const sim: Record<string, Program> = {
   nodes: {
-    summary: "whole nodes under faults: --minutes M, --seeds A-B, or --seed N [--shrink]",
+    summary:
+      "whole nodes under faults: --minutes M, --seeds A-B, or --seed N [--shrink]; --aim NAME",
     command: ["node", "test/sim/run.ts"],
   },
   leases: {

@@ -312,6 +312,15 @@ export class Checks {
   sent(from: NodeId, to: NodeId, message: PeerMessage): void {
     const shadow = this.#shadow(from);
     switch (message.type) {
+      case "preVote":
+        // A node must not campaign with entries that a full disk has rejected. The message may be outdated
+        // when it leaves, if the node has saved the term of a new leader in the same turn.
+        claim(
+          shadow.terms.has(message.lastLogIndex) || message.term <= shadow.hardState.term,
+          () =>
+            `node ${from} campaigns with entry ${message.lastLogIndex}, which it has not written`,
+        );
+        break;
       case "vote":
         this.#checkVote(from, from, message.term);
         break;

@@ -1,6 +1,6 @@
 /**
  * Checks that a leader steps down if it does not hear from a majority of the voters (CheckQuorum, thesis
- * §6.2). Time is measured in ticks of the node.
+ * §6.2), and that an idle node wakes up in time to notice a silent leader. Time is measured in ticks of the node.
  */
 
 import type { Limits } from "../../server/limits.ts";
@@ -19,6 +19,8 @@ const timeoutsMax = 3;
 export class Contact {
   readonly #self: NodeId;
   readonly #ticksMax: number;
+  /** The longest election timeout that a follower may draw. */
+  readonly #restTicksMax: number;
   #ticks = 0;
   #isLeader = false;
   /**
@@ -31,6 +33,7 @@ export class Contact {
   constructor(self: NodeId, { electionTimeoutMs, tickMs }: Limits) {
     this.#self = self;
     this.#ticksMax = (timeoutsMax * electionTimeoutMs) / tickMs;
+    this.#restTicksMax = (2 * electionTimeoutMs) / tickMs;
   }
 
   /** Called when a message from another node arrives, whatever its type. */
@@ -50,9 +53,13 @@ export class Contact {
   /**
    * Called after each tick of the node. `count` is greater than 1 if an idle node has waited for several
    * ticks at once. Fails if the node still leads although it has not heard from a majority of the
-   * voters for too long.
+   * voters for too long, or if it has waited beyond its election timeout.
    */
   ticked({ role }: RoleStatus, voters: readonly NodeId[], count: number): void {
+    claim(
+      count <= this.#restTicksMax,
+      () => `node ${this.#self} has rested for ${count} ticks, longer than any election timeout`,
+    );
     this.#ticks += count;
     if (role !== "leader") {
       this.#isLeader = false;

@@ -315,6 +315,12 @@ export class SimDisk implements Disk {
     return true;
   }
 
+  /** True if the file exists, and neither its name nor its content waits for a sync. */
+  isDurable(path: string): boolean {
+    const inode = this.#names.get(path);
+    return inode?.pending.length === 0 && this.#durableNames.get(path) === inode;
+  }
+
   /** True if the content of any file still differs from what was written, because of an injected fault. */
   get isDamaged(): boolean {
     for (const names of [this.#names, this.#durableNames]) {

@@ -1,7 +1,10 @@
 /**
- * `npm run sim -- bugs`: plants one bug after the other in a copy of the source and lets the simulator
- * look for it, within a budget of seeds. `--only TEXT`, as often as wanted, takes those whose names
- * contain it; `--write` renews their rows of the table in `planted-bugs.md`.
+ * `npm run sim -- bugs`: plants one bug after the other in a copy of the source and lets the simulator look for it. It
+ * tries the seed of the table in `planted-bugs.md` first. If that seed passes, it searches from seed 1.
+ *
+ * - `--only TEXT`, as often as wanted, takes the bugs whose names contain the text.
+ * - `--seconds N` limits the processor time of each search.
+ * - `--write` renews the row of each bug as soon as its search ends.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";
@@ -15,15 +18,24 @@ const seedsMax = 3_000;
 
 const table = fileURLToPath(new URL("planted-bugs.md", import.meta.url));
 
-interface Found extends SearchOutcome {
-  readonly bug: PlantedBug;
-}
+const head = [
+  "# Planted bugs",
+  "",
+  "Each is put into a copy of the source. The simulator tries the seed of this table. If that seed passes, it searches from seed 1 on,",
+  `for ${seedsMax} seeds or ${cpuSecondsMax} seconds of processor time at the most. \`npm run sim -- bugs --write\` makes this table.`,
+  "Bugs whose names begin with `client:` are found by `npm run sim -- client`, those with `keyspaces:` by `npm run sim -- keyspaces`, those with `recovery:` by `npm run sim -- recovery`, those with `shards:` by `npm run sim -- shards`, those with `examples:` by `npm run sim -- examples`, bugs of the read lease by `npm run sim -- leases`, all others by `npm run sim -- nodes`.",
+  "A name after a seed is the `--aim` of the run. The seconds are those of the last search, which may have run only that seed.",
+  "",
+  "| bug | file | found by seed | seconds | what the simulator says |",
+  "| --- | --- | --: | --: | --- |",
+];
 
 /** What a node was asked may be long. */
 const messageMax = 240;
 
-function row({ bug, seed, seconds, message }: Found): string {
-  return `| ${bug.name} | \`${bug.file}\` | ${seed ?? "—"} | ${seconds.toFixed(1)} | ${brief(message)} |`;
+function rowOf({ name, file, aim }: PlantedBug, { seed, seconds, message }: SearchOutcome): string {
+  const run = `${seed ?? "—"}${aim === undefined ? "" : ` ${aim}`}`;
+  return `| ${name} | \`${file}\` | ${run} | ${seconds.toFixed(1)} | ${brief(message)} |`;
 }
 
 function brief(message: string): string {
@@ -41,41 +53,53 @@ function knownRows(): Map<string, string> {
   return rows;
 }
 
-function given(): { readonly only?: string[]; readonly write?: boolean } {
+/** Null if the table has no seed for the bug, or one of another aim. */
+function knownSeed(bug: PlantedBug): number | null {
+  const run = knownRows().get(bug.name)?.split("|")[3] ?? "";
+  const [seed = "", aim] = run.trim().split(" ");
+  return /^\d+$/.test(seed) && aim === bug.aim ? Number(seed) : null;
+}
+
+function saveRow(bug: PlantedBug, row: string): void {
+  const rows = knownRows().set(bug.name, row);
+  const all = plantedBugs.flatMap(({ name }) => rows.get(name) ?? []);
+  writeFileSync(table, [...head, ...all, ""].join("\n"));
+}
+
+function search(bug: PlantedBug, cpuSeconds: number): SearchOutcome {
+  const seed = knownSeed(bug);
+  const known = seed === null ? null : searchWithBug(bug, { first: seed, last: seed });
+  if (known !== null && known.seed !== null) return known;
+  return searchWithBug(bug, { first: 1, last: seedsMax, cpuSeconds });
+}
+
+function given(): { only: string[]; cpuSeconds: number; write: boolean } {
   try {
-    return parseArgs({
-      options: { only: { type: "string", multiple: true }, write: { type: "boolean" } },
+    const { only, seconds, write } = parseArgs({
+      options: {
+        only: { type: "string", multiple: true, default: [""] },
+        seconds: { type: "string", default: String(cpuSecondsMax) },
+        write: { type: "boolean", default: false },
+      },
     }).values;
+    if (!/^[1-9]\d*$/.test(seconds)) throw new Error(`--seconds "${seconds}" is no whole number`);
+    return { only, cpuSeconds: Number(seconds), write };
   } catch (error) {
     const problem = error instanceof Error ? error.message : String(error);
-    console.error(`${problem}; use: npm run sim -- bugs [--only TEXT …] [--write]`);
+    console.error(`${problem}; use: npm run sim -- bugs [--only TEXT …] [--seconds N] [--write]`);
     process.exit(2);
   }
 }
 
-const { only = [""], write = false } = given();
+const { only, cpuSeconds, write } = given();
 const chosen = plantedBugs.filter(({ name }) => only.some((text) => name.includes(text)));
-const found = chosen.map((bug) => {
-  const result = { bug, ...searchWithBug(bug, { first: 1, last: seedsMax }) };
-  console.log(row(result));
-  return result;
-});
-const missed = found.filter(({ seed }) => seed === null);
-if (write) {
-  const head = [
-    "# Planted bugs",
-    "",
-    `Each is put into a copy of the source; the simulator looks for it from seed 1 on, for ${seedsMax} seeds`,
-    `or ${cpuSecondsMax} seconds of processor time at the most. \`npm run sim -- bugs --write\` makes this table.`,
-    "Bugs whose names begin with `client:` are found by `npm run sim -- client`, those with `keyspaces:` by `npm run sim -- keyspaces`, those with `recovery:` by `npm run sim -- recovery`, those with `shards:` by `npm run sim -- shards`, those with `examples:` by `npm run sim -- examples`, bugs of the read lease by `npm run sim -- leases`, all others by `npm run sim -- nodes`.",
-    "",
-    "| bug | file | found by seed | seconds | what the simulator says |",
-    "| --- | --- | --: | --: | --- |",
-  ];
-  const rows = knownRows();
-  for (const each of found) rows.set(each.bug.name, row(each));
-  const all = plantedBugs.flatMap(({ name }) => rows.get(name) ?? []);
-  writeFileSync(table, [...head, ...all, ""].join("\n"));
+let foundCount = 0;
+for (const bug of chosen) {
+  const outcome = search(bug, cpuSeconds);
+  const row = rowOf(bug, outcome);
+  console.log(row);
+  if (write) saveRow(bug, row);
+  if (outcome.seed !== null) foundCount++;
 }
-console.log(`${found.length - missed.length} of ${found.length} planted bugs found`);
-process.exitCode = missed.length === 0 ? 0 : 1;
+console.log(`${foundCount} of ${chosen.length} planted bugs found`);
+process.exitCode = foundCount === chosen.length ? 0 : 1;

@@ -22,6 +22,8 @@ interface DiskTrouble {
   /** What a process does in one go may take longer than its disk is slow. */
   slowUntilMs: number;
   misdirectNext: boolean;
+  /** Strikes the next write to its kind of file. */
+  lastWrite: keyof typeof lastWriteFiles | null;
   /** A bit changes in the write to a snapshot after so many; 0: in none. */
   rotSnapshotIn: number;
   /** The process ends now and then when a name has come, gone or changed: the rarer such names, the more. */
@@ -42,6 +44,7 @@ const noTrouble = (): DiskTrouble => ({
   syncMs: 0,
   slowUntilMs: 0,
   misdirectNext: false,
+  lastWrite: null,
   rotSnapshotIn: 0,
   crashesAtNames: false,
   nameChanges: new Map(),
@@ -62,6 +65,9 @@ export interface FaultOptions extends SimWorld {
 
 /** How likely a crash follows the first change of a name of its kind; the tenth has a tenth of it. */
 const nameCrashRate = 0.4;
+
+/** The end of the name of the file whose write the fault damages. */
+const lastWriteFiles = { misdirectedVote: "/hard-state", misdirectedRecord: ".log" } as const;
 
 const anyRates = [0.5, 0.9, 1, 1.1, 2];
 const leaseRates = [leaseClockRates.slowest, 1, leaseClockRates.fastest];
@@ -146,14 +152,24 @@ export class Faults {
       trouble.rotSnapshotIn--;
       if (trouble.rotSnapshotIn === 0) return { kind: "flip", bit: random.below(2 ** 20) };
     }
-    if (operation === "write" && trouble.misdirectNext && !trouble.atRisk.has(path)) {
-      if (!this.#world.mayDamage(process)) return { kind: "none" };
-      trouble.misdirectNext = false;
-      trouble.atRisk.add(path);
-      process.damaged();
-      return { kind: "misdirect", offset: 512 * random.below(8) };
-    }
-    return { kind: "none" };
+    return operation === "write" ? this.#damageWrite(process, path) : { kind: "none" };
+  }
+
+  #damageWrite(process: SimProcess, path: string): Interference {
+    const { random, options, mayDamage } = this.#world;
+    const trouble = must(this.#trouble.get(process.id), "every disk is known");
+    const { lastWrite } = trouble;
+    const isLast = lastWrite !== null && path.endsWith(lastWriteFiles[lastWrite]);
+    if (!isLast && !trouble.misdirectNext) return { kind: "none" };
+    if (trouble.atRisk.has(path) || !mayDamage(process)) return { kind: "none" };
+    // A change of a file takes several writes. Any of them may be the damaged one.
+    if (isLast && random.float() < 0.5) return { kind: "none" };
+    trouble.misdirectNext = false;
+    trouble.lastWrite = null;
+    trouble.atRisk.add(path);
+    process.damaged();
+    if (isLast) this.strikeLater(options.latencyMs * random.float(), "powerLoss", process);
+    return { kind: "misdirect", offset: 512 * random.below(8) };
   }
 
   /** The time that a slow disk adds to a sync that begins now. */
@@ -430,10 +446,19 @@ export class Faults {
         });
         break;
       case "bitRot":
-        if (victim) this.#rot(victim);
+        if (victim) this.#rot(victim, 0.4);
         break;
       case "misdirectedWrites":
         if (victim) must(this.#trouble.get(victim.id), "it is known").misdirectNext = true;
+        break;
+      case "misdirectedVote":
+      case "misdirectedRecord":
+        if (victim) must(this.#trouble.get(victim.id), "it is known").lastWrite = kind;
+        break;
+      case "rottenRecord":
+        if (!victim?.life) break;
+        victim.kill(true);
+        this.#rot(victim, 1);
         break;
       case "snapshotRot":
         // Any node's: a snapshot is a copy, and where it is bad another one is made.
@@ -501,7 +526,8 @@ export class Faults {
     coverage.add(what);
   }
 
-  #rot(victim: SimProcess): void {
+  /** Flips a few bits. `endShare` of them are in the newest records of the log. */
+  #rot(victim: SimProcess, endShare: number): void {
     const { random } = this.#world;
     const { atRisk } = must(this.#trouble.get(victim.id), "every disk is known");
     const files = victim.disk.files.filter(
@@ -510,7 +536,7 @@ export class Faults {
     if (files.length === 0) return;
     victim.damaged();
     for (let flips = 1 + random.below(3); flips > 0; flips--) {
-      const isAtEnd = random.float() < 0.4;
+      const isAtEnd = random.float() < endShare;
       const file = isAtEnd ? (files.findLast((name) => name.endsWith(".log")) ?? "") : "";
       if (file === "") {
         const other = random.pick(files);

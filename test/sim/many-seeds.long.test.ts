@@ -145,7 +145,7 @@ const places: readonly { readonly seeds: number; readonly names: readonly string
 
 test(`the seeds from 1 to ${seedCount} hold`, async () => {
   for (let seed = 1; seed <= seedCount && totals.failures.length < 3; seed++) {
-    const result = await runSeed(seed, totals);
+    const result = await runSeed({ seed }, totals);
     if (result.failure) console.log(describeFailure(result, 100));
   }
   console.log(describeTotals(totals));

@@ -46,7 +46,10 @@ export const simFaults = [
   "silentChange",
 ] as const;
 
-export type SimFault = (typeof simFaults)[number];
+/** Faults that no plain seed draws (`aims.ts`). Each damages one write, and then the power fails. */
+type LastWriteFault = "misdirectedVote" | "misdirectedRecord" | "rottenRecord";
+
+export type SimFault = (typeof simFaults)[number] | LastWriteFault;
 
 /** Two of three clusters with upgrades begin with the older version. */
 const firstVersions: readonly Version[] = ["older", "older", "newer"];
@@ -55,6 +58,8 @@ const drawnApart = simFaults.indexOf("isolatedLeaders");
 
 export interface SimOptions extends QuietOptions, ProcessOptions {
   readonly seed: number;
+  /** The name of the aim that has changed these options (`aims.ts`). Missing in a plain run. */
+  readonly aim?: string;
   /** As the cluster is formed. */
   readonly nodeCount: number;
   /** Machines with an empty directory that may become members. */

@@ -4,6 +4,7 @@
  */
 
 import { must } from "../../server/base/assert.ts";
+import type { Aim } from "./aims.ts";
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
 import { plantedExampleBugs } from "./planted-example-bugs.ts";
@@ -29,6 +30,8 @@ export interface PlantedBug extends SourceChange {
   readonly also?: SourceChange;
   /** The simulator that has to find it. Default: that of the nodes. */
   readonly simulator?: "client" | "examples" | "keyspaces" | "leases" | "recovery" | "shards";
+  /** With the simulator of the nodes: the aim of the runs, if few plain seeds reach the bug. */
+  readonly aim?: Aim;
   /** With the simulator `examples`: the story that has to find it. */
   readonly story?: string;
 }
@@ -67,6 +70,7 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "who has entries that a full disk refused stands for election",
+    aim: "full-disks",
     file: "server/raft/raft.ts",
     find: "    if (this.log.hasRejectedEntries) return false;\n",
     replace: "",
@@ -153,6 +157,7 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "who asks is enough for everybody's reads",
+    aim: "late-answers",
     file: "server/raft/leader.ts",
     find: "    answerRead(raft, { ...read, readIndex: raft.log.commitIndex });\n",
     replace:
@@ -221,6 +226,7 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "damage is taken for a torn tail",
+    aim: "last-writes",
     file: "storage/log/segment-scan.ts",
     find: "  return isTorn(bytes, at, header.salt)\n",
     replace: "  return isTorn(bytes, at, header.salt) || at > 0\n",
@@ -239,12 +245,14 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "the older of two copies of term and vote is believed",
+    aim: "last-writes",
     file: "storage/directory/hard-state.ts",
     find: "slot && (!best || slot.sequence > best.sequence) ? slot : best,",
     replace: "slot && (!best || slot.sequence < best.sequence) ? slot : best,",
   },
   {
     name: "a record that the disk wrote to another place is not missed",
+    aim: "last-writes",
     file: "storage/log/segment-scan.ts",
     find: "  if (after.isNextElsewhere) return",
     replace: "  if (after.isNextElsewhere && at === 0) return",
@@ -263,6 +271,7 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "a damaged log is cut without a note",
+    aim: "last-writes",
     file: "storage/directory/log-repair.ts",
     find: '  options.note.ensure("log", `${damage.path}: ${damage.detail}`);\n',
     replace: "",
@@ -300,6 +309,7 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "any newer answer confirms the newest read round",
+    aim: "late-answers",
     file: "server/raft/leader.ts",
     find: "  progress.readRound = readRound;\n",
     replace: "  progress.readRound = leader.reads.newest;\n",
@@ -312,18 +322,21 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "the ticks of a rest count as one",
+    aim: "rests",
     file: "server/replica/loop/replica.ts",
     find: "    for (let tick = 0; tick < ticks; tick++) this.#raft.tick();\n",
     replace: "",
   },
   {
     name: "a follower that rests sleeps for sixty heartbeats",
+    aim: "rests",
     file: "server/raft/raft.ts",
     find: "return Math.max(1, Math.min(left - 1, 2 * this.restHeartbeatTicks));",
     replace: "return Math.max(1, 60 * this.options.heartbeatTicks + 0 * left);",
   },
   {
     name: "a snapshot's checksums are not compared",
+    aim: "snapshots",
     file: "storage/snapshots/chunk-file.ts",
     find: "if (checksum !== decoded.checksum || decoded.number !== this.#number) {",
     replace: "if (decoded.number !== this.#number) {",
@@ -342,18 +355,21 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "the name of the note about damage is not synced",
+    aim: "damage",
     file: "storage/directory/repair-note.ts",
     find: "    this.#disk.syncDirectory(this.#directory);\n    this.#current = next;\n",
     replace: "    this.#current = next;\n",
   },
   {
     name: "a log that ends before what was synced is whole",
+    aim: "old-logs",
     file: "storage/log/recovery.ts",
     find: "    synced: synced?.end ?? unknownEnd,",
     replace: "    synced: unknownEnd,",
   },
   {
     name: "the note of what was synced still counts what a leader has cut off",
+    aim: "conflicts",
     file: "storage/log/raft-log.ts",
     find: "    synced.lower(endOf(last, from - last.header.firstIndex));\n",
     replace: "",
@@ -366,6 +382,7 @@ const replicaBugs: readonly PlantedBug[] = [
   },
   {
     name: "a replica that differs from the majority is named and goes on",
+    aim: "silent-changes",
     file: "server/replica/loop/replica-comparison.ts",
     find: "    if (own === null || areEqualMarks(own, marks)) return;\n",
     replace: "    if (at > 0) return;\n",

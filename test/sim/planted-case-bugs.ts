@@ -18,6 +18,7 @@ const ranges = "server/replica/requests/range-reads.ts";
 export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "cases: values of the same length are the same",
+    aim: "cases",
     file: transact,
     find: "areEqualBytes(row.value, condition.value)",
     replace: "row.value.byteLength === condition.value.byteLength",
@@ -91,18 +92,21 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "cases: what a value is made longer by takes its type",
+    aim: "cases",
     file: transact,
     find: "const { contentType = null, expiresMs, lease } = row ?? {};",
     replace: "const { expiresMs, lease } = row ?? {};\n    const contentType = null;",
   },
   {
     name: "cases: a number that changes stays for good",
+    aim: "cases",
     file: transact,
     find: "contentType, expiresMs, lease: row?.lease },",
     replace: "contentType, expiresMs: row ? undefined : expiresMs },",
   },
   {
     name: "cases: any row is in the way of one that is not to be there",
+    aim: "cases",
     file: answers,
     find: "conditions.push(conditionOf(key, match, true));",
     replace: 'conditions.push(conditionOf(key, "*", true));',
@@ -176,6 +180,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "leases: places in queues count among the keys that go",
+    aim: "cases",
     file: leases,
     find: "if (!isHidden(leased)) deleted++;",
     replace: "deleted++;",
@@ -207,6 +212,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "elections: who came last is said to lead",
+    aim: "cases",
     file: sessions,
     find: '"election", name }));\n    const listed = await this.#store.list({ prefix, limit: 1 });',
     replace:
@@ -274,12 +280,14 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "once: an answer is given again, however long ago it was",
+    aim: "leaps",
     file: once,
     find: 'if (ageMs >= requestKeptMs) return { op: "mismatch", why: "expired" };',
     replace: "",
   },
   {
     name: "once: a key is forgotten with its answer",
+    aim: "leaps",
     file: once,
     find: "if (known !== null && ageMs < requestKnownMs) {",
     replace: "if (known !== null && ageMs < requestKeptMs) {",
@@ -337,6 +345,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "leases: one that is revoked by whoever leaves a queue keeps its keys",
+    aim: "cases",
     file: leases,
     find: "if (rows.revisions(leaseKey(token)) !== null) revoke(rows, token);",
     replace: "if (rows.revisions(leaseKey(token)) !== null) rows.remove(leaseKey(token));",

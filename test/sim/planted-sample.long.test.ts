@@ -52,7 +52,7 @@ for (const bug of sample) {
   test(`the simulator finds: ${bug.name}`, () => {
     const { seed } = searchWithBug(bug, seeds);
     assert.ok(seed !== null, `the seeds ${seeds.first} to ${seeds.last} pass with the bug`);
-    const run = `${bug.simulator} ${bug.story} ${seed}`;
+    const run = `${bug.simulator} ${bug.story} ${bug.aim} ${seed}`;
     if (passing.has(run)) return;
     const control = searchWithoutBug(bug, { first: seed, last: seed });
     assert.is(control.seed, null, `seed ${seed} also fails without the bug: ${control.message}`);

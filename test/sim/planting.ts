@@ -30,6 +30,8 @@ const simulators = {
 export interface SeedRange {
   readonly first: number;
   readonly last: number;
+  /** The search ends after this much processor time. Default: `cpuSecondsMax`. */
+  readonly cpuSeconds?: number;
 }
 
 export interface SearchOutcome {
@@ -52,9 +54,11 @@ function plant(directory: string, bug: PlantedBug): void {
   }
 }
 
-function search(directory: string, bug: PlantedBug, { first, last }: SeedRange): SearchOutcome {
+function search(directory: string, bug: PlantedBug, seeds: SeedRange): SearchOutcome {
+  const { first, last, cpuSeconds = cpuSecondsMax } = seeds;
   const started = performance.now();
-  const script = `ulimit -t ${cpuSecondsMax}; exec "$0" "$1" --seeds ${first}-${last} --first`;
+  const aim = bug.aim === undefined ? "" : ` --aim ${bug.aim}`;
+  const script = `ulimit -t ${cpuSeconds}; exec "$0" "$1" --seeds ${first}-${last} --first${aim}`;
   const { stdout, stderr, signal } = spawnSync(
     "bash",
     ["-c", script, ...simulators[bug.simulator ?? "nodes"]],

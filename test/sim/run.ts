@@ -1,6 +1,6 @@
 /** `npm run sim -- nodes …`: simulates the seeds that the flags name, and says what held. */
 
-import { drawOptions } from "./options.ts";
+import { aimedOptions, aimNames } from "./aims.ts";
 import {
   describeFailure,
   describeTotals,
@@ -11,9 +11,12 @@ import {
 } from "./runs.ts";
 import { countLines, seedChoice } from "./seed-flags.ts";
 
+const choice = seedChoice("nodes", { canShrink: true, aims: aimNames });
+const { aim } = choice;
+
 async function replay(seed: number): Promise<RunTotals> {
   const totals = emptyTotals();
-  const result = await runSeed(seed, totals);
+  const result = await runSeed({ seed, aim }, totals);
   console.log(describeFailure(result, 60));
   console.log(`trace hash ${result.hash}`);
   return totals;
@@ -21,12 +24,12 @@ async function replay(seed: number): Promise<RunTotals> {
 
 async function shrunk(seed: number): Promise<RunTotals> {
   const totals = emptyTotals();
-  const { failure } = await runSeed(seed, totals);
+  const { failure } = await runSeed({ seed, aim }, totals);
   if (!failure) {
     console.log(`seed ${seed} holds`);
     return totals;
   }
-  const { without, result } = await shrink(seed);
+  const { without, result } = await shrink({ seed, aim });
   console.log(describeFailure(result, 60));
   console.log(`it fails without: ${without.join(", ") || "nothing can be left out"}`);
   console.log(`it needs: ${[...result.options.faults].join(", ") || "no fault at all"}`);
@@ -39,8 +42,8 @@ const needsLease = process.env["KV_SIM_LEASES"] === "1";
 async function many(seeds: Iterable<number>, endsWithFirst: boolean): Promise<RunTotals> {
   const totals = emptyTotals();
   for (const seed of seeds) {
-    if (needsLease && drawOptions(seed).limits.readLeaseMs === 0) continue;
-    const result = await runSeed(seed, totals);
+    if (needsLease && aimedOptions({ seed, aim }).limits.readLeaseMs === 0) continue;
+    const result = await runSeed({ seed, aim }, totals);
     if (!result.failure) continue;
     console.log(describeFailure(result, 20));
     if (endsWithFirst) break;
@@ -54,7 +57,6 @@ function report(totals: RunTotals): void {
 }
 
 function run(): Promise<RunTotals> {
-  const choice = seedChoice("nodes", { canShrink: true });
   if ("seeds" in choice) return many(choice.seeds, choice.endsWithFirst);
   return choice.isShrinking ? shrunk(choice.seed) : replay(choice.seed);
 }

@@ -1,7 +1,8 @@
 /** Many simulations, one after the other: what they reached, and what failed, said so that it can be replayed. */
 
 import { execFileSync } from "node:child_process";
-import { describeOptions, drawOptions, simFaults, type SimFault } from "./options.ts";
+import { aimedOptions, type AimedSeed } from "./aims.ts";
+import { describeOptions, type SimFault } from "./options.ts";
 import { runSimulation, type SimResult } from "./simulation.ts";
 import { Coverage } from "../../lab/world/trace.ts";
 
@@ -29,9 +30,9 @@ export const emptyTotals = (): RunTotals => ({
 });
 
 /** Simulates one seed and adds it to the totals. */
-export async function runSeed(seed: number, totals: RunTotals): Promise<SimResult> {
+export async function runSeed(run: AimedSeed, totals: RunTotals): Promise<SimResult> {
   const started = performance.now();
-  const result = await runSimulation(drawOptions(seed));
+  const result = await runSimulation(aimedOptions(run));
   totals.elapsedMs += performance.now() - started;
   totals.seeds++;
   totals.events += result.events;
@@ -49,12 +50,11 @@ export async function runSeed(seed: number, totals: RunTotals): Promise<SimResul
  * Leaves out one kind of fault after the other, for as long as the seed still fails without: what is
  * left is what it needs.
  */
-export async function shrink(seed: number): Promise<{ without: SimFault[]; result: SimResult }> {
+export async function shrink(run: AimedSeed): Promise<{ without: SimFault[]; result: SimResult }> {
   const without = new Set<SimFault>();
-  let result = await runSimulation(drawOptions(seed));
-  for (const kind of simFaults) {
-    if (!result.options.faults.has(kind)) continue;
-    const tried = await runSimulation(drawOptions(seed, new Set([...without, kind])));
+  let result = await runSimulation(aimedOptions(run));
+  for (const kind of result.options.faults) {
+    const tried = await runSimulation(aimedOptions(run, new Set([...without, kind])));
     if (!tried.failure) continue;
     without.add(kind);
     result = tried;
@@ -66,12 +66,13 @@ export async function shrink(seed: number): Promise<{ without: SimFault[]; resul
 export function describeFailure(result: SimResult, eventCount: number): string {
   const { failure, options, hash } = result;
   if (!failure) return `seed ${options.seed} holds`;
+  const aim = options.aim === undefined ? "" : ` --aim ${options.aim}`;
   return [
     `seed ${options.seed} fails: ${failure.error.stack ?? failure.error.message}`,
     `options: ${describeOptions(options)}`,
     `commit ${commit()}, trace hash ${hash}; the last events:`,
     ...failure.lastEvents.slice(-eventCount),
-    `replay: npm run sim -- nodes --seed ${options.seed}`,
+    `replay: npm run sim -- nodes${aim} --seed ${options.seed}`,
   ].join("\n");
 }
 

@@ -4,39 +4,53 @@
  * - `--seed N` replays one, with its last events; `--shrink` leaves out the faults it does not need.
  * - `--seeds A-B` runs a range; `--minutes M` runs random ones (from `--from N` on, if given).
  *   `--first` ends with the first that fails.
+ * - `--aim NAME` changes the options of each seed (`aims.ts`).
  */
 
 import { parseArgs } from "node:util";
 import { Coverage } from "../../lab/world/trace.ts";
 
-export type SeedChoice =
+type Seeds =
   | { readonly seed: number; readonly isShrinking: boolean }
   | { readonly seeds: Iterable<number>; readonly endsWithFirst: boolean };
 
+export type SeedChoice<Aim> = Seeds & { readonly aim: Aim | undefined };
+
+interface Abilities<Aim> {
+  readonly canShrink: boolean;
+  /** The names that `--aim` takes. Default: none. */
+  readonly aims?: readonly Aim[];
+}
+
 /** Ends the process if the flags are wrong. `simulator` is its name in `npm run sim`. */
-export function seedChoice(simulator: string, { canShrink }: { canShrink: boolean }): SeedChoice {
+export function seedChoice<Aim extends string>(
+  simulator: string,
+  abilities: Abilities<Aim>,
+): SeedChoice<Aim> {
+  const { canShrink, aims = [] } = abilities;
+  const aimed = aims.length > 0 ? ` [--aim ${aims.join("|")}]` : "";
   const one = canShrink ? "--seed N [--shrink]" : "--seed N";
-  const usage = `use: npm run sim -- ${simulator} ${one} | --seeds A-B | --minutes M [--from N] [--first]`;
+  const usage = `use: npm run sim -- ${simulator} ${one} | --seeds A-B | --minutes M [--from N] [--first]${aimed}`;
   try {
-    return choiceOf(canShrink);
+    const flags = givenFlags();
+    const aim = aims.find((name) => name === flags.aim);
+    if (aim !== flags.aim) throw new Error(`this simulator has no aim "${flags.aim}"`);
+    if (flags.shrink && !canShrink) throw new Error("this simulator has no --shrink");
+    return { ...seedsOf(flags), aim };
   } catch (error) {
     console.error(`${error instanceof Error ? error.message : String(error)}; ${usage}`);
     process.exit(2);
   }
 }
 
-function choiceOf(canShrink: boolean): SeedChoice {
+function givenFlags() {
   const [text, flag] = [{ type: "string" }, { type: "boolean", default: false }] as const;
-  const options = { seed: text, seeds: text, minutes: text, from: text, shrink: flag, first: flag };
-  const {
-    seed,
-    seeds,
-    minutes,
-    from,
-    shrink,
-    first: endsWithFirst,
-  } = parseArgs({ options }).values;
-  if (shrink && !canShrink) throw new Error("this simulator has no --shrink");
+  const texts = { seed: text, seeds: text, minutes: text, from: text, aim: text };
+  return parseArgs({ options: { ...texts, shrink: flag, first: flag } }).values;
+}
+
+function seedsOf(flags: ReturnType<typeof givenFlags>): Seeds {
+  const { seed, seeds, minutes, from, shrink, first: endsWithFirst } = flags;
   if (seed !== undefined) return { seed: number(seed, "seed"), isShrinking: shrink };
   if (seeds !== undefined) {
     const [start = "", last = start] = seeds.split("-");

@@ -22,6 +22,7 @@ import { Faults } from "./faults.ts";
 import { LocalReads } from "./local-reads.ts";
 import { Meetings } from "../../lab/process/meetings.ts";
 import { SimNetwork } from "../../lab/world/network.ts";
+import { checkNoteOrder } from "./note-order.ts";
 import { Operator } from "./operator.ts";
 import { type SimFault, type SimOptions } from "./options.ts";
 import { incarnationOf, memberNamed } from "../../lab/process/directories.ts";
@@ -550,8 +551,10 @@ class Simulation {
       },
       isAnythingDamaged: () =>
         this.#processes.some(({ isDamaged, hadDamage }) => isDamaged || hadDamage),
-      interfere: (...operation: Parameters<Faults["interfere"]>) =>
-        this.#faults.interfere(...operation),
+      interfere: (...operation: Parameters<Faults["interfere"]>) => {
+        checkNoteOrder(...operation);
+        return this.#faults.interfere(...operation);
+      },
       backgroundSyncs: this.#backgroundSyncs,
       started: (process: SimProcess) => this.#faults.started(process),
       died: (process: SimProcess, life: Life | null) => this.#died(process, life),
