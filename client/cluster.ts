@@ -163,16 +163,23 @@ export class ClusterAdmin {
 
   /**
    * A backup of all data: the bytes of an SQLite file, or of a tar file if the cluster has keyspaces. `kv restore` makes a new
-   * cluster of it. With `keyspaces`, it has only these.
+   * cluster of it. With `keyspaces`, it has only these. With `level: "local"`, a standby does not ask its source.
    */
   async backup(
-    given: CallOptions & { readonly keyspaces?: readonly string[] } = {},
+    given: CallOptions & {
+      readonly keyspaces?: readonly string[];
+      readonly level?: "linearizable" | "local";
+    } = {},
   ): Promise<ReadableStream<Uint8Array>> {
-    const { keyspaces = [], signal } = checkOptions("cluster.backup", given, this.#warn);
+    const { keyspaces = [], level, signal } = checkOptions("cluster.backup", given, this.#warn);
     if (!Array.isArray(keyspaces))
       throw badArgument('`keyspaces` is a list, such as ["mail"]', "keyspaces");
     for (const name of keyspaces) checkKeyspaceName(name);
-    const path = `/v1/backup${keyspaces.length === 0 ? "" : `?keyspace=${keyspaces.join()}`}`;
+    const query = [
+      ...(keyspaces.length === 0 ? [] : [`keyspace=${keyspaces.join()}`]),
+      ...(level === "local" ? ["level=local"] : []),
+    ];
+    const path = `/v1/backup${query.length === 0 ? "" : `?${query.join("&")}`}`;
     const call = { method: "GET", path, isExclusive: true } as const;
     const options = signal === undefined ? {} : { signal };
     const { body } = await this.#port().open({ ...call, waitMs: backupMsMax }, options);

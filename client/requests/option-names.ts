@@ -71,7 +71,7 @@ export const optionNames = {
   ],
   "the selection of watch": watched,
   "the selection of a typed watch": watched,
-  "cluster.backup": [...call, "keyspaces"],
+  "cluster.backup": [...call, "keyspaces", "level"],
   leader: call,
   shards: call,
   request: write,

@@ -35,6 +35,8 @@ export interface BackupOptions {
   readonly endpoints: readonly string[];
   /** The keyspaces to back up. Empty: all. */
   readonly keyspaces: readonly string[];
+  /** Whether a standby uses the data that it has, without its source. Default: false. */
+  readonly isLocal?: boolean;
   /** Whether an existing file may be replaced. */
   readonly replaces: boolean;
 }
@@ -120,11 +122,11 @@ function renameWithoutReplacing(temporary: string, path: string): void {
 }
 
 /** Asks one node after the other, unless a node refuses the backup. */
-async function fetchFromAny({ endpoints, keyspaces }: BackupOptions, path: string): Promise<void> {
+async function fetchFromAny(options: BackupOptions, path: string): Promise<void> {
   let last = new StartError("there are no endpoints", exitCodes.unreachable);
-  for (const endpoint of endpoints) {
+  for (const endpoint of options.endpoints) {
     try {
-      return await fetchFrom(endpoint, keyspaces, path);
+      return await fetchFrom(endpoint, options, path);
     } catch (error) {
       if (!(error instanceof StartError) || error.exitCode !== exitCodes.unreachable) throw error;
       last = error;
@@ -136,7 +138,7 @@ async function fetchFromAny({ endpoints, keyspaces }: BackupOptions, path: strin
 /** Throws a `StartError`. Its exit code is `unreachable` if another node may succeed. */
 async function fetchFrom(
   endpoint: string,
-  keyspaces: readonly string[],
+  { keyspaces, isLocal = false }: BackupOptions,
   path: string,
 ): Promise<void> {
   const { host } = new URL(endpoint);
@@ -152,7 +154,8 @@ async function fetchFrom(
   await present.request({ method: "GET", path: "/livez" }).catch(fail);
   const given = new AbortController();
   const { cluster } = directClient([endpoint]);
-  const bytes = await cluster.backup({ signal: given.signal, keyspaces }).catch(fail);
+  const level = isLocal ? "local" : "linearizable";
+  const bytes = await cluster.backup({ signal: given.signal, keyspaces, level }).catch(fail);
   const sink = createWriteStream(path, { flags: "w", mode: 0o600, flush: true });
   try {
     await pipeline(untilSilent(bytes, idleMs, given), sink);

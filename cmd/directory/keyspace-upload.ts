@@ -40,6 +40,8 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
   const { values, file, source = values.name } = options;
   if (values.fromNode !== undefined)
     throw new UsageError("--file cannot be combined with --from-node; use one of them");
+  if (values.empty === true)
+    throw new UsageError("--file cannot be combined with --empty; use one of them");
   return inDirectory(file, (place) =>
     restoringFrom(place, async (backup) => {
       const { parts, settings } = partsOf(backup, source, resolve(file));

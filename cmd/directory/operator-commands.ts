@@ -29,13 +29,20 @@ const backupCommand = subcommand({
       value: "NAMES",
       help: "Back up only these keyspaces, such as default,mail (default: all)",
     },
+    level: {
+      value: "LEVEL",
+      help: "A standby needs no source at the local level: linearizable, lease or local",
+    },
     force: { help: "Replace the file if it exists" },
   },
   example: "kv backup monday.sqlite",
-  async run({ words, flags: { endpoints, force, keyspace } }) {
+  async run({ words, flags: { endpoints, force, keyspace, level = "linearizable" } }) {
     settingsOf({});
+    if (!["linearizable", "lease", "local"].includes(level))
+      throw new UsageError(`--level is ${level}; use linearizable, lease or local`);
     const file = backupName(words);
-    const options = { file, keyspaces: keyspacesIn(keyspace), replaces: force === true };
+    const isLocal = level === "local";
+    const options = { file, keyspaces: keyspacesIn(keyspace), isLocal, replaces: force === true };
     const { backup } = await import("./backup.ts");
     return backup({ ...options, endpoints: endpointsOf(endpoints) }).then(report);
   },

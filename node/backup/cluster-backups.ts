@@ -13,7 +13,7 @@ import type { Backups } from "../../server/replica/requests/backups.ts";
 import type { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
 import type { FoundKeyspace } from "../../server/state/catalog/catalog-table.ts";
 import { defaultKeyspace, keyspaceNames, type Shard } from "../../server/state/catalog/catalog.ts";
-import type { BackupBody, MadeBackup } from "../../server/store/backup.ts";
+import type { BackupBody, BackupLevel, MadeBackup } from "../../server/store/backup.ts";
 import { CutOff, staleFailure, type Failure, type Result } from "../../server/store/failure.ts";
 import { archiveLayout, type ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
 
@@ -23,6 +23,7 @@ export interface ClusterBackupsOptions {
   /** Null until the cluster has formed. */
   readonly clusterId: () => string | null;
   readonly ofDefault: Pick<Backups, "make" | "catchUp">;
+  readonly level: BackupLevel;
   /** Makes the backup of a shard, on whichever node can. */
   readonly ofShard: (shard: Shard, keyspace: string) => Promise<Result<BackupBody>>;
 }
@@ -48,10 +49,10 @@ async function withParts(
   names: readonly string[],
   parts: BackupBody[],
 ): Promise<MadeBackup> {
-  const { catalog, clock, ofDefault, ofShard } = options;
+  const { catalog, clock, level, ofDefault, ofShard } = options;
   const hasDefault = names.length === 0 || names.includes(defaultKeyspace);
-  // Both wait until this node has the newest catalog.
-  const first = hasDefault ? await ofDefault.make() : await ofDefault.catchUp();
+  // Both wait until this node has the newest catalog, unless it is a standby and the level is local.
+  const first = hasDefault ? await ofDefault.make(level) : await ofDefault.catchUp(level);
   if (first?.ok === false) return first;
   if (first !== null) parts.push(first);
   const clusterId = options.clusterId() ?? "";

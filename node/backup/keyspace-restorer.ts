@@ -17,7 +17,6 @@ import {
   announcedEnd,
   lossObstacle,
   oldNodesObstacle,
-  type SourceEnd,
 } from "../../server/features/keyspaces/copies.ts";
 import { replicasOnNodeMax, type Topology } from "../../server/features/keyspaces/placement.ts";
 import {
@@ -64,7 +63,13 @@ import type { NodeDirectory } from "../directory/node-directory.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
 import { unknownUpload } from "./backup-upload.ts";
-import { sourceEndOf, type SeedFiles, type SeedSource, type SeedTarget } from "./seed-sources.ts";
+import {
+  emptySource,
+  sourceEndOf,
+  type SeedFiles,
+  type SeedSource,
+  type SeedTarget,
+} from "./seed-sources.ts";
 
 /** All that a restore needs of its node. */
 export interface RestorerPorts extends Pick<NodeContext, "clock" | "failed"> {
@@ -89,12 +94,10 @@ interface CheckedRestore {
 }
 
 interface SeedPlan {
-  /** The upload. Null if the source is the replica of this node. */
+  readonly asked: RestoreRequest;
+  /** The upload. Null if the source is the replica of this node, or if the shard starts empty. */
   readonly file: string | null;
   readonly target: SeedTarget;
-  readonly cutsLog: boolean;
-  /** Why a source that ends there must not be used. */
-  readonly obstacleOf: (source: SourceEnd) => Failure | null;
 }
 
 /** The copy works for this long, and then pauses for as long, so that other work continues. */
@@ -191,10 +194,10 @@ export class KeyspaceRestorer {
 
   async #restore(asked: RestoreRequest, file: string | null): Promise<Result<RestoredShard>> {
     const { directory, log, shards } = this.#options;
-    const { name, shard } = asked;
+    const { name, shard, isEmpty = false } = asked;
     const found = await this.check(asked);
     if (!found.ok) return found;
-    const { old, survey } = found;
+    const { old } = found;
     const { replicas } = old?.keyspace ?? asked.settings;
     if (asked.isDryRun)
       return { ok: true, name, shard, replicas, revision: null, wanted: [], voters: [] };
@@ -203,28 +206,23 @@ export class KeyspaceRestorer {
     const { group } = reserved;
     const known = old?.keyspace.shardDepth === undefined ? null : shards.catalog.table.find(name);
     const target = { shard, layout: asked.layout ?? (known && layoutOf(known)) };
-    const obstacleOf = (source: SourceEnd) =>
-      old && lossObstacle(survey, old.shard, { asked, source });
-    const built = await this.#build(group, old, {
-      file,
-      target,
-      cutsLog: asked.isForced,
-      obstacleOf,
-    });
+    const built = await this.#build(group, found, { asked, file, target });
     if (!built.ok) return built;
     const committed = await this.#commit(asked, found, built.seed);
     if (!committed.ok) return committed;
-    const source = file === null && old ? directory.replicas.pathOf(old.shard.group) : "a backup";
+    const used = asked.fromNode === null ? undefined : old?.shard.group;
+    const source = used === undefined ? "a backup" : directory.replicas.pathOf(used);
+    const state = isEmpty ? "has started empty" : `is restored from ${source}`;
     const ofShard = target.layout === null ? "" : `shard ${shard} of `;
-    log.info(`${ofShard}keyspace ${name} is restored from ${source}, as group ${group}`);
+    log.info(`${ofShard}keyspace ${name} ${state}, as group ${group}`);
     // Nothing else deletes a directory that the catalog does not name, such as one of another cluster.
-    if (file === null && old !== null && !this.#isStopped) shards.replicas.delete(old.shard.group);
+    if (used !== undefined && !this.#isStopped) shards.replicas.delete(used);
     return {
       ok: true,
       name,
       shard,
       replicas,
-      revision: built.entry,
+      revision: isEmpty ? null : built.entry,
       ...(await this.#grown(group)),
     };
   }
@@ -306,18 +304,17 @@ export class KeyspaceRestorer {
   /** Makes the directory of the seed. After a failure, nothing of it is left. */
   async #build(
     group: number,
-    old: ReplacedShard,
-    { file, target, cutsLog, obstacleOf }: SeedPlan,
+    { old, survey }: CheckedRestore,
+    plan: SeedPlan,
   ): Promise<Result<{ readonly seed: ShardSeed; readonly entry: number }>> {
-    const { directory, files } = this.#options;
+    const { directory } = this.#options;
+    const { asked, file } = plan;
     if (this.#isStopped) return stopping;
     try {
-      const source =
-        file === null
-          ? files.replicaSource(must(old, "a replica has a shard").shard, cutsLog)
-          : files.uploadedSource(file, target);
+      const source = this.#open(old, plan);
       if (!source.ok) return source;
-      const obstacle = old && obstacleOf(sourceEndOf(source, old.shard));
+      const obstacle =
+        old && lossObstacle(survey, old.shard, { asked, source: sourceEndOf(source, old.shard) });
       if (obstacle === null) return await this.#copy(group, old, source);
       source.close();
       return obstacle;
@@ -325,6 +322,15 @@ export class KeyspaceRestorer {
       if (!this.#isStopped) directory.replicas.remove(group);
       return failureOfFiles(error, file);
     }
+  }
+
+  #open(old: ReplacedShard, { asked, file, target }: SeedPlan): Result<SeedSource> {
+    const { cluster, files } = this.#options;
+    if (file !== null) return files.uploadedSource(file, target);
+    const { shard } = must(old, "only a backup restores a deleted keyspace");
+    return asked.isEmpty === true
+      ? emptySource(shard, cluster().replica.configurations.committed)
+      : files.replicaSource(shard, asked.isForced);
   }
 
   async #copy(group: number, old: ReplacedShard, source: SeedSource) {

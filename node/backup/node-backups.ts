@@ -15,6 +15,7 @@ import type { FormedReplica } from "../../server/replica/requests/status.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
 import type {
   BackupBody,
+  BackupLevel,
   BackupPort,
   RestoredShard,
   RestoreRequest,
@@ -86,23 +87,23 @@ export class NodeBackups implements BackupPort {
     this.#restorer?.stop();
   }
 
-  backup(keyspaces: readonly string[]) {
+  backup(keyspaces: readonly string[], level: BackupLevel = {}) {
     const { clock, directory, ofDefault, shards } = this.#options;
     const clusterId = () => directory()?.identity.clusterId ?? null;
-    const ofShard = (shard: Shard, name: string) => this.#ofShard(shard, name);
+    const ofShard = (shard: Shard, name: string) => this.#ofShard(shard, name, level);
     return clusterBackup(
-      { clock, catalog: shards.catalog, clusterId, ofDefault, ofShard },
+      { clock, catalog: shards.catalog, clusterId, ofDefault, ofShard, level },
       keyspaces,
     );
   }
 
   /** Asks one replica after the other, because each may be busy or lack space. */
-  async #ofShard(shard: Shard, name: string): Promise<Result<BackupBody>> {
+  async #ofShard(shard: Shard, name: string, level: BackupLevel): Promise<Result<BackupBody>> {
     const { config, shards, standbyFailure } = this.#options;
     let failure = standbyFailure() === null ? noReplica : noCopyOnStandby;
     for (const id of shards.replicas.nodesFor(shard)) {
       const made = await (id === config.nodeId
-        ? this.#makeHere(shard)
+        ? this.#makeHere(shard, level)
         : this.#fetch(id, shard, name));
       if (made?.ok === true) return made;
       if (made) failure = { ...made, detail: `node ${id}: ${made.detail}` };
@@ -111,11 +112,11 @@ export class NodeBackups implements BackupPort {
   }
 
   /** Null if no replica serves here. Damage is only a failure, so that another replica is asked. */
-  async #makeHere({ group }: Shard): Promise<Result<BackupBody> | null> {
+  async #makeHere({ group }: Shard, level: BackupLevel): Promise<Result<BackupBody> | null> {
     const replica = this.#options.shards.replicas.serving(group);
     if (replica === null) return null;
     try {
-      return await replica.backups.make();
+      return await replica.backups.make(level);
     } catch (error) {
       if (!replica.repairs(error)) throw error;
       return staleFailure("its replica is damaged; see kv health");

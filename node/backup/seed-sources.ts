@@ -1,10 +1,12 @@
-/** The sources from which a node restores a shard: an uploaded backup, or a replica that it has. */
+/** The sources from which a node restores a shard: an uploaded backup, a replica that it has, or no data. */
 
 import type { ShardLayout } from "../../client/values/shard-key.ts";
 import type { SourceEnd } from "../../server/features/keyspaces/copies.ts";
 import { layoutPhrase } from "../../server/features/keyspaces/phrases.ts";
 import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
 import type { Clock } from "../../server/ports.ts";
+import type { Configuration } from "../../server/raft/configuration.ts";
+import { index, term } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
 import type { Replicas } from "../../server/replica/shards/replicas.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
@@ -23,6 +25,7 @@ import type { Identity } from "../../storage/directory/identity.ts";
 import { readReplica } from "../../storage/directory/replica-directories.ts";
 import { BackupReader, shardOfBackup } from "../../storage/snapshots/backup-file.ts";
 import type { SqliteDriver } from "../../storage/sqlite/port.ts";
+import { StateHash } from "../../storage/tables/state-hash.ts";
 import { groupIn } from "../directory/group-directory.ts";
 import { drawIncarnation, type NodeDirectory } from "../directory/node-directory.ts";
 import type { ShardKeeper } from "../shards/shard-keeper.ts";
@@ -43,6 +46,23 @@ export function sourceEndOf({ head, log }: SeedSource, { founders, voters }: Sha
   const known = new Set([...members.map(({ incarnation }) => incarnation), ...retired]);
   const isOfGroup = [...(founders ?? []), ...voters].some((each) => known.has(each.incarnation));
   return isOfGroup ? { kind: "backup", index: appliedIndex } : { kind: "unrelated" };
+}
+
+/**
+ * A state without rows at the start of `shard`. The first index of the seed grows with the time since then, so it is above every
+ * index that the shard can have reached. `configuration` gives the features.
+ */
+export function emptySource({ start }: Shard, configuration: Configuration): Result<SeedSource> {
+  const appliedIndex = index(start.index);
+  const applied = {
+    appliedIndex,
+    appliedTerm: term(0),
+    appliedTimeMs: start.timeMs,
+    configuration,
+  };
+  const noRows = new StateHash(0, 0).toString();
+  const digest = { appliedIndex, stateHash: noRows, bookHash: noRows, entryChainHash: "00000000" };
+  return { ok: true, head: { applied, digest }, batches: () => [], close: () => {} };
 }
 
 /** Bytes of rows that are copied in one step. */

@@ -160,7 +160,7 @@ export class HttpService {
       operations: {
         nodes: async () => ({ ok: true, answer: await this.#nodes() }),
         metrics: async () => ({ ok: true, text: await this.#metrics() }),
-        backup: (keyspaces) => backups.backup(keyspaces),
+        backup: (keyspaces, level) => backups.backup(keyspaces, level),
         uploadBackup: (piece) => backups.uploadBackup(piece),
         restoreKeyspace: (asked) => backups.restoreKeyspace(asked),
         source: (isNewest) => offer.source(isNewest),

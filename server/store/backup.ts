@@ -22,9 +22,14 @@ export interface BackupBody {
 /** An archive has several groups. Any other backup is an SQLite database. */
 export type MadeBackup = Result<BackupBody & { readonly isArchive?: true }>;
 
+export interface BackupLevel {
+  /** A standby uses the data that it has, and does not ask its source. A member ignores it. Default: false. */
+  readonly isLocal?: boolean;
+}
+
 export interface BackupPort {
   /** `keyspaces` selects. Without names, the backup has all. */
-  backup(keyspaces: readonly string[]): Promise<MadeBackup>;
+  backup(keyspaces: readonly string[], level?: BackupLevel): Promise<MadeBackup>;
   /** Stores a piece of the backup of a shard on this node. Returns the bytes that the upload has by now. */
   uploadBackup(piece: UploadPiece): Promise<Result<{ readonly bytes: number }>>;
   restoreKeyspace(asked: RestoreRequest): Promise<Result<RestoredShard>>;
@@ -38,13 +43,15 @@ export interface UploadPiece {
   readonly bytes: Uint8Array;
 }
 
-/** Either `upload` or `fromNode` is set. */
+/** Exactly one of `upload`, `fromNode` and `isEmpty` is set. */
 export interface RestoreRequest {
   readonly name: string;
   readonly shard: number;
   readonly upload: string | null;
   /** The node whose replica has the data. */
   readonly fromNode: NodeId | null;
+  /** Whether the shard starts without data. Default: false. */
+  readonly isEmpty?: boolean;
   /** Whether a shard that has lost its majority may be replaced. */
   readonly isForced: boolean;
   /** Whether a copy that is newer than the source, or cannot be compared with it, may be lost. Default: false. */
@@ -64,7 +71,10 @@ export interface RestoreRequest {
 export const restoredShardJson = namedObject("RestoredShard", {
   name: v.string(),
   shard: natural,
-  revision: documented(v.nullable(natural), "The last entry of the source. Null after a dry run."),
+  revision: documented(
+    v.nullable(natural),
+    "The last entry of the source. Null after a dry run, and with `empty`.",
+  ),
   replicas: documented(natural, "The number of replicas that the keyspace asks for."),
   wanted: documented(frozenList(nodeIdField), "The nodes that get a replica."),
   voters: documented(frozenList(nodeIdField), "The nodes that have the data by now."),

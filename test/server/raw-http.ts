@@ -57,7 +57,7 @@ export function gateOf(
   {
     objects = noObjects,
     ...more
-  }: Pick<GateOptions, "audit" | "masterTokens" | "othersAskForTokens"> & {
+  }: Pick<GateOptions, "audit" | "doubt" | "isStandby" | "masterTokens" | "othersAskForTokens"> & {
     readonly objects?: ObjectPort;
   } = {},
 ): Gate {

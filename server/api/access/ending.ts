@@ -139,8 +139,8 @@ export const operationsUntil = (
     const answer = await operations.follow(asked);
     return answer.ok ? { ...answer, body: streamUntil(answer.body, ended) } : answer;
   },
-  backup: async (keyspaces) => {
-    const answer = await operations.backup(keyspaces);
+  backup: async (keyspaces, level) => {
+    const answer = await operations.backup(keyspaces, level);
     return answer.ok ? { ...answer, body: streamUntil(answer.body, ended) } : answer;
   },
 });

@@ -12,6 +12,7 @@
 
 import type { Requester, RequestHead } from "../http/answer.ts";
 import type { Clock } from "../../ports.ts";
+import type { BackupLevel } from "../../store/backup.ts";
 import type { Failure } from "../../store/failure.ts";
 import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import type { Store } from "../../store/store.ts";
@@ -383,7 +384,8 @@ export class Gate {
     const isLocal = given.some(
       (options) => (options as { level?: unknown } | null)?.level === "local",
     );
-    const { refresh, mayRefresh, isBehind, othersAskForTokens } = this.#options;
+    const { refresh, mayRefresh, isBehind, isStandby, othersAskForTokens } = this.#options;
+    const isOfStandby = isLocalBackup(call) && isStandby?.() === true;
     const isAlone = mayRefresh?.() !== true;
     const isDoubted = !this.#isCurrent || (isChange(call) && isBehind?.() === true);
     if (!isDoubted) return decided();
@@ -391,7 +393,7 @@ export class Gate {
       const asked = othersAskForTokens?.();
       return asked?.then((isWanted) => (isWanted ? noToken : decided())) ?? decided();
     }
-    if (isAlone && (isLocal || ofThisNode.has(method))) return decided();
+    if (isAlone && (isLocal || isOfStandby || ofThisNode.has(method))) return decided();
     return refresh().then((failure) => {
       if (failure !== null) return failure;
       this.#noteCurrent();
@@ -407,6 +409,10 @@ const ofThisNode: ReadonlySet<string> = new Set([
   "changeStandby",
   "changeFollower",
 ]);
+
+/** On a standby, such a backup has the rules of a read with `level=local`. */
+const isLocalBackup = ({ method, given }: GuardedCall): boolean =>
+  method === "backup" && (given[1] as BackupLevel | undefined)?.isLocal === true;
 
 /** Whether the call may change the data. Writes to Deno KV read the newest state themselves, if that is needed. */
 const isChange = ({ method, needs }: GuardedCall): boolean =>
@@ -472,7 +478,7 @@ function guardOf(
       const isOfOldState =
         method === "follow" ||
         method === "trace" ||
-        (watches.has(method) && isStandby?.() === true);
+        ((watches.has(method) || isLocalBackup(call)) && isStandby?.() === true);
       if (missing === undefined) {
         if (isOfOldState) return doubt?.() ?? null;
         // The token may have been revoked while this node was stopped or disconnected.

@@ -85,7 +85,7 @@ export class ReplicaApi {
       keyspaces: port.keyspaces,
       operations: {
         ...port.operations,
-        backup: () => backups.make(),
+        backup: (_, level) => backups.make(level),
         source: async (isNewest) => offer?.source(isNewest) ?? noOffer,
         follow: async (asked) => offer?.follow(asked) ?? noOffer,
       },

@@ -93,7 +93,13 @@ const backup = operation({
   summary: "Makes a backup: an SQLite file, or with keyspaces a tar file of one for each shard",
   route: "GET /v1/backup",
   scope: "shard",
-  query: { keyspace: optionalField(v.string(), "Only these keyspaces, such as `default,mail`.") },
+  query: {
+    keyspace: optionalField(v.string(), "Only these keyspaces, such as `default,mail`."),
+    level: optionalField(
+      v.string(),
+      "`local`: a standby backs up the data that it has, without its source. A member ignores it.",
+    ),
+  },
   ignoresParameters: "unrelated",
   mayStream: true,
   // A HEAD would have to make the whole backup.
@@ -105,12 +111,13 @@ const backup = operation({
     },
   },
   async handle({ port, target, keyspace }) {
-    const given = new URLSearchParams(queryOf(target)).getAll("keyspace");
+    const query = new URLSearchParams(queryOf(target));
+    const given = query.getAll("keyspace");
     const names = keyspace ? [keyspace.name] : given.flatMap((text) => text.split(","));
     const wrong = names.find((name) => !keyspaceNameForm.test(name));
     if (wrong !== undefined)
       return problemAnswer(invalidValue("keyspace", wrong, "names such as default,mail"));
-    const made = await port.operations.backup(names);
+    const made = await port.operations.backup(names, { isLocal: query.get("level") === "local" });
     if (!made.ok) return problemAnswer(made);
     const headers = {
       "Content-Type": made.isArchive ? archiveType : sqliteType,

@@ -49,14 +49,16 @@ export type SourceEnd =
   /** A backup has only committed entries, so its index suffices. */
   | { readonly kind: "backup"; readonly index: number }
   /** A backup of another group: its indexes say nothing about the copies. */
-  | { readonly kind: "unrelated" };
+  | { readonly kind: "unrelated" }
+  | { readonly kind: "empty" };
 
 /** The end of the source as far as it is known before its files are opened. */
 export function announcedEnd(
   survey: ShardSurvey,
   shard: Shard,
-  { fromNode, backupRevision }: RestoreRequest,
+  { fromNode, backupRevision, isEmpty }: RestoreRequest,
 ): SourceEnd | null {
+  if (isEmpty === true) return { kind: "empty" };
   if (fromNode === null)
     return backupRevision === undefined ? null : { kind: "backup", index: backupRevision };
   const last = lastEntryOn(survey, shard, fromNode);
@@ -65,10 +67,11 @@ export function announcedEnd(
 
 function isNewer(last: LastEntry, source: SourceEnd): boolean {
   if (source.kind === "replica") return compareLastEntries(last, source.last) > 0;
-  return source.kind === "unrelated" || last.index > source.index;
+  return source.kind !== "backup" || last.index > source.index;
 }
 
 function sourceText(source: SourceEnd, fromNode: NodeId | null): string {
+  if (source.kind === "empty") return "--empty keeps no data";
   if (source.kind === "unrelated") return "the backup was made of another Raft group";
   if (source.kind === "backup") return `the backup ends with entry ${source.index}`;
   if (source.last.index === 0) return `node ${fromNode} has no data`;

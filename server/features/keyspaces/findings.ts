@@ -121,7 +121,8 @@ export function findingsIn(survey: ShardSurvey, self: NodeId): Finding[] {
   return [...ofShards, ...ofSkew, ...ofDirectories];
 }
 
-function outageOf({ survey, shard }: CheckedShard): Fault | null {
+function outageOf(checked: CheckedShard): Fault | null {
+  const { survey, shard } = checked;
   if (shard.clusterId !== survey.topology.clusterId) return missingOf(survey, shard);
   if (shard.revision === 0) return formingOf(survey, shard);
   if (hasMajority(survey, shard)) return null;
@@ -137,10 +138,7 @@ function outageOf({ survey, shard }: CheckedShard): Fault | null {
   const kept = lost.filter((id) => !votesOn(shard, id) && keptOn(survey, shard, id));
   const state = kept.length > 0 ? "no longer belong to it" : "are lost or damaged";
   // Group 0 has the catalog, which a restore needs.
-  const remedy =
-    shard.group === 0
-      ? "see kv recover"
-      : (restoreFromNewest(survey, shard) ?? "see kv keyspace restore");
+  const remedy = shard.group === 0 ? "see kv recover" : restoreAdvice(checked);
   const first =
     down.length > 0
       ? `${nodesAre(down, "down")}, and may have a newer copy: start ${down.length > 1 ? "them" : "it"} first; `
@@ -153,7 +151,8 @@ function outageOf({ survey, shard }: CheckedShard): Fault | null {
 function missingOf(survey: ShardSurvey, shard: Shard): Fault {
   const [newest] = copiesOf(survey, shard);
   const missing = "missing in this cluster; use kv keyspace restore";
-  if (newest === undefined) return problem("missing", [], `${missing}, or kv keyspace delete`);
+  if (newest === undefined)
+    return problem("missing", [], `${missing} with --file or --empty, or kv keyspace delete`);
   const { node } = newest;
   const text = `${missing} with --from-node ${node}, because node ${node} has the newest copy`;
   return problem("missing", [node], text);
@@ -169,10 +168,18 @@ function formingOf({ reports }: ShardSurvey, shard: Shard): Fault {
   return problem("forming", late, `still forming${waiting}`);
 }
 
-/** Null if no node that answers has a copy, or if the cluster does not count the shard as lost yet. */
-function restoreFromNewest(survey: ShardSurvey, shard: Shard): string | null {
+/** It names a command only if the cluster counts the shard as lost, because a restore is rejected until then. */
+function restoreAdvice({ survey, shard, keyspace }: CheckedShard): string {
   const [newest] = copiesOf(survey, shard);
-  if (newest === undefined || !hasLostMajority(shard)) return null;
+  const mayHaveCopy = shard.voters.some(
+    ({ node }) => votesOn(shard, node) && survey.reports.has(node),
+  );
+  if (!hasLostMajority(shard) || (newest === undefined && mayHaveCopy))
+    return "see kv keyspace restore";
+  if (newest === undefined) {
+    const restore = `kv keyspace restore ${keyspace.name}`;
+    return `no node that answers has a copy: run ${restore} --file BACKUP --force, or lose the data with ${restore} --empty --force`;
+  }
   const command = `${restoreCommandOf(survey.catalog, shard, newest.node)} --force`;
   return `of the nodes that answer, node ${newest.node} has the newest copy: keep its group-${shard.group}, and run ${command}`;
 }

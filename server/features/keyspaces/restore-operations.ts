@@ -73,6 +73,10 @@ const restoreKeyspace = operation({
       shard: optionalField(shardField, "Default: 0."),
       upload: optionalField(uploadField, "The upload on this node that has the data."),
       fromNode: optionalField(nodeIdField, "The node whose replica has the data."),
+      empty: optionalField(
+        v.boolean(),
+        "Start a lost or missing shard without data. Needs `force`.",
+      ),
       force: optionalField(v.boolean(), "Replace a shard that has lost most of its replicas."),
       acceptLoss: optionalField(
         v.boolean(),
@@ -96,13 +100,15 @@ const restoreKeyspace = operation({
     const { name, shard = 0, upload = null, fromNode = null, force, dryRun } = asked;
     const { replicas = defaultReplicas, maxBytes = null, zones = null } = asked;
     const { shards = 1, shardDepth: depth = shardDepthDefault } = asked;
-    if ((upload === null) === (fromNode === null))
-      return badRequest("a restore needs one source; send either `upload` or `fromNode`", "body");
+    const isEmpty = asked.empty === true;
+    if ([upload !== null, fromNode !== null, isEmpty].filter(Boolean).length !== 1)
+      return badRequest("a restore needs one source; send `upload`, `fromNode` or `empty`", "body");
     return operations.restoreKeyspace({
       name,
       shard,
       upload,
       fromNode,
+      isEmpty,
       settings: { replicas, maxBytes, zones },
       isForced: force === true,
       isDryRun: dryRun === true,
@@ -118,6 +124,7 @@ const commandFields = {
   name: nameField,
   shard: v.optional(shardField),
   fromNode: v.optional(nodeIdField),
+  empty: v.optional(v.boolean()),
   force: v.optional(v.boolean()),
   acceptLoss: v.optional(v.boolean()),
   oldNodesStopped: v.optional(v.boolean()),
@@ -220,7 +227,8 @@ function restoredText(answer: RestoredShard, shardCount: number): string {
   const { name, shard, revision, replicas, wanted, voters } = answer;
   const subject = `${shardCount > 1 ? `shard ${shard} of ` : ""}keyspace ${name}`;
   const waiting = wanted.filter((id) => !voters.includes(id));
-  const parts = [`${subject} is restored as of entry ${revision}, on ${nodesPhrase(voters)}`];
+  const state = revision === null ? "has started empty" : `is restored as of entry ${revision}`;
+  const parts = [`${subject} ${state}, on ${nodesPhrase(voters)}`];
   if (waiting.length > 0) parts.push(`it is being copied to ${nodesPhrase(waiting)}`);
   if (wanted.length < replicas)
     parts.push(
@@ -238,6 +246,7 @@ const restoreCommand = ownCommand({
   flags: {
     shard: "The shard to restore (default: each one that is missing or lost)",
     fromNode: "Take the data from the replica on this node",
+    empty: "Start the lost or missing shards without data; needs --force",
     force: "Replace a shard that has lost most of its replicas",
     acceptLoss: "Restore even if a node has a newer copy, or one that cannot be compared",
     oldNodesStopped: "The removed nodes are stopped: do not wait ten minutes for that",
@@ -245,9 +254,11 @@ const restoreCommand = ownCommand({
   isWrite: true,
   hasProgress: true,
   async run(store, values, signal, tell) {
-    if (values.fromNode === undefined)
+    if (values.empty === true && values.fromNode !== undefined)
+      return badRequest("--empty cannot be combined with --from-node; use one of them");
+    if (values.empty !== true && values.fromNode === undefined)
       return badRequest(
-        "a restore needs a source; add --from-node ID, or in a shell --file BACKUP",
+        "a restore needs a source; add --from-node ID, or in a shell --file BACKUP; if no copy is left, add --empty",
       );
     const listed = await sendOperation(store, listKeyspaces, {}, { signal });
     if (!listed.ok) return notApplied(listed);

@@ -8,7 +8,7 @@
  * | is *lost* | most of its voters were removed, or have lost their directories | a backup or a replica, and `force` |
  * | does not exist | its keyspace was deleted | a backup |
  *
- * `copies.ts` has the checks that need the reports of the nodes.
+ * With `force`, a missing or lost shard can also start empty. `copies.ts` has the checks that need the reports of the nodes.
  *
  * Shards are restored one by one. The first shard of a deleted keyspace creates all the others, as missing ones.
  */
@@ -81,7 +81,7 @@ export function replacedShard(
   asked: RestoreRequest,
   { clusterId, silentIn }: RestoringCluster,
 ): Result<{ readonly old: ReplacedShard }> {
-  const { name, isForced } = asked;
+  const { name, isForced, isEmpty = false } = asked;
   const named = keyspaceNamed(catalog, { clusterId }, name);
   const keyspace = named?.isDeleted === false ? named : undefined;
   const shards = keyspace ? shardsOf(catalog, keyspace).filter((each) => !each.isDeleted) : [];
@@ -94,7 +94,7 @@ export function replacedShard(
     return badRequest(`keyspace ${name} has no shard ${asked.shard}; ${advice}`, "shard");
   }
   if (keyspace === undefined || shard === undefined) {
-    if (asked.fromNode !== null) {
+    if (asked.fromNode !== null || isEmpty) {
       const detail = `there is no keyspace ${name}; only a backup restores a deleted one (--file)`;
       return { ok: false, code: "no_keyspace", detail };
     }
@@ -104,7 +104,12 @@ export function replacedShard(
     );
   }
   const old = { keyspace, shard };
-  if (shard.clusterId !== clusterId) return { ok: true, old };
+  const subject = subjectOfShard(catalog, shard);
+  const unforcedEmpty = restoreConflict(
+    `${subject} would lose all its data for good, also on a standby; add --force to start it empty`,
+  );
+  if (shard.clusterId !== clusterId)
+    return isEmpty && !isForced ? unforcedEmpty : { ok: true, old };
   const left = shard.voters.map(({ node }) => node).filter((id) => votesOn(shard, id));
   // The voters may be one fewer than reported. The replica that is the source ends with the restore.
   const others = shard.replicas.filter(
@@ -115,22 +120,23 @@ export function replacedShard(
   if (shard.founders === null) return notLost(asked, old, { left: shard.wanted, silent: [] });
   if (isAlive) return notLost(asked, old, { left, silent: silentIn(shard) });
   if (isForced) return { ok: true, old };
+  if (isEmpty) return unforcedEmpty;
   return restoreConflict(
-    `${subjectOfShard(catalog, shard)} has lost most of its replicas; a restore deletes the others, and loses for good ` +
+    `${subject} has lost most of its replicas; a restore deletes the others, and loses for good ` +
       "all writes that its source lacks; add --force to do so",
   );
 }
 
 /** `left` are the nodes that have a replica. The advice concerns only replicas that do not run, and deletes none. */
 function notLost(
-  { fromNode }: RestoreRequest,
+  { upload }: RestoreRequest,
   { keyspace, shard }: NonNullable<ReplacedShard>,
   { left, silent }: { readonly left: readonly NodeId[]; readonly silent: readonly NodeId[] },
 ): Failure {
   const { name, shardDepth } = keyspace;
   const subject = subjectOfShard({ keyspaces: [keyspace] }, shard);
   const ofBackup =
-    fromNode === null
+    upload !== null
       ? `; to read the backup, restore it under another name with --from-keyspace ${name}; ` +
         `to lose all present data of the keyspace for good, delete it first`
       : "";
@@ -145,7 +151,7 @@ function notLost(
   return intactShard(
     `${subject} exists, and most of its replicas are left (${nodesPhrase(left)}), but do not run on ${stopped}; ` +
       "start the nodes that are down; if a machine is lost for good, use kv member remove --force; " +
-      `if kv health calls a group-${shard.group} damaged, move it out of the data directory, and keep it; if it was the only replica, restore a backup with --file`,
+      `if kv health calls a group-${shard.group} damaged, move it out of the data directory, and keep it; if it was the only replica, restore a backup with --file, or start it with --empty`,
   );
 }
 

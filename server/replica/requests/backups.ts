@@ -1,11 +1,12 @@
 /**
  * Makes backups for `GET /v1/backup`. A backup is a copy of the state at one revision. It includes every write that was
- * acknowledged before the request. The node first makes a file on its own disk, in small pieces between other work, and
+ * acknowledged before the request, unless a standby is asked for its local data. The node first makes a file on its own disk, in small pieces between other work, and
  * then sends it.
  */
 
 import type { ShardLayout } from "../../../client/values/shard-key.ts";
-import { CutOff, type Failure, type Result } from "../../store/failure.ts";
+import type { BackupLevel } from "../../store/backup.ts";
+import { CutOff, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { Replica } from "../loop/replica.ts";
 import type { BackupMaking, BackupStore, Clock } from "../../ports.ts";
 import { whenCurrent } from "./replica-calls.ts";
@@ -50,8 +51,12 @@ const noSource: Failure = {
   ok: false,
   code: "no_leader",
   detail:
-    "this standby does not reach a leader of its source, so it cannot tell whether its data is the newest; see kv standby, and resume or promote it",
+    "this standby does not reach a leader of its source, so it cannot tell whether its data is the newest; see kv standby, and resume or promote it; " +
+    "to back up the data that it has, add --level local",
 };
+const noLocalData = staleFailure(
+  "this standby has no intact data yet; see kv standby, and try again",
+);
 const busy: Failure = {
   ok: false,
   code: "overloaded",
@@ -79,9 +84,17 @@ export class Backups {
   }
 
   /** Waits until the group has every write that was acknowledged before, as `make` does. It also works on a standby. */
-  async catchUp(): Promise<Failure | null> {
+  async catchUp(level: BackupLevel = {}): Promise<Failure | null> {
     const source = this.#options.source();
-    return source && (await whenCurrent(source.replica)).ok ? null : this.#noLeader;
+    return source ? this.#obstacle(source.replica, level) : this.#noLeader;
+  }
+
+  /** Why the state of the replica is not good enough for the level. */
+  async #obstacle(replica: Replica, { isLocal }: BackupLevel): Promise<Failure | null> {
+    if (isLocal !== true || this.#options.isStandby?.() !== true)
+      return (await whenCurrent(replica)).ok ? null : this.#noLeader;
+    const { repairs, isDoubted } = replica.info;
+    return replica.appliedIndex === 0 || repairs?.state || isDoubted ? noLocalData : null;
   }
 
   get #noLeader(): Failure {
@@ -89,11 +102,12 @@ export class Backups {
   }
 
   /** Makes a backup file. The body must be read or canceled, because the file exists until then. */
-  async make(): Promise<Made> {
+  async make(level: BackupLevel = {}): Promise<Made> {
     const source = this.#options.source();
     if (!source) return this.#noLeader;
     const { replica } = source;
-    if (!(await whenCurrent(replica)).ok) return this.#noLeader;
+    const obstacle = await this.#obstacle(replica, level);
+    if (obstacle !== null) return obstacle;
     const begun = await this.#begin(source);
     if (begun === "busy") return busy;
     if (begun === "full" || replica.info.disk.room !== "ok") {

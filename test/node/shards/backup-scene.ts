@@ -111,7 +111,12 @@ export async function restoreAt(
   given: Restoring,
 ): Promise<string> {
   const { file, source, tell, ...flags } = given;
-  const unset = { force: undefined, acceptLoss: undefined, oldNodesStopped: undefined };
+  const unset = {
+    empty: undefined,
+    force: undefined,
+    acceptLoss: undefined,
+    oldNodesStopped: undefined,
+  };
   const values = { name, shard: undefined, fromNode: undefined, ...unset, ...flags };
   const endpoints = [endpointOf(server)];
   const store = new RemoteStore(endpoints);

@@ -70,7 +70,8 @@ scenario(
   "a standby says why it makes no backup, and warns if its source is gone",
   async (scope) => {
     const { follow, server } = await loneSource(scope);
-    const { ask, node } = await standbyOf(scope, { follow, followKeyspaces: "default" });
+    const standby = await standbyOf(scope, { follow, followKeyspaces: "default" });
+    const { ask, node } = standby;
     const { table } = node().server.shards.catalog;
     await until("the standby has the catalog", settleMs, () => table.find("mail"));
     await until("it names the keyspace", settleMs, async () =>
@@ -80,7 +81,12 @@ scenario(
     await until("kv health warns", settleMs, async () =>
       /keyspace default, shard 0: .* not connected/.test((await ask("GET /v1/health")).text),
     );
-    assert.match((await ask("GET /v1/backup")).text, "resume or promote it");
+    assert.match((await ask("GET /v1/backup")).text, /resume or promote it; .* --level local/);
+    assert.match((await ask("GET /v1/backup?level=local")).text, "this standby has no copy");
+    await standby.restart();
+    await until("it backs up default", settleMs, async () => {
+      return (await ask("GET /v1/backup?level=local&keyspace=default")).status === 200;
+    });
   },
 );
 

@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { systemClock } from "../../../../node/process/system.ts";
 import { Gate } from "../../../../server/api/access/gate.ts";
 import { TokenTable } from "../../../../server/api/access/token-table.ts";
+import { badRequest, staleFailure } from "../../../../server/store/failure.ts";
 import { noObjects, type ObjectPort } from "../../../../server/store/objects.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { asJson, client, type Answered } from "../../asker.ts";
@@ -346,6 +347,24 @@ test("after a start without a leader, a standby can be promoted, and other chang
   store.failure = null;
   await token("ops", { admin: true });
   assert.is(codeOf(await operations.promote(false)), "unauthorized");
+});
+
+test("the local backup of a standby has the rules of a local read", async () => {
+  const { store, token } = scene();
+  const doubt = () => staleFailure("the token may be revoked");
+  const codeOf = async (isStandby: boolean, headers = new Headers()) => {
+    const backup = async () => badRequest("the gate has passed the request");
+    const gate = gateOf(store, { backup }, { doubt, isStandby: () => isStandby });
+    const admission = await gate.admit({ method: "GET", headers }, "/");
+    if (!admission.ok) throw new Error(admission.detail);
+    const answer = await admission.port.operations.backup([], { isLocal: true });
+    return answer.ok || answer.code;
+  };
+  store.failure = { ok: false, code: "no_leader", detail: "there is no leader" };
+  assert.equal([await codeOf(true), await codeOf(false)], ["bad_request", "no_leader"]);
+  store.failure = null;
+  const { text } = await token("ops", { admin: true });
+  assert.is(await codeOf(true, new Headers({ authorization: `Bearer ${text}` })), "stale");
 });
 
 test("a new member that still copies the state shows nothing of it without a token", async () => {
