@@ -28,6 +28,7 @@ import {
   type ShardSeed,
 } from "../../server/features/keyspaces/restoring.ts";
 import { silentVoters, type ShardSurvey } from "../../server/features/keyspaces/shard-survey.ts";
+import { withSpace } from "../../server/features/keyspaces/topology.ts";
 import { must } from "../../server/base/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
@@ -414,7 +415,12 @@ export class KeyspaceRestorer {
         return restoreConflict(
           `keyspace ${asked.name} was changed meanwhile; see kv keyspace show`,
         );
-      const placing = { asked, old: found.old, seed, topology: topology() };
+      const placing = {
+        asked,
+        old: found.old,
+        seed,
+        topology: withSpace(topology(), survey.reports),
+      };
       return { ok: true, catalog: withRestoredShard(newest, placing) };
     });
     if (answer.ok || answer.outcome !== "unknown") {

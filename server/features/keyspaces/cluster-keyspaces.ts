@@ -58,7 +58,7 @@ import { ClusterHealth, type ClusterSurvey } from "./health.ts";
 import { nodesAre } from "./phrases.ts";
 import { withReplicasBalanced, type Topology } from "./placement.ts";
 import { keyspaceDetails, pendingLeaders, pendingMoves, type ShardSurvey } from "./shard-survey.ts";
-import { nodeIn, topologyOf, type TopologySources } from "./topology.ts";
+import { nodeIn, topologyOf, withSpace, type TopologySources } from "./topology.ts";
 
 export interface ClusterKeyspacesOptions extends Pick<
   TopologySources,
@@ -148,7 +148,7 @@ export class ClusterKeyspaces implements KeyspacePort {
     name: string,
     settings: KeyspaceSettings & ShardSettings,
   ): Promise<Result<KeyspaceInfo>> {
-    const planned = await this.#plan((newest, topology) => {
+    const planned = await this.#place((newest, topology) => {
       const { features = [] } = this.#cluster.replica.configurations.committed;
       const wallMs = this.#options.clock.wallMs();
       return withNewKeyspace(newest, topology, { ...settings, name, features, wallMs });
@@ -158,7 +158,7 @@ export class ClusterKeyspaces implements KeyspacePort {
 
   async set(name: string, settings: KeyspaceSettings): Promise<Result<KeyspaceInfo>> {
     const asked = { ...settings, name };
-    const planned = await this.#plan((newest, topology) => withSettings(newest, topology, asked));
+    const planned = await this.#place((newest, topology) => withSettings(newest, topology, asked));
     return planned.ok ? { ok: true, ...this.#infoOf(this.#named(planned.catalog, name)) } : planned;
   }
 
@@ -178,7 +178,7 @@ export class ClusterKeyspaces implements KeyspacePort {
 
   async rebalance(isDryRun: boolean): Promise<Result<MovePlan>> {
     let plan: MovePlan = { moves: [], notes: [] };
-    const planned = await this.#plan((newest, topology) => {
+    const planned = await this.#place((newest, topology) => {
       const { catalog, lacking } = withReplicasBalanced(newest, topology);
       const down = topology.nodes.filter(({ isUp }) => !isUp).map(({ id }) => id);
       const isLeftOut = down.length > 0 && newest.shards.length > 0;
@@ -195,7 +195,7 @@ export class ClusterKeyspaces implements KeyspacePort {
   }
 
   async drain(id: NodeId, isDrained: boolean): Promise<Result<MovePlan>> {
-    const planned = await this.#plan((newest, topology) => {
+    const planned = await this.#place((newest, topology) => {
       const decided = withDrain(newest, topology, { id, isDrained });
       // A record would bring the feature into force, and so prevent the way back to an older version.
       return decided.ok && !this.#hasFeature ? { ok: true, catalog: newest } : decided;
@@ -304,7 +304,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       remove,
     );
     if (answer.ok && id !== this.#options.self && this.#hasFeature) {
-      await this.#plan((newest, topology) => ({
+      await this.#place((newest, topology) => ({
         ok: true,
         catalog: withoutFormerMembers(newest, topology),
       }));
@@ -385,6 +385,14 @@ export class ClusterKeyspaces implements KeyspacePort {
     return answer.ok ? { ...answer, before } : answer;
   }
 
+  /** Makes a plan that places replicas, so it asks the nodes for their free space first. */
+  async #place(decide: Decision): Promise<Planned> {
+    const failure = await this.#whenMember();
+    if (failure !== null) return notApplied(failure);
+    const { reports } = await this.survey();
+    return this.#plan((newest, topology) => decide(newest, withSpace(topology, reports)));
+  }
+
   /** Waits until the keyspace has left the state, for at most `outcomeMs`. */
   async #after(state: KeyspaceInfo["state"], keyspace: Keyspace): Promise<Result<KeyspaceInfo>> {
     const { clock } = this.#options;
@@ -407,6 +415,6 @@ export class ClusterKeyspaces implements KeyspacePort {
       if (nodeIn(topology, id)?.isUp && ageMs <= reportMs) reports.set(id, replicasReportIn(body));
     }
     const lastRemoved = this.#cluster.replica.configurations.committed.retired.at(-1);
-    return { catalog: this.#catalog, topology, reports, lastRemoved };
+    return { catalog: this.#catalog, topology: withSpace(topology, reports), reports, lastRemoved };
   }
 }

@@ -273,6 +273,7 @@ function placedInFull(
 }
 
 const atLimit = `at the limit of ${replicasOnNodeMax} replicas`;
+const noSpace = "short of disk space";
 
 /** Says why a placement has found too few nodes for the keyspace. */
 export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspace): string {
@@ -285,7 +286,11 @@ export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspac
     if (own.every(({ wanted }) => wanted.includes(node.id))) return null;
     if (!node.isUp) return "down";
     const count = shards.filter(({ wanted }) => wanted.includes(node.id)).length;
-    return count >= replicasOnNodeMax ? atLimit : null;
+    if (count >= replicasOnNodeMax) return atLimit;
+    const isPassedOver = own.some(
+      ({ wanted }) => wanted.length < replicas && !wanted.includes(node.id),
+    );
+    return isPassedOver && node.spareBytes !== undefined ? noSpace : null;
   };
   const byObstacle = groupedBy(topology.nodes, obstacleOf);
   const reasons = [...byObstacle].flatMap(([obstacle, nodes]) => {
@@ -296,7 +301,8 @@ export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspac
   const has =
     reasons.length === 0 ? `the cluster has ${found}` : `finds ${found}: ${reasons.join(", ")}`;
   const fewer = found === 0 ? "" : `, or give it --replicas ${found >= 3 ? 3 : 1}`;
-  const more = byObstacle.has("down") ? "start or add nodes" : "add nodes";
+  const nodesAdvice = byObstacle.has("down") ? "start or add nodes" : "add nodes";
+  const more = byObstacle.has(noSpace) ? `free space, or ${nodesAdvice}` : nodesAdvice;
   const needs = `the keyspace ${name} needs ${counted(replicas, "node", "nodes")}`;
   if (own.length > 1 && byObstacle.has(atLimit))
     return `${needs} for each of its ${own.length} shards, but ${reasons.join(", ")}; ${more}, or use fewer shards or replicas`;

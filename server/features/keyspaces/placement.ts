@@ -10,11 +10,13 @@
  *   4. The nodes lead equal numbers of shards: of each keyspace, and of all. The first wanted node leads.
  *
  * `withReplicasPlaced` moves no replica that may stay. `withReplicasBalanced` also moves replicas for these aims. Neither
- * puts a replica on a node that is down, and neither replaces such a node, because it usually returns with its data.
+ * replaces a node that is down, because it usually returns with its data; `withNodeReplaced` does. No function puts a replica
+ * on a node that is down or that lacks the space for it.
  */
 
 import type { NodeId } from "../../raft/entry.ts";
 import {
+  votesOn,
   withEachShard,
   type Catalog,
   type Keyspace,
@@ -25,18 +27,25 @@ import { groupedBy } from "../../state/commands/grouped.ts";
 
 export const replicasOnNodeMax = 64;
 
+/** A new replica has its snapshot and its database on the disk at the same time. */
+const spacePerByte = 2;
+
 export interface PlacementNode {
   readonly id: NodeId;
   readonly zone: string | null;
   readonly host: string;
   readonly isUp: boolean;
   readonly isDrained: boolean;
+  /** The free space above the watermark. 0 if the disk is low. Default: enough for all shards. */
+  readonly spareBytes?: number;
 }
 
 /** The members of a cluster. Shards with another `clusterId` are missing, and are left alone. */
 export interface Topology {
   readonly clusterId: string;
   readonly nodes: readonly PlacementNode[];
+  /** The size of each shard, by its group. Default: 0. */
+  readonly shardBytes?: ReadonlyMap<number, number>;
 }
 
 export interface Placement {
@@ -77,6 +86,18 @@ export function withReplicasBalanced(catalog: Catalog, topology: Topology): Plac
   return draft.result(draft.shards);
 }
 
+/** Gives each selected shard another node in place of the node `id`. A shard for which none is found stays as it is. */
+export function withNodeReplaced(
+  catalog: Catalog,
+  topology: Topology,
+  { id, selects }: { readonly id: NodeId; readonly selects: (shard: Shard) => boolean },
+): Catalog {
+  const draft = new Draft(catalog, topology);
+  const replaced = draft.shards.filter((each) => selects(each.shard) && draft.replace(each, id));
+  draft.chooseLeaders(replaced);
+  return draft.result(replaced).catalog;
+}
+
 /** Whether the keyspace may have a replica on the node. */
 export const mayHold = ({ zone, isDrained }: PlacementNode, { zones }: Keyspace): boolean =>
   !isDrained && (zones === null || (zone !== null && zones.includes(zone)));
@@ -101,12 +122,13 @@ interface DraftShard {
   readonly shard: Shard;
   readonly keyspace: Keyspace;
   readonly ofKeyspace: Tallies;
+  readonly bytes: number;
   nodes: readonly PlacementNode[];
   leader: PlacementNode | undefined;
 }
 
 /** How many of `others` fail together with the node. The zone counts more than the host. */
-function crowding(node: PlacementNode, others: readonly PlacementNode[]): number {
+export function crowding(node: PlacementNode, others: readonly PlacementNode[]): number {
   let sum = 0;
   for (const { zone, host } of others) if (zone === node.zone) sum += host === node.host ? 17 : 16;
   return sum;
@@ -145,22 +167,34 @@ class Draft {
   /** The nodes that can get replicas. */
   readonly #open: readonly PlacementNode[];
   readonly #all = newTallies();
+  /** The size of all shards together. */
+  readonly #bytes: number;
 
-  constructor(catalog: Catalog, { clusterId, nodes }: Topology) {
+  constructor(catalog: Catalog, { clusterId, nodes, shardBytes }: Topology) {
     this.#catalog = catalog;
-    this.#open = nodes.filter(({ isUp, isDrained }) => isUp && !isDrained);
+    this.#open = nodes.filter((node) => node.isUp && !node.isDrained && node.spareBytes !== 0);
     const keyspaces = new Map(
       catalog.keyspaces.map((keyspace) => [keyspace.id, { keyspace, ofKeyspace: newTallies() }]),
     );
     this.shards = catalog.shards.flatMap((shard) => {
       const owner = keyspaces.get(shard.keyspace);
       if (owner === undefined || shard.isDeleted || shard.clusterId !== clusterId) return [];
-      const each: DraftShard = { shard, ...owner, nodes: [], leader: undefined };
+      const bytes = shardBytes?.get(shard.group) ?? 0;
+      const each: DraftShard = { shard, ...owner, bytes, nodes: [], leader: undefined };
       const wanted = shard.wanted.flatMap((id) => nodes.find((node) => node.id === id) ?? []);
       this.#setNodes(each, wanted);
       if (wanted[0]?.id === shard.wanted[0]) this.#setLeader(each, wanted[0]);
       return [each];
     });
+    this.#bytes = this.shards.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** Returns false if the shard does not have the node, or if no other node can take its place. */
+  replace(each: DraftShard, id: NodeId): boolean {
+    const others = each.nodes.filter((node) => node.id !== id);
+    const best = others.length < each.nodes.length && this.#best(each, others, this.#open);
+    if (best) this.#setNodes(each, [...others, best]);
+    return Boolean(best);
   }
 
   /** Drops the nodes that cannot stay, and adds others. */
@@ -197,21 +231,42 @@ class Draft {
     candidates: readonly PlacementNode[],
   ): readonly PlacementNode[] {
     if (chosen.length >= each.keyspace.replicas) return chosen;
+    const best = this.#best(each, chosen, candidates);
+    return best === undefined ? chosen : this.#filled(each, [...chosen, best], candidates);
+  }
+
+  /** The best further node beside `chosen`. */
+  #best(
+    each: DraftShard,
+    chosen: readonly PlacementNode[],
+    candidates: readonly PlacementNode[],
+  ): PlacementNode | undefined {
     const free = candidates.filter((node) => !chosen.includes(node) && this.#mayHave(each, node));
-    const best = lowest(free, (node) => [
+    return lowest(free, (node) => [
       crowding(node, chosen),
       Number(!isOld(each, node)),
+      Number(!votesOn(each.shard, node.id)),
       each.ofKeyspace.replicas.on(node).size,
       this.#all.replicas.on(node).size,
       Number(node !== each.leader),
       this.#all.leaders.on(node).size,
     ]);
-    return best === undefined ? chosen : this.#filled(each, [...chosen, best], candidates);
   }
 
-  #mayHave({ keyspace, nodes }: DraftShard, node: PlacementNode): boolean {
-    const hasRoom = nodes.includes(node) || this.#all.replicas.on(node).size < replicasOnNodeMax;
-    return hasRoom && mayHold(node, keyspace);
+  #mayHave(each: DraftShard, node: PlacementNode): boolean {
+    if (!mayHold(node, each.keyspace)) return false;
+    if (each.nodes.includes(node)) return true;
+    return this.#all.replicas.on(node).size < replicasOnNodeMax && this.#fits(each, node);
+  }
+
+  /** Whether the disk has space for the shard, and for the other replicas that are still to arrive there. */
+  #fits(each: DraftShard, node: PlacementNode): boolean {
+    const { id, spareBytes = Infinity } = node;
+    if (spareBytes > spacePerByte * this.#bytes || votesOn(each.shard, id)) return true;
+    const arriving = [each, ...this.#all.replicas.on(node)].filter(
+      ({ shard }) => !votesOn(shard, id),
+    );
+    return spareBytes > spacePerByte * arriving.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   evenOutReplicas(
@@ -224,7 +279,7 @@ class Draft {
         if (each.nodes.includes(to) || !mayHold(to, each.keyspace) || !mayLeave(each, from))
           return null;
         const others = without(each, from);
-        if (crowding(to, others) > crowding(from, others)) return null;
+        if (crowding(to, others) > crowding(from, others) || !this.#fits(each, to)) return null;
         const copies = Number(isOld(each, from)) - Number(isOld(each, to));
         return 2 * copies + Number(each.leader === from);
       },

@@ -3,6 +3,7 @@
 import type { Network } from "../../ports.ts";
 import { memberOf, type Configuration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import type { ReplicasReport } from "../../replica/shards/replica-report.ts";
 import { parseAddress } from "../../socket/address.ts";
 import type { Catalog } from "../../state/catalog/catalog.ts";
 import type { PlacementNode, Topology } from "./placement.ts";
@@ -33,6 +34,21 @@ export function topologyOf(sources: TopologySources): Topology {
     return { id, zone, host, isUp, isDrained };
   });
   return { clusterId, nodes: nodes.sort((a, b) => a.id - b.id) };
+}
+
+/** Adds the free space of the nodes and the sizes of the shards, as far as the nodes have reported them. */
+export function withSpace(
+  topology: Topology,
+  reports: ReadonlyMap<NodeId, ReplicasReport>,
+): Topology {
+  const shardBytes = new Map<number, number>();
+  for (const { group, bytes } of [...reports.values()].flatMap(({ replicas }) => replicas))
+    shardBytes.set(group, Math.max(bytes, shardBytes.get(group) ?? 0));
+  const nodes = topology.nodes.map((node) => {
+    const { spareBytes } = reports.get(node.id) ?? {};
+    return spareBytes === undefined ? node : { ...node, spareBytes };
+  });
+  return { ...topology, nodes, shardBytes };
 }
 
 export const nodeIn = ({ nodes }: Topology, id: NodeId): PlacementNode | undefined =>

@@ -50,6 +50,8 @@ const replicasShape = v.object({
   ofDefault: v.optional(replicaShape),
   /** The members to which the node has no connection. An earlier version leaves it out. */
   unreachable: v.optional(v.array(count)),
+  /** The free space above the watermark. 0 if the disk is low. An earlier version leaves it out. */
+  spareBytes: v.optional(count),
   problems: v.array(v.string()),
   kept: v.optional(v.array(keptShape)),
   /** See `RemovalAge`. */
@@ -74,11 +76,22 @@ export function reportOfReplicas(
         { ...reportOf(group, replica), ...leaderPartOf(replica), ...(keys !== null && { keys }) },
       ];
     }),
-    ...(defaultReplica !== null && { ofDefault: reportOf(0, defaultReplica) }),
+    ...(defaultReplica !== null && {
+      ofDefault: reportOf(0, defaultReplica),
+      spareBytes: spareBytesOf([{ replica: defaultReplica }, ...running.values()]),
+    }),
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
     ...(kept.length > 0 && { kept: kept.slice(0, keptMax) }),
     ...(removal !== null && { removal }),
   };
+}
+
+/** The watermark grows with the replica, so the largest replica decides. */
+function spareBytesOf(keepers: readonly Pick<KeptReplica, "replica">[]): number {
+  const spare = keepers
+    .flatMap(({ replica }) => replica?.info.disk ?? [])
+    .map(({ room, freeBytes, neededBytes }) => (room === "ok" ? freeBytes - neededBytes : 0));
+  return Math.max(0, Math.floor(Math.min(Number.MAX_SAFE_INTEGER, ...spare)));
 }
 
 function reportOf(group: number, { info, leadership: { role, term } }: Replica): ReplicaReport {

@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { SeededRandom } from "../../../../lab/world/random.ts";
 import {
   replicasOnNodeMax,
+  withNodeReplaced,
   withReplicasBalanced,
   withReplicasPlaced,
   type PlacementNode,
@@ -225,6 +226,28 @@ test("no placement of a small cluster with zones is more even, or as even with f
     const extra = costOf(balanced(before, nodes).shards) - Math.min(...all.map(costOf));
     assert.is(extra, 0, `seed ${seed}`);
   }
+});
+
+test("a node whose disk is low gets no replica, and keeps those that it has", () => {
+  const nodes = nodesOf(4, (id) => ({ spareBytes: id === 4 ? 0 : 1 }));
+  assert.equal(countsOn(withKeyspaces(3, nodes, { replicas: 1 }).shards, nodes), [1, 1, 1, 0]);
+  const spread = withKeyspaces(4, nodesOf(4), { replicas: 1 });
+  assert.is(placed(spread, nodes).catalog, spread);
+  assert.is(balanced(withKeyspaces(8, nodesOf(3)), nodes).shards.some(isOn(4)), false);
+});
+
+const isOn = (id: number) => (shard: Shard) => shard.wanted.includes(nodeId(id));
+
+test("a disk must hold all replicas that are still to arrive there, twice", () => {
+  const before = withKeyspaces(3, nodesOf(3));
+  const shardBytes = new Map(before.shards.map(({ group }) => [group, 100]));
+  const nodes = nodesOf(4, (id) => ({ isUp: id !== 1, spareBytes: 450 }));
+  const lost = { id: nodeId(1), selects: () => true };
+  const after = withNodeReplaced(before, { clusterId, nodes, shardBytes }, lost);
+  assert.equal(countsOn(after.shards, nodes), [1, 3, 3, 2]);
+  const allUp = nodes.map((node) => ({ ...node, isUp: true, spareBytes: 250 }));
+  const even = withReplicasBalanced(before, { clusterId, nodes: allUp, shardBytes }).catalog;
+  assert.is(even.shards.filter(isOn(4)).length, 1);
 });
 
 test.run();
