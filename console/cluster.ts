@@ -19,6 +19,7 @@ interface Nodes {
 interface Findings {
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
+  readonly notes?: readonly string[];
 }
 
 const noFindings: Findings = { problems: [], warnings: [] };
@@ -107,6 +108,7 @@ export function clusterView({ signal, fail }: OpenView): View {
       warnings,
       ...findings.problems.map((each) => note("bad", sentence(each))),
       ...notes.map((each) => note("warn", sentence(each))),
+      ...(findings.notes ?? []).map((each) => note("info", sentence(each))),
     );
     count(counted, answer.nodes);
     const rates = [...counted.values()].flatMap(({ rate }) => rate ?? []);

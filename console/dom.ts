@@ -91,6 +91,7 @@ const iconLines = {
   good: "M3 8.5l3.2 3.2L13 4.8",
   bad: "M4 4l8 8M12 4l-8 8",
   warn: "M8 2.5v7M8 13v.1",
+  info: "M8 6.5v7M8 3v.1",
   brand: "M4.8 3.5v9M11.4 4l-5.4 4 5.4 4.5",
 } as const;
 

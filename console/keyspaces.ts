@@ -72,6 +72,7 @@ export function keyspacesView({ query, signal }: OpenView): View {
       findings,
       ...layout.problems.map((each) => note("bad", sentence(each))),
       ...layout.warnings.map((each) => note("warn", sentence(each))),
+      ...(layout.notes ?? []).map((each) => note("info", sentence(each))),
     );
     filter.hidden = prefix === "" && rows.length <= unfilteredMax;
     const found = rows.filter(({ keyspace }) => keyspace.startsWith(prefix));

@@ -9,6 +9,7 @@ export interface ReplicaLayout {
   readonly moves: readonly LayoutMove[];
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
+  readonly notes?: readonly string[] | undefined;
 }
 
 interface LayoutKeyspace {

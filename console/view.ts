@@ -58,7 +58,10 @@ export const trail = (
   h("span", ...above.map(([text, href]) => h("a", { href }, text)), h("span", keyText(name)));
 
 /** A sentence that a screen reader reads when it appears. `tone` also selects the icon. */
-export function note(tone: "good" | "bad" | "warn", ...text: readonly Child[]): HTMLElement {
+export function note(
+  tone: "good" | "bad" | "warn" | "info",
+  ...text: readonly Child[]
+): HTMLElement {
   const role = tone === "bad" ? "alert" : "status";
   return h("div.note", { role }, icon(tone), h("div", ...text));
 }

@@ -72,6 +72,14 @@ groups:
             {{ $labels.cause }}{{ with $labels.node }} on node {{ . }}{{ end }}
           description: The next failure may stop the shard, so do not stop a node. `kv health` says what to do.
 
+      - alert: KvRepairWaits
+        expr: kv:finding{cause="repair_waits"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Self-repair of {{ $labels.job }} cannot replace node {{ $labels.node }}
+          description: The node is down, and its copies or its vote are missing. `kv repair` says why.
+
       - alert: KvShardAtRisk
         expr: kv:finding{cause=~"learner_disk_low|concentrated|skew"}
         for: 10m

@@ -46,6 +46,8 @@ interface Health {
   /** Present if there are findings about keyspaces or idempotency keys. A problem makes the node count as not ready. */
   readonly problems?: readonly string[];
   readonly warnings?: readonly string[];
+  /** Present if self-repair has something to say, and the token may see it. */
+  readonly notes?: readonly string[];
 }
 
 /** Asks all nodes in parallel, and prints one line for each, and each finding about keyspaces once. The exit code is 1 if one is not ready. */
@@ -68,6 +70,7 @@ async function runHealth(
   const findings = [
     ...problems.map((text) => `problem: ${text}`),
     ...warnings.map((text) => `warning: ${text}`),
+    ...found.flatMap(({ notes = [] }) => notes.map((text) => `note: ${text}`)),
   ];
   // Each node measures at its own moment, so their percentages may differ.
   const distinct = new Map(findings.map((line) => [line.replaceAll(/\d+ %/g, ""), line]));
@@ -87,20 +90,20 @@ async function healthOf(endpoint: string, path: string): Promise<Health> {
     const detail = answer.detail.replace(`${url.host}: `, "");
     const isRunning = answer.code === "no_leader" || answer.code === "stale";
     const sent = isRunning && path === withFindingsPath ? await askForFindings(endpoint) : null;
-    const hasFindings = sent?.ok && sent.problems.length + sent.warnings.length > 0;
-    return {
-      ...health,
-      detail,
-      ...(hasFindings && { problems: sent.problems, warnings: sent.warnings }),
-    };
+    return { ...health, detail, ...(sent?.ok && nonEmpty(sent)) };
   }
-  const { problems = 0, warnings = 0 } = jsonOf(answer) as Partial<FindingCounts>;
-  if (problems + warnings === 0) return health;
+  const { problems = 0, warnings = 0, notes = 0 } = jsonOf(answer) as Partial<FindingCounts>;
+  if (problems + warnings + notes === 0) return health;
   const found = await findingsOf(endpoint, { problems, warnings });
-  if (found.problems.length === 0) return { ...health, ...found };
+  if (found.problems.length === 0) return { ...health, ...nonEmpty(found) };
   const detail = `${counted(found.problems.length, "problem", "problems")} with keyspaces`;
-  return { ...health, ready: false, detail, ...found };
+  return { ...health, ready: false, detail, ...nonEmpty(found) };
 }
+
+const nonEmpty = ({ problems, warnings, notes }: KeyspaceHealth): Partial<Health> => ({
+  ...(problems.length + warnings.length > 0 && { problems, warnings }),
+  ...(notes && { notes }),
+});
 
 /** A probe has no token, and gets only the numbers. An older node ignores the parameter. */
 const withFindingsPath = "/readyz?findings=count";
@@ -113,9 +116,12 @@ async function askForFindings(endpoint: string): Promise<Result<KeyspaceHealth>>
   return sent.ok ? { ...sent.answer, ok: true } : sent;
 }
 
-async function findingsOf(endpoint: string, counts: FindingCounts): Promise<KeyspaceHealth> {
+async function findingsOf(
+  endpoint: string,
+  counts: Omit<FindingCounts, "notes">,
+): Promise<KeyspaceHealth> {
   const sent = await askForFindings(endpoint);
-  if (sent.ok) return { problems: sent.problems, warnings: sent.warnings };
+  if (sent.ok) return sent;
   const isRefused = sent.code === "unauthorized" || sent.code === "forbidden";
   const why = isRefused ? "to see it, set KV_TOKEN to a token with --monitor" : sent.detail;
   const hidden = (count: number) => Array.from({ length: count }, () => `not shown; ${why}`);

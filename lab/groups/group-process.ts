@@ -17,7 +17,10 @@ import type { NodeId } from "../../server/raft/entry.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import { watchesOf } from "../../server/replica/requests/watching.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
-import { reportOfReplicas } from "../../server/replica/shards/replica-report.ts";
+import {
+  reportOfReplicas,
+  type ReplicasReport,
+} from "../../server/replica/shards/replica-report.ts";
 import { Replicas, type ReplicaWiring } from "../../server/replica/shards/replicas.ts";
 import { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
 import type { Watches } from "../../server/replica/watch/watches.ts";
@@ -88,7 +91,10 @@ export class GroupProcess implements ProcessPart {
     this.limits = options.limits;
     this.#shared = new SharedResources(options.limits, clock);
     this.catalog = new CatalogAccess({
-      table: new CatalogTable(() => this.replicas.follow()),
+      table: new CatalogTable(() => {
+        this.replicas.follow();
+        this.keyspaces.selfRepair.follow();
+      }),
       clock,
       random: this.random,
       replica: () => this.cluster.replica,
@@ -96,19 +102,26 @@ export class GroupProcess implements ProcessPart {
     this.directories = this.#directories();
     const isStandby = world.linkOf !== undefined;
     const cluster = () => (isStandby ? null : { replica: this.cluster.replica, clusterId });
-    const member = { self: id, zone: null, clock, network, catalog: this.catalog, cluster };
+    const zone = world.zoneOf?.(id) ?? null;
+    const warn = (text: string): void => trace.note(time.nowMs, "warns", id, text);
+    const { fatal } = this.life;
+    const member = { self: id, zone, clock, network, catalog: this.catalog, cluster, warn, fatal };
     this.keyspaces = new ClusterKeyspaces({
       ...member,
+      network: {
+        identityOf(peer) {
+          const [identity, its] = [network.identityOf(peer), world.zoneOf?.(peer)];
+          return identity && its !== undefined ? { ...identity, zone: its } : identity;
+        },
+      },
       whenMember: async () => null,
-      ownReport: () => reportOfReplicas(this.replicas, this.cluster.replica),
+      ownReport: () => this.#report(),
     });
     this.replicas = new Replicas({
       ...member,
-      fatal: this.life.fatal,
       directories: () => this.directories,
       followedCluster: () => (isStandby ? clusterId : null),
       run: (ofShard) => this.#runUnlessFull(ofShard),
-      warn: (text) => trace.note(time.nowMs, "warns", id, text),
     });
     this.cluster = this.#served(first, wiring);
   }
@@ -137,6 +150,11 @@ export class GroupProcess implements ProcessPart {
     this.cluster.replica.unreachable(peer);
     this.replicas.unreachable(peer);
     this.#relay?.disconnected(peer);
+  }
+
+  #report(): ReplicasReport {
+    const reaches = (id: NodeId): boolean => id === this.id || this.network.isConnected(id);
+    return reportOfReplicas(this.replicas, this.cluster.replica, reaches);
   }
 
   /** The code of keyspaces uses the disk outside the loops of the replicas, so a fault may interrupt it anywhere. */
@@ -246,8 +264,7 @@ export class GroupProcess implements ProcessPart {
       limits,
       fatal: life.fatal,
       network: this.#world.linkOf?.(this, group) ?? wiring.network,
-      report: async () =>
-        encodeJson({ shards: reportOfReplicas(this.replicas, this.cluster.replica) }),
+      report: async () => encodeJson({ shards: this.#report() }),
       shared: group === 0 ? { writes: shared.writes } : shared,
       syncsInBackground: () => shared.hasSeveral && wiring.syncsInBackground?.() === true,
     });

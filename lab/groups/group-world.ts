@@ -3,6 +3,7 @@
 import type { Limits } from "../../server/limits.ts";
 import type { Network } from "../../server/ports.ts";
 import type { PeerMessage } from "../../server/protocol/peer-message.ts";
+import type { NodeId } from "../../server/raft/entry.ts";
 import type { Relay } from "../../server/replica/relay/relay.ts";
 import type { ProcessOptions } from "../process/options.ts";
 import type { SimProcess } from "../process/process.ts";
@@ -39,6 +40,8 @@ export interface GroupWorld {
   changesOf(group: number): CommittedChanges | null;
   /** Called when a process has started. Returns the relay of the server that takes its requests. */
   serve(process: GroupProcess): Pick<Relay, "receive" | "disconnected">;
+  /** Default: the nodes have no zones. */
+  zoneOf?(id: NodeId): string;
   /** Only the world of a standby has this. It gives each group the link to its source, in place of the network. */
   linkOf?(process: GroupProcess, group: number): Network;
   /** Called before a process handles a message. */

@@ -76,6 +76,7 @@ export class NodeShards {
     this.catalog = new CatalogAccess({
       table: new CatalogTable(() => {
         this.replicas.follow();
+        this.keyspaces.selfRepair.follow();
         options.catalogChanged();
       }),
       clock,
@@ -118,16 +119,18 @@ export class NodeShards {
       whenMember: options.whenMember,
       ownReport: () => this.report,
       ownWarnings: () => [...options.following().warnings, ...this.#growthWarnings],
+      warn: (text) => log.warn(text),
+      fatal: failed,
     });
   }
 
   get report(): ReplicasReport {
     const { config, defaultReplica, network } = this.#options;
-    const replica = defaultReplica();
-    const unreachable = (replica?.configuration.members ?? [])
-      .map(({ id }) => id)
-      .filter((id) => id !== config.nodeId && network.identityOf(id) === null);
-    return { ...reportOfReplicas(this.replicas, replica), unreachable };
+    return reportOfReplicas(
+      this.replicas,
+      defaultReplica(),
+      (id) => id === config.nodeId || network.identityOf(id) !== null,
+    );
   }
 
   /** The disk as the replica sees it that needs most of it. */
@@ -248,6 +251,7 @@ export class NodeShards {
   /** From now on no replica starts or is deleted. Returns those that run. */
   freeze(): ShardKeeper[] {
     this.replicas.stop();
+    this.keyspaces.selfRepair.stop();
     return [...this.replicas.running.values()];
   }
 

@@ -77,7 +77,12 @@ const checkReady = operation({
   },
   answer: plainKind(
     "The node is ready.",
-    v.looseObject({ ready: v.boolean(), problems: findingCount, warnings: findingCount }),
+    v.looseObject({
+      ready: v.boolean(),
+      problems: findingCount,
+      warnings: findingCount,
+      notes: findingCount,
+    }),
   ),
   serve({ target }, node) {
     const failure = node.notReady();
@@ -90,7 +95,12 @@ const checkReady = operation({
 /** The texts name keyspaces and paths, so they need a token. */
 const withCounts = (found: Result<KeyspaceHealth>) =>
   found.ok
-    ? plainJson({ ready: true, problems: found.problems.length, warnings: found.warnings.length })
+    ? plainJson({
+        ready: true,
+        problems: found.problems.length,
+        warnings: found.warnings.length,
+        ...(found.notes && { notes: found.notes.length }),
+      })
     : problemAnswer(found);
 
 const checkSafe = operation({

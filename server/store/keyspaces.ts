@@ -31,8 +31,21 @@ export interface KeyspacePort {
   /** Resolves before replicas have moved. `isDrained: false` lets the node get replicas again. */
   drain(id: NodeId, isDrained: boolean): Promise<Result<MovePlan>>;
   moves(): Promise<Result<PendingMoves>>;
+  /** Resolves before the new replicas are deleted. */
+  cancelMoves(selection: MoveSelection): Promise<Result<MovePlan>>;
   /** Needs no leader of group 0. */
   health(): Promise<Result<KeyspaceHealth>>;
+  /** Needs no leader of group 0. */
+  repair(): Promise<Result<RepairState>>;
+  /** Null turns self-repair off. */
+  setRepair(afterMs: number | null): Promise<Result<RepairState>>;
+  setMaintenance(id: NodeId, isInMaintenance: boolean): Promise<Result<RepairState>>;
+}
+
+/** Without `keyspace`, all shards are selected. */
+export interface MoveSelection {
+  readonly keyspace?: string | undefined;
+  readonly shard?: number | undefined;
 }
 
 const withoutKeyspaces = async (): Promise<Failure> => ({
@@ -51,7 +64,11 @@ export const noKeyspaces: KeyspacePort = {
   rebalance: withoutKeyspaces,
   drain: withoutKeyspaces,
   moves: withoutKeyspaces,
+  cancelMoves: withoutKeyspaces,
   health: withoutKeyspaces,
+  repair: withoutKeyspaces,
+  setRepair: withoutKeyspaces,
+  setMaintenance: withoutKeyspaces,
   overview: withoutKeyspaces,
 };
 
@@ -177,8 +194,29 @@ export const keyspaceHealthJson = namedObject("KeyspaceHealth", {
     "Shards that do not serve or reject writes, and replicas of this node that lag.",
   ),
   warnings: documented(sentences, "Risks, and directories that an operator has to look at."),
+  notes: optionalField(
+    sentences,
+    "Recent decisions of self-repair, and advice. They are no faults.",
+  ),
 });
 export type KeyspaceHealth = ValueOf<typeof keyspaceHealthJson>;
+
+const repairDecisionJson = namedObject("RepairDecision", {
+  atMs: natural,
+  node: documented(nodeIdField, "The node that was down."),
+  text: v.string(),
+});
+
+export const repairJson = namedObject("Repair", {
+  afterMs: documented(
+    v.nullable(natural),
+    "A node that is down this long is repaired. Null: never.",
+  ),
+  maintenance: documented(nodeList, "The nodes under maintenance."),
+  waits: documented(sentences, "Why the nodes that are down are not repaired yet."),
+  decisions: documented(frozenList(repairDecisionJson), "The last decisions, the oldest first."),
+});
+export type RepairState = ValueOf<typeof repairJson>;
 
 const placeJson = namedObject("ReplicaPlace", {
   id: nodeIdField,
@@ -199,6 +237,7 @@ export const keyspaceListJson = namedObject("Keyspaces", {
   moves: optionalField(frozenList(pendingMoveJson), "With `details`: as in `/v1/moves`."),
   problems: optionalField(sentences, "With `details`: as in `/v1/health`."),
   warnings: optionalField(sentences, "With `details`: as in `/v1/health`."),
+  notes: optionalField(sentences, "With `details`: as in `/v1/health`."),
 });
 
 export interface KeyspaceOverview extends KeyspaceHealth {

@@ -89,6 +89,7 @@ const scenes: readonly (readonly [alert: string | null, differing: Record<string
   ["KvWritesRejected", { 'kv_finding{cause="over_quota",keyspace="mail"}': "1x40" }],
   ["KvCopyMissing", { 'kv_finding{cause="too_few_replicas",keyspace="mail"}': "1x40" }],
   ["KvCopyMissing", { 'kv_finding{cause="repairing",keyspace="mail",node="2"}': "1x40" }],
+  ["KvRepairWaits", { 'kv_finding{cause="repair_waits",node="2"}': "1x40" }],
   ["KvShardAtRisk", { 'kv_finding{cause="skew",keyspace="mail"}': "1x40" }],
   ["KvShardDirectory", { 'kv_finding{cause="directory",node="2"}': "1x40" }],
   ["KvDataDiffers", { 'kv_finding{cause="differs",keyspace="mail",node="2"}': "1x40" }],

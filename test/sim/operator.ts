@@ -180,6 +180,8 @@ function isMade(configuration: Configuration, { kind, id }: Change): boolean {
       return member !== undefined;
     case "promote":
       return member !== undefined && member.role !== "learner";
+    case "handOver":
+      return member?.role === "learner";
     case "remove":
     case "replace":
       return member === undefined;

@@ -142,7 +142,11 @@ export const keyspaceNeeds: NeedsOf<KeyspacePort> = {
   rebalance: writes(one("admin")),
   drain: writes(one("admin")),
   moves: reads(one("monitor")),
+  cancelMoves: writes(one("admin")),
   health: reads(one("monitor")),
+  repair: reads(one("monitor")),
+  setRepair: writes(one("admin")),
+  setMaintenance: writes(one("admin")),
 };
 
 export const operationsNeeds: NeedsOf<OperationsPort> = {

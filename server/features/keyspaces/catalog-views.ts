@@ -31,6 +31,9 @@ export function shardNames(catalog: Catalog, shard: Shard) {
   return shardCount > 1 ? { ...names, shardCount } : names;
 }
 
+export const nodesInMaintenance = ({ nodes }: Catalog): NodeId[] =>
+  nodes.filter(({ isInMaintenance }) => isInMaintenance).map(({ id }) => id);
+
 /** The nodes with a directory that the shard has not retired. */
 export const holdersOf = ({ replicas }: Shard): NodeId[] =>
   replicas.filter(({ isRetired }) => !isRetired).map(({ node }) => node);

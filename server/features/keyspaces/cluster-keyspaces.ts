@@ -8,6 +8,8 @@
  *     answer  ◄─ `catalog-views.ts` ◄───────────────────┘                          │
  *             ◄─ `shard-survey.ts`, `health.ts` ◄──────────────────────────────────┘
  *
+ * Self-repair makes its decisions in the same way, on the leader of group 0 (`self-repair.ts`).
+ *
  * No process accompanies a move, so it continues if the command or this node ends. A command only watches it (`progress.ts`).
  */
 
@@ -32,10 +34,13 @@ import type {
   KeyspacePort,
   KeyspaceSettings,
   MovePlan,
+  MoveSelection,
   PendingMoves,
+  RepairState,
   ShardSettings,
 } from "../../store/keyspaces.ts";
 import { keyspaceInfo, keyspaceNamed, movesBetween } from "./catalog-views.ts";
+import { withMovesCancelled } from "./cancelling.ts";
 import { deletionWarning, keptCopiesText } from "./copies.ts";
 import {
   deletedKeyspacesText,
@@ -47,16 +52,19 @@ import {
   withDeletion,
   withDrain,
   withDrainMark,
+  withMaintenance,
   withNewKeyspace,
   withoutFormerMembers,
   withReplacementMark,
   withSettings,
 } from "./decisions.ts";
+import type { ClusterSurvey } from "./default-survey.ts";
 import { findingLines } from "./finding-lines.ts";
 import { findingsIn } from "./findings.ts";
-import { ClusterHealth, type ClusterSurvey } from "./health.ts";
+import { ClusterHealth } from "./health.ts";
 import { nodesAre } from "./phrases.ts";
 import { withReplicasBalanced, type Topology } from "./placement.ts";
+import { SelfRepair } from "./self-repair.ts";
 import { keyspaceDetails, pendingLeaders, pendingMoves, type ShardSurvey } from "./shard-survey.ts";
 import { nodeIn, topologyOf, withSpace, type TopologySources } from "./topology.ts";
 
@@ -73,6 +81,9 @@ export interface ClusterKeyspacesOptions extends Pick<
   readonly ownReport: () => ReplicasReport;
   /** Warnings about this node alone, such as the shards that a standby lacks. Default: there are none. */
   readonly ownWarnings?: () => string[];
+  readonly warn: (text: string) => void;
+  /** Called when an assertion fails. The process must end. */
+  readonly fatal: (error: unknown) => void;
 }
 
 /** The longest wait for a new keyspace's leader, or for the end of a deleted one. Commands wait twice as long for an answer. */
@@ -91,14 +102,21 @@ const listed = <Info extends KeyspaceInfo>(all: readonly Info[]): Info[] =>
 export class ClusterKeyspaces implements KeyspacePort {
   readonly #options: ClusterKeyspacesOptions;
   readonly checks: ClusterHealth;
+  readonly selfRepair: SelfRepair;
 
   constructor(options: ClusterKeyspacesOptions) {
     this.#options = options;
+    this.selfRepair = new SelfRepair({
+      ...options,
+      topology: () => this.topology(),
+      survey: () => this.#clusterSurvey(),
+    });
     this.checks = new ClusterHealth({
       self: options.self,
       clock: options.clock,
       survey: () => (options.cluster() === null ? null : this.#clusterSurvey()),
       ownWarnings: () => options.ownWarnings?.() ?? [],
+      repairFindings: (survey) => this.selfRepair.findingsIn(survey),
     });
   }
 
@@ -135,12 +153,14 @@ export class ClusterKeyspaces implements KeyspacePort {
       ? await this.survey()
       : { catalog: this.#catalog, topology: this.topology(), reports: new Map() };
     const { catalog, topology } = survey;
+    const { waits, notes } = this.selfRepair.findingsIn(this.#withDefault(survey));
     return {
       ok: true,
       keyspaces: listed(catalog.keyspaces.map((each) => keyspaceDetails(survey, each))),
       nodes: topology.nodes.map(({ id, zone, isUp, isDrained }) => ({ id, zone, isUp, isDrained })),
       moves: pendingMoves(survey),
-      ...findingLines(findingsIn(survey, this.#options.self)),
+      ...findingLines([...findingsIn(survey, this.#options.self), ...waits]),
+      ...(notes.length > 0 && { notes }),
     };
   }
 
@@ -228,13 +248,47 @@ export class ClusterKeyspaces implements KeyspacePort {
     return { ok: true, moves: pendingMoves(survey), leaders: pendingLeaders(survey) };
   }
 
+  async cancelMoves(selection: MoveSelection): Promise<Result<MovePlan>> {
+    let notes: readonly string[] = [];
+    const planned = await this.#plan((newest, topology) => {
+      const decided = withMovesCancelled(newest, topology, selection);
+      if (decided.ok) notes = decided.notes;
+      return decided;
+    });
+    if (!planned.ok) return planned;
+    return { ok: true, moves: movesBetween(planned.before, planned.catalog), notes };
+  }
+
+  async repair(): Promise<Result<RepairState>> {
+    return (await this.#whenMember()) ?? { ok: true, ...(await this.selfRepair.state()) };
+  }
+
+  async setRepair(repairAfterMs: number | null): Promise<Result<RepairState>> {
+    const planned = await this.#plan((newest) => ({
+      ok: true,
+      catalog: { ...newest, head: { ...newest.head, repairAfterMs } },
+    }));
+    return planned.ok ? this.repair() : planned;
+  }
+
+  async setMaintenance(id: NodeId, isInMaintenance: boolean): Promise<Result<RepairState>> {
+    const planned = await this.#plan((newest, topology) =>
+      withMaintenance(newest, topology, { id, isInMaintenance }),
+    );
+    return planned.ok ? this.repair() : planned;
+  }
+
   async health(): Promise<Result<KeyspaceHealth>> {
     return (await this.checks.check()).health;
   }
 
   async #clusterSurvey(): Promise<ClusterSurvey> {
+    return this.#withDefault(await this.survey());
+  }
+
+  #withDefault(shards: ShardSurvey): ClusterSurvey {
     return {
-      shards: await this.survey(),
+      shards,
       configuration: this.#cluster.replica.configurations.committed,
       isWiped: (id) => this.#cluster.replica.isWiped(id),
     };

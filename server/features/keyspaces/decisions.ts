@@ -153,6 +153,22 @@ export function withReplacementMark(
   return withCatalogNode(catalog, { id, zone, isDrained: false, ...old, replaced });
 }
 
+const notMember = (id: NodeId): Failure =>
+  conflict(`node ${id} is not a member; see kv member list`);
+
+export function withMaintenance(
+  catalog: Catalog,
+  topology: Topology,
+  { id, isInMaintenance }: { readonly id: NodeId; readonly isInMaintenance: boolean },
+): CatalogAnswer {
+  const node = nodeIn(topology, id);
+  if (node === undefined) return notMember(id);
+  const old = catalog.nodes.find((each) => each.id === id);
+  if ((old?.isInMaintenance ?? false) === isInMaintenance) return { ok: true, catalog };
+  const row = { id, zone: node.zone, isDrained: false, ...old, isInMaintenance };
+  return { ok: true, catalog: withCatalogNode(catalog, row) };
+}
+
 /** The end of a drain moves nothing back. */
 export function withDrain(
   catalog: Catalog,
@@ -160,7 +176,7 @@ export function withDrain(
   { id, isDrained }: Pick<PlacementNode, "id" | "isDrained">,
 ): CatalogAnswer {
   const node = nodeIn(topology, id);
-  if (node === undefined) return conflict(`node ${id} is not a member; see kv member list`);
+  if (node === undefined) return notMember(id);
   const marked = withDrainMark(catalog, node, isDrained);
   if (!isDrained) return { ok: true, catalog: marked };
   const nodes = topology.nodes.map((each) => (each === node ? { ...node, isDrained } : each));

@@ -2,6 +2,7 @@
 
 import type { Configuration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import { wantedVoters } from "../../replica/members/member-change.ts";
 import type { ReplicaReport, ReplicasReport } from "../../replica/shards/replica-report.ts";
 import {
   defaultKeyspace,
@@ -19,6 +20,11 @@ export interface DefaultSources {
   readonly isWiped: (id: NodeId) => boolean;
   /** Whether a connected member that has not reported counts as working. */
   readonly trustsSilence: boolean;
+}
+
+/** The reports of all nodes at one moment. */
+export interface ClusterSurvey extends Omit<DefaultSources, "trustsSilence"> {
+  readonly shards: ShardSurvey;
 }
 
 /** Stands for the report of an earlier version, which says nothing about group 0. */
@@ -70,22 +76,18 @@ function replicasOn(
 }
 
 /** Every member has a replica. The wanted ones are those that vote, or that will vote when they have caught up. */
-function defaultShard({ members, successors }: Configuration, clusterId: string): Shard {
-  const replicas = members.map(({ id, incarnation, role }) => {
+function defaultShard(configuration: Configuration, clusterId: string): Shard {
+  const replicas = configuration.members.map(({ id, incarnation, role }) => {
     return { node: id, incarnation, isRetired: false, role };
   });
   const voters = replicas.filter(({ role }) => role === "voter");
-  const wanted = [
-    ...members.filter(({ role }) => role !== "learner"),
-    ...successors.filter(({ role }) => role === "voter"),
-  ];
   return {
     group: 0,
     keyspace: 0,
     number: 0,
     clusterId,
     start: { index: 0, timeMs: 0, features: [] },
-    wanted: [...new Set(wanted.map(({ id }) => id))],
+    wanted: wantedVoters(configuration),
     replicas,
     founders: voters,
     voters,

@@ -52,6 +52,7 @@ type FindingCause =
   | "replica_behind"
   | "concentrated"
   | "skew"
+  | "repair_waits"
   | "directory";
 
 interface Fault {

@@ -5,7 +5,8 @@
  *
  *     replica-conditions.ts ─► replica-report.ts ─► surveys ─► findings.ts ─► /v1/health, kv health, console
  *                                                      │            └───────► kv_finding ─► alerts, dashboard
- *                                                      └─► stop-safety.ts ──► /safez
+ *                                                      ├─► stop-safety.ts ──► /safez
+ *                                                      └─► repair-plan.ts ──► repair-findings.ts ─► the same as findings.ts
  *
  * A check needs no leader, only connections. So it also explains a cluster that has lost its majority.
  */
@@ -14,16 +15,12 @@ import type { Clock } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { KeyspaceHealth } from "../../store/keyspaces.ts";
-import { defaultSurvey, type DefaultSources } from "./default-survey.ts";
+import { defaultSurvey, type ClusterSurvey } from "./default-survey.ts";
 import { findingLines } from "./finding-lines.ts";
 import { findingsIn, type Finding } from "./findings.ts";
+import type { RepairFindings } from "./repair-findings.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 import { fragileShards } from "./stop-safety.ts";
-
-/** The reports of all nodes at one moment. */
-export interface ClusterSurvey extends Omit<DefaultSources, "trustsSilence"> {
-  readonly shards: ShardSurvey;
-}
 
 export interface ClusterHealthOptions {
   readonly self: NodeId;
@@ -32,6 +29,7 @@ export interface ClusterHealthOptions {
   readonly survey: () => Promise<ClusterSurvey> | null;
   /** Warnings about this node alone, such as the shards that a standby lacks. */
   readonly ownWarnings: () => readonly string[];
+  readonly repairFindings: (survey: ClusterSurvey) => RepairFindings;
 }
 
 interface HealthCheck {
@@ -65,13 +63,22 @@ export class ClusterHealth {
     // A node that is slow to report is no finding, because its connection ends if it hangs. But no restart may rely on it,
     // unless the members are too old to be asked.
     const canAsk = survey !== null && isActive(survey.configuration, "node-reports");
-    const findings = surveysIn(survey, true).flatMap((each) => findingsIn(each, self));
+    const { waits = [], notes = [] } = (survey && this.#options.repairFindings(survey)) ?? {};
+    const findings = [
+      ...surveysIn(survey, true).flatMap((each) => findingsIn(each, self)),
+      ...waits,
+    ];
     const fragile = surveysIn(survey, !canAsk).flatMap((each) => fragileShards(each, self));
     const { problems, warnings } = findingLines(findings);
     this.#recent = { atMs: clock.monotonicMs(), findings };
     return {
       findings,
-      health: { ok: true, problems, warnings: [...warnings, ...ownWarnings()] },
+      health: {
+        ok: true,
+        problems,
+        warnings: [...warnings, ...ownWarnings()],
+        ...(notes.length > 0 && { notes }),
+      },
       fragileShardCount: fragile.length,
     };
   }

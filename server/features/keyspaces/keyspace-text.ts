@@ -186,12 +186,15 @@ export function detailsReply(details: KeyspaceDetails, shardKey?: string): Reply
   return { ...usual, text, table, remark: usual.remark ?? warning };
 }
 
-export function moveLine({ keyspace, shard, shardCount, from, to, leader }: PlannedMove): string {
-  const name = shardCount === undefined ? keyspace : `${keyspace}, shard ${shard}`;
+export function moveLine(move: PlannedMove): string {
+  const { from, to, leader } = move;
   const ends = [
     ...(from.length === 0 ? [] : [`from ${nodesPhrase(from)}`]),
     ...(to.length === 0 ? [] : [`to ${nodesPhrase(to)}`]),
   ];
   const parts = [ends.join(" "), leader === null ? "" : `node ${leader} leads`];
-  return renderLine(`${name}: ${parts.filter((part) => part !== "").join("; ")}`);
+  return renderLine(`${shardLabel(move)}: ${parts.filter((part) => part !== "").join("; ")}`);
 }
+
+export const shardLabel = ({ keyspace, shard, shardCount }: PlannedMove): string =>
+  shardCount === undefined ? keyspace : `${keyspace}, shard ${shard}`;

@@ -1,18 +1,27 @@
-/** `rebalance` and `member drain`. A request only writes the plan. The command then shows the moves until they have ended. */
+/** `rebalance`, `member drain` and `move`. A request only writes the plan. The command then shows the moves until they have ended. */
 
 import * as v from "valibot";
 import { plainKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand, type Declaration } from "../../api/operations/command.ts";
 import { booleanField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
+import { shardsMax } from "../../state/catalog/catalog.ts";
 import type { CommandStore } from "../../store/command-store.ts";
-import type { Failure } from "../../store/failure.ts";
-import { needsWord, nodeIdField, optionalField, withTraits } from "../../store/field.ts";
+import { badRequest, type Failure } from "../../store/failure.ts";
+import {
+  countField,
+  needsWord,
+  nodeIdField,
+  optionalField,
+  withTraits,
+} from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
-import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
+import { nothing, reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
 import { movePlanJson, type MovePlan } from "../../store/keyspaces.ts";
-import { moveLine } from "./keyspace-text.ts";
+import { moveLine, shardLabel } from "./keyspace-text.ts";
+import { nameField } from "./name-field.ts";
+import { nodesPhrase } from "./phrases.ts";
 import { listMoves, movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
 
 /** The properties of all operations that read the catalog. */
@@ -26,6 +35,11 @@ export const changingCatalog = {
   refusesKey:
     "this request takes no `Idempotency-Key`; remove it, because a repeated request has no further effect",
   isExclusive: true,
+};
+
+/** A property of the operations that version 0.3 lacks. */
+export const sinceSelfRepair = {
+  ifUnknownPath: "the asked node runs a version without self-repair; update all nodes first",
 };
 
 const planKind = plainKind("The plan. `GET /v1/moves` shows how far it is done.", movePlanJson);
@@ -100,16 +114,23 @@ const rebalanceCommand = ownCommand({
   },
 });
 
+export const nodeWord = withTraits(nodeIdField, {
+  badWord: needsWord("the id of a node, such as 3", "actions"),
+});
+
+/** The actions of a family share the help of a flag. */
+export const undoFlag = { undo: "End the drain or the maintenance" };
+
 const drainCommand = ownCommand({
   ...watched,
   name: "member drain",
   help: "Move the replicas of keyspaces away from a node",
   fields: {
-    id: withTraits(nodeIdField, { badWord: needsWord("the id of a node, such as 3", "actions") }),
+    id: nodeWord,
     undo: v.optional(booleanField),
   },
   words: ["id"],
-  flags: { undo: "Let the node get replicas again" },
+  flags: undoFlag,
   async run(store, { id, undo }, signal, tell) {
     const sent = await sendOperation(store, undo ? undrainMember : drainMember, { id }, { signal });
     if (!sent.ok) return sent;
@@ -125,6 +146,71 @@ const drainCommand = ownCommand({
   },
 });
 
+const listCommand = ownCommand({
+  name: "move list",
+  help: "List the moves of replicas that have not ended",
+  fields: {},
+  isWrite: false,
+  async run(store, _, signal) {
+    const sent = await sendOperation(store, listMoves, {}, { signal });
+    if (!sent.ok) return sent;
+    const lines = sent.answer.moves.map(({ obstacle, ...move }) => {
+      const waits = obstacle === null ? "" : renderLine(`; waits, because ${obstacle}`);
+      return moveLine({ ...move, leader: null }) + waits;
+    });
+    const text = lines.join("\n") || null;
+    return reply(text, sent.answer, { remark: text === null ? "no replica is moving" : null });
+  },
+});
+
+const cancelMoves = operation({
+  ...changingCatalog,
+  ...sinceSelfRepair,
+  id: "cancelMoves",
+  summary: "Cancels moves whose new replicas do not vote yet",
+  route: "DELETE /v1/moves",
+  query: {
+    keyspace: optionalField(nameField, "Cancel the moves of this keyspace."),
+    shard: withTraits(
+      optionalField(countField(0, shardsMax - 1), "With `keyspace`: only of this shard."),
+      { label: "N" },
+    ),
+    all: optionalField(booleanField, "In place of `keyspace`: cancel the moves of all keyspaces."),
+  },
+  answer: planKind,
+  errors: { 404: "There is no such keyspace." },
+  async run({ keyspaces }, { all = false, ...selection }) {
+    if (all === (selection.keyspace !== undefined))
+      return badRequest("send either `keyspace` or `all`", "keyspace");
+    if (all && selection.shard !== undefined)
+      return badRequest("`shard` needs `keyspace`", "shard");
+    return keyspaces.cancelMoves(selection);
+  },
+  command: {
+    name: "move cancel",
+    help: "Keep replicas on their old nodes",
+    example: "move cancel mail --shard 2",
+    words: ["keyspace"],
+    flags: { shard: "Only this shard of the keyspace", all: "In place of a name: all keyspaces" },
+    check({ keyspace, shard, all = false }) {
+      if (all === (keyspace !== undefined))
+        return { problem: ["move cancel needs one keyspace, or --all", "see move list"] };
+      if (!all || shard === undefined) return null;
+      return {
+        at: "shard",
+        problem: ["--shard cannot be combined with --all", "name the keyspace"],
+      };
+    },
+    reply(plan) {
+      const lines = plan.moves.map(
+        (move) => `${shardLabel(move)}: stays on ${nodesPhrase(move.to)}`,
+      );
+      if (lines.length > 0) return planReply(lines.map(renderLine).join("\n"), plan);
+      return nothing(["no move can be cancelled", ...plan.notes].map(renderLine).join("\n"), plan);
+    },
+  },
+});
+
 export const moveDeclarations: readonly Declaration[] = [
   {
     family: "rebalance",
@@ -135,7 +221,18 @@ export const moveDeclarations: readonly Declaration[] = [
   },
   rebalance,
   rebalanceCommand,
+  {
+    family: "move",
+    help: "List or cancel the moves of replicas",
+    example: "move list",
+    inShell: { usage: "move [action] [keyspace]", help: "List or cancel moves of replicas" },
+    subject: "cluster",
+    checkWith: "move list",
+    defaultAction: "list",
+  },
   listMoves,
+  listCommand,
+  cancelMoves,
   drainMember,
   undrainMember,
   drainCommand,

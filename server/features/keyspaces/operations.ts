@@ -6,15 +6,9 @@ import { operation, ownCommand, type Declaration } from "../../api/operations/co
 import { booleanField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { isZoneName } from "../../protocol/peer-identity.ts";
-import {
-  defaultKeyspace,
-  keyspaceNameForm,
-  keyspaceNameRule,
-  shardDepthMax,
-  shardsMax,
-} from "../../state/catalog/catalog.ts";
+import { shardDepthMax, shardsMax } from "../../state/catalog/catalog.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
-import { countField, needsWord, optionalField, parsedBy, withTraits } from "../../store/field.ts";
+import { countField, optionalField, parsedBy, withTraits } from "../../store/field.ts";
 import { parseBytes } from "../../store/format/byte-size.ts";
 import {
   keyspaceDetailsJson,
@@ -26,23 +20,12 @@ import {
 import { quotaBytesMin } from "./decisions.ts";
 import { detailsReply, keyspaceReply, keyspacesReply } from "./keyspace-text.ts";
 import { changingCatalog, moveDeclarations, readingCatalog } from "./move-operations.ts";
+import { nameField } from "./name-field.ts";
 import { movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
+import { repairDeclarations } from "./repair-operations.ts";
 import { crowdedShardKey } from "./skew.ts";
 
 // ------------------------------------------------------------------ fields
-
-export const nameField = withTraits(
-  v.pipe(
-    v.string(keyspaceNameRule),
-    v.regex(keyspaceNameForm, keyspaceNameRule),
-    v.notValue(defaultKeyspace, "another name: default is built in, and is on every node"),
-  ),
-  {
-    label: "NAME",
-    missingWord: needsWord("the name of a keyspace"),
-    jsonSchema: { type: "string", pattern: keyspaceNameForm.source },
-  },
-);
 
 const quotaField = withTraits(
   parsedBy(
@@ -313,4 +296,5 @@ export const keyspaceDeclarations: readonly Declaration[] = [
   deleteKeyspace,
   showKeyspaceHealth,
   ...moveDeclarations,
+  ...repairDeclarations,
 ];

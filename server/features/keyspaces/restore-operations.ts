@@ -23,7 +23,8 @@ import {
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { waitsForOldNodes } from "./copies.ts";
 import { defaultReplicas } from "./decisions.ts";
-import { listKeyspaces, nameField, settingFields, shardFields } from "./operations.ts";
+import { nameField } from "./name-field.ts";
+import { listKeyspaces, settingFields, shardFields } from "./operations.ts";
 import { nodesPhrase, shardsPhrase } from "./phrases.ts";
 import { untilAborted } from "./progress.ts";
 import { isIntact, nothingToRestore } from "./restoring.ts";

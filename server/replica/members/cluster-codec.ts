@@ -9,6 +9,7 @@ import { nodeIdShape, shaped, decodeJson, encodeJson } from "../../protocol/peer
 
 const changeShape = v.union([
   v.strictObject({ kind: v.picklist(["promote", "remove"]), id: nodeIdShape }),
+  v.strictObject({ kind: v.literal("handOver"), id: nodeIdShape, to: nodeIdShape }),
   v.strictObject({
     kind: v.picklist(["add", "replace", "update"]),
     id: nodeIdShape,

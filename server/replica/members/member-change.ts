@@ -7,6 +7,7 @@
  *     promote     learner -> promoted -> voter      the second step follows when the first is committed
  *     remove      the member is gone; its data directory is *retired* and never accepted again
  *     replace     remove, add a learner, promote it when it has caught up
+ *     hand over   a voter becomes a learner, and another learner is promoted when it has caught up
  *
  * A wiped node is replaced in the same way, without a request of the operator: it asks to join with a new data directory,
  * and the old one is retired (`admitNewcomer`).
@@ -45,6 +46,15 @@ export interface JoinRequest extends Newcomer {
   readonly hasWaited: boolean;
 }
 
+/** The learner `to` takes over the vote of the member `id`, which stays a member. Only self-repair asks for it. */
+export interface VoteHandover {
+  readonly kind: "handOver";
+  readonly id: NodeId;
+  readonly to: NodeId;
+}
+
+export type ConfigurationChange = MemberChange | VoteHandover;
+
 /** The next configuration, or why the change is impossible. */
 export type Changed =
   | { readonly ok: true; readonly next: Configuration }
@@ -57,7 +67,7 @@ const unknown = (id: NodeId): Changed => impossible(`node ${id} is not a member`
 /** Returns the first step of a requested change. `newcomer` is the request to join of the same id, if there is one. */
 export function changed(
   before: Configuration,
-  change: MemberChange,
+  change: ConfigurationChange,
   newcomer: Newcomer | null,
 ): Changed {
   const { id } = change;
@@ -76,7 +86,34 @@ export function changed(
     case "replace":
       if (!member) return unknown(id);
       return replace(before, { ...placeFor(change, newcomer), role: finalRole(member) });
+    case "handOver":
+      return member ? handOver(before, member, change.to) : unknown(id);
   }
+}
+
+/** The members that vote, or that will vote when they have caught up. */
+export const wantedVoters = ({ members, successors }: Configuration): NodeId[] => [
+  ...new Set([...members, ...successors].flatMap(({ id, role }) => (role === "learner" ? [] : id))),
+];
+
+/**
+ * The old vote ends first. In the other order, three voters with one down would be four for a moment, and would need
+ * all three that run.
+ */
+function handOver(before: Configuration, member: Member, to: NodeId): Changed {
+  const [heir, wanted] = [memberOf(before, to), wantedVoters(before)];
+  if (heir === undefined) return unknown(to);
+  if (!wanted.includes(member.id)) return impossible(`node ${member.id} has no vote`);
+  if (wanted.includes(to)) return impossible(`node ${to} has a vote already`);
+  const rest = others(before.members, member.id);
+  if (!rest.some(({ role }) => role === "voter"))
+    return impossible(`node ${member.id} is the only voter`);
+  const members = [...rest, { ...member, role: "learner" as const }];
+  const successors = [
+    ...others(without(before, member.id), to),
+    { ...heir, role: "voter" as const },
+  ];
+  return { ok: true, next: configuration(members, { ...before, successors }) };
 }
 
 const finalRole = ({ role }: Member): MemberRole => (role === "learner" ? "learner" : "voter");

@@ -24,11 +24,11 @@ import {
 import {
   changed,
   nextStep,
+  type ConfigurationChange,
   type JoinRequest,
   type Newcomer,
   type LeaderView,
 } from "./member-change.ts";
-import type { MemberChange } from "../../store/cluster.ts";
 import { haveSameAddresses } from "./moves.ts";
 import type { Clock, Network } from "../../ports.ts";
 import { memberOf, membersMax, voters, type Configuration } from "../../raft/configuration.ts";
@@ -45,7 +45,7 @@ import { setNewest } from "../../base/newest-entries.ts";
 
 /** A change applies only to the configuration with that revision. If the members have changed since, it fails. */
 export type ClusterRequest =
-  | { readonly kind: "change"; readonly change: MemberChange; readonly revision: number }
+  | { readonly kind: "change"; readonly change: ConfigurationChange; readonly revision: number }
   | { readonly kind: "transfer"; readonly to: NodeId }
   /** Brings a feature into force that waits for a request. */
   | { readonly kind: "enable"; readonly feature: Feature };
@@ -227,7 +227,7 @@ export class Membership implements LeaderView, MemberView {
     // A promotion completes by itself. The next change is checked against its result.
     if (current.members.some(({ role }) => role === "promoted")) return { kind: "later" };
     const { id, kind } = change;
-    const isLeaving = kind === "remove" || kind === "replace";
+    const isLeaving = kind === "remove" || kind === "replace" || kind === "handOver";
     const member = memberOf(current, id);
     if (kind === "update" && member && haveSameAddresses(member, change)) {
       return answered({ ok: true, configuration: current });
@@ -260,7 +260,7 @@ export class Membership implements LeaderView, MemberView {
   /** Returns why the change would leave the cluster without an available majority; null if it would not. */
   #availabilityProblem(
     before: Configuration,
-    { kind, id }: MemberChange,
+    { kind, id }: ConfigurationChange,
     after: Configuration,
   ): Failure | null {
     if (kind === "promote" && !this.isCaughtUp(id)) return this.#lagging(id);

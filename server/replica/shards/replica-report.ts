@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import { decodeJson, shaped } from "../../protocol/peer-json.ts";
+import type { NodeId } from "../../raft/entry.ts";
 import type { LastEntry } from "../../state/catalog/last-entry.ts";
 import { requestUse } from "../../state/keys/stored-requests.ts";
 import type { Replica } from "../loop/replica.ts";
@@ -62,11 +63,13 @@ export type ReplicasReport = v.InferOutput<typeof replicasShape>;
 /** These keep a report below `reportBytesMax`. The log of the node has all problems. */
 const [problemsMax, problemLengthMax, keptMax] = [8, 600, 64];
 
-/** `defaultReplica` is the replica of group 0. */
+/** `defaultReplica` is the replica of group 0. `reaches` is true for this node, and for each node that is connected to it. */
 export function reportOfReplicas(
   all: Pick<Replicas<KeptReplica>, "running" | "problems" | "keyCountOf" | "kept" | "removal">,
   defaultReplica: Replica | null,
+  reaches: (id: NodeId) => boolean,
 ): ReplicasReport {
+  const members = defaultReplica?.configuration.members ?? [];
   const { running, problems, kept, removal } = all;
   return {
     replicas: [...running].flatMap(([group, { replica }]) => {
@@ -80,6 +83,7 @@ export function reportOfReplicas(
       ofDefault: reportOf(0, defaultReplica),
       spareBytes: spareBytesOf([{ replica: defaultReplica }, ...running.values()]),
     }),
+    unreachable: members.map(({ id }) => id).filter((id) => !reaches(id)),
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
     ...(kept.length > 0 && { kept: kept.slice(0, keptMax) }),
     ...(removal !== null && { removal }),

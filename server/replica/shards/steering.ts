@@ -5,6 +5,9 @@
  *     recorded ─► learner ─► promoted ─► voter ─► retired
  *                    └────────── not wanted ──────────┘
  *
+ * Only a voter that does not answer is removed first, as soon as its successor has caught up. Otherwise the shard would need a
+ * larger majority for a while, and would stop if the successor failed too.
+ *
  * A recorded replica that is no longer wanted is added too, and removed at once. So each directory ends by an entry in the
  * log of its shard. Each step is a single change of Raft, so an old catalog can cost a replica's copy, but no write.
  */
@@ -29,6 +32,8 @@ export interface SteeringGoal {
   /** The features in force in group 0. All nodes know them. */
   readonly features: readonly string[];
 }
+
+type SteeringState = SteeringGoal & { readonly current: Configuration };
 
 /** A member of a shard has no addresses of its own, because it uses the connections of group 0. */
 export const memberOfShard = ({ node, incarnation }: ReplicaId, role: Member["role"]): Member => ({
@@ -66,15 +71,36 @@ function withFeatures(current: Configuration, { features }: SteeringGoal): Confi
 
 function withLearnerSettled(
   current: Configuration,
-  { shard }: SteeringGoal,
+  goal: SteeringGoal,
   view: MemberView,
 ): Configuration | null {
+  const { shard } = goal;
   for (const member of current.members) {
     if (member.role !== "learner") continue;
     if (!isWanted(member, shard)) return nextOf(retire(current, member.id, null));
-    if (view.isCaughtUp(member.id)) return nextOf(promote(current, member.id));
+    if (!view.isCaughtUp(member.id)) continue;
+    const silent = silentSurplus(current, goal, view);
+    if (silent === undefined) return nextOf(promote(current, member.id));
+    if (isSpare(silent, { ...goal, current }, view)) return nextOf(retire(current, silent, null));
   }
   return null;
+}
+
+/** A voter that does not answer, and whose place a learner is to take. The other voters must be able to commit without it. */
+function silentSurplus(
+  current: Configuration,
+  goal: SteeringGoal,
+  view: MemberView,
+): NodeId | undefined {
+  const { wanted } = goal.shard;
+  const all = voters(current);
+  if (all.length < wanted.length) return undefined;
+  return all.find(
+    (id) =>
+      !wanted.includes(id) &&
+      !view.isAnswering(id) &&
+      commitsWithout(id, { ...goal, current }, view),
+  );
 }
 
 /** Adds a recorded replica. If its node has lost a directory that votes, that one is removed first. */
@@ -96,13 +122,12 @@ function withRecordedReplica(
 }
 
 /** Whether a voter may be removed now, and the others can commit without it. */
-function isSpare(
-  id: NodeId,
-  { self, shard, current }: SteeringGoal & { readonly current: Configuration },
-  view: MemberView,
-): boolean {
+function isSpare(id: NodeId, state: SteeringState, view: MemberView): boolean {
   // `mayStillCommit` relies on it that the voters are at most one fewer than the catalog says.
-  if (shard.revision < current.revision) return false;
+  return state.shard.revision >= state.current.revision && commitsWithout(id, state, view);
+}
+
+function commitsWithout(id: NodeId, { self, current }: SteeringState, view: MemberView): boolean {
   const left = voters(current).filter((voter) => voter !== id);
   const ready = left.filter((voter) => voter === self || view.isCaughtUp(voter));
   return ready.length >= majority(left.length);

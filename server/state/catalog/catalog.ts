@@ -39,6 +39,18 @@ export interface CatalogHead {
   readonly plans: number;
   /** The indexes of all deleted shards are less than this far ahead of the clock. A restored shard is ahead. Default: 0. */
   readonly indexLead?: number;
+  /** A node that is down this long is repaired. Null: an operator has turned self-repair off. Default: it was never set. */
+  readonly repairAfterMs?: number | null;
+  /** The last decisions of self-repair, the oldest first. Default: none. */
+  readonly repairs?: readonly RepairDecision[];
+}
+
+export interface RepairDecision {
+  /** The wall clock of the leader that has decided. */
+  readonly atMs: number;
+  /** The node that was down. */
+  readonly node: NodeId;
+  readonly text: string;
 }
 
 export interface Keyspace {
@@ -107,6 +119,8 @@ export interface CatalogNode {
   readonly isDrained: boolean;
   /** The incarnation that `member replace` ends. The node counts as drained while it has this one. */
   readonly replaced?: string | undefined;
+  /** Self-repair neither replaces the node nor gives it replicas. Default: false. */
+  readonly isInMaintenance?: boolean;
 }
 
 /** Each list is sorted by the number in the keys of its rows. */

@@ -5,9 +5,10 @@ import * as assert from "uvu/assert";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { shardOfRevision } from "../../../client/values/shard-key.ts";
 import type { KeyspaceDetails, KeyspaceOverview } from "../../../server/store/keyspaces.ts";
+import { withEachShard } from "../../../server/state/catalog/catalog.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
-import { recordKeyspace, settleMs } from "./keyspace-nodes.ts";
+import { planAt, recordKeyspace, settleMs } from "./keyspace-nodes.ts";
 import { freeMember, managedNodes } from "./managed-nodes.ts";
 
 scenario("bad input gets one line, and changes nothing, not even the features", async (scope) => {
@@ -35,6 +36,14 @@ scenario("bad input gets one line, and changes nothing, not even the features", 
     ["keyspace delete mail --confirm mail", /there is no keyspace mail/],
     ["member drain 7", /node 7 is not a member/],
     ["member drain x", /needs the id of a node/],
+    ["member maintenance 7", /node 7 is not a member/],
+    ["repair --after 4999ms", /from 5s/],
+    ["repair --after soon", /such as 30s or 10m/],
+    ["repair --after 1m --off", /cannot be combined/],
+    ["move cancel", /needs one keyspace, or --all/],
+    ["move cancel mail --all", /needs one keyspace, or --all/],
+    ["move cancel --all --shard 0", /cannot be combined/],
+    ["move cancel mail", /there is no keyspace mail/],
   ];
   for (const [line, says] of lines) {
     const text = await type(line);
@@ -53,6 +62,10 @@ scenario("bad input gets one line, and changes nothing, not even the features", 
     ["PATCH /v1/keyspaces/mail", {}, 400],
     ["DELETE /v1/keyspaces/mail", undefined, 400],
     ["DELETE /v1/keyspaces/mail?confirm=mail", undefined, 404],
+    ["PUT /v1/repair", { after: 4 }, 400],
+    ["PUT /v1/repair", {}, 400],
+    ["DELETE /v1/moves", undefined, 400],
+    ["DELETE /v1/moves?all&shard=0", undefined, 400],
   ];
   for (const [request, json, status] of requests) {
     const answer = await send(request, json);
@@ -124,6 +137,19 @@ scenario("a keyspace is created, changed, moved and deleted, and keeps its data"
   assert.is(await type("keyspace delete mail --confirm mail"), "mail: deleted");
   assert.match(await type("keyspace create mail", 3), /^mail: ready/);
   assert.is((await ask(3, "GET /keyspaces/mail/v1/kv/k")).json()["code"], "not_found");
+});
+
+scenario("a move to a node that is down is listed, and cancelled", async (scope) => {
+  const { create, nodeOf, serverOf, type } = await managedNodes(scope);
+  await create({ name: "mail", on: [1] });
+  await nodeOf(3).stop();
+  await planAt(serverOf(1), (catalog) =>
+    withEachShard(catalog, (shard) => ({ ...shard, wanted: [nodeId(3)] })),
+  );
+  assert.is(await type("move list"), "mail: from node 1 to node 3; waits, because node 3 is down");
+  assert.is(await type("move cancel mail"), "mail: stays on node 1");
+  assert.is(await type("move"), "no replica is moving");
+  assert.is(await type("move cancel --all"), "no move can be cancelled");
 });
 
 scenario("a replacement or a removal takes no keyspace with it", async (scope) => {

@@ -1,0 +1,121 @@
+/** Nine nodes in three zones lose three machines for good, under load, and no operator helps. */
+
+import { readdirSync } from "node:fs";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect } from "../../client/client.ts";
+import type { KeyspaceOverview } from "../../server/store/keyspaces.ts";
+import { Cluster, type ClusterNode, formationMs } from "./cluster.ts";
+import { kvOutput, kvTo } from "./members-scene.ts";
+import { scopedTest } from "./scope.ts";
+import { pauseFor, until } from "./wait.ts";
+
+const repairMs = 8 * formationMs;
+const keyspaces = ["default", "mail", "wide"];
+
+/** Throws unless `default` and every shard have three voters that run, one in each zone. */
+async function assertWhole(cluster: Cluster, node: ClusterNode): Promise<true> {
+  const running = cluster.running.map(({ id }) => id);
+  const assertSpread = (name: string, ids: number[]) => {
+    const zones = new Set(ids.filter((id) => running.includes(id)).map((id) => id % 3));
+    assert.equal([ids.length, zones.size], [3, 3], `${name} is on ${ids.join()}`);
+  };
+  const { members } = await node.status();
+  assert.is(members.length, 9, "a member was removed");
+  assertSpread(
+    "default",
+    members.filter(({ role }) => role === "voter").map(({ id }) => id),
+  );
+  const { text } = await node.ask("GET", "/v1/keyspaces?details");
+  const overview = JSON.parse(text) as KeyspaceOverview;
+  for (const { name, state, shards } of overview.keyspaces) {
+    assert.is(state, "ready", `${name} is ${state}`);
+    for (const { replicas } of shards) {
+      const voters = replicas.filter(({ role }) => role === "leader" || role === "follower");
+      assertSpread(
+        name,
+        voters.map((replica) => replica.node),
+      );
+    }
+  }
+  assert.equal([...overview.problems, ...overview.warnings], [], text);
+  return true;
+}
+
+scopedTest("every shard has three copies again after each loss", async (scope) => {
+  const cluster = await Cluster.prepare(scope, { size: 9, founders: 3 });
+  for (const node of cluster.nodes) node.flags = ["--zone", `zone-${node.id % 3}`];
+  cluster.startAll();
+  await until("node 1 is ready", repairMs, () => cluster.node(1).isReady());
+  const last = cluster.node(9);
+  const kvAt = (node: ClusterNode, line: string) =>
+    until(line, repairMs, () => kvOutput(scope, [node], ...line.split(" ")));
+  for (const node of cluster.nodes.slice(3)) await cluster.join(node);
+  await kvAt(last, "keyspace create mail");
+  await kvAt(last, "keyspace create wide --shards 3");
+  assert.match(await kvAt(last, "keyspace list"), "mail: ready, 3 replicas on nodes 1, 2, 3");
+  assert.match((await kvTo(scope, [last], "health")).error, /^note: .* kv repair --after 10m/m);
+  await kvAt(last, "repair --after 5s");
+
+  const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
+  const kv = connect(endpoints, { timeout: repairMs });
+  scope.onEnd(() => kv.close());
+  const starts = await Promise.all(
+    keyspaces.map(async (name) => {
+      const listing = kv.keyspace(name).list();
+      for await (const { key } of listing) assert.unreachable(`${name} has the key ${key}`);
+      return listing.revisions;
+    }),
+  );
+  const load = { isOver: false, keys: [] as string[] };
+  const loading = (async () => {
+    for (; !load.isOver; await pauseFor(50)) {
+      const key = `${load.keys.length}`;
+      await Promise.all(keyspaces.map((name) => kv.keyspace(name).put(key, key)));
+      load.keys.push(key);
+    }
+  })();
+  // `await loading` reports its failure.
+  loading.catch(() => {});
+  scope.onEnd(() => void (load.isOver = true));
+
+  // In the end, no replica of `mail` and no voter of `default` is an original one.
+  for (const id of [1, 2, 3]) {
+    const written = load.keys.length;
+    await until("the load goes on", repairMs, () => load.keys.length > written + 20);
+    await cluster.node(id).kill();
+    await until(`the copies of node ${id} are replaced`, repairMs, () =>
+      assertWhole(cluster, last),
+    );
+  }
+  load.isOver = true;
+  await loading;
+
+  for (const [at, name] of keyspaces.entries()) {
+    const seen: string[] = [];
+    for await (const change of kv.keyspace(name).watch({ since: starts[at] ?? 0 })) {
+      if (seen.push(change.key) === load.keys.length) break;
+    }
+    assert.equal(seen.toSorted(), load.keys.toSorted(), `the watcher of ${name}`);
+    const values = [];
+    for await (const row of kv.keyspace(name).list()) values.push(row.text());
+    assert.equal(values, load.keys.toSorted(), `the rows of ${name}`);
+  }
+
+  const decision = "node 3 was down for 5s, so its replicas of keyspaces? mail";
+  assert.match(
+    (await kvTo(scope, [last], "health")).error,
+    new RegExp(`^note: .*${decision}`, "m"),
+  );
+  assert.match(cluster.running.map((node) => node.process.stderr).join(""), new RegExp(decision));
+
+  const returned = cluster.node(1);
+  const groups = () => readdirSync(returned.directory).filter((name) => /^group-[1-9]/.test(name));
+  assert.ok(groups().length > 0);
+  returned.start();
+  await until("it has deleted its retired replicas", repairMs, () => groups().length === 0);
+  await kvAt(last, "rebalance");
+  assert.ok(groups().length > 0, "the node that has returned is not used");
+});
+
+test.run();
