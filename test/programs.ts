@@ -248,6 +248,10 @@ const sim: Record<string, Program> = {
     summary: "removals by force and restores of shards: --minutes M, --seeds A-B, or --seed N",
     command: ["bun", "test/sim/groups/run-recovery.ts"],
   },
+  repair: {
+    summary: "self-repair under outages and an operator: --minutes M, --seeds A-B, or --seed N",
+    command: ["bun", "test/sim/groups/run-repair.ts"],
+  },
   services: {
     summary: "the example services, with as many seeds as the argument says",
     command: ["node", "test/lab/run-stories.ts"],

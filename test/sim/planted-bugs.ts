@@ -29,7 +29,14 @@ export interface PlantedBug extends SourceChange {
   /** Where a second line of defence would hide it. */
   readonly also?: SourceChange;
   /** The simulator that has to find it. Default: that of the nodes. */
-  readonly simulator?: "client" | "examples" | "keyspaces" | "leases" | "recovery" | "shards";
+  readonly simulator?:
+    | "client"
+    | "examples"
+    | "keyspaces"
+    | "leases"
+    | "recovery"
+    | "repair"
+    | "shards";
   /** With the simulator of the nodes: the aim of the runs, if few plain seeds reach the bug. */
   readonly aim?: Aim;
   /** With the simulator `examples`: the story that has to find it. */

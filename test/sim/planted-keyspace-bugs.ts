@@ -82,7 +82,37 @@ const recoveryBugs: readonly PlantedBug[] = [
   },
 ];
 
+const plan = "server/features/keyspaces/repair-plan.ts";
+
+const repairBugs: readonly PlantedBug[] = [
+  {
+    name: "repair: a shard without a majority is repaired",
+    file: plan,
+    find: "shard.wanted.includes(id) && hasOwnMajority(shard);",
+    replace: "shard.wanted.includes(id);",
+  },
+  {
+    name: "repair: it acts although more than a third of the nodes are down",
+    file: plan,
+    find: "3 * down.length > topology.nodes.length",
+    replace: "false",
+  },
+  {
+    name: "repair: a node under maintenance is replaced",
+    file: plan,
+    find: 'return "until its maintenance ends";',
+    replace: "{}",
+  },
+  {
+    name: "repair: short absences add up",
+    file: "server/features/keyspaces/absences.ts",
+    find: "return { downMs: null, probationMs:",
+    replace: "return { downMs: before, probationMs:",
+  },
+];
+
 export const plantedKeyspaceBugs = [
   ...bugs.map((bug): PlantedBug => ({ ...bug, simulator: "keyspaces" })),
   ...recoveryBugs.map((bug): PlantedBug => ({ ...bug, simulator: "recovery" })),
+  ...repairBugs.map((bug): PlantedBug => ({ ...bug, simulator: "repair" })),
 ];

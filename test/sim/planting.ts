@@ -23,6 +23,7 @@ const simulators = {
   client: [...runtimeCommand("bun"), "test/lab/client/run.ts"],
   keyspaces: [...runtimeCommand("bun"), "test/sim/groups/run.ts"],
   recovery: [...runtimeCommand("bun"), "test/sim/groups/run-recovery.ts"],
+  repair: [...runtimeCommand("bun"), "test/sim/groups/run-repair.ts"],
   shards: [...runtimeCommand("bun"), "test/lab/shards/run.ts"],
   examples: [...runtimeCommand("bun"), "test/lab/examples/run.ts"],
 } as const;

@@ -21,7 +21,8 @@ export class GroupFaults {
   /** The last lost directory of each group. No other is lost until the group has replaced it. */
   readonly #lost = new Map<number, string>();
 
-  constructor(world: GroupCluster) {
+  /** The faults in `without` never strike. */
+  constructor(world: GroupCluster, without: readonly string[] = []) {
     const { machines } = world;
     this.#world = world;
     this.#machines = machines;
@@ -44,7 +45,9 @@ export class GroupFaults {
       "catalog from the beginning": (machine) => this.#damageCatalog(machine),
       "lost directory": (machine) => this.#loseDirectory(machine),
     };
-    this.#strikes = Object.entries(all).filter(() => random.float() < 0.7);
+    this.#strikes = Object.entries(all).filter(
+      ([name]) => random.float() < 0.7 && !without.includes(name),
+    );
   }
 
   strike(): void {
