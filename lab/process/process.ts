@@ -618,7 +618,8 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
     const formed = configuration(place.members);
     const openMachine = (): SimMachine =>
       new SimMachine(file, {
-        formed,
+        // A node that was taken in later knows other members than the founders of the cluster.
+        formed: place.group === 0 ? this.#world.formed : formed,
         changes,
         limits: options.limits,
         seriesTree: options.seriesTree,
