@@ -49,6 +49,7 @@ export abstract class GroupCluster extends SimCluster<GroupProcess> implements G
         logSizes,
         firstVersion: "current",
         historyVersions: hasHistory ? ["current"] : [],
+        copiesHistory: true,
       },
     });
     this.options = options;

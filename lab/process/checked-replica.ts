@@ -130,6 +130,7 @@ export class CheckedReplica {
       machine: this.files.machine,
       directory: `${directory}/history`,
       limits,
+      hasCopies: world.options.copiesHistory === true,
       wallMs: () => clock.wallMs(),
       warn: (text) => {
         if (text.includes("now begins after"))

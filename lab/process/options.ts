@@ -17,6 +17,8 @@ export interface ProcessOptions {
   readonly firstVersion: Version;
   /** The versions that keep a history on disk. */
   readonly historyVersions: readonly Version[];
+  /** Whether those versions copy the history that they lack from the other members. Default: no. */
+  readonly copiesHistory?: boolean;
 }
 
 /** The settings for stories. They are close to those of a real node. */

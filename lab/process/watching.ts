@@ -31,6 +31,8 @@ export class Watching {
   readonly store: ReplicaStore;
   /** Index of the last entry in the state when this process started. 0 if the state was empty. */
   readonly startIndex: Index;
+  /** Index of the last snapshot that this process has installed, or 0. */
+  snapshotIndex = 0;
   readonly #file: HistoryFile;
   readonly #machine: SimMachine;
   readonly #world: Surroundings;
@@ -93,7 +95,7 @@ export class Watching {
       changed: (change) => watches.changed(change),
       applied: (at) => watches.applied(at),
       replaced: (at) => {
-        this.#base = at;
+        this.#base = this.snapshotIndex = at;
         watches.replaced(at);
       },
     };

@@ -165,7 +165,7 @@ export class GroupDirectory {
       const directory = `${this.path}/history`;
       const { limits } = options.shared;
       const files = { disk, directory, readFiles, timesPath: `${directory}-times` };
-      this.#history = new HistoryFiles({ ...options, ...files, limits, machine });
+      this.#history = new HistoryFiles({ ...options, ...files, limits, machine, hasCopies: true });
       return this.#history;
     } catch (error) {
       throw adviseToDeleteSpare(explainDiskError(path, error));

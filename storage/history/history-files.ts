@@ -17,6 +17,8 @@
  *
  * No write waits for a sync of the history. Each flush of the state machine first writes a mark to the history, and a
  * start continues from the mark of its state (`recovery.ts`).
+ *
+ * Generations of other replicas can be put in front of the first one (`history-copies.ts`).
  */
 
 import { assert } from "../../server/base/assert.ts";
@@ -29,9 +31,10 @@ import type { StateMachine } from "../../server/state/keys/port.ts";
 import { DiskError } from "../disk/disk.ts";
 import { ChangeTimes } from "./change-times.ts";
 import { EntryRecords } from "./entry-records.ts";
+import { HistoryCopyFiles, type CopiedHistory } from "./history-copies.ts";
 import { HistoryDamaged, type HistoryPlace } from "./record-file.ts";
 import { floorFileName, recoverHistory } from "./recovery.ts";
-import { SegmentReader, type ReadHistory } from "./segment-reader.ts";
+import { SegmentReader } from "./segment-reader.ts";
 import { HistorySegment, type HistoryMark, type StatePoint } from "./segment.ts";
 import { TouchedKeys } from "./touched-keys.ts";
 
@@ -51,6 +54,8 @@ export interface HistoryFilesOptions extends Pick<HistoryPlace, "disk" | "direct
   readonly readFiles?: HistoryPlace["readFiles"];
   /** The file of `change-times.ts`. Without it, changes that are applied again after a crash count as new. */
   readonly timesPath?: string;
+  /** Whether the replica exchanges history with the other members. Default: no. */
+  readonly hasCopies?: boolean;
   readonly wallMs: () => number;
   readonly warn: (text: string) => void;
 }
@@ -82,8 +87,9 @@ interface Generation {
   sealedBytes: number;
 }
 
-export class HistoryFiles implements HistoryStore, ReadHistory {
+export class HistoryFiles implements HistoryStore, CopiedHistory {
   readonly reader: SegmentReader = new SegmentReader(this);
+  readonly copies: HistoryCopyFiles | null;
   readonly #options: HistoryFilesOptions;
   readonly #place: HistoryPlace;
   readonly #times: ChangeTimes | null;
@@ -131,6 +137,9 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     this.#compacted = compacted;
     this.#end = this.#lastApplied = this.#lastChange = this.#flushedIndex = this.appliedIndex;
     this.#floor = index(Math.max(segments[0]?.after ?? this.#end, compacted ?? 0));
+    const isOld = (ms: number): boolean => this.#isOld(ms);
+    const own = { history: this, place: this.#place, start: this.#point(), isOld };
+    this.copies = options.hasCopies === true ? new HistoryCopyFiles({ ...options, ...own }) : null;
     this.#trim(this.#lastChange);
   }
 
@@ -150,7 +159,24 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     return this.#sealedBytes + (this.#open?.file.bytes ?? 0);
   }
 
+  get spareBytes(): number {
+    return this.#bytesMax - this.bytes;
+  }
+
   // ------------------------------------------------------------------ writing
+
+  prepend(copied: readonly HistorySegment[], floor: Index): boolean {
+    const noted = floor > (copied[0]?.after ?? floor) ? floor : null;
+    if (noted !== this.#compacted) this.#noteFloor(noted);
+    if (noted !== this.#compacted) return false;
+    // The first segment is last, because a start deletes a generation without it.
+    const adopted = copied.toReversed().map((copy) => HistorySegment.adopt(this.#place, copy));
+    for (const { file } of adopted) file.rest();
+    this.#segments = [...adopted.reverse(), ...this.#segments];
+    this.#sealedBytes += bytesOf(adopted);
+    this.#floor = floor;
+    return true;
+  }
 
   wantsRow(key: string, { revision }: RowRevisions): boolean {
     if (!this.#isRecording || revision > this.#lastApplied) return false;
@@ -338,6 +364,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     const ofNode = Math.min(limits.historyBytesMax, (totalBytes * limits.historyDiskPercent) / 100);
     const allowed = shared?.historyBytesMax(ofNode, this.bytes) ?? ofNode;
     this.#bytesMax = Math.max(0, Math.min(allowed, this.bytes + spareBytes));
+    if (spareBytes < 0) this.copies?.dropIncoming();
     if (this.#bytesMax === allowed) this.#isShortOfSpace = false;
     else if (this.bytes >= this.#bytesMax * (1 - generationSizePart)) this.#noteShortOfSpace();
     // The system clock may have been set back.
@@ -354,6 +381,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
 
   compact(revision: Index): void {
     const { disk, directory } = this.#options;
+    this.copies?.compacted(revision);
     if (revision <= this.#floor) return;
     if (revision >= this.#lastChange) this.#deleteAll(revision);
     else {
@@ -368,6 +396,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     this.#lastApplied = this.#lastChange = this.#flushedIndex = this.appliedIndex;
     this.#deleteAll(this.appliedIndex);
     this.#times?.clear();
+    this.copies?.lost(this.#point());
   }
 
   readFailed(error: unknown): unknown {
@@ -377,6 +406,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
     const isDamage = error instanceof HistoryDamaged || ["EIO", "ENOENT"].includes(error.code);
     if (damaged !== undefined && isDamage) {
       this.#deleteWhile(({ generation }) => generation <= damaged.generation, this.#lastChange);
+      this.copies?.lost();
       this.#options.warn(
         `${error.message}; the history of this node now begins after revision ${this.#floor}; ` +
           "the keys are not affected",
@@ -387,10 +417,13 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
 
   /** Deletes the generations that are too old, and the oldest ones while the history is too large. */
   #trim(revision: Index): void {
-    const { limits, wallMs } = this.#options;
-    const isOld = ({ end }: HistorySegment): boolean =>
-      end !== null && Math.abs(wallMs() - end.wallMs) >= limits.historyMs;
+    const isOld = ({ end }: HistorySegment): boolean => end !== null && this.#isOld(end.wallMs);
     this.#deleteWhile((last) => this.bytes > this.#bytesMax || isOld(last), revision);
+  }
+
+  #isOld(appliedMs: number): boolean {
+    const { limits, wallMs } = this.#options;
+    return Math.abs(wallMs() - appliedMs) >= limits.historyMs;
   }
 
   /**
@@ -458,6 +491,7 @@ export class HistoryFiles implements HistoryStore, ReadHistory {
 
   /** Call it after the last flush of the state machine. */
   close(): void {
+    this.copies?.dropIncoming();
     for (const { file } of this.#segments) file.close();
   }
 }

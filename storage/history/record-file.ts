@@ -48,7 +48,11 @@ export interface HistoryPlace {
   readonly directory: string;
   /** The files that are open for reading, by path, also those of other histories. `rest` closes them. */
   readonly readFiles: Map<string, DiskFile>;
+  /** The files are an incomplete copy from another replica, so their names end with `copySuffix`. */
+  readonly isCopy?: boolean;
 }
+
+export const copySuffix = ".copy";
 
 const noBuffer = Buffer.alloc(0);
 
@@ -65,7 +69,7 @@ export class RecordFile {
 
   /** With `bytes` of 0 the file does not exist, and the first write creates it. */
   constructor(place: HistoryPlace, name: string, bytes = 0) {
-    this.path = `${place.directory}/${name}`;
+    this.path = `${place.directory}/${name}${place.isCopy === true ? copySuffix : ""}`;
     this.#place = place;
     this.#salt = crc32(name);
     this.#writtenBytes = bytes;
@@ -88,6 +92,25 @@ export class RecordFile {
     const json = JSON.stringify(value);
     const start = this.#makeRoom(Buffer.byteLength(json));
     return this.#append(kind, start + this.#buffer.write(json, start));
+  }
+
+  /** Appends a record of `nextRecordIn`, and returns its offset. */
+  appendCopied({ kind, body }: HistoryRecord): number {
+    const start = this.#makeRoom(body.byteLength);
+    return this.#append(kind, start + body.copy(this.#buffer, start));
+  }
+
+  /**
+   * `bytes` are from another replica's file of this name, from the offset at which this file ends. Returns their first
+   * record, or null if it is incomplete. Throws `HistoryDamaged` if it is invalid.
+   */
+  nextRecordIn(bytes: Buffer): HistoryRecord | null {
+    const length = claimedLength(bytes);
+    if (bytes.byteLength < historyHeadBytes) return null;
+    if (length > bytes.byteLength && length <= recordBytesMax) return null;
+    const record = readHistoryRecord(bytes, this.#seedAt(this.bytes));
+    if (record === null) throw this.#damaged(this.bytes);
+    return record;
   }
 
   /** Returns the position in the buffer for the body of the next record. */
@@ -162,6 +185,13 @@ export class RecordFile {
     return JSON.parse(body.toString());
   }
 
+  /** A copy of at most `bytesMax` bytes from `offset`, which need not be whole records. */
+  readBytes(offset: number, bytesMax: number): Uint8Array {
+    const inFile = this.#writtenBytes - offset;
+    if (inFile > 0) return readAt(this.#readable, offset, Math.min(inFile, bytesMax));
+    return Buffer.from(this.#buffer.subarray(-inFile, this.#bufferedBytes).subarray(0, bytesMax));
+  }
+
   /** The records from the start of the file, with their offsets. Ends before the first one that is invalid. */
   *scan(): Generator<readonly [offset: number, record: HistoryRecord]> {
     let bytes = noBuffer;
@@ -190,10 +220,14 @@ export class RecordFile {
       const rest = this.#buffer.subarray(offset - this.#writtenBytes, this.#bufferedBytes);
       return Buffer.from(rest.subarray(0, claimedLength(rest)));
     }
-    const file = this.#file ?? this.#place.readFiles.get(this.path) ?? this.#openToRead();
+    const file = this.#readable;
     const first = readAt(file, offset, bytesMin);
     const length = claimedLength(first);
     return length > bytesMin && length <= recordBytesMax ? readAt(file, offset, length) : first;
+  }
+
+  get #readable(): DiskFile {
+    return this.#file ?? this.#place.readFiles.get(this.path) ?? this.#openToRead();
   }
 
   #openToRead(): DiskFile {

@@ -23,7 +23,7 @@ export interface RecoveredHistory {
 
 export function recoverHistory(place: HistoryPlace, point: StatePoint): RecoveredHistory {
   const { disk, directory } = place;
-  const files = disk.list(directory).filter((file) => /\.(?:history|floor)$/.test(file));
+  const files = disk.list(directory).filter((file) => /\.(?:history|floor|copy)$/.test(file));
   const names = files.flatMap((file) => parseSegmentName(file) ?? []);
   const floors = files.flatMap((file) => /^(\d{1,16})\.floor$/.exec(file)?.[1] ?? []).map(Number);
   const floor = Math.max(-1, ...floors);

@@ -13,8 +13,14 @@
 import { assert } from "../../server/base/assert.ts";
 import type { Index } from "../../server/raft/entry.ts";
 import { GrowingIndex, StoredIndex, type IndexBlocks, type KeyIndex } from "./key-index.ts";
-import { RecordFile, type HistoryPlace } from "./record-file.ts";
-import { historyHeadBytes, isRowKind, readRowBody, type RowRecord } from "./record.ts";
+import { copySuffix, RecordFile, type HistoryPlace } from "./record-file.ts";
+import {
+  historyHeadBytes,
+  isRowKind,
+  readRowBody,
+  type HistoryRecord,
+  type RowRecord,
+} from "./record.ts";
 
 export interface SegmentName {
   /** The `after` of the first segment of its generation. */
@@ -108,6 +114,13 @@ export class HistorySegment implements SegmentName {
     return null;
   }
 
+  /** Gives the file of a sealed copy its final name, and opens it there. */
+  static adopt(place: HistoryPlace, copy: HistorySegment): HistorySegment {
+    const { path } = copy.file;
+    place.disk.rename(path, path.slice(0, -copySuffix.length));
+    return HistorySegment.openSealed(place, copy);
+  }
+
   get index(): KeyIndex {
     return this.#index;
   }
@@ -126,6 +139,19 @@ export class HistorySegment implements SegmentName {
     const offset = this.file.appendRow(record);
     this.#note(record, offset);
     return offset;
+  }
+
+  /** Adds a record of another replica. Returns false, and adds nothing, if the changes up to `through` have ended before it. */
+  addCopied(record: HistoryRecord, through: Index): boolean {
+    const { kind, body } = record;
+    if (kind === "index" || kind === "end") return false;
+    const row = isRowKind(kind) ? readRowBody(kind, body) : null;
+    const { revision } = row ?? (JSON.parse(body.toString()) as HistoryMark);
+    // An old row has the revision of its write. It may precede changes that are earlier than the change that replaced it.
+    if (kind !== "row" && revision > through) return false;
+    const offset = this.file.appendCopied(record);
+    if (row !== null) this.#note(row, offset);
+    return true;
   }
 
   #note({ type, key, revision }: RowRecord, offset: number): void {

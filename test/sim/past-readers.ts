@@ -77,6 +77,7 @@ export class PastReaders {
     }
     coverage.add("a read at a revision was answered");
     if (revision < watching.startIndex) coverage.add("a revision of an earlier life was read");
+    if (revision < watching.snapshotIndex) coverage.add("a revision before a snapshot was read");
   }
 
   #get(past: PastReplica, revision: number, same: Same): Failure | null {

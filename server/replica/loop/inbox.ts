@@ -1,5 +1,6 @@
 /** Messages of the peers: queued until the next turn, then passed to the part of the node that handles their type. */
 
+import type { HistoryExchange } from "../history/history-exchange.ts";
 import type { Barriers } from "../members/barriers.ts";
 import type { ClusterRequests } from "../members/cluster-requests.ts";
 import type { NodeReports } from "../members/node-reports.ts";
@@ -61,6 +62,7 @@ export interface DispatcherOptions {
   readonly clusterRequests: ClusterRequests;
   readonly barriers: Barriers;
   readonly maintenance: Maintenance;
+  readonly historyExchange: HistoryExchange | null;
   readonly reports: NodeReports;
   readonly freshness: Freshness;
   readonly readLease: ReadLease;
@@ -89,6 +91,7 @@ export class Dispatcher {
       clusterRequests,
       barriers,
       maintenance,
+      historyExchange,
       freshness,
       readLease,
       promise,
@@ -111,6 +114,7 @@ export class Dispatcher {
         router.rejectedBy(message);
         break;
       case "ask":
+        if (raft.isMember(from, incarnation) && historyExchange?.receive(from, message.body)) break;
         if (raft.isMember(from, incarnation) && tracer.asked(from, message)) break;
         if (raft.isMember(from, incarnation) && comparison.receive(from, message.body)) break;
         if (!barriers.receive(from, message)) clusterRequests.receive(from, message);

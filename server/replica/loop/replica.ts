@@ -19,6 +19,7 @@
  * work that an idle replica does.
  */
 
+import { HistoryExchange } from "../history/history-exchange.ts";
 import { Barriers } from "../members/barriers.ts";
 import { ClusterRequests } from "../members/cluster-requests.ts";
 import type { MachineNumber } from "../../state/commands/command-header.ts";
@@ -84,6 +85,7 @@ export class Replica {
   readonly #comparison: ReplicaComparison;
   readonly #expiry: Expiry;
   readonly #maintenance: Maintenance;
+  readonly #historyExchange: HistoryExchange | null;
   readonly #damageMarker: DamageMarker;
   readonly #commitSaver: CommitSaver;
   readonly #tracer: Tracer;
@@ -188,8 +190,18 @@ export class Replica {
       schedule: () => this.#schedule(),
       syncEnded: (error) => this.#resumeTurn(error),
     });
+    const copies = options.history?.copies ?? null;
+    this.#historyExchange =
+      copies &&
+      new HistoryExchange({
+        ...parts,
+        copies,
+        firstId: firstRequestId(),
+        isDoubted: () => this.#comparison.isDoubted || this.#comparison.isContradicted,
+      });
     this.#membership = new Membership({
       ...parts,
+      historyExchange: this.#historyExchange,
       transferLeadership: () => this.transferLeadership(),
       isDoubted: () => this.#comparison.isDoubted,
     });
@@ -215,6 +227,7 @@ export class Replica {
       clusterRequests: this.#clusterRequests,
       barriers: this.#barriers,
       maintenance: this.#maintenance,
+      historyExchange: this.#historyExchange,
     };
     this.#dispatcher = new Dispatcher({ ...parts, ...others });
     this.info = new ReplicaStatus({ ...parts, ...others });
@@ -427,6 +440,7 @@ export class Replica {
       !this.#clusterRequests.isEmpty ||
       !this.#barriers.isEmpty ||
       this.#readLease.isWanted ||
+      this.#historyExchange?.isCopying(this.#options.self) === true ||
       this.#promise.isHolding;
     if (isNeeded || !this.#maintenance.isAtRest) return 1;
     const untilExpiry = Math.ceil(this.#expiry.idleMs / this.#options.limits.tickMs);
@@ -463,6 +477,7 @@ export class Replica {
       this.#askAgain(times.nowMs);
       // A tick cannot pause. It handles work of the core only to install a snapshot, which blocks anyway.
       this.#maintenance.tick(() => void this.#ready.run(false));
+      this.#historyExchange?.tick();
       if (!this.#isRejecting) this.#expiry.tick();
       this.#clusterRequests.tick();
       this.#comparison.tick(this.#maintenance.snapshotIndex);

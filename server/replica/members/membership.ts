@@ -14,6 +14,7 @@
  */
 
 import type { Failure, Result } from "../../store/failure.ts";
+import type { HistoryExchange } from "../history/history-exchange.ts";
 import type { Limits } from "../../limits.ts";
 import {
   featureSurvey,
@@ -70,6 +71,8 @@ export type Verdict =
 export interface MemberView extends Pick<LeaderView, "isConnected" | "isCaughtUp"> {
   /** The member has answered within an election timeout. */
   isAnswering(id: NodeId): boolean;
+  /** The member still copies the history from before its snapshot. */
+  isCopyingHistory(id: NodeId): boolean;
 }
 
 /** A transfer that is not urgent waits until it has been asked for during an election timeout. */
@@ -93,6 +96,8 @@ export interface MembershipOptions {
   readonly warn: (text: string) => void;
   /** The nodes have different data, and no majority can tell which is right. */
   readonly isDoubted: () => boolean;
+  /** Default: no member copies history. */
+  readonly historyExchange?: Pick<HistoryExchange, "isCopying" | "dependentOn"> | null;
   /** Features that this version knows. Default: `knownFeatures`. */
   readonly features?: readonly string[];
   /** For a shard: decides its members, its features and its leader. */
@@ -240,10 +245,21 @@ export class Membership implements LeaderView, MemberView {
     const problem =
       this.#growthProblem(added) ?? this.#availabilityProblem(current, change, step.next);
     if (problem) return { ...answered(problem), mayPass: true };
+    const copying = isLeaving ? this.#historyProblem(id) : null;
+    if (copying) return { ...answered(copying), mayPass: true };
     if (isLeaving && id === this.#options.self) {
       return this.#options.transferLeadership() === null ? { kind: "later" } : { kind: "moved" };
     }
     return this.#propose(raft, step.next);
+  }
+
+  /** Returns why the cluster would lose history with the member; null if it would not. */
+  #historyProblem(id: NodeId): Failure | null {
+    const dependent = this.#options.historyExchange?.dependentOn(id) ?? null;
+    if (dependent === null || !this.isAnswering(id)) return null;
+    return conflict(
+      `node ${dependent} still copies history that only node ${id} has; try again in a moment`,
+    );
   }
 
   /** Returns why a feature that one more member needs cannot come into force; null if all can. */
@@ -351,6 +367,10 @@ export class Membership implements LeaderView, MemberView {
     // A count of entries alone would not do, because a few hundred large ones take many seconds.
     if (progress.match < this.#commits.older) return false;
     return progress.match + this.#options.limits.caughtUpEntries >= log.commitIndex;
+  }
+
+  isCopyingHistory(id: NodeId): boolean {
+    return this.#options.historyExchange?.isCopying(id) ?? false;
   }
 
   isMajorityThere(ids: readonly NodeId[]): boolean {

@@ -149,8 +149,8 @@ function stepOfVoters(
     const to = shard.wanted.find((id) => view.isCaughtUp(id));
     return to === undefined ? null : { kind: "transfer", to, isUrgent: true };
   }
-  // A replica that works stays for as long as a wanted one is down.
-  const areKeptUp = kept.every((id) => view.isAnswering(id));
+  // A replica that works stays for as long as a wanted one is down, or copies the history.
+  const areKeptUp = kept.every((id) => view.isAnswering(id) && !view.isCopyingHistory(id));
   const leaving = surplus.find(
     (id) => (areKeptUp || !view.isAnswering(id)) && isSpare(id, { ...goal, current }, view),
   );

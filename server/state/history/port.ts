@@ -7,7 +7,7 @@
  *   rows at revision R  =  the newest rows, with each key that has changed since R set back  (`past-rows.ts`)
  *
  * The history is not replicated. Each node writes its own while it applies entries, and deletes the oldest part when
- * it likes. The *floor* is the revision after which the history has every change. So the rows can be read at the floor
+ * it likes. A replica that lacks older changes copies them from the others (`copy-port.ts`). The *floor* is the revision after which the history has every change. So the rows can be read at the floor
  * and at each later revision, however old their values are.
  *
  * A new deadline keeps the revision of its row, so it is no version and no watcher gets it. But a past row has the
@@ -21,6 +21,7 @@ import type { KeyRange } from "../commands/key-range.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { KeyVersion, RowChanged } from "../keys/changes.ts";
 import type { RowChange, ScanOptions } from "../keys/rows.ts";
+import type { HistoryCopies } from "./copy-port.ts";
 
 /** A place in the changes that one watcher gets. */
 export interface ChangePlace {
@@ -72,6 +73,8 @@ export interface HistoryStore {
   /** Size of the files. */
   readonly bytes: number;
   readonly reader: HistoryReader;
+  /** Null if the replica exchanges no history with the other members. */
+  readonly copies: HistoryCopies | null;
   /** The current entry replaces or deletes this row. Returns whether `keepRow` must get it now. */
   wantsRow(key: string, revisions: RowRevisions): boolean;
   keepRow(row: Row): void;

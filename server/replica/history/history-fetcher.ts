@@ -1,0 +1,202 @@
+/**
+ * The receiver's side of `history-exchange.ts`. A *search* begins when the replica starts or loses history. It consists of
+ * *rounds*: each asks the members for one generation, and copies the best offer. It ends when no member has more.
+ */
+
+import type { Limits } from "../../limits.ts";
+import type { Clock, Network } from "../../ports.ts";
+import type { Index, NodeId } from "../../raft/entry.ts";
+import type { HistoryCopies, IncomingGeneration } from "../../state/history/copy-port.ts";
+import {
+  sendHistoryMessage,
+  type HistoryMessageOf,
+  type HistoryOffer,
+} from "./history-messages.ts";
+
+export interface HistoryFetcherOptions {
+  readonly copies: HistoryCopies;
+  readonly limits: Limits;
+  readonly clock: Clock;
+  readonly network: Network;
+  /** The other members of the group. */
+  readonly others: () => readonly NodeId[];
+  /** Returns a number that no earlier process of this replica has used. */
+  readonly nextId: () => number;
+}
+
+/** A member is not asked any more after this many failed copies, and only rarely after this many unanswered questions. */
+const attemptsMax = 3;
+
+interface Search {
+  readonly lossCount: number;
+  /** The members that have nothing to offer for the current floor. */
+  readonly empty: Set<NodeId>;
+  readonly failures: Map<NodeId, number>;
+  /** The unanswered questions in a row. A node of an earlier version never answers. */
+  readonly silences: Map<NodeId, { readonly count: number; readonly atMs: number }>;
+  onlySource: NodeId | null;
+}
+
+interface Asking {
+  readonly kind: "asking";
+  readonly id: number;
+  readonly through: Index;
+  readonly beganMs: number;
+  readonly awaited: Set<NodeId>;
+  readonly offers: Map<NodeId, HistoryOffer>;
+}
+
+interface Reading {
+  readonly kind: "reading";
+  readonly from: NodeId;
+  readonly offer: HistoryOffer;
+  readonly incoming: IncomingGeneration;
+  heardMs: number;
+  /** When the next part was requested. */
+  askedMs: number;
+}
+
+export class HistoryFetcher {
+  readonly #options: HistoryFetcherOptions;
+  #search: Search;
+  #isSearchOver = false;
+  #round: Asking | Reading | null = null;
+
+  constructor(options: HistoryFetcherOptions) {
+    this.#options = options;
+    this.#search = newSearch(options.copies.lossCount);
+  }
+
+  /** False also while the search waits for members that are down. */
+  get isBusy(): boolean {
+    return this.#round !== null;
+  }
+
+  get onlySource(): NodeId | null {
+    return this.isBusy ? this.#search.onlySource : null;
+  }
+
+  tick(): void {
+    const { lossCount } = this.#options.copies;
+    if (lossCount !== this.#search.lossCount) {
+      this.#search = newSearch(lossCount);
+      this.#isSearchOver = false;
+      this.#round = null;
+    }
+    if (this.#round?.kind === "asking") this.#choose(this.#round);
+    if (this.#round?.kind === "reading") this.#read(this.#round);
+    if (this.#round === null && !this.#isSearchOver) this.#ask();
+  }
+
+  offered(from: NodeId, { round: id, offer }: HistoryMessageOf<"offer">): void {
+    const round = this.#round;
+    if (round?.kind !== "asking" || round.id !== id || !round.awaited.delete(from)) return;
+    this.#search.silences.delete(from);
+    if (offer === null) this.#search.empty.add(from);
+    else round.offers.set(from, offer);
+  }
+
+  received(from: NodeId, part: HistoryMessageOf<"part">, data: Uint8Array): void {
+    const round = this.#round;
+    if (round?.kind !== "reading" || round.from !== from || round.offer.id !== part.offerId) return;
+    const { segment, offset } = round.incoming.next;
+    if (part.segment !== segment || part.offset !== offset) return;
+    if (data.byteLength === 0) this.#end(round, "failed");
+    else this.#add(round, data);
+  }
+
+  #ask(): void {
+    const { copies, limits, network, nextId, others } = this.#options;
+    const { empty, failures, silences } = this.#search;
+    const through = copies.wantedThrough;
+    const open = others().filter((id) => !empty.has(id) && (failures.get(id) ?? 0) < attemptsMax);
+    this.#isSearchOver = through === null || open.length === 0;
+    const isDue = (id: NodeId): boolean => {
+      const { count = 0, atMs = 0 } = silences.get(id) ?? {};
+      return count < attemptsMax || this.#nowMs() - atMs >= limits.snapshotKeptMs;
+    };
+    const awaited = new Set(open.filter((id) => network.isConnected(id) && isDue(id)));
+    if (through === null || awaited.size === 0) return;
+    const id = nextId();
+    const beganMs = this.#nowMs();
+    this.#round = { kind: "asking", id, through, beganMs, awaited, offers: new Map() };
+    for (const to of awaited) sendHistoryMessage(network, to, { kind: "want", round: id, through });
+  }
+
+  #choose({ through, beganMs, awaited, offers }: Asking): void {
+    const { copies, limits } = this.#options;
+    const { empty, failures, silences } = this.#search;
+    const nowMs = this.#nowMs();
+    const isLate = nowMs - beganMs >= limits.snapshotRetryMs;
+    const mayGoOn = (id: NodeId): boolean => offers.size > 0 && silences.has(id);
+    if (!isLate && ![...awaited].every(mayGoOn)) return;
+    for (const id of isLate ? awaited : [])
+      silences.set(id, { count: (silences.get(id)?.count ?? 0) + 1, atMs: nowMs });
+    this.#round = null;
+    if (copies.wantedThrough !== through) return;
+    const failuresOf = (id: NodeId): number => failures.get(id) ?? 0;
+    const best = [...offers].sort(
+      ([a, ofA], [b, ofB]) => failuresOf(a) - failuresOf(b) || ofA.floor - ofB.floor,
+    );
+    for (const [from, offer] of best) {
+      const incoming = copies.accept(offer);
+      if (incoming !== null) {
+        this.#search.onlySource = offers.size === 1 ? from : null;
+        this.#round = {
+          kind: "reading",
+          from,
+          offer,
+          incoming,
+          heardMs: nowMs,
+          askedMs: -Infinity,
+        };
+        return;
+      }
+      empty.add(from);
+    }
+  }
+
+  /** One part at a time is in flight, and at most one is requested in a tick. So clients keep most of the node's time. */
+  #read(round: Reading): void {
+    const { limits, network } = this.#options;
+    const { from, offer, incoming } = round;
+    const nowMs = this.#nowMs();
+    const isLost = !network.isConnected(from) || nowMs - round.heardMs >= limits.snapshotTimeoutMs;
+    if (offer.segments[incoming.next.segment]?.bytes === 0) this.#add(round, new Uint8Array());
+    else if (isLost) this.#end(round, "failed");
+    else if (nowMs - round.askedMs >= limits.snapshotRetryMs) {
+      round.askedMs = nowMs;
+      sendHistoryMessage(network, from, { kind: "read", offerId: offer.id, ...incoming.next });
+    }
+  }
+
+  #add(round: Reading, data: Uint8Array): void {
+    const result = round.incoming.add(data);
+    round.heardMs = this.#nowMs();
+    round.askedMs = -Infinity;
+    if (result !== "more") this.#end(round, result);
+  }
+
+  #end({ from, incoming }: Reading, result: "done" | "failed"): void {
+    const { empty, failures } = this.#search;
+    incoming.drop();
+    if (result === "done") failures.delete(from);
+    else failures.set(from, (failures.get(from) ?? 0) + 1);
+    // A member that had nothing may have copied more meanwhile.
+    empty.clear();
+    this.#round = null;
+    this.#ask();
+  }
+
+  #nowMs(): number {
+    return this.#options.clock.monotonicMs();
+  }
+}
+
+const newSearch = (lossCount: number): Search => ({
+  lossCount,
+  empty: new Set(),
+  failures: new Map(),
+  silences: new Map(),
+  onlySource: null,
+});
