@@ -88,7 +88,10 @@ export interface HttpServiceOptions {
   /** Whether a connected member rejects requests without a token. */
   readonly othersAskForTokens: () => Promise<boolean>;
   /** The replica of `default`. Null before the cluster has formed. */
-  readonly replica: () => Pick<Replica, "appliedIndex" | "configuration" | "leadership"> | null;
+  readonly replica: () => Pick<
+    Replica,
+    "appliedIndex" | "configuration" | "leadership" | "historyFloor" | "historyFloors"
+  > | null;
   /** The part of the metrics that comes from the running node. */
   readonly figures: () => Pick<
     NodeFigures,
@@ -221,6 +224,7 @@ export class HttpService {
       contact: this.#contact,
       isStandby: () => store.isStandby,
       objectsIn,
+      defaultReplica: options.replica,
       executeForNode: (request) => backups.executeRelayed(request),
       port: this.#port,
       node: this.#nodeOptions(),

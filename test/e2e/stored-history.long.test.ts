@@ -47,9 +47,12 @@ scenario("a watcher continues after many other writes and kill -9 of all nodes",
   turnedOff.start({ flags: ["--history", "off"] });
   await until("the node is ready", 5_000, () => turnedOff.isReady());
   for (const node of [compacted, turnedOff]) {
-    assert.is(await watchUntilCurrent(node, query, () => {}), 410);
+    assert.is(await watchUntilCurrent(node, query, () => {}), 200);
     assert.not.ok(historyHas(node, "first secret"));
   }
+  const keeper = cluster.nodes.find((node) => node !== compacted && node !== turnedOff);
+  assert.is((await keeper?.ask("POST", "/v1/compact"))?.status, 200);
+  for (const node of cluster.nodes) assert.is(await watchUntilCurrent(node, query, () => {}), 410);
 });
 
 test.run();

@@ -67,6 +67,12 @@ export function answerAdmitted(resource: Resource, call: Admitted): Answering {
   return operation.handle === undefined ? runOperation(operation, call) : operation.handle(call);
 }
 
+/** Like `answerAdmitted`, but a request for `default` may go to a node with more history. */
+function answerFromHistories(resource: Resource, call: Admitted, node: HttpOptions): Answering {
+  const here = (): Answering => answerAdmitted(resource, call);
+  return node.keyspaces?.answerWithHistory?.(call, resource, here) ?? here();
+}
+
 function withoutOperation({ operations, failure, prefix }: Resource, call: Arrived): HttpAnswer {
   const { method } = call.head;
   // RFC 9110 §9.3.7: `OPTIONS *` asks about the whole server.
@@ -216,7 +222,8 @@ export class HttpDispatcher {
       return this.#inKeyspace(resource, call, call.keyspace, admission);
     const dropped = droppedPart(resource, call, sender);
     if (dropped !== null) return rejection(resource, call, dropped);
-    return answerAdmitted(resource, { head, target, body, requester, port: admission.port, node });
+    const admitted = { head, target, body, requester, port: admission.port, node };
+    return answerFromHistories(resource, admitted, node);
   }
 
   #inKeyspace(
@@ -241,7 +248,7 @@ export class HttpDispatcher {
         (isStream ? unstreamed(call.head, failure) : refusal(call, failure)),
       answerHere: (objects = port.objects) =>
         operation?.serve?.(call, node, resource) ??
-        answerAdmitted(resource, { ...call, port: { ...port, objects }, node }),
+        answerFromHistories(resource, { ...call, port: { ...port, objects }, node }, node),
     };
     return answerInKeyspace(request, node);
   }

@@ -160,6 +160,8 @@ export interface HttpOperation<
   readonly checksBody?: boolean;
   /** The answer may be a `Response`. */
   readonly mayStream?: boolean;
+  /** It may need the history. If its replica has too little, another one answers (`past-requests.ts`). */
+  readonly readsHistory?: boolean;
   /** `HEAD` is not supported, because the headers say nothing about the data. */
   readonly lacksHead?: boolean;
   /** A request on data: it is frequent, and an overloaded node rejects it. */

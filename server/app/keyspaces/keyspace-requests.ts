@@ -12,7 +12,7 @@
  *                                                                        7. its keys         `shard-store.ts`
  *
  * A node whose own replica is in good order does all steps, and checks the token once. No node relays a request that it has got
- * by the relay. A request for all shards becomes one request for each, from step 4 on, and the first node merges the answers.
+ * by the relay, unless its history is too short (`past-requests.ts`). A request for all shards becomes one request for each, from step 4 on, and the first node merges the answers.
  *
  * A node that has the methods of the keyspace's objects can run their calls with or without a replica. Without shards it
  * always does. With shards, the first replica with the method runs the call, and the leader is asked first. So the calls of
@@ -23,11 +23,12 @@
  */
 
 import type { ClientPort } from "../../api/access/client-port.ts";
-import type { Gate } from "../../api/access/gate.ts";
+import { passedGate, type Gate } from "../../api/access/gate.ts";
 import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
 import { laneOf } from "../../api/http/admission.ts";
 import { isWrite } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
+import { HttpDispatcher } from "../../api/operations/dispatcher.ts";
 import type { HttpOptions } from "../../api/operations/http-options.ts";
 import { runOperation } from "../../api/operations/input.ts";
 import {
@@ -70,6 +71,7 @@ import {
   uncertainName,
   unservedShard,
 } from "./keyspace-failures.ts";
+import { answerFromLongest, readsPast, type PastRequest } from "./past-requests.ts";
 import {
   arrivedOf,
   attemptOf,
@@ -100,6 +102,8 @@ export interface KeyspaceRequestsOptions extends Pick<ReplicaApiOptions, "contac
   readonly objectsIn: (keyspace: string) => ObjectPort | null;
   /** Executes a request that was relayed to group 0, and so to this node itself. Null rejects it. */
   readonly executeForNode?: (request: RelayedRequest) => Promise<RelayedAnswer> | null;
+  /** The replica of `default`. Without it, no request for `default` goes to a node with more history. */
+  readonly defaultReplica?: () => PastRequest["replica"] | null;
   /** The port of `default`, and its options. */
   readonly port: ClientPort;
   readonly node: HttpOptions;
@@ -112,6 +116,14 @@ interface ShardRequest extends Pick<KeyspaceRequest, "call" | "path" | "refuse" 
   readonly isInsufficient?: (answer: OperationAnswer) => boolean;
   /** It calls an object in a keyspace with shards. */
   readonly isCall?: boolean;
+}
+
+/** A request at the replica of a group on this node. */
+interface ReplicaRequest extends Pick<ShardRequest, "call" | "resource"> {
+  readonly group: number;
+  /** The path of the shard. Empty for `default`. */
+  readonly prefix: string;
+  readonly isTrusted: boolean;
 }
 
 /** `map`: the node answers from its catalog. */
@@ -173,6 +185,11 @@ export class KeyspaceRequests {
     return {
       answer: (request) => this.#answer(request, isTrusted),
       probe: (id, call, resource) => this.#probe(id, call, resource),
+      answerWithHistory: (call, resource, here) => {
+        if (!readsPast(resource, call)) return here();
+        const replica = this.#options.defaultReplica?.() ?? null;
+        return this.#past(replica, { group: 0, prefix: "", call, resource, isTrusted }, here);
+      },
     };
   }
 
@@ -340,7 +357,37 @@ export class KeyspaceRequests {
     if (replica === null && this.#isStopping && access !== "trusted")
       return refuse(stoppingFailure);
     if (replica === null) return this.#route(shard, place, request);
-    return this.#apiOf(replica, place).answer(resource, call, access);
+    return this.#answerAt(replica, { shard, place }, { access, call, resource });
+  }
+
+  #answerAt(
+    served: ServedReplica,
+    { shard: { group }, place }: { readonly shard: Shard; readonly place: ShardPlace },
+    { access, call, resource }: Pick<ShardRequest, "access" | "call" | "resource">,
+  ): Promise<OperationAnswer> {
+    const here = () => this.#apiOf(served, place).answer(resource, call, access);
+    if (!readsPast(resource, call)) return here();
+    const prefix = `/keyspaces/${place.keyspace}/shards/${place.shard}`;
+    const request = { group, prefix, call, resource, isTrusted: access === "trusted" };
+    return this.#past(served.replica, request, here);
+  }
+
+  async #past(
+    replica: PastRequest["replica"] | null,
+    { group, prefix, call, resource, isTrusted }: ReplicaRequest,
+    here: () => Answering,
+  ): Promise<OperationAnswer> {
+    if (replica === null) return here();
+    const send = (to: NodeId, more: RelayedRequest["headers"]) => {
+      const { headers, body } = relayedContentOf(call);
+      const head = { method: call.head.method, target: prefix + call.target };
+      const client = { address: call.requester.address ?? null, isTrusted };
+      const relayed = { group, ...head, ...client, headers: [...headers, ...more], body };
+      const isShort = laneOf(relayed, resource.isData) !== null;
+      const signal = isShort ? this.#signalOfShort(call) : call.requester.disconnectSignal();
+      return this.relay.send(to, relayed, signal);
+    };
+    return answerFromLongest({ call, resource, replica, here, send });
   }
 
   async #route(
@@ -410,6 +457,8 @@ export class KeyspaceRequests {
   ): Promise<RelayedAnswer> | null {
     const { catalog, clock, gate, node, replicas } = this.#options;
     const { group, target, isTrusted } = request;
+    if (group === 0 && resource.operations.get(request.method)?.readsHistory === true)
+      return this.#executeInDefault(request, signal, resource);
     if (group === 0) return this.#options.executeForNode?.(request) ?? null;
     const found = catalog.table.find(keyspacePathOf(target)?.name ?? "");
     const shard = found?.shards.find((each) => each.group === group);
@@ -417,10 +466,24 @@ export class KeyspaceRequests {
     if (found === null || shard === undefined || replica === null) return null;
     if (!isTrusted && !gate.knowsTokens) return null;
     const call = arrivedOf(request, signal, clock.monotonicMs());
-    const api = this.#apiOf(replica, placeIn(found, shard.number));
-    return api
-      .answer(resource, call, isTrusted ? "trusted" : "unchecked")
-      .then((answer) => relayedAnswerOf(answer, call, node.responses));
+    const place = placeIn(found, shard.number);
+    const access = isTrusted ? "trusted" : "unchecked";
+    return this.#answerAt(replica, { shard, place }, { access, call, resource }).then((answer) =>
+      relayedAnswerOf(answer, call, node.responses),
+    );
+  }
+
+  /** Executes a read that a node with less history has relayed. */
+  async #executeInDefault(
+    request: RelayedRequest,
+    signal: AbortSignal,
+    resource: Resource,
+  ): Promise<RelayedAnswer> {
+    const { clock, gate, node, port } = this.#options;
+    const call = arrivedOf(request, signal, clock.monotonicMs());
+    const entrance = request.isTrusted ? passedGate(port, gate) : gate;
+    const answer = await new HttpDispatcher(node).execute(resource, call, entrance);
+    return relayedAnswerOf(answer, call, node.responses);
   }
 
   #apiOf(replica: ServedReplica, place: ShardPlace): ReplicaApi {

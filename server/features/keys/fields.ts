@@ -117,7 +117,7 @@ export const keyReadFields = {
 };
 
 export const beyondHistory = {
-  410: "The history of this node begins after `revision`, at `oldestRevision`. Another node may have more.",
+  410: "The history of each replica that responds begins after `revision`, at `oldestRevision` or later.",
 };
 
 // ------------------------------------------------------------------ how long a key lives

@@ -72,6 +72,7 @@ export const keysBelow = operation({
     },
   },
   errors: beyondHistory,
+  readsHistory: true,
   mayStream: true,
   run: ({ store }, values, { requester }) => namesBelow(store, values, { base: "", requester }),
   overShards: (shards, values, call) =>

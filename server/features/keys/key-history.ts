@@ -1,4 +1,4 @@
-/** `GET /v1/history?key=KEY` and `history KEY`: the versions of one key that the history of a node has. */
+/** `GET /v1/history?key=KEY` and `history KEY`: the versions of one key that the history has. */
 
 import * as v from "valibot";
 import { operation } from "../../api/operations/command.ts";
@@ -64,6 +64,7 @@ export const keyHistory = operation({
   query: historyQuery,
   answer: recentKind("The versions. There are none if the history has no such key.", historySchema),
   errors: beyondHistory,
+  readsHistory: true,
   isData: true,
   shardBy: byKey,
   async run({ store }, { key, limit, ...values }) {

@@ -122,6 +122,7 @@ export const getOperation = operation({
   },
   errors: { ...beyondHistory, ...conditionFails },
   handle: withKey(get, false),
+  readsHistory: true,
 });
 
 const putQuery = {

@@ -129,6 +129,7 @@ export const listRange = operation({
     },
   },
   errors: beyondHistory,
+  readsHistory: true,
   isData: true,
   mayStream: true,
   shardBy: bySelection,

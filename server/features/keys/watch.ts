@@ -80,6 +80,7 @@ export const watchKeys = operation({
     410: "The history after `since` is compacted. `oldestRevision` is the oldest possible `since`.",
   },
   mayStream: true,
+  readsHistory: true,
   lacksHead: true,
   shardBy: ({ key, ...values }) => (key === undefined ? bySelection(values) : { key }),
   overShards(shards, { since }, call) {

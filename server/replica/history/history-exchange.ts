@@ -22,6 +22,7 @@ import type { Clock, Network } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { HistoryCopies, OutgoingGeneration } from "../../state/history/copy-port.ts";
+import { FloorSurvey } from "./floor-survey.ts";
 import { HistoryFetcher } from "./history-fetcher.ts";
 import {
   readHistoryMessage,
@@ -33,6 +34,7 @@ export interface HistoryExchangeOptions {
   readonly self: NodeId;
   readonly raft: Pick<Raft, "configuration">;
   readonly copies: HistoryCopies;
+  readonly floor: () => number;
   readonly limits: Limits;
   readonly clock: Clock;
   readonly network: Network;
@@ -49,6 +51,7 @@ interface Notice {
 }
 
 export class HistoryExchange {
+  readonly survey: FloorSurvey;
   readonly #options: HistoryExchangeOptions;
   readonly #fetcher: HistoryFetcher;
   /** The last offer to each member. */
@@ -60,11 +63,9 @@ export class HistoryExchange {
   constructor(options: HistoryExchangeOptions) {
     this.#options = options;
     this.#lastId = options.firstId;
-    this.#fetcher = new HistoryFetcher({
-      ...options,
-      others: () => this.#others,
-      nextId: () => ++this.#lastId,
-    });
+    const parts = { ...options, others: () => this.#others, nextId: () => ++this.#lastId };
+    this.#fetcher = new HistoryFetcher(parts);
+    this.survey = new FloorSurvey(parts);
   }
 
   /** Whether the member copies history now. It may be this replica. */
@@ -111,6 +112,12 @@ export class HistoryExchange {
       case "part":
         this.#fetcher.received(from, message, data);
         break;
+      case "askFloor":
+        this.#tellFloor(from, message);
+        break;
+      case "floor":
+        this.survey.heard(from, message);
+        break;
       case "copying":
         this.#heard.set(from, { ...message, atMs: this.#options.clock.monotonicMs() });
         break;
@@ -144,6 +151,11 @@ export class HistoryExchange {
       if (sendHistoryMessage(network, to, { kind: "copying", onlySource }))
         this.#told.set(to, { onlySource, atMs: nowMs });
     }
+  }
+
+  #tellFloor(to: NodeId, { id }: HistoryMessageOf<"askFloor">): void {
+    const { floor, network } = this.#options;
+    sendHistoryMessage(network, to, { kind: "floor", id, floor: floor() });
   }
 
   #offer(to: NodeId, { round, through }: HistoryMessageOf<"want">): void {

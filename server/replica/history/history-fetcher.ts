@@ -115,12 +115,13 @@ export class HistoryFetcher {
       const { count = 0, atMs = 0 } = silences.get(id) ?? {};
       return count < attemptsMax || this.#nowMs() - atMs >= limits.snapshotKeptMs;
     };
-    const awaited = new Set(open.filter((id) => network.isConnected(id) && isDue(id)));
-    if (through === null || awaited.size === 0) return;
-    const id = nextId();
-    const beganMs = this.#nowMs();
+    const due = open.filter((id) => network.isConnected(id) && isDue(id));
+    if (through === null || due.length === 0) return;
+    const [id, beganMs] = [nextId(), this.#nowMs()];
+    const want = { kind: "want", round: id, through } as const;
+    const awaited = new Set(due.filter((to) => sendHistoryMessage(network, to, want)));
+    if (awaited.size === 0) return;
     this.#round = { kind: "asking", id, through, beganMs, awaited, offers: new Map() };
-    for (const to of awaited) sendHistoryMessage(network, to, { kind: "want", round: id, through });
   }
 
   #choose({ through, beganMs, awaited, offers }: Asking): void {

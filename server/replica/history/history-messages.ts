@@ -27,6 +27,9 @@ const messageShape = v.variant("kind", [
   v.object({ kind: v.literal("read"), ...place }),
   /** Answers `read`. It has no bytes if the offer has ended. */
   v.object({ kind: v.literal("part"), ...place }),
+  /** Asks how far back the history reaches. */
+  v.object({ kind: v.literal("askFloor"), id: count }),
+  v.object({ kind: v.literal("floor"), id: count, floor: count }),
   /** The sender copies history. `onlySource` is the only member that has offered the current generation. */
   v.object({ kind: v.literal("copying"), onlySource: v.nullable(nodeIdShape) }),
   /** The sender no longer copies history. */

@@ -50,7 +50,10 @@ export interface ReplicaOptions {
   /** Maximum size of the data (`quota.ts`). It may change at any time. Default: null, which is no limit. */
   readonly quotaBytes?: () => number | null;
   /** The history on disk. The replica limits its size, and lets it copy old rows. Default: no history. */
-  readonly history?: Pick<HistoryStore, "bytes" | "fit" | "isBehind" | "catchUp" | "copies">;
+  readonly history?: Pick<
+    HistoryStore,
+    "bytes" | "fit" | "isBehind" | "catchUp" | "copies" | "floor"
+  >;
   readonly snapshots: SnapshotStore;
   readonly repairs: RepairStore;
   /** Default: after a crash, the replica knows only that the entries of its database were committed. */

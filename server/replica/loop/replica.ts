@@ -19,6 +19,7 @@
  * work that an idle replica does.
  */
 
+import type { Floors } from "../history/floor-survey.ts";
 import { HistoryExchange } from "../history/history-exchange.ts";
 import { Barriers } from "../members/barriers.ts";
 import { ClusterRequests } from "../members/cluster-requests.ts";
@@ -196,6 +197,7 @@ export class Replica {
       new HistoryExchange({
         ...parts,
         copies,
+        floor: () => this.historyFloor,
         firstId: firstRequestId(),
         isDoubted: () => this.#comparison.isDoubted || this.#comparison.isContradicted,
       });
@@ -312,6 +314,16 @@ export class Replica {
   /** Collects the steps of an applied entry from all members. `done` is called once, never before this call returns. */
   trace(at: Index, done: (answer: TraceAnswer) => void): void {
     this.#tracer.trace(at, this.#configurations.committed, done);
+  }
+
+  /** The history on disk has every change after this revision. */
+  get historyFloor(): Index {
+    return this.#options.history?.floor ?? this.appliedIndex;
+  }
+
+  /** The `historyFloor` of each other member that answers soon. */
+  async historyFloors(): Promise<Floors> {
+    return (this.#isStopped ? null : this.#historyExchange?.survey.collect()) ?? new Map();
   }
 
   /** Deletes log entries up to `through` that no member needs. `done` is called later. */
