@@ -172,7 +172,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
     // The first segment is last, because a start deletes a generation without it.
     const adopted = copied.toReversed().map((copy) => HistorySegment.adopt(this.#place, copy));
     for (const { file } of adopted) file.rest();
-    this.#segments = [...adopted.reverse(), ...this.#segments];
+    this.#segments = [...adopted.toReversed(), ...this.#segments];
     this.#sealedBytes += bytesOf(adopted);
     this.#floor = floor;
     return true;

@@ -53,7 +53,7 @@ async function checkPast(node: ClusterNode, base: string, first: number): Promis
   const get = (path: string) => answered(node, `GET ${base}/v1/${path}`);
   assert.is((await get(`kv/p/k?revision=${first}`)).text, values[0]);
   const { versions } = (await get("history?key=p/k")).json() as { versions: { value: string }[] };
-  assert.equal(versions.map(({ value }) => value).reverse(), values);
+  assert.equal(versions.map(({ value }) => value).toReversed(), values);
   const listed: string[] = [];
   for (let more: string | null = ""; more !== null;) {
     const page: Record<string, unknown> = (
@@ -165,7 +165,7 @@ scenario("a shard keeps its history while each replica dies and is replaced", as
     await cluster.node(id).kill();
     await kv(`member remove ${id} --force`);
     await until("three replicas have the history", waitMs, async () => {
-      const [{ nodes = [], state = "" } = {}] = await keyspacesAt(one);
+      const { nodes, state } = must((await keyspacesAt(one))[0], "mail exists");
       return state === "ready" && !nodes.includes(id) && nodes.filter(hasCopy).length === 3;
     });
   }

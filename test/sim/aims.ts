@@ -76,6 +76,20 @@ const aims = {
     limits: { logEntriesMax: 2, logTailBytesMin: 500, logBytesMax: 1_000, checkpointBytes: 100 },
     logSizes: { segmentBytes: 300, preallocateBytes: 512, cacheBytes: 1_000 },
   }),
+  /** Nodes lose their history by snapshots and damage, and copy it from each other. */
+  "history-copies": ({ limits }) => ({
+    faults: ["wipe", "partition", "kill", "powerLoss", "bitRot", "lossyNetwork", "fullDisk"],
+    copiesHistory: true,
+    watchers: 3,
+    limits: {
+      logEntriesMax: 30,
+      logTailBytesMin: 500,
+      logBytesMax: 20_000,
+      checkpointBytes: 2_000,
+      historyBytesMax: limits.historyBytesMax || 50_000,
+    },
+    logSizes: { segmentBytes: 1_000, preallocateBytes: 512, cacheBytes: 1_000 },
+  }),
   /** A deposed leader still gets reads, and old messages of its followers. */
   "late-answers": ({ limits }) => ({
     faults: ["lateAnswers"],

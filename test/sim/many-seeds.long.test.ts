@@ -3,7 +3,6 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { leaseFaults } from "./lease-faults.ts";
-import { drawOptions, firstCopyingSeed } from "./options.ts";
 import { describeFailure, describeTotals, emptyTotals, runSeed } from "./runs.ts";
 
 const seedCount = Number(process.env["KV_SIM_SEEDS"] ?? 100);
@@ -163,17 +162,6 @@ test("they reached every message in every role, and every branch of recovery", (
     .flatMap(({ names }) => names)
     .filter((name) => !totals.coverage.counts.has(name));
   assert.equal(missed, []);
-});
-
-test("seeds in which replicas copy their history hold, and read the copies", async () => {
-  const copying = emptyTotals();
-  for (let seed = firstCopyingSeed; copying.seeds < seedCount / 8; seed++) {
-    const { limits, nodeCount, watchers } = drawOptions(seed);
-    if (watchers === 0 || nodeCount === 1 || limits.historyBytesMax === 0) continue;
-    const result = await runSeed(seed, copying);
-    assert.not.ok(result.failure, result.failure ? describeFailure(result, 100) : "");
-  }
-  assert.ok(copying.coverage.counts.has("a revision before a snapshot was read"));
 });
 
 test("no history was too hard for the checker more than rarely", () => {

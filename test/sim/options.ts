@@ -54,9 +54,6 @@ export type SimFault = (typeof simFaults)[number] | LastWriteFault;
 /** Two of three clusters with upgrades begin with the older version. */
 const firstVersions: readonly Version[] = ["older", "older", "newer"];
 
-/** From this seed on, replicas copy their history. The messages would change what happens in the seeds that have failed before. */
-export const firstCopyingSeed = 10_000_000;
-
 const drawnApart = simFaults.indexOf("isolatedLeaders");
 
 export interface SimOptions extends QuietOptions, ProcessOptions {
@@ -229,7 +226,6 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     seriesTree: smallTree,
     firstVersion,
     historyVersions: upgradeTimeouts === 0 ? [onlyVersion] : ["newer"],
-    copiesHistory: seed >= firstCopyingSeed,
     upgradeEveryMs: electionTimeoutMs * upgradeTimeouts,
     faults,
     // A read lease has faults of its own, and they need a leader.

@@ -322,8 +322,9 @@ export class Replica {
   }
 
   /** The `historyFloor` of each other member that answers soon. */
-  async historyFloors(): Promise<Floors> {
-    return (this.#isStopped ? null : this.#historyExchange?.survey.collect()) ?? new Map();
+  historyFloors(): Promise<Floors> {
+    const exchange = this.#isStopped ? null : this.#historyExchange;
+    return exchange?.survey.collect() ?? Promise.resolve(new Map());
   }
 
   /** Deletes log entries up to `through` that no member needs. `done` is called later. */
