@@ -6,20 +6,21 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ProxyNetwork } from "../faults/network.ts";
 import { assertShown, badScenario, isSafe, noticeMs, started } from "./bad-state-scene.ts";
-import { Cluster } from "./cluster.ts";
-import { commandLineOf } from "./executable.ts";
+import { Cluster, memberSpecOf } from "./cluster.ts";
 import { kvOutput, kvTo } from "./members-scene.ts";
-import { KvProcess } from "./process.ts";
+import { Remedy } from "./remedies.ts";
 import { until } from "./wait.ts";
 
 badScenario("two voters cannot reach each other", async (scope) => {
   const cluster = await Cluster.prepare(scope, { behindProxies: true });
+  const remedy = new Remedy(scope, cluster);
   const network = await ProxyNetwork.start(scope, cluster);
   await started(scope, cluster);
   const node = cluster.node(1);
   // The metrics come from the leader, and only node 1 will reach both others.
   await until("node 1 leads", noticeMs, () => kvOutput(scope, [node], "transfer", "1"));
-  for (const link of [network.link(2, 3), network.link(3, 2)]) link.set({ isCut: true });
+  const links = [network.link(2, 3), network.link(3, 2)];
+  for (const link of links) link.set({ isCut: true });
   await assertShown(scope, cluster, {
     cause: "link_down",
     keyspaces: ["default", "mail"],
@@ -28,10 +29,15 @@ badScenario("two voters cannot reach each other", async (scope) => {
     alert: "KvCopyMissing",
   });
   assert.not(await isSafe(node));
+  await remedy.byHand("link_down", "repair the network", () => {
+    for (const link of links) link.set({ isCut: false });
+  });
+  await remedy.assertEnded("link_down");
 });
 
 badScenario("a zone has most replicas, and a shard has most keys", async (scope) => {
   const cluster = await Cluster.prepare(scope);
+  const remedy = new Remedy(scope, cluster);
   for (const node of cluster.nodes) node.flags = ["--zone", node.id === 3 ? "far" : "near"];
   await started(scope, cluster);
   const node = cluster.node(1);
@@ -60,10 +66,30 @@ badScenario("a zone has most replicas, and a shard has most keys", async (scope)
     line: /^warning: keyspace shop: shard \d \(nodes 1, 2, 3\) has 100 % of the keys/,
     alert: "KvShardAtRisk",
   });
+  const file = join(scope.temporaryDirectory(), "keys");
+  const values = { NAME: "shop", NEW: "deep", COUNT: "2", DEPTH: "2", FILE: file };
+  await remedy.run("skew", "keyspace create", values);
+  await remedy.run("skew", "export", values);
+  await remedy.run("skew", "import", values);
+  await remedy.run("skew", "keyspace delete", values);
+  await until("the keys of the copy are counted", noticeMs, async () => {
+    const { shards } = (await node.ask("GET", "/v1/keyspaces/deep")).json();
+    return (shards as { keys: number }[]).reduce((sum, { keys }) => sum + keys, 0) === 200;
+  });
+  await remedy.assertEnded("skew");
+
+  const added = await cluster.newMachine(4);
+  const flags = ["--zone", "third"];
+  await remedy.byHand("concentrated", "start a new node", () => added.start({ flags }));
+  await remedy.run("concentrated", "member add", { MEMBER: memberSpecOf(added) });
+  await until("node 4 is ready", noticeMs, () => added.isReady());
+  await remedy.run("concentrated", "rebalance");
+  await remedy.assertEnded("concentrated");
 });
 
 badScenario("a shard cannot form, because a node has a damaged directory of it", async (scope) => {
   const cluster = await Cluster.prepare(scope);
+  const remedy = new Remedy(scope, cluster);
   await started(scope, cluster);
   const [node, late] = [cluster.node(1), cluster.node(3)];
   await late.stop();
@@ -83,39 +109,8 @@ badScenario("a shard cannot form, because a node has a damaged directory of it",
     line: /^problem: keyspace shop: still forming; waiting for node 3$/,
     alert: "KvShardDown",
   });
-});
-
-badScenario("default has two voters beside a learner", async (scope) => {
-  const cluster = await Cluster.prepare(scope, { founders: 2 });
-  cluster.startAll();
-  await until("node 1 is ready", noticeMs, () => cluster.node(1).isReady());
-  await cluster.join(cluster.node(3));
-  await assertShown(scope, cluster, {
-    cause: "too_few_replicas",
-    keyspaces: ["default"],
-    nodes: [1, 2],
-    line: /^warning: keyspace default: only 2 voters \(nodes 1, 2\), .* kv member promote$/,
-    alert: "KvCopyMissing",
-  });
-});
-
-badScenario("a keyspace is missing after a recovery", async (scope) => {
-  const cluster = await Cluster.prepare(scope);
-  await started(scope, cluster);
-  await cluster.stopAll();
-  const node = cluster.node(1);
-  const words = ["recover", "--nodeid", "1", "--data-dir", cluster.dataDirectory, "--force"];
-  const command = [...commandLineOf("executable"), ...words];
-  const recovery = new KvProcess(scope, { name: "kv recover", command });
-  assert.is((await recovery.endsWithin(noticeMs)).code, 0, recovery.stderr);
-  node.start();
-  await assertShown(scope, cluster, {
-    cause: "missing",
-    keyspaces: ["mail"],
-    nodes: [1],
-    line: /^problem: keyspace mail: missing in this cluster; .* node 1 has the newest copy$/,
-    alert: "KvShardDown",
-  });
+  await remedy.byHand("forming", "away", () => remedy.moveAway(late, "group-2"));
+  await remedy.assertEnded("forming");
 });
 
 test.run();

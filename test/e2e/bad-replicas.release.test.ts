@@ -7,10 +7,19 @@ import * as assert from "uvu/assert";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { openSchema, prepareSaveMeta, saveMeta } from "../../storage/tables/schema.ts";
 import { skipped } from "../harness/skipped.ts";
-import { assertShown, badScenario, isSafe, noticeMs, started, store } from "./bad-state-scene.ts";
-import { Cluster, type ClusterNode } from "./cluster.ts";
+import {
+  assertShown,
+  badScenario,
+  isSafe,
+  noticeMs,
+  recoverFirstNode,
+  started,
+  store,
+} from "./bad-state-scene.ts";
+import { Cluster, type ClusterNode, memberSpecOf } from "./cluster.ts";
 import { kvOutput } from "./members-scene.ts";
 import { databaseFile, filesOf, flipInFile, logFile, offsetsOf } from "./node-files.ts";
+import { Remedy } from "./remedies.ts";
 import { SmallDisk, whyNoSmallDisks } from "./small-disk.ts";
 import { until } from "./wait.ts";
 
@@ -28,6 +37,7 @@ function fileIn(node: ClusterNode, directory: string, name: RegExp): string {
 
 badScenario("all logs are damaged, so the repair waits and no node leads", async (scope) => {
   const cluster = await Cluster.prepare(scope);
+  const remedy = new Remedy(scope, cluster);
   await started(scope, cluster);
   const marker = "the-damaged-value";
   for (const { keyspace, directory } of groups) {
@@ -65,12 +75,27 @@ badScenario("all logs are damaged, so the repair waits and no node leads", async
       line: new RegExp(`^problem: keyspaces? ${keyspace}.*: no leader among nodes 1, 2, 3$`),
       alert: "KvShardDown",
     });
+    if (keyspace === "default") {
+      await recoverFirstNode(cluster, remedy);
+      await remedy.run("missing", "--from-node", { NAME: "mail", ID: "1" });
+    } else {
+      await remedy.byHand(["no_leader", "repairing"], "away", async () => {
+        for (const node of cluster.nodes.slice(1)) {
+          await node.stop();
+          remedy.moveAway(node, directory);
+          node.start();
+        }
+      });
+      await remedy.run("lost", "--from-node", { NAME: keyspace, ID: "1" });
+    }
+    await remedy.assertEnded("no_leader", "repairing", "lost");
   }
 });
 
 badScenario("two replicas differ, and the third cannot decide", async (scope) => {
   const driver = await loadSqlite();
   const cluster = await Cluster.prepare(scope);
+  const remedy = new Remedy(scope, cluster);
   await started(scope, cluster);
   await store(cluster.node(1), 1);
   await cluster.node(1).mustPut("k", "v");
@@ -91,36 +116,64 @@ badScenario("two replicas differ, and the third cannot decide", async (scope) =>
       alert: "KvDataDiffers",
     });
   }
+  await remedy.byHand("differs", "start the nodes", () => cluster.startAll());
+  await remedy.assertEnded("differs");
 });
 
-badScenario("a replica with a damaged directory does not run", async (scope) => {
-  const cluster = await Cluster.prepare(scope);
-  await started(scope, cluster);
-  const node = cluster.node(3);
-  await node.stop();
-  writeFileSync(fileIn(node, "group-1", /^identity$/), "damaged");
-  node.start();
-  await assertShown(scope, cluster, {
-    cause: "directory",
-    keyspaces: [],
-    nodes: [3],
-    line: /^warning: node 3: .*group-1/,
-    alert: "KvShardDirectory",
-  });
-  await assertShown(scope, cluster, {
-    cause: "replica_stopped",
-    keyspaces: ["mail"],
-    nodes: [3],
-    line: /^warning: keyspace mail: the replica on node 3 does not run$/,
-    alert: "KvCopyMissing",
-  });
-  assert.not(await isSafe(cluster.node(1)));
-});
+badScenario(
+  "a replica with a damaged directory does not run, and no node can replace it",
+  async (scope) => {
+    const cluster = await Cluster.prepare(scope);
+    const remedy = new Remedy(scope, cluster);
+    await started(scope, cluster);
+    const node = cluster.node(3);
+    await node.stop();
+    writeFileSync(fileIn(node, "group-1", /^identity$/), "damaged");
+    node.start();
+    await assertShown(scope, cluster, {
+      cause: "directory",
+      keyspaces: [],
+      nodes: [3],
+      line: /^warning: node 3: .*group-1/,
+      alert: "KvShardDirectory",
+    });
+    await assertShown(scope, cluster, {
+      cause: "replica_stopped",
+      keyspaces: ["mail"],
+      nodes: [3],
+      line: /^warning: keyspace mail: the replica on node 3 does not run$/,
+      alert: "KvCopyMissing",
+    });
+    assert.not(await isSafe(cluster.node(1)));
+    await remedy.byHand(["directory", "replica_stopped"], "away", () => {
+      remedy.moveAway(node, "group-1");
+    });
+    await remedy.assertEnded("directory", "replica_stopped");
+
+    await until("node 3 votes again", noticeMs, () => isSafe(node));
+    await until("self-repair is on", noticeMs, () =>
+      kvOutput(scope, [node], "repair", "--after", "5s"),
+    );
+    await node.kill();
+    await assertShown(scope, cluster, {
+      cause: "repair_waits",
+      keyspaces: [],
+      nodes: [3],
+      line: /^warning: node 3: the repair of keyspace mail waits, because/,
+      alert: "KvRepairWaits",
+    });
+    const added = await cluster.newMachine(4);
+    await remedy.byHand("repair_waits", "start a new node", () => added.start());
+    await remedy.run("repair_waits", "member add", { MEMBER: memberSpecOf(added) });
+    await remedy.assertEnded("repair_waits", "node_down");
+  },
+);
 
 badScenario("a voter stays behind, because no snapshot fits on its disk", async (scope) => {
   const why = whyNoSmallDisks(scope);
   if (why !== null) return skipped(why);
   const cluster = await Cluster.prepare(scope, { flags: ["--snapshot-entries", "10"] });
+  const remedy = new Remedy(scope, cluster);
   const [node, poor] = [cluster.node(1), cluster.node(3)];
   const disk = new SmallDisk(scope, poor, 320 << 20);
   await started(scope, cluster);
@@ -140,9 +193,9 @@ badScenario("a voter stays behind, because no snapshot fits on its disk", async 
     cause: "replica_behind",
     line: /^warning: keyspaces default, mail: the replica on node 3 has not caught up yet$/,
   });
-  disk.empty();
+  await remedy.byHand(["no_room_for_snapshot", "replica_behind"], "free space", () => disk.empty());
   await until("node 3 has caught up", noticeMs, () => isSafe(poor));
-  await kvOutput(scope, [node], "health");
+  await remedy.assertEnded("no_room_for_snapshot", "replica_behind");
 });
 
 test.run();

@@ -11,6 +11,7 @@ import { hasPromtool, rulesPath, runPromtool } from "../cmd/promtool.ts";
 import { lacksProgram } from "../harness/skipped.ts";
 import { type Cluster, type ClusterNode, formationMs } from "./cluster.ts";
 import { kvOutput, kvTo } from "./members-scene.ts";
+import { isLineOf, type Remedy } from "./remedies.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
 import { until } from "./wait.ts";
 import { browserPath, openConsole, Pages, startBrowser } from "./web-page.ts";
@@ -79,6 +80,7 @@ export async function assertShown(scope: Scope, cluster: Cluster, state: BadStat
     if (found.startsWith("problem")) assert.is(code, 1);
     return found;
   });
+  assert.ok(isLineOf(state.cause, line), `docs/repair.md quotes no words of: ${line}`);
   await assertAlert(cluster, state);
   const page = await openConsole(scope, must(pages(), "a browser runs"), { node });
   await page.getByText(line.replace(/^\w+: /, "")).waitFor();
@@ -97,6 +99,13 @@ export async function started(scope: Scope, cluster: Cluster): Promise<void> {
     kvOutput(scope, founders, "keyspace", "create", "mail"),
   );
   await until("a node may be stopped", noticeMs, () => isSafe(cluster.node(1)));
+}
+
+/** Makes node 1 a cluster of its own. Its keyspaces are missing afterwards. */
+export async function recoverFirstNode(cluster: Cluster, remedy: Remedy): Promise<void> {
+  await remedy.byHand("lost", "stop all nodes", () => cluster.stopAll());
+  await remedy.run("lost", "kv recover", { ID: "1", DIR: cluster.dataDirectory });
+  await remedy.byHand("lost", "start that node", () => cluster.node(1).start());
 }
 
 export const isSafe = async (node: ClusterNode) => (await node.ask("GET", "/safez")).status === 200;

@@ -1,5 +1,6 @@
 /** Nodes are down or lost, or space is short: `kv health`, an alert and the console say so. */
 
+import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { skipped } from "../harness/skipped.ts";
@@ -8,17 +9,20 @@ import {
   badScenario,
   isSafe,
   noticeMs,
+  recoverFirstNode,
   scrapedSeries,
   started,
   store,
 } from "./bad-state-scene.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster, memberSpecOf } from "./cluster.ts";
 import { kvOutput } from "./members-scene.ts";
+import { Remedy } from "./remedies.ts";
 import { SmallDisk, whyNoSmallDisks } from "./small-disk.ts";
 import { until } from "./wait.ts";
 
 badScenario("a node is down, then a majority, and then their data is lost", async (scope) => {
   const cluster = await Cluster.prepare(scope);
+  const remedy = new Remedy(scope, cluster);
   await started(scope, cluster);
   const keyspaces = ["default", "mail"];
   await cluster.node(3).kill();
@@ -31,8 +35,10 @@ badScenario("a node is down, then a majority, and then their data is lost", asyn
   });
   assert.not(await isSafe(cluster.node(1)));
   assert.ok(await cluster.node(1).isReady());
+  await remedy.byHand("node_down", "start the nodes", () => cluster.startAll());
+  await remedy.assertEnded("node_down");
 
-  await cluster.node(2).kill();
+  for (const id of [2, 3]) await cluster.node(id).kill();
   await assertShown(scope, cluster, {
     cause: "no_majority",
     keyspaces: ["default"],
@@ -52,19 +58,35 @@ badScenario("a node is down, then a majority, and then their data is lost", asyn
     line: /^problem: keyspace default: .* nodes 2, 3 are lost or damaged; see kv recover$/,
     alert: "KvShardDown",
   });
+
+  await recoverFirstNode(cluster, remedy);
+  await assertShown(scope, cluster, {
+    cause: "missing",
+    keyspaces: ["mail"],
+    nodes: [1],
+    line: /^problem: keyspace mail: missing in this cluster; .* node 1 has the newest copy$/,
+    alert: "KvShardDown",
+  });
+  await remedy.run("missing", "--from-node", { NAME: "mail", ID: "1" });
+  await remedy.assertEnded("lost", "missing");
 });
 
 badScenario("a shard is down and then lost, while default serves", async (scope) => {
   const cluster = await Cluster.prepare(scope);
+  const remedy = new Remedy(scope, cluster);
   cluster.startAll();
   await cluster.whole(noticeMs);
-  await cluster.node(3).stop();
-  cluster.node(3).start({ flags: ["--zone", "far"] });
+  const [node, far] = [cluster.node(1), cluster.node(3)];
+  await far.stop();
+  far.flags = ["--zone", "far"];
+  far.start();
   await until("the keyspace exists", noticeMs, () =>
     kvOutput(scope, cluster.nodes, ..."keyspace create mail --replicas 1 --zones far".split(" ")),
   );
-  await store(cluster.node(1), 1);
-  await cluster.node(3).kill();
+  await store(node, 1);
+  const backup = join(scope.temporaryDirectory(), "backup");
+  await kvOutput(scope, [node], "backup", backup);
+  await far.kill();
   await assertShown(scope, cluster, {
     cause: "no_majority",
     keyspaces: ["mail"],
@@ -72,24 +94,44 @@ badScenario("a shard is down and then lost, while default serves", async (scope)
     line: /^problem: keyspace mail: no majority, because node 3 is down$/,
     alert: "KvShardDown",
   });
+  await remedy.byHand("no_majority", "start the nodes", () => cluster.startAll());
+  await remedy.assertEnded("no_majority");
 
-  cluster.node(3).wipe();
-  cluster.node(3).start({ flags: ["--zone", "far"] });
-  await assertShown(scope, cluster, {
-    cause: "lost",
-    keyspaces: ["mail"],
-    nodes: [3],
-    line: /^problem: keyspace mail: no majority, because the replicas of node 3 are lost/,
-    alert: "KvShardDown",
-  });
+  const lose = async () => {
+    await far.kill();
+    far.wipe();
+    far.start();
+    await assertShown(scope, cluster, {
+      cause: "lost",
+      keyspaces: ["mail"],
+      nodes: [3],
+      line: /^problem: keyspace mail: .* replicas of node 3 are lost.* mail --empty --force$/,
+      alert: "KvShardDown",
+    });
+  };
+  await lose();
   await until("the list shows the loss", noticeMs, async () =>
     (await kvOutput(scope, [cluster.node(1)], "keyspace", "list")).startsWith("mail: lost, "),
   );
   assert.not(await isSafe(cluster.node(1)));
+  const readStatus = async () => (await node.ask("GET", "/keyspaces/mail/v1/kv/k0")).status;
+  await remedy.run("lost", "--file", { NAME: "mail", BACKUP: backup }, "--old-nodes-stopped");
+  await remedy.assertEnded("lost");
+  assert.is(await readStatus(), 200);
+
+  await until("only node 3 has the shard", noticeMs, async () =>
+    (await kvOutput(scope, [node], "keyspace", "list")).startsWith("mail: ready, "),
+  );
+  await until("node 3 votes again", noticeMs, () => isSafe(far));
+  await lose();
+  await remedy.run("lost", "--empty", { NAME: "mail" }, "--old-nodes-stopped");
+  await remedy.assertEnded("lost");
+  assert.is(await readStatus(), 404);
 });
 
 badScenario("a shard is above its quota, and then lacks a replica", async (scope) => {
   const cluster = await Cluster.prepare(scope);
+  const remedy = new Remedy(scope, cluster);
   await started(scope, cluster);
   const node = cluster.node(1);
   await store(node, 3);
@@ -110,8 +152,9 @@ badScenario("a shard is above its quota, and then lacks a replica", async (scope
     line: /^problem: keyspace mail: writes that add data are rejected.* node \d is larger than the quota/,
     alert: "KvWritesRejected",
   });
+  await remedy.run("over_quota", "--max-bytes", { NAME: "mail", SIZE: "100MB" });
+  await remedy.assertEnded("over_quota");
 
-  await kvOutput(scope, [node], "keyspace", "set", "mail", "--max-bytes", "none");
   await cluster.node(3).kill();
   await until("node 3 is removed", noticeMs, () =>
     kvOutput(scope, [node], "member", "remove", "3", "--force"),
@@ -129,6 +172,20 @@ badScenario("a shard is above its quota, and then lacks a replica", async (scope
     );
     return counts.map(({ values }) => values[0]).join() === "3,2";
   });
+  const added = await cluster.newMachine(4);
+  await remedy.byHand("too_few_replicas", "start a new node", () => added.start());
+  await remedy.run("too_few_replicas", "member add", { MEMBER: memberSpecOf(added) });
+  await until("node 4 is ready", noticeMs, () => added.isReady());
+  await remedy.run("too_few_replicas", "rebalance");
+  await assertShown(scope, cluster, {
+    cause: "too_few_replicas",
+    keyspaces: ["default"],
+    nodes: [1, 2],
+    line: /^warning: keyspace default: only 2 voters \(nodes 1, 2\), .* kv member promote$/,
+    alert: "KvCopyMissing",
+  });
+  await remedy.run("too_few_replicas", "member promote", { ID: "4" });
+  await remedy.assertEnded("too_few_replicas");
 });
 
 badScenario("a disk stops the writes of a shard, and then those of default", async (scope) => {
@@ -136,6 +193,7 @@ badScenario("a disk stops the writes of a shard, and then those of default", asy
   if (why !== null) return skipped(why);
   const flags = ["--history", "off", "--limits", `diskFreeBytesMin=${4 << 20}`];
   const cluster = await Cluster.prepare(scope, { flags });
+  const remedy = new Remedy(scope, cluster);
   const poor = cluster.node(3);
   const disk = new SmallDisk(scope, poor, 320 << 20);
   await started(scope, cluster);
@@ -173,6 +231,8 @@ badScenario("a disk stops the writes of a shard, and then those of default", asy
       );
     }
   }
+  await remedy.byHand("disk_low", "free space", () => disk.empty());
+  await remedy.assertEnded("disk_low");
 });
 
 badScenario("a move to a node without room says so, and can be cancelled", async (scope) => {
@@ -183,6 +243,7 @@ badScenario("a move to a node without room says so, and can be cancelled", async
     founders: 3,
     flags: ["--snapshot-entries", "10"],
   });
+  const remedy = new Remedy(scope, cluster);
   const [node, poor] = [cluster.node(1), cluster.node(4)];
   const disk = new SmallDisk(scope, poor, 48 << 20);
   await started(scope, cluster);
@@ -208,7 +269,8 @@ badScenario("a move to a node without room says so, and can be cancelled", async
     line: /^warning: keyspaces default, mail: the disk of node 4 is almost full, so a learner/,
     alert: "KvShardAtRisk",
   });
-  disk.empty();
+  await remedy.byHand("learner_disk_low", "free space", () => disk.empty());
+  await remedy.assertEnded("learner_disk_low");
 
   await kvOutput(scope, [node], "member", "drain", "3", "--undo");
   await kvOutput(scope, [node], "member", "drain", "4");
