@@ -253,6 +253,10 @@ const defaults = {
   snapshotTimeoutMs: 10_000,
   /** Time for which a snapshot is kept after its last transfer. */
   snapshotKeptMs: 30_000,
+  /** The receiver of a snapshot makes its progress durable at this interval, or less often if its disk is slow. */
+  snapshotSaveMs: 500,
+  /** Time for which both sides keep what they have of an interrupted transfer, so that it can continue. */
+  snapshotResumeMs: 600_000,
 
   // ---------------------------------------------------------------- members
 

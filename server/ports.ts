@@ -188,10 +188,19 @@ export interface BackupMaking {
   close(): void;
 }
 
+/** Names the snapshot of which a replica has received a part. */
+export type SnapshotPart = Pick<SnapshotInfo, "id" | "lastIndex" | "lastTerm">;
+
+export interface SnapshotDamage {
+  readonly damage: string;
+  /** The damage is in the part from which the transfer continued, and not in the file of the sender. */
+  readonly isOfPart?: boolean;
+}
+
 /**
  * The files of snapshots: one that is made here and sent to followers, and one that is received from the
- * leader. Each method does a bounded amount of work. After a restart the files are deleted, but an
- * installed snapshot remains the state of the node.
+ * leader. Each method does a bounded amount of work. A restart deletes the snapshot that is
+ * sent. It keeps the saved part of the snapshot that is received.
  */
 export interface SnapshotStore {
   // ---------------------------------------------------------------- sending
@@ -216,9 +225,11 @@ export interface SnapshotStore {
 
   // ---------------------------------------------------------------- receiving
 
+  /** The part that `suspend` or a crash has left. Null while a snapshot is being received. */
+  readonly part: SnapshotPart | null;
   /**
    * Begins to receive a snapshot, or continues if a part of the file with this id is here. Returns the
-   * number of bytes that are here.
+   * number of bytes that are here. Deletes the part of any other snapshot, and every part if the result is "full".
    */
   accept(info: SnapshotInfo): number | "full";
   /** Adds the next bytes of the snapshot. They stay in memory until `build` has processed them. */
@@ -229,13 +240,17 @@ export interface SnapshotStore {
    * Checks the next received bytes, and adds their rows to a new state. "built": the state is complete.
    * "full" or `damage`: the snapshot was dropped.
    */
-  build(): "more" | "built" | "full" | { readonly damage: string };
+  build(): "more" | "built" | "full" | SnapshotDamage;
+  /** Makes what `build` has done durable. Waits for the disk. "full" or `damage`: the snapshot was dropped. */
+  save(): "saved" | "full" | SnapshotDamage;
+  /** Saves, and stops receiving. What was built becomes the `part`. */
+  suspend(): void;
   /**
    * Replaces the state and the log, after `build` has returned "built". The new log is empty and begins
    * after the snapshot. If the process crashes, either the old state and log remain, or the new ones.
    */
   install(): void;
-  /** Deletes the snapshot that is being received. */
+  /** Deletes the snapshot that is being received, or the `part`. */
   drop(): void;
 }
 

@@ -12,6 +12,7 @@
 import type { Clock, Network, SharedNetwork } from "../../server/ports.ts";
 import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { index } from "../../server/raft/entry.ts";
+import type { SnapshotProgress } from "../../server/protocol/peer-message.ts";
 import type { Limits } from "../../server/limits.ts";
 import type { ReplicaOptions } from "../../server/replica/loop/replica-options.ts";
 import { Replica } from "../../server/replica/loop/replica.ts";
@@ -22,7 +23,7 @@ import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
 import type { Checks } from "../checks/checks.ts";
 import { Contact } from "../checks/contact.ts";
 import { observedIn, type Observed } from "../checks/observed.ts";
-import type { SimMachine } from "../state/machine.ts";
+import type { MachineFile, SimMachine } from "../state/machine.ts";
 import { versionFeatures, type Version } from "../state/versions.ts";
 import type { SeededRandom } from "../world/random.ts";
 import { claim, SimFailure } from "../world/trace.ts";
@@ -80,6 +81,9 @@ export function inGroup<T>(group: number, run: () => T): T {
     throw namingGroup(group, error);
   }
 }
+
+/** The id of the last snapshot that was received from its first byte. */
+const begunSnapshots = new WeakMap<MachineFile, number>();
 
 export class CheckedReplica {
   readonly place: GroupPlace;
@@ -223,6 +227,7 @@ export class CheckedReplica {
       send: (to, message) => {
         if (this.replica === null) return false;
         checks.sent(id, to, message);
+        if (message.type === "snapshotProgress") this.#checkProgress(message);
         return network.send(to, message);
       },
       flush: () => network.flush(),
@@ -231,10 +236,25 @@ export class CheckedReplica {
     };
   }
 
+  /** A replica may report bytes of a snapshot only if it has begun that snapshot, in this run or an earlier one. */
+  #checkProgress({ id: snapshot, offset, phase }: SnapshotProgress): void {
+    if (phase !== "receiving" && phase !== "building") return;
+    const { id } = this.#watched;
+    const machineFile = this.#host.machine.machineFileOf(this.place.group);
+    if (offset === 0) begunSnapshots.set(machineFile, snapshot);
+    claim(
+      begunSnapshots.get(machineFile) === snapshot,
+      () => `node ${id} continues a snapshot at byte ${offset} that it has not begun`,
+    );
+  }
+
   /** Counts a warning. A replica may reject a message of a peer only if a fault has damaged files. */
   #warned(text: string): void {
     const { id, coverage } = this.#watched;
     if (text.startsWith("the disk ")) coverage.add(text.replace(/ \(.*/, ""));
+    if (/^the snapshot from node \d+ continues/.test(text)) coverage.add("a snapshot continues");
+    // No fault of the simulation damages a part.
+    claim(!text.startsWith("the saved part of a snapshot"), () => `node ${id}: ${text}`);
     if (!text.startsWith("rejected a message")) return;
     coverage.add("a message was refused");
     claim(this.#host.world.isAnythingDamaged(), () => `node ${id}: ${text}`);

@@ -36,6 +36,7 @@ import type {
   StateDigest,
   StateMachine,
   StateRecovery,
+  SuspendedRecovery,
   StateView,
 } from "../../server/state/keys/port.ts";
 import type { TreeLimits } from "../../server/state/series/pending-values.ts";
@@ -45,6 +46,7 @@ import { MapRequests, requestRows, requestsIn } from "./map-requests.ts";
 import { lastingOf, MapRows, type Lasting } from "./map-rows.ts";
 import type { CommittedChanges } from "./changes.ts";
 import { readTrial, type Version } from "./versions.ts";
+import { SavedRows, type VolatileRecovery } from "./saved-rows.ts";
 
 interface Bookkeeping {
   readonly applied: AppliedState;
@@ -77,6 +79,8 @@ export class MachineFile {
   #rows = new Map<string, Row>();
   #state = nothing;
   #transactions: Transaction[] = [];
+  /** The new state that is being received. */
+  readonly incoming = new SavedRows();
   /** The file is damaged. A node detects the damage when it opens the file. */
   isDamaged = false;
   /** The disk has no space, so flushes and checkpoints fail. */
@@ -120,6 +124,7 @@ export class MachineFile {
     this.#rows = new Map();
     this.#state = nothing;
     this.#transactions = [];
+    this.incoming.saved = null;
     this.isDamaged = false;
     this.needsFeatures = false;
     this.silentChange = 0;
@@ -399,6 +404,14 @@ export class SimMachine implements StateMachine {
   }
 
   beginRecovery(applied: AppliedState, digest: StateDigest): StateRecovery {
+    return this.#file.incoming.begin(this.#newState(applied, digest));
+  }
+
+  suspendedRecovery(): SuspendedRecovery | null {
+    return this.#file.incoming.suspended((applied, digest) => this.#newState(applied, digest));
+  }
+
+  #newState(applied: AppliedState, digest: StateDigest): VolatileRecovery {
     const rows = new Map<string, Row>();
     const hash = new StateHash(0, 0);
     const requests = new MapRequests([], this.#requests.limits);
@@ -436,7 +449,6 @@ export class SimMachine implements StateMachine {
         this.applied = applied;
         this.#sink?.replaced(applied.appliedIndex);
       },
-      abandon: () => {},
     };
   }
 

@@ -52,18 +52,33 @@ export type Chunk =
   /** `detail` says what is damaged. Null if a part of the chunk has not arrived yet. */
   | { readonly ok: false; readonly detail: string | null };
 
+/** The place between two chunks: the offset and the number of the next one, and the checksum of the one before. */
+export interface ChunkPosition {
+  readonly offset: number;
+  readonly number: number;
+  readonly chain: number;
+}
+
 /** Reads chunks, and waits for those that have not arrived yet. */
 export class ChunkReader {
   readonly #source: ByteSource;
   /** Offset of the next chunk. */
-  #offset = 0;
+  #offset: number;
   /** Header of the next chunk, if its body has not arrived yet. */
   #header: { readonly bytes: Buffer; readonly decoded: ChunkHeader } | null = null;
-  #number = 0;
-  #chain = 0;
+  #number: number;
+  #chain: number;
 
-  constructor(source: ByteSource) {
+  /** The first byte that `source` returns is the byte at `start`. */
+  constructor(source: ByteSource, start: ChunkPosition = { offset: 0, number: 0, chain: 0 }) {
     this.#source = source;
+    this.#offset = start.offset;
+    this.#number = start.number;
+    this.#chain = start.chain;
+  }
+
+  get position(): ChunkPosition {
+    return { offset: this.#offset, number: this.#number, chain: this.#chain };
   }
 
   get isAtStart(): boolean {

@@ -1,8 +1,8 @@
 /** Reads a snapshot chunk by chunk, and verifies the checksum of each chunk before it uses the content. */
 
-import { assert } from "../../server/base/assert.ts";
+import { assert, must } from "../../server/base/assert.ts";
 import type { RowBatch } from "../../server/state/keys/port.ts";
-import { ChunkReader, type ByteSource } from "./chunk-file.ts";
+import { ChunkReader, type ByteSource, type ChunkPosition } from "./chunk-file.ts";
 import { decodeHead, decodeRows, rowCountOf, type SnapshotHead } from "./format.ts";
 
 export type SnapshotStep =
@@ -13,13 +13,28 @@ export type SnapshotStep =
   | { readonly kind: "end" }
   | { readonly kind: "damaged"; readonly detail: string };
 
+/** A place after the head of a snapshot, from which another reader can continue. */
+export interface SnapshotPosition extends ChunkPosition {
+  readonly head: SnapshotHead;
+  /** Number of rows before this place. */
+  readonly rows: number;
+}
+
 export class SnapshotReader {
   readonly #chunks: ChunkReader;
-  #rows = 0;
-  #head: SnapshotHead | null = null;
+  #rows: number;
+  #head: SnapshotHead | null;
 
-  constructor(source: ByteSource) {
-    this.#chunks = new ChunkReader(source);
+  /** With `start`, `source` begins there, and `readHead` is not called. */
+  constructor(source: ByteSource, start?: SnapshotPosition) {
+    this.#chunks = new ChunkReader(source, start);
+    this.#rows = start?.rows ?? 0;
+    this.#head = start?.head ?? null;
+  }
+
+  get position(): SnapshotPosition {
+    const head = must(this.#head, "the head is read first");
+    return { ...this.#chunks.position, head, rows: this.#rows };
   }
 
   /** Bytes that must arrive before `next` can continue. */

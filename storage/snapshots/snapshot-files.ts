@@ -10,24 +10,30 @@
  *
  * Receiving:
  *
- * 1. `accept` begins, and `write` takes the parts as they arrive.
- * 2. `build` writes the rows to a new state database, which is not used yet.
+ * 1. `accept` begins or continues, and `write` takes the bytes as they arrive.
+ * 2. `build` writes the rows to a new state database, which is not used yet. `save` makes them durable (`incoming.ts`).
  * 3. `install` replaces the state, and the log then continues after the snapshot. The log notes this step
  *    (`storage/log/reset.ts`), so a crash leaves either the old state with its log, or the new one.
  *
- * A start deletes all files in this directory. After a crash, only the progress of transfers is lost.
+ * A start deletes all files in this directory. So a sender that restarts makes a new snapshot.
  */
 
-import type { SnapshotInfo, SnapshotStore } from "../../server/ports.ts";
+import type {
+  SnapshotDamage,
+  SnapshotInfo,
+  SnapshotPart,
+  SnapshotStore,
+} from "../../server/ports.ts";
 import { assert, must } from "../../server/base/assert.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import type { StateMachine, StateRecovery, StateView } from "../../server/state/keys/port.ts";
+import type { StateMachine, StateView } from "../../server/state/keys/port.ts";
 import { DiskError, readFully, writeFully, type Disk, type DiskFile } from "../disk/disk.ts";
 import type { LogBase } from "../log/reset.ts";
 import { isFullDatabase } from "../sqlite/port.ts";
-import { ArrivingBytes, FileSource } from "./chunk-file.ts";
+import { FileSource } from "./chunk-file.ts";
 import type { SnapshotHead } from "./format.ts";
+import { contradiction, IncomingSnapshot, partOf, type Part } from "./incoming.ts";
 import { SnapshotReader } from "./reader.ts";
 import { SnapshotWriter } from "./writer.ts";
 
@@ -53,16 +59,6 @@ interface Outgoing {
   check: SnapshotReader | null;
 }
 
-interface Incoming {
-  readonly info: SnapshotInfo;
-  readonly bytes: ArrivingBytes;
-  readonly reader: SnapshotReader;
-  offset: number;
-  /** Null until the head has arrived. */
-  recovery: StateRecovery | null;
-  isBuilt: boolean;
-}
-
 /** Maximum space that is reserved for `install` when a transfer begins. */
 const installBytesMax = 4 << 20;
 
@@ -79,7 +75,9 @@ export class SnapshotFiles implements SnapshotStore {
   readonly directory: string;
   #newest: { readonly info: SnapshotInfo; readonly file: DiskFile } | null = null;
   #outgoing: Outgoing | null = null;
-  #incoming: Incoming | null = null;
+  #incoming: IncomingSnapshot | null = null;
+  /** Null while a snapshot is being received. Undefined until it is needed, because a store that only sends must not touch it. */
+  #part: Part | null | undefined;
 
   constructor(options: SnapshotFilesOptions) {
     const { disk, directory } = options;
@@ -214,50 +212,78 @@ export class SnapshotFiles implements SnapshotStore {
 
   // ------------------------------------------------------------------ coming in
 
+  get part(): SnapshotPart | null {
+    const head = this.#findPart()?.position.head;
+    if (head === undefined) return null;
+    return {
+      id: head.id,
+      lastIndex: head.applied.appliedIndex,
+      lastTerm: head.applied.appliedTerm,
+    };
+  }
+
   accept(info: SnapshotInfo): number | "full" {
     const known = this.#incoming;
     if (known?.info.id === info.id && known.info.bytes === info.bytes) return known.offset;
-    this.drop();
+    const part = this.#findPartOf(info);
+    if (part === null) this.drop();
+    if (!this.#reserveRoomFor(info, part?.state.bytes ?? 0)) {
+      this.drop();
+      return "full";
+    }
+    this.#part = null;
+    this.#incoming = new IncomingSnapshot(info, this.#options, part);
+    return this.#incoming.offset;
+  }
+
+  #findPart(): Part | null {
+    if (this.#part === undefined) this.#part = partOf(this.#options.machine);
+    return this.#part;
+  }
+
+  #findPartOf(info: SnapshotInfo): Part | null {
+    const part = this.#findPart();
+    if (part === null || part.position.offset >= info.bytes) return null;
+    return contradiction(part.position.head, info, this.#options) === null ? part : null;
+  }
+
+  #reserveRoomFor(info: SnapshotInfo, partBytes: number): boolean {
     // A table needs more space than the rows in a snapshot.
-    const neededBytes = 1.5 * info.bytes;
-    if (this.#options.disk.space(this.directory).freeBytes < neededBytes) return "full";
+    const neededBytes = 1.5 * info.bytes - partBytes;
+    if (this.#options.disk.space(this.directory).freeBytes < neededBytes) return false;
     try {
       this.#reserveSpace(Math.min(installBytesMax, info.bytes));
+      return true;
     } catch (error) {
       if (!isFull(error)) throw error;
       this.#releaseSpace();
-      return "full";
+      return false;
     }
-    const bytes = new ArrivingBytes(info.bytes);
-    const reader = new SnapshotReader(bytes);
-    this.#incoming = { info, bytes, reader, offset: 0, recovery: null, isBuilt: false };
-    return 0;
   }
 
   write(data: Uint8Array): void {
-    const incoming = must(this.#incoming, "a snapshot is being received");
-    assert(
-      incoming.offset + data.byteLength <= incoming.info.bytes,
-      "the file is not longer than announced",
-    );
-    incoming.bytes.push(data);
-    incoming.offset += data.byteLength;
+    must(this.#incoming, "a snapshot is being received").write(data);
   }
 
   get hasWork(): boolean {
-    if (this.#incoming === null) return false;
-    const { bytes, info, isBuilt, offset, reader } = this.#incoming;
-    return !isBuilt && (offset === info.bytes || bytes.has(reader.wanted));
+    return this.#incoming?.hasWork ?? false;
   }
 
-  build(): "more" | "built" | "full" | { readonly damage: string } {
+  build(): "more" | "built" | "full" | SnapshotDamage {
     const incoming = must(this.#incoming, "a snapshot is being received");
-    if (incoming.isBuilt) return "built";
+    return this.#dropOnFailure(() => incoming.build()) ?? (incoming.isBuilt ? "built" : "more");
+  }
+
+  save(): "saved" | "full" | SnapshotDamage {
+    const incoming = must(this.#incoming, "a snapshot is being received");
+    return this.#dropOnFailure(() => incoming.save()) ?? "saved";
+  }
+
+  #dropOnFailure(step: () => SnapshotDamage | null): "full" | SnapshotDamage | null {
     try {
-      const damage = this.#buildSome(incoming);
-      if (damage === null) return incoming.isBuilt ? "built" : "more";
-      this.drop();
-      return { damage };
+      const damage = step();
+      if (damage !== null) this.drop();
+      return damage;
     } catch (error) {
       if (!isFull(error)) throw error;
       this.drop();
@@ -265,55 +291,23 @@ export class SnapshotFiles implements SnapshotStore {
     }
   }
 
-  /** Returns an error text if the snapshot is invalid, otherwise null. */
-  #buildSome(incoming: Incoming): string | null {
-    const { info, reader, recovery } = incoming;
-    if (recovery === null) {
-      const head = reader.readHead();
-      if (head === null) return null;
-      if (typeof head === "string") return head;
-      const contradiction = this.#contradiction(head, info);
-      if (contradiction !== null) return contradiction;
-      incoming.recovery = this.#options.machine.beginRecovery(head.applied, head.digest);
-      return null;
-    }
-    if (recovery.isBehind === true) return null;
-    const step = reader.next();
-    switch (step.kind) {
-      case "waiting":
-        return null;
-      case "rows":
-        return recovery.add(step.batch);
-      case "damaged":
-        return step.detail;
-      case "end": {
-        const contradiction = recovery.finish();
-        incoming.isBuilt = contradiction === null;
-        return contradiction;
-      }
-    }
-  }
-
-  #contradiction(head: SnapshotHead, info: SnapshotInfo): string | null {
-    const { group, clusterId } = this.#options;
-    const { appliedIndex, appliedTerm } = head.applied;
-    if (head.clusterId !== clusterId) return `it is from cluster ${head.clusterId}`;
-    if (head.group !== group) return `it is from group ${head.group}`;
-    const isSame =
-      head.id === info.id && appliedIndex === info.lastIndex && appliedTerm === info.lastTerm;
-    return isSame ? null : "it is not the announced snapshot";
+  suspend(): void {
+    const incoming = this.#incoming;
+    if (incoming === null || this.save() !== "saved") return;
+    this.#incoming = null;
+    this.#part = undefined;
+    incoming.suspend();
+    this.#releaseSpace();
   }
 
   install(): void {
     const incoming = must(this.#incoming, "a snapshot is being received");
-    assert(incoming.isBuilt, "only a complete state is installed");
+    const recovery = incoming.take();
     const { log } = this.#options;
     const { lastIndex, lastTerm } = incoming.info;
-    incoming.reader.close();
     this.#incoming = null;
     this.#releaseSpace();
     log.prepareReset({ lastIndex, lastTerm });
-    const recovery = must(incoming.recovery, "the new state was built");
     recovery.install();
     log.reset({ lastIndex, lastTerm });
     // Snapshots of the old state are useless now.
@@ -322,11 +316,12 @@ export class SnapshotFiles implements SnapshotStore {
   }
 
   drop(): void {
+    this.#findPart()?.state.abandon();
+    this.#part = null;
     if (!this.#incoming) return;
     const incoming = this.#incoming;
     this.#incoming = null;
-    incoming.recovery?.abandon();
-    incoming.reader.close();
+    incoming.abandon();
     this.#releaseSpace();
   }
 
@@ -346,7 +341,7 @@ export class SnapshotFiles implements SnapshotStore {
 
   close(): void {
     this.discard();
-    this.drop();
+    this.suspend();
   }
 
   #path(name: string): string {

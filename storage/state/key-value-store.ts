@@ -36,6 +36,7 @@ import type {
   StateDigest,
   StateMachine,
   StateRecovery,
+  SuspendedRecovery,
   StateView,
 } from "../../server/state/keys/port.ts";
 import type { RequestReader } from "../../server/state/keys/stored-requests.ts";
@@ -44,15 +45,21 @@ import { syncDirectory } from "../disk/directory-sync.ts";
 import type { FileDamage } from "../disk/disk.ts";
 import { replaceLarge } from "../disk/large-file.ts";
 import { unowned, type Owner, type Ownership } from "../disk/owner.ts";
-import type { SqliteDriver } from "../sqlite/port.ts";
-import { asDamage, type StateMeta } from "../tables/schema.ts";
+import { SqliteError, type SqliteDriver } from "../sqlite/port.ts";
+import { asDamage, fileBytes, type StateMeta } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { StateHash } from "../tables/state-hash.ts";
 import { configure } from "../tables/statements.ts";
 import { systemSyncs, type FileSyncs } from "./checkpoint.ts";
 import { StateDatabase } from "./state-database.ts";
 import { openStateFile, type Found, type StateFile } from "./state-file.ts";
-import { incomingPath, SqliteStateRecovery } from "./state-replacement.ts";
+import type { ReplacementProgress } from "./replacement-progress.ts";
+import {
+  incomingPath,
+  removeIncoming,
+  resumableProgress,
+  SqliteStateRecovery,
+} from "./state-replacement.ts";
 import {
   migrateAtStart,
   migratedAtOnceBytesMax,
@@ -145,7 +152,7 @@ export class KeyValueStore implements StateMachine {
   }
 
   close(): void {
-    this.#recovery?.abandon();
+    this.#recovery?.suspend();
     this.#state.close();
   }
 
@@ -282,6 +289,34 @@ export class KeyValueStore implements StateMachine {
   }
 
   beginRecovery(applied: AppliedState, digest: StateDigest): StateRecovery {
+    return this.#recover(applied, digest, null);
+  }
+
+  suspendedRecovery(): SuspendedRecovery | null {
+    assert(this.#recovery === null, "an open state is not suspended");
+    const { path } = this.#state;
+    const progress = resumableProgress(this.#engine.driver, path);
+    if (progress === null) return null;
+    return {
+      note: progress.note,
+      bytes: fileBytes(incomingPath(path)),
+      resume: (applied, digest) => {
+        try {
+          return this.#recover(applied, digest, progress);
+        } catch (error) {
+          if (error instanceof SqliteError) return null;
+          throw error;
+        }
+      },
+      abandon: () => removeIncoming(path),
+    };
+  }
+
+  #recover(
+    applied: AppliedState,
+    digest: StateDigest,
+    resumed: ReplacementProgress | null,
+  ): StateRecovery {
     assert(this.#recovery === null, "only one state is received at a time");
     const meta: StateMeta = {
       ...applied,
@@ -299,6 +334,7 @@ export class KeyValueStore implements StateMachine {
       meta,
       owner: this.#engine.owner,
       digest,
+      resumed,
       install: () => this.#replace(meta),
       onEnd: () => {
         this.#recovery = null;

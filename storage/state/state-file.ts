@@ -14,7 +14,7 @@ import {
 } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { configure } from "../tables/statements.ts";
-import { removeIncoming } from "./state-replacement.ts";
+import { resumableProgress } from "./state-replacement.ts";
 import { scratchPath } from "./state-view.ts";
 import { beginWalDoubt, endWalDoubt, restoreWal } from "./wal-damage.ts";
 
@@ -46,8 +46,8 @@ interface StateFileOptions {
  * accessed.
  */
 export function openStateFile({ driver, path, ownership, warn }: StateFileOptions): StateFile {
-  // After a crash, the temporary files are useless.
-  removeIncoming(path);
+  // After a crash, the temporary files are useless, except a new state that can be resumed.
+  resumableProgress(driver, path);
   rmSync(scratchPath(path), { force: true });
   restoreWal(path);
   const isNew = !existsSync(path);

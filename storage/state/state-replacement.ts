@@ -1,12 +1,18 @@
 /**
- * Builds a new state database from the rows of a snapshot, beside the current one. It needs no journal on
- * the disk: the file is used only after it is complete and synced. If the node crashes before, the next
- * start removes the file.
+ * Builds a new state database from the rows of a snapshot, beside the current one. The file is used only after it is
+ * complete and synced.
+ *
+ * The rows between two calls of `save` are one transaction, so a crash or a power loss leaves the rows and the progress
+ * of the last `save` (`replacement-progress.ts`). The journal is a rollback journal, because it needs no copy of new
+ * pages, and nearly all pages are new.
+ *
+ * A *resumed* database was closed in between, and may have been damaged. So its rows count only after `verify` has read
+ * them back. Its indexes are checked when they are used, as in every state (`twin-indexes.ts`).
  */
 
-import { fdatasyncSync, openSync } from "node:fs";
+import { fdatasyncSync, openSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import { assert } from "../../server/base/assert.ts";
+import { assert, must } from "../../server/base/assert.ts";
 import type { RowBatch, StateDigest, StateRecovery } from "../../server/state/keys/port.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";
@@ -18,16 +24,31 @@ import {
   type SqliteStatement,
   type SqliteValue,
 } from "../sqlite/port.ts";
-import { StateTally } from "../tables/row-check.ts";
+import { rowBatches, StateTally } from "../tables/row-check.ts";
 import {
   createSchema,
   insertSql,
   makeShrinkable,
+  openSchema,
+  prepareSaveMeta,
+  saveMeta,
+  saveOwner,
   stateTables,
   type StateMeta,
 } from "../tables/schema.ts";
+import {
+  createProgressSql,
+  dropProgressSql,
+  readProgress,
+  writeProgress,
+  type ReplacementProgress,
+  type Verified,
+} from "./replacement-progress.ts";
 
-const cacheKib = 8 << 10;
+/** `save` writes the changed pages of the cache and waits for the disk, so the cache is small. */
+const cacheKib = 4 << 10;
+/** Bytes of rows that one call of `verify` reads. */
+const verifyBytes = 256 << 10;
 
 export interface StateRecoveryOptions {
   readonly driver: SqliteDriver;
@@ -37,6 +58,8 @@ export interface StateRecoveryOptions {
   readonly owner: number;
   /** The rows must have these hashes. */
   readonly digest: StateDigest;
+  /** The progress of the database that is resumed. Null begins a new database. */
+  readonly resumed: ReplacementProgress | null;
   /** Replaces the current database by the file at `incomingPath`. */
   readonly install: () => void;
   readonly onEnd: () => void;
@@ -48,12 +71,24 @@ export function removeIncoming(path: string): void {
   removeDatabase(incomingPath(path));
 }
 
+/** The progress of the new state beside `path`. Deletes a new state that cannot be resumed. */
+export function resumableProgress(driver: SqliteDriver, path: string): ReplacementProgress | null {
+  const progress = readProgress(driver, incomingPath(path));
+  if (progress === null) removeIncoming(path);
+  return progress;
+}
+
 export class SqliteStateRecovery implements StateRecovery {
   readonly #options: StateRecoveryOptions;
   readonly #database: SqliteDatabase;
   readonly #inserts: ReadonlyMap<string, { columns: number; statement: SqliteStatement }>;
   readonly #written: WriteBack;
-  readonly #tally = new StateTally();
+  /** The sum of the rows that were added, or of the rows that were read back if the database is resumed. */
+  readonly #tally: StateTally;
+  #rows: number;
+  #verified: Verified | null;
+  #unverified: Generator<RowBatch> | null = null;
+  #isSaved: boolean;
   /**
    * Descriptor for the last sync. The system reports a failed write once to each descriptor, and the
    * background sync may get the error too late.
@@ -62,28 +97,46 @@ export class SqliteStateRecovery implements StateRecovery {
   #state: "open" | "finished" | "ended" = "open";
 
   constructor(options: StateRecoveryOptions) {
-    const { driver, path, meta, owner } = options;
+    const { driver, path, resumed } = options;
     this.#options = options;
-    removeIncoming(path);
+    this.#rows = resumed?.rows ?? 0;
+    this.#verified = resumed?.verified ?? null;
+    this.#tally = new StateTally(this.#verified?.sum);
+    this.#isSaved = resumed !== null;
+    if (resumed === null) removeIncoming(path);
     const database = driver.open(incomingPath(path));
     this.#database = database;
-    makeShrinkable(database);
-    database.exec("PRAGMA locking_mode = EXCLUSIVE");
-    // The journal is in memory, because an incomplete file is useless anyway. "OFF" is rejected if SQLite
-    // was built with defensive settings. Then each batch would create a journal file and delete it.
-    const journal = database.prepare("PRAGMA journal_mode = MEMORY").get();
-    assert(journal?.["journal_mode"] === "memory", "the journal of the new state is in memory");
-    database.exec("PRAGMA synchronous = OFF");
-    database.exec(`PRAGMA cache_size = -${cacheKib}`);
-    createSchema(database, meta, owner);
-    this.#inserts = new Map(
-      stateTables.map((table) => [
-        table.name,
-        { columns: table.columns.length, statement: database.prepare(insertSql(table)) },
-      ]),
-    );
+    try {
+      this.#begin();
+      this.#inserts = new Map(
+        stateTables.map((table) => [
+          table.name,
+          { columns: table.columns.length, statement: database.prepare(insertSql(table)) },
+        ]),
+      );
+    } catch (error) {
+      database.close();
+      removeIncoming(path);
+      throw error;
+    }
     this.#file = openSync(incomingPath(path), "r+");
     this.#written = new WriteBack(openSync(incomingPath(path), "r+"));
+  }
+
+  /** Creates the tables of a new database, and begins the first transaction. */
+  #begin(): void {
+    const { meta, owner, resumed } = this.#options;
+    const database = this.#database;
+    makeShrinkable(database);
+    database.exec(`PRAGMA locking_mode = EXCLUSIVE; PRAGMA cache_size = -${cacheKib}`);
+    database.prepare("PRAGMA journal_mode = TRUNCATE").get();
+    if (resumed === null) {
+      // A file without progress is deleted anyway, so the empty tables need no sync of their own.
+      database.exec("PRAGMA synchronous = OFF");
+      createSchema(database, meta, owner);
+      database.exec(createProgressSql);
+    }
+    database.exec("PRAGMA synchronous = FULL; BEGIN");
   }
 
   get isBehind(): boolean {
@@ -94,11 +147,11 @@ export class SqliteStateRecovery implements StateRecovery {
     assert(this.#state === "open", "rows are added before the end");
     const insert = this.#inserts.get(table);
     if (!insert) return `it has a table ${JSON.stringify(table)} that this version does not know`;
+    const isResumed = this.#options.resumed !== null;
     let bytes = 0;
-    this.#database.exec("BEGIN");
     for (const row of rows) {
       if (row.length !== insert.columns) return `a row of ${table} has ${row.length} columns`;
-      const wrong = this.#tally.add(table, row);
+      const wrong = isResumed ? null : this.#tally.add(table, row);
       if (wrong !== null) return wrong;
       try {
         insert.statement.run(...row);
@@ -108,21 +161,65 @@ export class SqliteStateRecovery implements StateRecovery {
       }
       for (const value of row) bytes += sizeOf(value);
     }
-    this.#database.exec("COMMIT");
+    this.#rows += rows.length;
     this.#written.wrote(bytes);
     return null;
+  }
+
+  save(note: string): void {
+    assert(this.#state === "open", "only an incomplete state is saved");
+    writeProgress(this.#database, { note, rows: this.#rows, verified: this.#verified });
+    this.#database.exec("COMMIT; BEGIN");
+    this.#isSaved = true;
+  }
+
+  verify(): "more" | "done" | { readonly damage: string } {
+    if (this.#options.resumed === null) return "done";
+    this.#unverified ??= rowBatches(this.#database, this.#verified?.last);
+    for (let bytes = 0; bytes < verifyBytes;) {
+      const next = this.#unverified.next();
+      if (next.done === true) return "done";
+      const { table, rows } = next.value;
+      for (const row of rows) {
+        const damage = this.#tally.add(table, row);
+        if (damage !== null) return { damage };
+        for (const value of row) bytes += sizeOf(value);
+      }
+      const count = (this.#verified?.rows ?? 0) + rows.length;
+      // A damaged index could lead to the same rows for ever.
+      if (count > this.#rows) return { damage: "it has more rows than were added" };
+      const { keyCount } = must(
+        stateTables.find(({ name }) => name === table),
+        "a known table",
+      );
+      const key = must(rows.at(-1), "a batch has rows").slice(0, keyCount);
+      this.#verified = { rows: count, last: { table, key }, sum: this.#tally.sum };
+    }
+    return "more";
   }
 
   finish(): string | null {
     assert(this.#state === "open", "a new state is completed only once");
     const contradiction = this.#tally.contradiction(this.#options.digest);
     if (contradiction !== null) return contradiction;
+    this.#database.exec(dropProgressSql);
+    if (this.#options.resumed !== null) this.#renewMeta();
+    this.#database.exec("COMMIT");
     this.#database.close();
+    rmSync(`${incomingPath(this.#options.path)}-journal`, { force: true });
     fdatasyncSync(this.#file);
     this.#closeFiles();
     syncDirectory(dirname(this.#options.path));
     this.#state = "finished";
     return null;
+  }
+
+  /** The owner and `needsFeatures` may have changed since the database was begun. Throws `StateDamaged`. */
+  #renewMeta(): void {
+    const { meta, owner } = this.#options;
+    saveOwner(this.#database, owner);
+    saveMeta(prepareSaveMeta(this.#database), meta);
+    openSchema(this.#database);
   }
 
   #closeFiles(): void {
@@ -137,14 +234,22 @@ export class SqliteStateRecovery implements StateRecovery {
     this.#options.onEnd();
   }
 
+  suspend(): void {
+    this.#end({ isKept: this.#state === "open" && this.#isSaved });
+  }
+
   abandon(): void {
+    this.#end({ isKept: false });
+  }
+
+  #end({ isKept }: { readonly isKept: boolean }): void {
     if (this.#state === "ended") return;
     if (this.#state === "open") {
       this.#closeFiles();
       this.#database.close();
     }
     this.#state = "ended";
-    removeIncoming(this.#options.path);
+    if (!isKept) removeIncoming(this.#options.path);
     this.#options.onEnd();
   }
 }

@@ -60,10 +60,20 @@ export const damageInRow = (table: string, row: readonly SqliteValue[]): string 
 
 /** Adds up the hashes of all rows, to compare the sum with the hashes of the state. */
 export class StateTally {
-  readonly #rows = new StateHash(0, 0);
-  readonly #book = new StateHash(0, 0);
-  /** Number of rows in `kv`. */
+  readonly #rows: StateHash;
+  readonly #book: StateHash;
+  /** Number of rows of `kv` that `add` was given. */
   rowCount = 0;
+
+  /** `before` is the `sum` of a tally that this one continues. */
+  constructor(before?: StateTally["sum"]) {
+    this.#rows = before ? StateHash.parse(before.stateHash) : new StateHash(0, 0);
+    this.#book = before ? StateHash.parse(before.bookHash) : new StateHash(0, 0);
+  }
+
+  get sum(): Pick<StateDigest, "stateHash" | "bookHash"> {
+    return { stateHash: this.#rows.toString(), bookHash: this.#book.toString() };
+  }
 
   /** Adds a row to the sum. Returns an error text if the row is invalid, otherwise null. */
   add(table: string, row: readonly SqliteValue[]): string | null {
@@ -93,13 +103,24 @@ export class StateTally {
 /** Each row may have a megabyte. */
 const rowsPerBatch = 16;
 
-export function* rowBatches(database: SqliteDatabase): Generator<RowBatch> {
-  for (const table of stateTables) yield* tableBatches(database, table);
+/** Names a row by its table and its primary key. */
+export interface RowPlace {
+  readonly table: string;
+  readonly key: readonly SqliteValue[];
+}
+
+/** All rows, or the rows that follow `after`. */
+export function* rowBatches(database: SqliteDatabase, after?: RowPlace): Generator<RowBatch> {
+  const first = stateTables.findIndex(({ name }) => name === after?.table);
+  for (const [at, table] of stateTables.entries()) {
+    if (at >= first) yield* tableBatches(database, table, at === first ? after?.key : undefined);
+  }
 }
 
 function* tableBatches(
   database: SqliteDatabase,
   { name, columns, keyCount }: StateTable,
+  afterKey?: readonly SqliteValue[],
 ): Generator<RowBatch> {
   const keys = columns.slice(0, keyCount);
   const marks = keys.map(() => "?").join(", ");
@@ -110,7 +131,7 @@ function* tableBatches(
     );
   const next = select(`WHERE (${keys.join(", ")}) > (${marks})`);
   const values = (row: SqliteRow) => columns.map((column) => row[column] ?? null);
-  for (let found = select("").all(); ;) {
+  for (let found = afterKey ? next.all(...afterKey) : select("").all(); ;) {
     const rows = found.map(values);
     const end = rows.at(-1);
     if (!end) return;

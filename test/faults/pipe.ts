@@ -12,6 +12,8 @@ export class Link {
   readonly pipes = new Set<Pipe>();
   isCut = false;
   delayMs = 0;
+  /** The link is cut when `passed` reaches this number. */
+  cutAtBytes = Infinity;
   /** Bytes that came to the link at all, while it was cut, and while it was slow. */
   passed = 0;
   held = 0;
@@ -74,6 +76,7 @@ export class Pipe {
     const link = this.#link;
     if (link !== null) {
       link.passed += size;
+      if (link.passed >= link.cutAtBytes) link.isCut = true;
       if (this.#isCut(link)) link.held += size;
       else if (link.delayMs > 0) link.delayed += size;
     }

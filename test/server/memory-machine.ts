@@ -26,9 +26,11 @@ import type {
   StateDigest,
   StateMachine,
   StateRecovery,
+  SuspendedRecovery,
   StateView,
 } from "../../server/state/keys/port.ts";
 import { rowChecksum, StateHash } from "../../storage/tables/state-hash.ts";
+import { SavedRows, type VolatileRecovery } from "../../lab/state/saved-rows.ts";
 
 interface MemoryRow {
   readonly value: Uint8Array;
@@ -60,6 +62,7 @@ export class MemoryMachine implements StateMachine {
   #syncedIndex = index(0);
   #sink: ChangeSink | null = null;
   applied: AppliedState = nothing;
+  readonly incoming = new SavedRows();
 
   /** Nothing expires here. */
   readonly deadlineCount = 0;
@@ -144,6 +147,14 @@ export class MemoryMachine implements StateMachine {
   }
 
   beginRecovery(applied: AppliedState, digest: StateDigest): StateRecovery {
+    return this.incoming.begin(this.#newState(applied, digest));
+  }
+
+  suspendedRecovery(): SuspendedRecovery | null {
+    return this.incoming.suspended((applied, digest) => this.#newState(applied, digest));
+  }
+
+  #newState(applied: AppliedState, digest: StateDigest): VolatileRecovery {
     const rows = new Map<string, MemoryRow>();
     let isFinished = false;
     return {
@@ -162,7 +173,6 @@ export class MemoryMachine implements StateMachine {
         this.applied = applied;
         this.#sink?.replaced(applied.appliedIndex);
       },
-      abandon: () => {},
     };
   }
 

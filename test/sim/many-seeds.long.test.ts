@@ -33,6 +33,7 @@ const places: readonly { readonly seeds: number; readonly names: readonly string
       "snapshotOffer to a follower",
       "snapshotChunk to a follower",
       "snapshotProgress to a leader",
+      "a snapshot continues",
       "a snapshot was installed",
       "recoveryPoint to a leader",
       "recoveryPointResponse to a follower",

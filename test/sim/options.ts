@@ -194,6 +194,8 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
     snapshotTimeoutMs: electionTimeoutMs * random.pick([2, 10]),
     // At least until whoever needs it has been heard of again.
     snapshotKeptMs: Math.max(4 * heartbeatMs, electionTimeoutMs * random.pick([0.1, 3])),
+    snapshotSaveMs: tickMs,
+    snapshotResumeMs: 20 * electionTimeoutMs,
     inboxMessagesMax: random.pick([20, 100_000]),
     diskCheckMs: tickMs * other.pick([1, 4]),
     diskFreeBytesMin: other.pick([0, 3_000]),

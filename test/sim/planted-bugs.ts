@@ -290,6 +290,17 @@ const replicaBugs: readonly PlantedBug[] = [
     replace: "",
   },
   {
+    name: "the part of another snapshot is continued",
+    file: "storage/snapshots/snapshot-files.ts",
+    find: "    return contradiction(part.position.head, info, this.#options) === null ? part : null;",
+    replace: "    return part;",
+    also: {
+      file: "server/replica/snapshots/receiver.ts",
+      find: "    if (store.part?.id !== id) this.dropPart();\n",
+      replace: "",
+    },
+  },
+  {
     name: "what is compacted is sent as if it were there",
     file: "storage/log/raft-log.ts",
     find: "    if (at > this.#lastIndex || at < this.firstIndex - 1) return null;",

@@ -168,6 +168,63 @@ test("what has arrived of a snapshot stays when it is announced again, and goes 
   assert.is(carry(from, to.files), "built");
 });
 
+/** Builds and saves the bytes before `end`. Returns the offset at which the transfer began. */
+function carryPart(from: Place, to: SnapshotFiles, end: number): number {
+  const start = to.accept(must(from.files.newest, "it was made")) as number;
+  to.write(from.files.read(start, end - start));
+  while (to.hasWork) assert.is(to.build(), "more");
+  assert.is(to.save(), "saved");
+  return start;
+}
+
+test("after a restart at any byte, a transfer continues after the last whole chunk", () => {
+  const from = place(0, 60);
+  const info = made(from);
+  const starts = new Set<number>();
+  for (let end = 1; end < info.bytes; end += 41) {
+    const to = place(10, 5);
+    carryPart(from, to.files, end);
+    to.disk.crash(seeded(end));
+    const again = files(to.disk, to.machine, openedLog(to.disk, 5));
+    const start = again.accept(info) as number;
+    assert.ok(start <= end, `${start} of ${end} bytes`);
+    starts.add(start);
+    assert.is(carry(from, again), "built");
+    again.install();
+    assert.equal(to.machine.digest(), from.machine.digest());
+    assert.is(files(to.disk, to.machine, to.log).part, null);
+  }
+  assert.ok(starts.size > 3, `it continued at ${[...starts].join()}`);
+});
+
+test("a part is deleted for another snapshot, and is safe from a store that only sends", () => {
+  const from = place(0, 60);
+  const info = made(from);
+  const to = place(10, 5);
+  carryPart(from, to.files, info.bytes - 1);
+  to.files.close();
+  files(to.disk, to.machine, to.log).close();
+  const again = files(to.disk, to.machine, to.log);
+  assert.equal(again.part, { id: info.id, lastIndex: 60, lastTerm: 4 });
+  assert.is(again.accept(made(from)), 0);
+  assert.is(to.machine.incoming.saved, null);
+});
+
+test("the check for room counts the part", () => {
+  const from = place(0, 60);
+  const info = made(from);
+  const results = [0, info.bytes].map((bytes) => {
+    const to = place(10, 5);
+    carryPart(from, to.files, info.bytes - 1);
+    to.files.suspend();
+    const part = must(to.machine.suspendedRecovery(), "it was saved");
+    to.machine.suspendedRecovery = () => ({ ...part, bytes });
+    to.disk.capacityBytes = usedBytes(to) + info.bytes;
+    return carry(from, to.files);
+  });
+  assert.equal(results, ["full", "built"]);
+});
+
 test("a newer snapshot takes the place of the one before, and a start keeps none", () => {
   const from = place(0, 60);
   const first = made(from);

@@ -591,7 +591,7 @@ export class Replica {
   #retryDisk(): void {
     const { leaderId } = this.#raft;
     const { own } = this.#disk;
-    if (own === "full") this.#maintenance.makeRoom();
+    if (own !== "ok") this.#maintenance.makeRoom(own);
     this.#raft.resumeWrites();
     this.#damageMarker.resume();
     // A snapshot may have replaced the entries that were held back.

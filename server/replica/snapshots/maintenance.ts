@@ -92,11 +92,16 @@ export class Maintenance {
     const queues = options.shared?.snapshotTurns;
     const turn = (queue = new TurnQueue(limits)): SnapshotTurn => new SnapshotTurn(queue);
     this.#turns = { sending: turn(queues?.sending), receiving: turn(queues?.receiving) };
-    this.#receiver = new SnapshotReceiver({ ...transfers, turn: this.#turns.receiving });
+    this.#receiver = new SnapshotReceiver({
+      ...transfers,
+      turn: this.#turns.receiving,
+      isNeeded: ({ lastIndex, lastTerm }) => options.raft.needsSnapshot(lastIndex, lastTerm),
+    });
     this.#sender = new SnapshotSender({
       ...transfers,
       turn: this.#turns.sending,
       finished: (to, arrived) => options.raft.snapshotFinished(to, arrived),
+      canContinue: (to, lastIndex) => this.#canContinue(to, lastIndex),
       pace: (gone) => this.#pace(gone),
     });
   }
@@ -139,9 +144,15 @@ export class Maintenance {
     this.#syncedIndex = durable;
   }
 
-  /** Called when the disk is full. Deletes the snapshot for other nodes, because it can be made again. */
-  makeRoom(): void {
+  /**
+   * Called while the disk is short of space. No snapshot is kept for a follower that is away. On a full disk, the snapshot
+   * for other nodes and the part of an interrupted transfer are deleted, because both can be made again.
+   */
+  makeRoom(room: "low" | "full"): void {
+    this.#sender.stopWaiting();
+    if (room === "low") return;
     this.#sender.abandon();
+    this.#receiver.dropPart();
   }
 
   /** Called when this node's state may be wrong: no follower may get it. */
@@ -244,6 +255,12 @@ export class Maintenance {
     // The core answers a leader whose term is over, and a leader that does not know what this node has.
     raft.step(from, { type: "snapshot", term, lastIndex, lastTerm, configuration });
     if (!isUseful) this.#receiver.decline(from, offer);
+  }
+
+  #canContinue(to: NodeId, lastIndex: Index): boolean {
+    const { log, raft } = this.#options;
+    const match = raft.role.kind === "leader" ? raft.role.progress.get(to)?.match : undefined;
+    return match !== undefined && match < lastIndex && log.firstIndex <= lastIndex + 1;
   }
 
   /**

@@ -3,17 +3,30 @@
  * learns of the snapshot only when the new state is complete. Until then this node votes, acknowledges entries and
  * answers reads as before.
  *
+ * The receiver saves its progress at intervals. If the transfer is interrupted or the process ends, the saved *part* stays,
+ * and the next offer of the same snapshot is answered with the end of that part. The part is deleted when another snapshot
+ * is offered, when the log no longer needs it, and after `snapshotResumeMs` without a transfer.
+ *
  * Receiving needs the node's *turn*, which another replica may take away (`snapshot-turns.ts`).
  */
 
 import type { SnapshotChunk, SnapshotOffer } from "../../protocol/peer-message.ts";
-import type { SnapshotInfo } from "../../ports.ts";
+import type { SnapshotDamage, SnapshotInfo, SnapshotPart } from "../../ports.ts";
 import { assert, must } from "../../base/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import type { SnapshotSenderOptions } from "./sender.ts";
 
-type SnapshotReceiverOptions = Omit<SnapshotSenderOptions, "finished" | "pace">;
+interface SnapshotReceiverOptions extends Omit<
+  SnapshotSenderOptions,
+  "finished" | "pace" | "canContinue"
+> {
+  /** Whether the log lacks the last entry of this snapshot. */
+  readonly isNeeded: (part: SnapshotPart) => boolean;
+}
+
+/** Saving blocks the node. The next save follows after at least this many times the duration of the last one. */
+const savePauseFactor = 20;
 
 const noRoom =
   "the disk has no room for the snapshot that this node needs to catch up: free space on it";
@@ -35,6 +48,10 @@ export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   #incoming: Incoming | null = null;
   #lackedRoom = false;
+  /** The progress is not saved before this time. */
+  #saveMs = 0;
+  /** When the part was first seen without a transfer. Null if there is no part. */
+  #partSinceMs: number | null = null;
 
   constructor(options: SnapshotReceiverOptions) {
     this.#options = options;
@@ -51,14 +68,19 @@ export class SnapshotReceiver {
   /** Starts to receive a snapshot. Continues if the same file has arrived in part; drops any other one. */
   offer(from: NodeId, offer: SnapshotOffer, nowMs: number): void {
     const { term, lastIndex, lastTerm, configuration, id, bytes } = offer;
-    this.#dropWithoutTurn();
+    const { limits, store, warn } = this.#options;
+    this.#suspendWithoutTurn();
+    if (store.part?.id !== id) this.dropPart();
+    // The sender still has the snapshot, so the part must not expire while this replica waits for its turn.
+    this.#partSinceMs = null;
     if (!this.#options.turn.take(nowMs)) {
       this.#options.send(from, { type: "snapshotProgress", id, offset: 0, phase: "waiting" });
       return;
     }
     const info = { id, bytes, lastIndex, lastTerm, configuration };
     const message = { type: "snapshot", term, lastIndex, lastTerm, configuration } as const;
-    const offset = this.#options.store.accept(info);
+    const isRepeated = this.#incoming?.info.id === id;
+    const offset = store.accept(info);
     this.#lackedRoom = false;
     const times = { heardMs: nowMs, toldMs: nowMs };
     const start = offset === "full" ? 0 : offset;
@@ -66,6 +88,11 @@ export class SnapshotReceiver {
     if (offset === "full") {
       this.#end("noRoom", noRoom);
       return;
+    }
+    if (!isRepeated) {
+      this.#saveMs = nowMs + limits.snapshotSaveMs;
+      if (offset > 0)
+        warn(`the snapshot from node ${from} continues at byte ${offset} of ${bytes}`);
     }
     this.#tell(this.#incoming, nowMs);
   }
@@ -77,7 +104,7 @@ export class SnapshotReceiver {
   }
 
   chunk(from: NodeId, { id, offset, data }: SnapshotChunk, nowMs: number): void {
-    this.#dropWithoutTurn();
+    this.#suspendWithoutTurn();
     const incoming = this.#incoming;
     if (incoming?.from !== from || incoming.info.id !== id) {
       this.#options.send(from, { type: "snapshotProgress", id, offset: 0, phase: "refused" });
@@ -99,13 +126,17 @@ export class SnapshotReceiver {
 
   /** Returns the message for the Raft core when the new state is complete. */
   tick(nowMs: number): { from: NodeId; message: Snapshot } | null {
-    this.#dropWithoutTurn();
+    this.#suspendWithoutTurn();
+    if (this.#incoming && nowMs >= this.#saveMs) this.#save();
     const incoming = this.#incoming;
-    if (!incoming) return null;
+    if (!incoming) {
+      this.#expirePart(nowMs);
+      return null;
+    }
     const { limits, store } = this.#options;
     const isWhole = incoming.offset === incoming.info.bytes;
     if (isWhole || store.hasWork) return this.#build(incoming, nowMs);
-    if (nowMs - incoming.heardMs >= limits.snapshotTimeoutMs) this.drop();
+    if (nowMs - incoming.heardMs >= limits.snapshotTimeoutMs) this.#suspend();
     return null;
   }
 
@@ -125,8 +156,38 @@ export class SnapshotReceiver {
     this.#options.store.drop();
   }
 
-  #dropWithoutTurn(): void {
-    if (!this.#options.turn.isHeld) this.drop();
+  /** Deletes the part of an interrupted transfer. A running transfer is not affected. */
+  dropPart(): void {
+    const { store } = this.#options;
+    if (store.part) store.drop();
+    this.#partSinceMs = null;
+  }
+
+  #expirePart(nowMs: number): void {
+    const { isNeeded, limits, store } = this.#options;
+    const { part } = store;
+    if (!part) return;
+    this.#partSinceMs ??= nowMs;
+    if (!isNeeded(part) || nowMs - this.#partSinceMs >= limits.snapshotResumeMs) this.dropPart();
+  }
+
+  #save(): void {
+    const { clock, limits, store } = this.#options;
+    const beganMs = clock.monotonicMs();
+    const result = store.save();
+    const endedMs = clock.monotonicMs();
+    this.#saveMs = endedMs + Math.max(limits.snapshotSaveMs, savePauseFactor * (endedMs - beganMs));
+    if (result !== "saved") this.#fail(result);
+  }
+
+  #suspend(): void {
+    if (!this.#incoming) return;
+    this.#leave();
+    this.#options.store.suspend();
+  }
+
+  #suspendWithoutTurn(): void {
+    if (!this.#options.turn.isHeld) this.#suspend();
   }
 
   #leave(): void {
@@ -149,12 +210,7 @@ export class SnapshotReceiver {
         continue;
       }
       if (result === "built") return incoming;
-      if (result === "full") this.#end("noRoom", noRoom);
-      else
-        this.#end(
-          "damaged",
-          `node ${incoming.from} sent a damaged snapshot: ${result.damage}; it makes another one`,
-        );
+      this.#fail(result);
       return null;
     }
     return null;
@@ -179,7 +235,24 @@ export class SnapshotReceiver {
     this.#options.send(from, { type: "snapshotProgress", id: info.id, offset, phase });
   }
 
-  #end(phase: "noRoom" | "damaged", why: string): void {
+  #fail(failure: "full" | SnapshotDamage): void {
+    const { from } = must(this.#incoming, "a snapshot is being received");
+    if (failure === "full") this.#end("noRoom", noRoom);
+    else if (failure.isOfPart === true) {
+      // The sender keeps its snapshot, and offers it again.
+      this.#end(
+        "refused",
+        `the saved part of a snapshot is damaged: ${failure.damage}; the transfer starts over`,
+      );
+    } else {
+      this.#end(
+        "damaged",
+        `node ${from} sent a damaged snapshot: ${failure.damage}; it makes another one`,
+      );
+    }
+  }
+
+  #end(phase: "noRoom" | "damaged" | "refused", why: string): void {
     const { from, info } = must(this.#incoming, "a snapshot is being received");
     this.#leave();
     this.#lackedRoom = phase === "noRoom";

@@ -6,6 +6,9 @@
  * Making and sending take processor time, disk and network away from clients. So the *pace* depends on how busy the
  * cluster is, and on how much time is left before the log after the snapshot gets too long.
  *
+ * If a transfer is interrupted, the snapshot is kept for `snapshotResumeMs`, so that the receiver can continue after the part
+ * that it has saved.
+ *
  * Making and sending need the node's *turn*, which another replica may take away (`snapshot-turns.ts`).
  */
 
@@ -25,6 +28,8 @@ export interface SnapshotSenderOptions {
   readonly send: (to: NodeId, message: PeerMessage) => boolean;
   /** Called when a transfer has ended. `arrived` is false if it was aborted. */
   readonly finished: (to: NodeId, arrived: boolean) => void;
+  /** Whether `to` still needs the snapshot that ends at `lastIndex`, and the log still has the entries after it. */
+  readonly canContinue: (to: NodeId, lastIndex: Index) => boolean;
   readonly warn: (text: string) => void;
   /**
    * Returns the pace at which to continue. `gone` is the share of the work that is done: from 0 (nothing is made) to 1
@@ -74,6 +79,8 @@ export class SnapshotSender {
   #usedMs = 0;
   /** Followers whose disk was full: how often, and until when they are sent nothing. */
   readonly #withoutRoom = new Map<NodeId, { readonly count: number; readonly untilMs: number }>();
+  /** Followers that have received a part of the snapshot, and until when the snapshot is kept for each of them. */
+  readonly #awaited = new Map<NodeId, number>();
   /** Bytes that may still be sent before the next tick. */
   #budget = 0;
   /** Steps of making a snapshot that may be done in this tick. */
@@ -148,16 +155,19 @@ export class SnapshotSender {
     const transfer = this.#transfers.get(from);
     if (transfer?.info.id !== message.id || message.offset > transfer.info.bytes) return;
     transfer.heardMs = nowMs;
+    if (message.offset > 0) this.#awaited.set(from, nowMs + this.#options.limits.snapshotResumeMs);
     switch (message.phase) {
       case "installed":
         this.#usedMs = nowMs;
         this.#withoutRoom.delete(from);
+        this.#awaited.delete(from);
         this.#finish(from, true);
         return;
       case "refused":
         this.#finish(from, false);
         return;
       case "noRoom":
+        this.#awaited.delete(from);
         this.#pauseFor(from, nowMs);
         this.#finish(from, false);
         return;
@@ -196,8 +206,20 @@ export class SnapshotSender {
       this.#fill(to, transfer);
     }
     const { newest } = this.#options.store;
-    if (this.#transfers.size > 0) return;
-    if (newest && nowMs - this.#usedMs >= limits.snapshotKeptMs) this.#options.store.discard();
+    if (this.#transfers.size > 0 || !newest || this.#isAwaited(newest, nowMs)) return;
+    if (nowMs - this.#usedMs >= limits.snapshotKeptMs) this.#options.store.discard();
+  }
+
+  /** Keeps the snapshot no longer for followers whose transfer was interrupted. */
+  stopWaiting(): void {
+    this.#awaited.clear();
+  }
+
+  #isAwaited({ lastIndex }: SnapshotInfo, nowMs: number): boolean {
+    for (const [to, untilMs] of this.#awaited) {
+      if (nowMs >= untilMs || !this.#options.canContinue(to, lastIndex)) this.#awaited.delete(to);
+    }
+    return this.#awaited.size > 0;
   }
 
   /** Aborts all transfers, because this node has lost the leadership. */
@@ -256,6 +278,7 @@ export class SnapshotSender {
     if (store.makingIndex === null) {
       const isBusy = this.#transfers.size > 0 || nowMs < this.#notBeforeMs;
       if (!this.#isWanted || isBusy) return;
+      this.#awaited.clear();
       store.make();
       if (store.makingIndex === null) {
         this.#notBeforeMs = nowMs + limits.snapshotTimeoutMs;

@@ -99,6 +99,15 @@ export interface StateRecovery {
   readonly isBehind?: boolean;
   /** Returns an error text if the rows are invalid, otherwise null. */
   add(batch: RowBatch): string | null;
+  /** Makes the rows so far durable, together with `note`. After a crash, the state is as at the last call. */
+  save(note: string): void;
+  /** Closes the new state, and keeps what was saved. Deletes it if nothing was saved. */
+  suspend(): void;
+  /**
+   * After the last batch: reads the next rows of a resumed state back, because they may have been damaged meanwhile.
+   * Call it as long as it returns "more". `save` also saves the progress of this check.
+   */
+  verify(): "more" | "done" | { readonly damage: string };
   /**
    * Makes the new state durable after the last batch. Returns an error text if the state does not have the
    * expected digest, otherwise null.
@@ -107,6 +116,18 @@ export interface StateRecovery {
   /** Replaces the state of the state machine. Call `finish` first. A crash does not undo it. */
   install(): void;
   /** Deletes the new state. */
+  abandon(): void;
+}
+
+/** A new state that was saved before it was complete. It is not open. */
+export interface SuspendedRecovery {
+  /** The argument of the last `save`. */
+  readonly note: string;
+  /** Disk space that the state takes. */
+  readonly bytes: number;
+  /** Takes the arguments that `beginRecovery` was given. Null if the state is damaged. Then it is deleted. */
+  resume(applied: AppliedState, digest: StateDigest): StateRecovery | null;
+  /** Deletes the state. */
   abandon(): void;
 }
 
@@ -175,9 +196,11 @@ export interface StateMachine {
   prepareSnapshot(): StateView | "full" | "busy";
   /**
    * Begins a new state that will replace this one. It must have the position `applied`, whose configuration
-   * is not null, and the digest `digest`. Only one can be built at a time.
+   * is not null, and the digest `digest`. Only one can be built at a time. Deletes a suspended one.
    */
   beginRecovery(applied: AppliedState, digest: StateDigest): StateRecovery;
+  /** The new state that `suspend` or a crash has left. Call it only while no state is being built. */
+  suspendedRecovery(): SuspendedRecovery | null;
   /**
    * Marks the database, durably, as one that versions without features cannot open. The node calls this
    * before it writes a configuration with features to the log. Further calls do nothing. "full": the disk

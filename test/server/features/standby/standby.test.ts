@@ -33,6 +33,18 @@ test("a standby that needs dropped entries gets a copy, and then the entries aft
   assert.is(far.standby.status.copies, 1);
 });
 
+test("a copy continues after a restart of the standby", () => {
+  const nodes = cluster({ logBytesMax: 1 << 20 });
+  writeKeys(nodes, 300);
+  const far = new SimulatedStandby(nodes);
+  far.source.rateBytes = 1_000;
+  nodes.time.until(() => far.host.machine.incoming.saved !== null, 20_000);
+  far.crash();
+  far.start();
+  far.awaitEqual();
+  assert.match(far.told.join("\n"), /continues at byte \d+ of/);
+});
+
 test("the next node is asked if one fails, and a silent line is noticed", () => {
   const nodes = cluster({ logEntriesMax: 10_000, logBytesMax: 1 << 20 });
   writeKeys(nodes, 10);

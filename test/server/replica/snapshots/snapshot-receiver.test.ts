@@ -34,7 +34,7 @@ test("what has come and is not built stays within the window, and the sender kno
       built += chunkBytes;
       return "more";
     },
-    drop() {},
+    save: () => "saved",
   } as unknown as SnapshotStore;
   const told: SnapshotProgress[] = [];
   const limits = defaultLimits;
@@ -43,6 +43,7 @@ test("what has come and is not built stays within the window, and the sender kno
     store,
     limits,
     clock: { monotonicMs: () => nowMs } as Clock,
+    isNeeded: () => true,
     warn: (text) => assert.unreachable(text),
     send: (_to, message) => {
       if (message.type === "snapshotProgress") told.push(message);
@@ -78,7 +79,7 @@ test("what has come and is not built stays within the window, and the sender kno
 test("how long it takes to build is not the silence of the sender", () => {
   let nowMs = 0;
   let hasWork = false;
-  let isDropped = false;
+  let isSuspended = false;
   let isLastStep = false;
   const store = {
     accept: () => 0,
@@ -90,12 +91,14 @@ test("how long it takes to build is not the silence of the sender", () => {
       hasWork = !isLastStep;
       return "more";
     },
-    drop: () => void (isDropped = true),
+    save: () => "saved",
+    suspend: () => void (isSuspended = true),
   } as unknown as SnapshotStore;
   const limits = { ...defaultLimits, snapshotTickSteps: 1 };
   const receiver = new SnapshotReceiver({
     turn: new SnapshotTurn(new TurnQueue(defaultLimits)),
     ...{ store, limits, clock: { monotonicMs: () => nowMs } as Clock },
+    isNeeded: () => true,
     warn: (text) => assert.unreachable(text),
     send: () => true,
   });
@@ -112,11 +115,11 @@ test("how long it takes to build is not the silence of the sender", () => {
   while (nowMs < toldMs + limits.snapshotTimeoutMs - limits.tickMs) {
     nowMs += limits.tickMs;
     receiver.tick(nowMs);
-    assert.not(isDropped, `after ${nowMs - toldMs} ms`);
+    assert.not(isSuspended, `after ${nowMs - toldMs} ms`);
   }
   nowMs += 2 * limits.tickMs;
   receiver.tick(nowMs);
-  assert.ok(isDropped, "then it is given up");
+  assert.ok(isSuspended, "then it is given up");
 });
 
 test.run();
