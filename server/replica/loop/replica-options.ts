@@ -36,6 +36,8 @@ export interface ReplicaOptions {
   readonly shared?: Pick<SharedResources, "writes"> &
     Partial<Pick<SharedResources, "hasSeveral" | "snapshotTurns">>;
   readonly clock: Clock;
+  /** Has the timers of the ticks, and no others. Default: `clock`. */
+  readonly tickClock?: Clock;
   readonly random: Random;
   readonly network: Network;
   readonly log: LogStore;

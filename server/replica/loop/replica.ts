@@ -115,7 +115,7 @@ export class Replica {
 
     this.#inbox = new Inbox(limits.inboxMessagesMax);
     this.#ticker = new Ticker({
-      clock,
+      clock: options.tickClock ?? clock,
       tickMs: limits.tickMs,
       tick: (count) => this.#tick(count),
       restTicks: () => this.#restTicks,
