@@ -4,32 +4,49 @@ import type { GroupCluster } from "../../../lab/groups/group-cluster.ts";
 import type { GroupProcess } from "../../../lab/groups/group-process.ts";
 import { nodeId, type NodeId } from "../../../server/raft/entry.ts";
 import {
+  isSettled,
   mayStillCommit,
   newShard,
   shardsOf,
   withEachShard,
   withoutKeyspace,
   type Catalog,
+  type Keyspace,
 } from "../../../server/state/catalog/catalog.ts";
 
 /** `sturdy` always has at least three replicas, so it survives the loss of one. `any` may have one. */
 export const simKeyspaces = ["sturdy", "any"] as const;
 
-export async function changeAKeyspace(process: GroupProcess, world: GroupCluster): Promise<void> {
+/**
+ * If `reusesNames` is true, the operator deletes each settled keyspace, and at once tries to create one with the same name on
+ * nodes that know of the deletion.
+ */
+export async function changeAKeyspace(
+  process: GroupProcess,
+  world: GroupCluster,
+  reusesNames = false,
+): Promise<void> {
   const { random, coverage, time, trace, clusterId, options } = world;
   const name = random.pick(simKeyspaces);
   const counts = [1, 3, 3, 5].filter((n) => n <= options.nodeCount && (n > 1 || name === "any"));
-  const wanted = drawNodes(world, random.pick(counts));
-  const isDeletion = random.float() < 0.08;
+  let wanted = drawNodes(world, random.pick(counts));
+  const shards = process.catalog.table.find(name)?.shards ?? [];
+  const isReuse = reusesNames && shards.length > 0 && shards.every(isSettled);
+  const isDeletion = isReuse || random.float() < 0.08;
   // The replicas learn of their deletion late, and go on serving.
-  const [doomed] =
-    isDeletion && random.float() < 0.5 ? (process.catalog.table.find(name)?.shards ?? []) : [];
-  for (const id of doomed?.wanted.slice(0, 2) ?? []) if (id !== process.id) world.ageCatalog(id);
+  const isLate = isDeletion && (isReuse || random.float() < 0.5);
+  const [doomed] = isLate ? shards : [];
+  const late = doomed?.wanted.slice(0, 2).filter((id) => id !== process.id) ?? [];
+  for (const id of late) world.ageCatalog(id);
+  // A move would keep the keyspace from settling.
+  if (reusesNames && shards.length > 0 && !isDeletion) return;
   let done = "";
 
   const created = (catalog: Catalog): Catalog => {
     const earlier = catalog.keyspaces.filter((each) => each.name === name);
-    if (earlier.some((each) => shardsOf(catalog, each).some(mayStillCommit))) return catalog;
+    const isTaken = (each: Keyspace): boolean =>
+      !each.isDeleted || shardsOf(catalog, each).some(mayStillCommit);
+    if (earlier.some(isTaken)) return catalog;
     done = "created";
     return withSimKeyspace(catalog, { process, clusterId, name, wanted });
   };
@@ -43,10 +60,21 @@ export async function changeAKeyspace(process: GroupProcess, world: GroupCluster
     );
   };
 
-  const answer = await process.catalog.plan((newest) => ({ ok: true, catalog: decided(newest) }));
-  if (!answer.ok || done === "") return;
-  coverage.add(`a keyspace is ${done}`);
-  trace.note(time.nowMs, `${name} is ${done}:`, process.id, wanted.join());
+  const plan = async (change: (newest: Catalog) => Catalog): Promise<void> => {
+    const answer = await process.catalog.plan((newest) => ({ ok: true, catalog: change(newest) }));
+    if (!answer.ok || done === "") return;
+    coverage.add(`a keyspace is ${done}`);
+    trace.note(time.nowMs, `${name} is ${done}:`, process.id, wanted.join());
+  };
+
+  await plan(decided);
+  if (!isReuse || done !== "deleted") return;
+  const count = name === "any" ? 1 : 3;
+  wanted = drawNodes(world, options.nodeCount)
+    .filter((id) => !late.includes(id))
+    .slice(0, count);
+  done = "";
+  if (wanted.length === count) await plan(created);
 }
 
 export function drawNodes({ random, options }: GroupCluster, count: number): NodeId[] {

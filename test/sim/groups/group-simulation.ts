@@ -27,7 +27,10 @@ export interface GroupRun {
 export async function simulateGroups(seed: number, hasStandby = false): Promise<GroupRun> {
   const random = new SeededRandom(seed);
   const simulation = new GroupSimulation(random, drawGroupOptions(random));
-  const failure = await simulation.run(hasStandby).catch((error: unknown) => error as Error);
+  const reusesNames = seed % 4 === 0;
+  const failure = await simulation
+    .run({ hasStandby, reusesNames })
+    .catch((error: unknown) => error as Error);
   const { time, coverage, trace } = simulation;
   const simulator = hasStandby ? "standby-keyspaces" : "keyspaces";
   return { seed, simulator, simulatedMs: time.nowMs, coverage, trace, failure };
@@ -49,7 +52,13 @@ class GroupSimulation extends SettlingCluster {
     restartLater(this, id);
   }
 
-  async run(hasStandby: boolean): Promise<null> {
+  async run({
+    hasStandby,
+    reusesNames,
+  }: {
+    hasStandby: boolean;
+    reusesNames: boolean;
+  }): Promise<null> {
     const { options, random, time } = this;
     const faults = new GroupFaults(this);
     const clients = new GroupClients(this, () => random.pick(this.machines).process);
@@ -63,7 +72,10 @@ class GroupSimulation extends SettlingCluster {
     this.repeat(options.planEveryMs, () => {
       const { process } = random.pick(this.machines);
       process?.life.enter(
-        () => void changeAKeyspace(process, this).catch((error: unknown) => this.fail(error)),
+        () =>
+          void changeAKeyspace(process, this, reusesNames).catch((error: unknown) =>
+            this.fail(error),
+          ),
       );
     });
     this.repeat(options.thinkMs / 8, () => clients.call());
