@@ -13,6 +13,7 @@ import { afterPromises, simulateRuntime } from "../client/surroundings.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { claim, type Coverage, type Trace } from "../../../lab/world/trace.ts";
 import { must } from "../../../server/base/assert.ts";
+import type { NodeId } from "../../../server/raft/entry.ts";
 import { GroupFaults } from "../../sim/groups/group-faults.ts";
 import { drawNodes } from "../../sim/groups/group-operator.ts";
 import { drawGroupOptions, type GroupRunOptions } from "../../sim/groups/group-options.ts";
@@ -51,7 +52,7 @@ export async function simulateShards(seed: number): Promise<ShardRun> {
     await world.within(endingMs, () => (world.isReady ? null : "the keyspace is not ready"));
     for (let left = 3; left > 0; left--) world.connect();
     if (earlier !== null) await replaceKeyspace(world, shards);
-    await callAndWatch(world, options);
+    await callAndWatch(world, { ...options, losesShard: seed % 4 === 0 });
   };
   const failure = await play(world, story).catch((error: unknown) => error as Error);
   for (const client of world.clients) client.close();
@@ -85,11 +86,15 @@ async function replaceKeyspace(world: ShardWorld, shards: number): Promise<void>
   world.coverage.add("a keyspace is replaced by one with other shards");
 }
 
-async function callAndWatch(world: ShardWorld, options: GroupRunOptions): Promise<void> {
+async function callAndWatch(
+  world: ShardWorld,
+  options: GroupRunOptions & { readonly losesShard: boolean },
+): Promise<void> {
   const { clients, random, time, waits } = world;
   const fail = (error: unknown): void => world.fail(error);
   const callers = new ShardCallers(world);
   await callers.begin(world.connect());
+  if (options.losesShard) await loseAShard(world, callers);
   const watchers = [0, 1].map(() => new ShardWatcher(world, random.pick(clients)));
   for (const watcher of watchers) watcher.run().catch(fail);
   const repeat = (meanMs: number, run: () => void): void =>
@@ -124,6 +129,26 @@ async function callAndWatch(world: ShardWorld, options: GroupRunOptions): Promis
   await Promise.all(clients.map((kv) => callers.readAll(kv)));
   clearInterval(healing);
   callers.check();
+}
+
+/** The last shard has no majority for longer than a request waits. If possible, the first shard keeps its majority. */
+async function loseAShard(world: ShardWorld, callers: ShardCallers): Promise<void> {
+  const { clients, machines, network, random, shards, waits } = world;
+  const callFor = async (ms: number, everyMs: number): Promise<void> => {
+    for (let left = ms; left > 0; left -= everyMs) {
+      callers.callSome(random.pick(clients));
+      await waits.sleep(everyMs);
+    }
+  };
+  await callFor(200, 20);
+  const isOfFirst = (id: NodeId): number => Number(shards[0]?.wanted.includes(id));
+  const { wanted } = must(shards.at(-1), "a keyspace has a shard");
+  const isolated = wanted.toSorted((a, b) => isOfFirst(a) - isOfFirst(b)).slice(0, 2);
+  world.note(`fault: the nodes ${isolated.join()} are isolated`);
+  network.partition([machines.map(({ id }) => id).filter((id) => !isolated.includes(id))]);
+  await callFor(4_000, 200);
+  await waits.sleep(world.options.limits.requestDeadlineMs);
+  network.heal();
 }
 
 function resetConnections(world: ShardWorld): void {
