@@ -48,6 +48,12 @@ async function writePast(node: ClusterNode, base: string): Promise<number> {
   return must(revisions[0], "a value was written");
 }
 
+/** Makes the history much larger than a snapshot, so that its copy takes much longer. */
+async function lengthenHistory(node: ClusterNode, base: string): Promise<void> {
+  const body = new Uint8Array(1e6);
+  for (let at = 0; at < 40; at++) await answered(node, `PUT ${base}/v1/kv/ballast`, { body });
+}
+
 /** Each kind of request that needs the history. */
 async function checkPast(node: ClusterNode, base: string, first: number): Promise<void> {
   const get = (path: string) => answered(node, `GET ${base}/v1/${path}`);
@@ -131,15 +137,33 @@ scenario("the only replica of a shard takes its history along", async (scope) =>
   const [one, base] = [cluster.node(1), "/keyspaces/mail"];
   await createKeyspaceAt(one, { name: "mail", replicas: 1 });
   const first = await writePast(one, base);
-  // The history is much larger than the snapshot, so the move has to wait for it.
-  const body = new Uint8Array(1e6);
-  for (let at = 0; at < 30; at++) await answered(one, `PUT ${base}/v1/kv/ballast`, { body });
+  await lengthenHistory(one, base);
   await logPassed(first, () => shardStatusAt(one, "mail"));
   const [from] = (await keyspacesAt(one))[0]?.nodes ?? [];
   assert.match(await outcomeAt(scope, cluster, `member drain ${from}`), /^0 /);
   await movesEnded(cluster);
   for (const node of cluster.nodes) await checkPast(node, base, first);
 });
+
+scenario(
+  "the only node of a cluster is removed after its successor has the history",
+  async (scope) => {
+    const cluster = await Cluster.prepare(scope, { flags, size: 2, founders: 1 });
+    const [one, two] = [cluster.node(1), cluster.node(2)];
+    cluster.startAll();
+    await until("node 1 is ready", waitMs, () => one.isReady());
+    const first = await writePast(one, "");
+    await lengthenHistory(one, "");
+    await logPassed(first, () => one.status());
+    await cluster.join(two);
+    for (const line of ["member promote 2", "member remove 1"])
+      await until(line, waitMs, async () =>
+        (await outcomeAt(scope, cluster, line)).startsWith("0 "),
+      );
+    await until("node 2 leads", waitMs, async () => (await two.status()).leaderId === two.id);
+    await checkPast(two, "", first);
+  },
+);
 
 scenario("a shard keeps its history while each replica dies and is replaced", async (scope) => {
   const cluster = await Cluster.prepare(scope, { flags, size: 6, founders: 1 });
