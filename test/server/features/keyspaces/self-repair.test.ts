@@ -192,7 +192,12 @@ test("a cancelled move goes back to the old node, and a cancelled repair does no
 
 const viewWithout = (...silent: number[]) => {
   const answers = (id: number) => !silent.includes(id);
-  return { isAnswering: answers, isCaughtUp: answers, isConnected: answers };
+  return {
+    isAnswering: answers,
+    isCaughtUp: answers,
+    isConnected: answers,
+    isCopyingHistory: () => false,
+  };
 };
 
 test("a vote is handed over without a larger majority in between, and no member leaves", () => {
