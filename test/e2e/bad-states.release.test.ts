@@ -1,8 +1,10 @@
 /** Nodes are down or lost, or space is short: `kv health`, an alert and the console say so. */
 
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { ProxyNetwork } from "../faults/network.ts";
 import { skipped } from "../harness/skipped.ts";
 import {
   assertShown,
@@ -241,17 +243,33 @@ badScenario("a move to a node without room says so, and can be cancelled", async
   const cluster = await Cluster.prepare(scope, {
     size: 4,
     founders: 3,
+    behindProxies: true,
     flags: ["--snapshot-entries", "10"],
   });
   const remedy = new Remedy(scope, cluster);
   const [node, poor] = [cluster.node(1), cluster.node(4)];
-  const disk = new SmallDisk(scope, poor, 48 << 20);
+  const network = await ProxyNetwork.start(scope, cluster);
+  const disk = new SmallDisk(scope, poor, 320 << 20);
   await started(scope, cluster);
   await store(node, 56);
   poor.start();
   await cluster.join(poor);
-  assert.ok(disk.freeBytes < 56e6, "the copy must not fit");
-  assert.is((await node.ask("PUT", "/v1/members/3/drain")).status, 200);
+  // A plan needs room, so the disk fills after it. Until then, the leader of the shard cannot reach the node.
+  await until("node 1 leads the shard", noticeMs, async () => {
+    const { shards } = (await node.ask("GET", "/v1/keyspaces/mail")).json();
+    return (shards as [{ leader: number }])[0].leader === 1;
+  });
+  await until("node 2 leads default", noticeMs, () => kvOutput(scope, [node], "transfer", "2"));
+  const links = [network.link(1, 4), network.link(4, 1)];
+  for (const link of links) link.set({ isCut: true });
+  await until("the move is planned", noticeMs, async () => {
+    return (await cluster.node(2).ask("PUT", "/v1/members/3/drain")).status === 200;
+  });
+  await until("node 4 has a directory of the shard", noticeMs, () =>
+    existsSync(join(poor.directory, "group-1")),
+  );
+  disk.fill(45 << 20);
+  for (const link of links) link.set({ isCut: false });
   await assertShown(scope, cluster, {
     cause: "no_room_for_snapshot",
     keyspaces: ["mail"],
@@ -269,12 +287,12 @@ badScenario("a move to a node without room says so, and can be cancelled", async
     line: /^warning: keyspaces default, mail: the disk of node 4 is almost full, so a learner/,
     alert: "KvShardAtRisk",
   });
-  await remedy.byHand("learner_disk_low", "free space", () => disk.empty());
-  await remedy.assertEnded("learner_disk_low");
 
   await kvOutput(scope, [node], "member", "drain", "3", "--undo");
   await kvOutput(scope, [node], "member", "drain", "4");
   assert.match(await kvOutput(scope, [node], "keyspace", "list"), /ready.* on nodes 1, 2, 3/);
+  await remedy.byHand("learner_disk_low", "free space", () => disk.empty());
+  await remedy.assertEnded("learner_disk_low");
 });
 
 test.run();
