@@ -213,7 +213,6 @@ export class LabServer {
       wallMs: () => clock.wallMs(),
       clusterId: () => clusterId,
       responses: store.responses,
-      live: () => true,
       notReady: () => store.notReady,
       jobs: { time: () => store.logTime, random: { bytes: this.#randomBytes } },
     };

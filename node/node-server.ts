@@ -254,29 +254,14 @@ export class NodeServer {
   #createHttp(limits: Http1Limits): HttpService {
     return new HttpService({
       ...this.#context,
-      offer: this.#keeper.offer,
-      following: this.#following,
       limits,
-      store: this.store,
+      keeper: this.#keeper,
+      peers: this.#peers,
       shards: this.shards,
-      network: this.#peers.transport,
       objects: () => this.#objects,
       backups: this.#backups,
-      clusterId: () => this.#directory?.identity.clusterId ?? null,
+      following: this.#following,
       usesHttps: () => this.#usesHttps,
-      secrets: () => this.#peers.secrets?.current ?? [],
-      isClosed: () => this.#directory?.identity.asksForTokens === true,
-      othersAskForTokens: () => this.#peers.othersAskForTokens(),
-      replica: () => this.#keeper.replica,
-      figures: () => ({
-        objects: this.#objects.metrics(),
-        replica: this.#keeper.replica,
-        pendingWrites: this.#keeper.replica?.pendingWriteCount ?? 0,
-        history: this.#keeper.running?.watches.stored ?? null,
-        logBytes: this.#keeper.running?.group.log.bytes ?? 0,
-        counters: (peer) => this.#peers.transport.counters(peer),
-      }),
-      reports: () => this.#keeper.replica?.reports.collect(),
       bugs: this.#bugs,
     });
   }

@@ -13,18 +13,12 @@ import { Admission } from "../../server/api/http/admission.ts";
 import type { Http1Limits } from "../../server/api/http/http-limits.ts";
 import { listen, type Listener, type ListenOptions } from "../../server/api/http/server.ts";
 import { portsOfStore } from "../../server/app/store-ports.ts";
-import type { ReplicaStore } from "../../server/app/replica-store.ts";
-import type { Clock, Network } from "../../server/ports.ts";
 import { assert } from "../../server/base/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { staleFailure } from "../../server/store/failure.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
-import type { ReceivedReport } from "../../server/replica/members/node-reports.ts";
-import type { Replica } from "../../server/replica/loop/replica.ts";
-import type { NodeId } from "../../server/raft/entry.ts";
 import type { Status } from "../../server/store/store.ts";
 import type { WebPage } from "../../server/api/http/web-page.ts";
-import type { Offer } from "../../server/features/standby/offer.ts";
 import type { StandbyPort } from "../../server/store/standby.ts";
 import type { ClientPort } from "../../server/api/access/client-port.ts";
 import { PendingCalls } from "../../server/api/access/pending-calls.ts";
@@ -40,8 +34,6 @@ import type { HttpOptions } from "../../server/api/operations/http-options.ts";
 import { RequestCounts } from "../../server/api/metrics/request-counts.ts";
 import { withCorsHeaders } from "../../server/api/access/web-guard.ts";
 import { addressOf } from "../config/flag-parsers.ts";
-import type { NodeConfig } from "../config/node-config.ts";
-import type { Log } from "../process/log.ts";
 import { connectionsWithin, descriptorsMax } from "../process/descriptors.ts";
 import { localTokenVariable } from "../process/input.ts";
 import { systemRandom } from "../process/system.ts";
@@ -49,7 +41,7 @@ import { version } from "../process/version.ts";
 import type { NodeBackups } from "../backup/node-backups.ts";
 import { CertificateFiles } from "../access/certificate-files.ts";
 import { plainOptions, together } from "./plain-port.ts";
-import { nodeMetrics, type NodeFigures } from "../metrics/node-metrics.ts";
+import { nodeMetrics } from "../metrics/node-metrics.ts";
 import {
   encodeReport,
   hasNewerTokens,
@@ -57,48 +49,26 @@ import {
   ownReport,
   reportIn,
 } from "../../server/replica/members/node-report.ts";
-import type { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
 import type { RequestBugs } from "./request-bugs.ts";
 import type { NodeObjects } from "../running/server-options.ts";
 import { servedFetch } from "./served-fetch.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
 import { portError } from "../config/start-errors.ts";
+import type { NodeContext } from "../running/node-context.ts";
+import type { ReplicaKeeper } from "../running/replica-keeper.ts";
+import type { Peers } from "../peers/peers.ts";
 
-export interface HttpServiceOptions {
-  readonly clock: Clock;
-  readonly config: NodeConfig;
-  readonly log: Log;
+export interface HttpServiceOptions extends NodeContext {
   readonly limits: Http1Limits;
-  readonly store: ReplicaStore;
+  /** The keeper of `default`. */
+  readonly keeper: ReplicaKeeper;
+  readonly peers: Peers;
   readonly shards: NodeShards;
-  readonly shared: Pick<SharedResources, "watcherCount">;
-  readonly network: Network;
-  readonly objects: () => Pick<NodeObjects, "keyspace" | "port">;
+  readonly objects: () => NodeObjects;
   readonly backups: NodeBackups;
-  readonly offer: Offer;
   readonly following: StandbyPort;
-  /** Null before the cluster has formed. */
-  readonly clusterId: () => string | null;
   /** Whether the HTTP addresses of the members are for HTTPS. */
   readonly usesHttps: () => boolean;
-  /** The shared secrets that this node accepts. */
-  readonly secrets: () => readonly Uint8Array[];
-  /** Whether the cluster asks for tokens before there is one. */
-  readonly isClosed: () => boolean;
-  /** Whether a connected member rejects requests without a token. */
-  readonly othersAskForTokens: () => Promise<boolean>;
-  /** The replica of `default`. Null before the cluster has formed. */
-  readonly replica: () => Pick<
-    Replica,
-    "appliedIndex" | "configuration" | "leadership" | "historyFloor" | "historyFloors"
-  > | null;
-  /** The part of the metrics that comes from the running node. */
-  readonly figures: () => Pick<
-    NodeFigures,
-    "objects" | "replica" | "pendingWrites" | "logBytes" | "history" | "counters"
-  >;
-  /** The reports of the other members. Undefined before the cluster has formed. */
-  readonly reports: () => Promise<ReadonlyMap<NodeId, ReceivedReport>> | undefined;
   readonly bugs: RequestBugs;
 }
 
@@ -142,7 +112,8 @@ export class HttpService {
 
   /** Throws a `UsageError` if the files for HTTPS cannot be used. */
   constructor(options: HttpServiceOptions) {
-    const { clock, config, log, store, objects, backups, offer, following } = options;
+    const { clock, config, log, objects, backups, following, peers } = options;
+    const { store, offer } = options.keeper;
     this.#admission = new Admission(admissionLimits, clock.monotonicMs(), routes, (name, head) =>
       this.gate.hasAccess(head)
         ? (options.shards.catalog.table.find(name)?.keyspace.id ?? null)
@@ -201,30 +172,30 @@ export class HttpService {
       doubt: () => store.tokenDoubt,
       isStandby: () => store.isStandby,
       isBehind: () => store.isBehind,
-      othersAskForTokens: options.othersAskForTokens,
+      othersAskForTokens: () => peers.othersAskForTokens(),
       clock,
       audit: new Audit({
         clock,
         scope: config.audit,
         write: ({ action, outcome, fields }) => log.audit(`${action} ${outcome}`, fields),
       }),
-      masterTokens: () => [...options.secrets().map(masterTokenOf), ...local],
+      masterTokens: () => [...(peers.secrets?.current ?? []).map(masterTokenOf), ...local],
       isOpen: config.isOpen,
-      isClosed: options.isClosed,
+      isClosed: () => options.directory()?.identity.asksForTokens === true,
     });
     this.keyspaces = new KeyspaceRequests({
       self: config.nodeId,
       clock,
       random: systemRandom,
       limits: config.limits,
-      network: options.network,
+      network: peers.transport,
       catalog: options.shards.catalog,
       replicas: options.shards.replicas,
       gate: this.gate,
       contact: this.#contact,
       isStandby: () => store.isStandby,
       objectsIn,
-      defaultReplica: options.replica,
+      defaultReplica: () => options.keeper.replica,
       executeForNode: (request) => backups.executeRelayed(request),
       port: this.#port,
       node: this.#nodeOptions(),
@@ -250,7 +221,7 @@ export class HttpService {
 
   /** Throws a `StartError` if the port cannot be opened. */
   async open(): Promise<void> {
-    const { config, limits, replica, shards } = this.#options;
+    const { config, keeper, limits, shards } = this.#options;
     const descriptors = descriptorsMax();
     const { httpListen, plainListen } = config;
     const options = this.#routeOptions();
@@ -271,7 +242,7 @@ export class HttpService {
       connectionsMax: () =>
         connectionsWithin(limits.connectionsMax, descriptors, {
           replicas: shards.replicas.count,
-          members: replica()?.configuration.members.length ?? 0,
+          members: keeper.replica?.configuration.members.length ?? 0,
         }),
       hostname: httpListen.host,
       port: httpListen.port,
@@ -321,7 +292,8 @@ export class HttpService {
   }
 
   #nodeOptions(): HttpOptions {
-    const { config, replica, store, clusterId, usesHttps, bugs } = this.#options;
+    const { config, directory, keeper, usesHttps, bugs } = this.#options;
+    const { store } = keeper;
     const { httpListen, plan, nodeId, allowedHosts, allowedOrigins } = config;
     const advertised = plan.find(({ id }) => id === nodeId)?.http ?? "";
     const own = [httpListen.host, addressOf(advertised, "--cluster").host];
@@ -335,8 +307,7 @@ export class HttpService {
       jobs: { time: () => store.logTime, random: systemRandom },
       responses: store.responses,
       page: loadConsole,
-      leaderId: () => (store.isStandby ? null : (replica()?.leadership.leaderId ?? null)),
-      live: () => true,
+      leaderId: () => (store.isStandby ? null : (keeper.replica?.leadership.leaderId ?? null)),
       keyspaceHealth: () => this.#options.shards.keyspaces.health(),
       fragileShardCount: async () =>
         (await this.#options.shards.keyspaces.checks.check()).fragileShardCount,
@@ -345,35 +316,35 @@ export class HttpService {
         store.notReady ?? (store.isStandby && !this.gate.isOpen ? store.tokenDoubt : null),
       hosts: new Set(["localhost", ...bracketed, ...allowedHosts]),
       origins: new Set(allowedOrigins),
-      clusterId,
+      clusterId: () => directory()?.identity.clusterId ?? null,
       onBug: bugs.report,
     };
   }
 
   /** The report of this node for the other members. */
   async report(): Promise<Uint8Array> {
-    const { digest } = this.#options.store.tokenTable;
+    const { digest } = this.#options.keeper.store.tokenTable;
     const own = ownReport(await this.#status(), this.#requests.data);
     return encodeReport(own, digest, this.#options.shards.report);
   }
 
   async #othersHaveNewerTokens(): Promise<boolean> {
-    const { replica, reports, store } = this.#options;
-    const told = [...((await reports())?.values() ?? [])];
+    const { keeper } = this.#options;
+    const told = [...((await keeper.replica?.reports.collect())?.values() ?? [])];
     const own = {
-      appliedIndex: replica()?.appliedIndex ?? 0,
-      tokens: store.tokenTable.digest,
+      appliedIndex: keeper.replica?.appliedIndex ?? 0,
+      tokens: keeper.store.tokenTable.digest,
     };
     return told.some(({ body }) => hasNewerTokens(body, own));
   }
 
   async #nodes(): Promise<object> {
-    const others = (await this.#options.reports()) ?? new Map<NodeId, ReceivedReport>();
+    const others = await this.#options.keeper.replica?.reports.collect();
     const status = await this.#status();
     const own = ownReport(status, this.#requests.data);
     const { nodeId, commitIndex } = status;
     const reports = new Map([[nodeId, { report: own, ageMs: 0, commitIndex }]]);
-    for (const [id, { body, ...about }] of others) {
+    for (const [id, { body, ...about }] of others ?? []) {
       const report = reportIn(body);
       if (report !== null) reports.set(id, { report, ...about });
     }
@@ -381,33 +352,31 @@ export class HttpService {
   }
 
   async #status(): Promise<Status> {
-    const answer = await this.#options.store.status();
+    const answer = await this.#options.keeper.store.status();
     assert(answer.ok, "a node knows its own status");
     return answer.status;
   }
 
   async #metrics(): Promise<string> {
-    const { store, figures, offer, following } = this.#options;
+    const { following, keeper, objects, peers } = this.#options;
     const findings = await this.#options.shards.findingsForMetrics();
     const standby = await following.standby();
     return nodeMetrics({
-      ...figures(),
+      keeper,
+      objects: objects().metrics(),
+      counters: (peer) => peers.transport.counters(peer),
       status: await this.#status(),
       standby: standby.ok ? standby : null,
-      followers: offer,
       shards: this.#options.shards.metrics(this.keyspaces.relay.sentCount),
       findings,
       neededDiskBytes: this.#options.shards.disk.neededBytes,
       requests: this.#requests,
       listener: this.#listener,
       bugs: this.#options.bugs.total,
-      queueWaits: store.waits.count,
       wrongTokens: this.gate.wrongTokens.total,
       certificates: this.certificates,
       admission: this.#admission,
-      responses: store.responses,
       watchers: this.#options.shared.watcherCount,
-      keys: store.keyCount,
     });
   }
 }

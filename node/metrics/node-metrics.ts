@@ -4,7 +4,7 @@ import type { Admission } from "../../server/api/http/admission.ts";
 import type { AdmissionLimit } from "../../server/api/http/admission-limit.ts";
 import type { ResponseBudget } from "../../server/store/response-budget.ts";
 import type { Status } from "../../server/store/store.ts";
-import type { FollowerInfo, StandbyInfo } from "../../server/store/standby.ts";
+import type { StandbyInfo } from "../../server/store/standby.ts";
 import type { Finding } from "../../server/features/keyspaces/findings.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import {
@@ -18,45 +18,33 @@ import {
 import type { NodeId } from "../../server/raft/entry.ts";
 import type { RequestCounts } from "../../server/api/metrics/request-counts.ts";
 import type { PeerCounters } from "../../server/replica/peers/transport.ts";
-import type { HistoryStore } from "../../server/state/history/port.ts";
 import type { CertificateFiles } from "../access/certificate-files.ts";
 import type { Listener } from "../../server/api/http/server.ts";
 import { followerMetrics, standbyMetrics } from "../standby/standby-metrics.ts";
 import { idempotencyMetrics } from "./idempotency-metrics.ts";
 import { processMetrics } from "../process/process-metrics.ts";
+import type { ReplicaKeeper } from "../running/replica-keeper.ts";
 
 export interface NodeFigures {
   readonly status: Status;
-  /** Null before the cluster has formed. */
-  readonly replica: Pick<Replica, "measures" | "machine" | "info" | "logTime"> | null;
+  /** The keeper of `default`. */
+  readonly keeper: Pick<ReplicaKeeper, "offer" | "replica" | "running" | "store">;
   /** The metrics of replicated objects. Empty on a plain node. */
   readonly objects: readonly Metric[];
   readonly requests: RequestCounts;
-  readonly responses: ResponseBudget;
   /** Null without an HTTP port. */
   readonly listener: Pick<Listener, "openRequests" | "bodyBytes"> | null;
   /** Exceptions that have ended a request or a connection. */
   readonly bugs: number;
-  /** Requests that wait for a lock or an election. */
-  readonly queueWaits: number;
   readonly admission: Admission;
   /** Requests with a token that was not valid. */
   readonly wrongTokens: number;
   /** Null without HTTPS. */
   readonly certificates: Pick<CertificateFiles, "remainingMs" | "hasFailed"> | null;
-  readonly pendingWrites: number;
   /** Watches, and reads that wait for a change, on all replicas of the node. */
   readonly watchers: number;
-  /** Null while they are being counted. */
-  readonly keys: number | null;
-  /** The size of the log on disk; 0 before the cluster has formed. */
-  readonly logBytes: number;
-  /** Null before the cluster has formed. */
-  readonly history: Pick<HistoryStore, "bytes" | "floor"> | null;
   /** Null if this node is not a standby. */
   readonly standby: StandbyInfo | null;
-  /** The standbys of this node, and the bytes that they were sent. */
-  readonly followers: { readonly list: readonly FollowerInfo[]; readonly sentBytes: number };
   readonly shards: readonly Metric[];
   readonly findings: readonly Finding[];
   /** The free space that the largest replica needs. */
@@ -101,6 +89,7 @@ function findingMetric(findings: readonly Finding[]): Metric {
 
 export function nodeMetrics(figures: NodeFigures): string {
   const { admission, listener, requests } = figures;
+  const { offer, replica, store } = figures.keeper;
   const answered: readonly Metric[] = [
     counter("kv_http_requests_total", "Answered requests.", requests.totals),
     {
@@ -119,7 +108,7 @@ export function nodeMetrics(figures: NodeFigures): string {
       "Memory that is reserved for large bodies.",
       listener?.bodyBytes ?? 0,
     ),
-    gauge("kv_lock_waiters", "Requests that wait for a lock or an election.", figures.queueWaits),
+    gauge("kv_lock_waiters", "Requests that wait for a lock or an election.", store.waits.count),
     counter(
       "kv_request_bugs_total",
       "Requests and connections that a bug has ended.",
@@ -129,18 +118,18 @@ export function nodeMetrics(figures: NodeFigures): string {
   return metricsText([
     ...processMetrics(),
     ...raftMetrics(figures),
-    ...(figures.replica === null ? [] : measuredMetrics(figures.replica, figures.neededDiskBytes)),
-    ...(figures.replica === null ? [] : idempotencyMetrics(figures.replica)),
-    ...(figures.keys === null ? [] : [gauge("kv_keys", "Keys in the store.", figures.keys)]),
+    ...(replica === null ? [] : measuredMetrics(replica, figures.neededDiskBytes)),
+    ...(replica === null ? [] : idempotencyMetrics(replica)),
+    ...(store.keyCount === null ? [] : [gauge("kv_keys", "Keys in the store.", store.keyCount)]),
     // A standby has no connections to members.
     ...(figures.standby === null ? peerMetrics(figures) : standbyMetrics(figures.standby)),
-    ...followerMetrics(figures.followers.list, figures.followers.sentBytes),
+    ...followerMetrics(offer.list, offer.sentBytes),
     ...figures.objects,
     ...figures.shards,
     findingMetric(figures.findings),
     ...answered,
     ...admissionMetrics(admission),
-    ...responseMetrics(figures.responses),
+    ...responseMetrics(store.responses),
     counter(
       "kv_wrong_tokens_total",
       "Requests with a token that is not valid.",
@@ -197,10 +186,7 @@ function admissionMetrics(admission: Admission): Metric[] {
   ];
 }
 
-function measuredMetrics(
-  { measures, machine }: NonNullable<NodeFigures["replica"]>,
-  neededDiskBytes: number,
-): Metric[] {
+function measuredMetrics({ measures, machine }: Replica, neededDiskBytes: number): Metric[] {
   return [
     counter(
       "kv_raft_leader_changes_total",
@@ -241,8 +227,9 @@ function measuredMetrics(
   ];
 }
 
-function raftMetrics(figures: NodeFigures): Metric[] {
-  const { status, pendingWrites, watchers, logBytes, history } = figures;
+function raftMetrics({ keeper: { running }, standby, status, watchers }: NodeFigures): Metric[] {
+  const history = running?.watches.stored;
+  const pendingWrites = running?.replica.pendingWriteCount ?? 0;
   const { role, leaderId, version, disk } = status;
   return [
     gauge("kv_build_info", "Always 1.", [{ labels: { version }, value: 1 }]),
@@ -253,14 +240,14 @@ function raftMetrics(figures: NodeFigures): Metric[] {
       "1 for the current role of the node.",
       roles.map((each) => ({ labels: { role: each }, value: each === role ? 1 : 0 })),
     ),
-    ...(figures.standby === null
+    ...(standby === null
       ? [gauge("kv_raft_leader_known", "1 if the node knows a leader.", leaderId === null ? 0 : 1)]
       : []),
     gauge("kv_raft_commit_index", "Last committed log entry.", status.commitIndex),
     gauge("kv_raft_applied_index", "Last log entry applied to the data.", status.appliedIndex),
     gauge("kv_raft_first_log_index", "First entry in the log.", status.firstLogIndex),
     gauge("kv_raft_last_log_index", "Last entry in the log.", status.lastLogIndex),
-    gauge("kv_log_bytes", "Size of the log on disk.", logBytes),
+    gauge("kv_log_bytes", "Size of the log on disk.", running?.group.log.bytes ?? 0),
     gauge("kv_pending_writes", "Writes that wait for their result.", pendingWrites),
     gauge(
       "kv_replica_differs",

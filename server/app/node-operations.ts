@@ -15,12 +15,6 @@ import { counted } from "../store/format/counted.ts";
 import { queryOf } from "../store/format/key-path.ts";
 import type { KeyspaceHealth } from "../store/keyspaces.ts";
 
-const notLive: Failure = {
-  ok: false,
-  code: "internal",
-  detail: "this node has stopped working; restart it",
-};
-
 const noPage: Failure = {
   ok: false,
   code: "not_found",
@@ -59,7 +53,7 @@ const checkLive = operation({
   ignoresParameters: "all",
   access: "public",
   answer: plainKind("The process works.", v.looseObject({ live: v.boolean() })),
-  serve: (_, node) => (node.live() ? plainJson({ live: true }) : problemAnswer(notLive)),
+  serve: () => plainJson({ live: true }),
 });
 
 const findingCount = v.optional(natural);

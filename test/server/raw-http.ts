@@ -96,7 +96,6 @@ export function optionsOf(store: MapStore, options: Partial<HttpOptions> = {}): 
   return {
     gate: gateOf(store),
     nodeId: nodeId(1),
-    live: () => true,
     notReady: () => null,
     version: "1.2.3",
     wallMs: () => store.timeMs,

@@ -38,8 +38,6 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   readonly keyspaces?: KeyspaceRouter;
   /** The leader of `default`. Null if this node knows none. */
   leaderId?(): NodeId | null;
-  /** Whether the process works. If not, it should be restarted. */
-  live(): boolean;
   /** Why the node cannot answer requests without a delay. Null if it can. */
   notReady(): Failure | null;
   /** Without it, the node has no keyspaces. */
