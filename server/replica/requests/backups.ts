@@ -5,7 +5,7 @@
  */
 
 import type { ShardLayout } from "../../../client/values/shard-key.ts";
-import type { BackupLevel } from "../../store/backup.ts";
+import type { BackupLevel, BackupBody } from "../../store/backup.ts";
 import { CutOff, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { Replica } from "../loop/replica.ts";
 import type { BackupMaking, BackupStore, Clock } from "../../ports.ts";
@@ -34,12 +34,6 @@ const sliceMs = 5;
 /** Maximum time that a backup waits for another backup, or for a snapshot that is being made for another node. */
 const busyWaitMs = 10_000;
 const busyPollMs = 50;
-
-type Made = Result<{
-  readonly bytes: number;
-  /** The file. It is deleted when the body has been read or is canceled. */
-  readonly body: ReadableStream<Uint8Array>;
-}>;
 
 const noLeader: Failure = {
   ok: false,
@@ -102,7 +96,7 @@ export class Backups {
   }
 
   /** Makes a backup file. The body must be read or canceled, because the file exists until then. */
-  async make(level: BackupLevel = {}): Promise<Made> {
+  async make(level: BackupLevel = {}): Promise<Result<BackupBody>> {
     const source = this.#options.source();
     if (!source) return this.#noLeader;
     const { replica } = source;
