@@ -67,3 +67,6 @@ function shallowCopyOf(value: object): object | null {
   // The `slice` of a `Buffer` does not copy.
   return ArrayBuffer.isView(value) ? typedArray.slice.call(value) : null;
 }
+
+export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null && !Array.isArray(value);

@@ -13,6 +13,7 @@ import { idProblem, kindForm, methodForm } from "./object-id.ts";
 import { shardFitProblem } from "./shard-fit.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
 import { bytesBeyond, fitsInKey } from "./stored-size.ts";
+import { isRecord } from "./argument-copy.ts";
 
 const alarmNameBytesMax = 256;
 const argumentBytesMax = 65_536;
@@ -167,6 +168,3 @@ export class EffectInputs {
     return callError("bad_request", `${this.#label}: ${detail}`);
   }
 }
-
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);

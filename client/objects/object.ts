@@ -13,7 +13,7 @@
  */
 
 import type { StandardSchema } from "../values/codec.ts";
-import { copyOf } from "./argument-copy.ts";
+import { copyOf, isRecord } from "./argument-copy.ts";
 import type {
   AtOnce,
   CheckedMethods,
@@ -93,9 +93,6 @@ function checkedSchemas(name: string, methods: object, args: unknown): NonNullab
   });
   return Object.fromEntries(checked);
 }
-
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
 
 const isListOf = <T>(value: unknown, isItem: (item: unknown) => item is T): value is readonly T[] =>
   Array.isArray(value) && Array.from(value).every(isItem);

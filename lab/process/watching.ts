@@ -15,9 +15,6 @@ import type { CheckedReplica, Host } from "./checked-replica.ts";
 import { simulatedGroup } from "./directories.ts";
 import type { Surroundings } from "./surroundings.ts";
 
-/** Directory of the history on every simulated disk. */
-export const simulatedHistory: string = `${simulatedGroup}/history`;
-
 /** Upper limit for the bytes of one change in the history, without its key and its values. */
 const changeBytesMax = 1_000;
 

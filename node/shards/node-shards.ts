@@ -71,7 +71,7 @@ export class NodeShards {
   readonly #options: NodeShardsOptions;
 
   constructor(options: NodeShardsOptions) {
-    const { clock, cluster, config, failed, log, network } = options;
+    const { clock, cluster, config, failed: fatal, log, network } = options;
     this.#options = options;
     this.catalog = new CatalogAccess({
       table: new CatalogTable(() => {
@@ -83,13 +83,11 @@ export class NodeShards {
       random: systemRandom,
       replica: () => cluster()?.replica ?? null,
     });
+    const { nodeId: self, zone } = config;
+    const warn = (text: string): void => log.warn(text);
+    const member = { self, zone, clock, network, cluster, catalog: this.catalog, warn, fatal };
     this.replicas = new Replicas({
-      self: config.nodeId,
-      zone: config.zone,
-      clock,
-      network,
-      cluster,
-      catalog: this.catalog,
+      ...member,
       directories: () => this.#directory.replicas,
       followedCluster: () => options.following().clusterId,
       run: (wiring) => {
@@ -106,21 +104,12 @@ export class NodeShards {
         const members = cluster()?.replica.configuration.members.length ?? 0;
         return descriptorShortage({ replicas, members });
       },
-      warn: (text) => log.warn(text),
-      fatal: failed,
     });
     this.keyspaces = new ClusterKeyspaces({
-      self: config.nodeId,
-      zone: config.zone,
-      clock,
-      network,
-      cluster,
-      catalog: this.catalog,
+      ...member,
       whenMember: options.whenMember,
       ownReport: () => this.report,
       ownWarnings: () => [...options.following().warnings, ...this.#growthWarnings],
-      warn: (text) => log.warn(text),
-      fatal: failed,
     });
   }
 

@@ -42,9 +42,9 @@ import type { WatchAnswer } from "../../store/watching.ts";
 
 import { readMessage } from "./messages.ts";
 import { delay } from "../../base/delay.ts";
+import type { AnswerOfQuery } from "../../replica/requests/many-rows.ts";
 
 type Ranges = { readonly ranges: readonly (readonly Row[])[] };
-type Look = (query: Query) => Result<{ readonly answer: QueryResult }>;
 
 /** What a node does for the databases. */
 export interface DenoBase {
@@ -60,7 +60,7 @@ export interface DenoBase {
   /** Waits until this node has applied every write that was acknowledged before. Or returns why it has not. */
   becomeNewest(): Promise<Failure | null>;
   /** Calls `read` when its response has room. All its queries see one moment. It may be called again. */
-  readNow<T>(read: (look: Look) => T): Promise<T | Failure>;
+  readNow<T>(read: (look: AnswerOfQuery) => T): Promise<T | Failure>;
   /** Reports changes of these keys, even hidden ones. */
   watchKeys(keys: readonly string[], signal: AbortSignal): Promise<WatchAnswer>;
 }
@@ -216,7 +216,7 @@ function queryOf(prefix: string, { start, end, limit, reverse }: ReadRange): Que
   return { type: "list", range, limit, reverse, ...all };
 }
 
-function rangesOf(queries: readonly Query[], look: Look): Result<Ranges> {
+function rangesOf(queries: readonly Query[], look: AnswerOfQuery): Result<Ranges> {
   const ranges: (readonly Row[])[] = [];
   for (const query of queries) {
     const found = look(query);

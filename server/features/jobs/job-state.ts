@@ -3,9 +3,8 @@
 import { partsOfToken, tokenOfDueKey, type JobState } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
+import { isCount } from "../../protocol/peer-json.ts";
 
-const isCount = (value: unknown): value is number =>
-  Number.isSafeInteger(value) && Number(value) >= 0;
 const isKey = (value: unknown): value is string =>
   typeof value === "string" && value !== "" && value.isWellFormed() && !value.includes("\0");
 

@@ -31,6 +31,7 @@ import type {
 import { Fields, isShortKey, parseJson, reading } from "../../store/format/json-fields.ts";
 import { defaultLimits } from "../../limits.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
+import { isCount } from "../../protocol/peer-json.ts";
 
 const lineFeed = "\n".charCodeAt(0);
 const { batchOperationsMax } = defaultLimits;
@@ -42,11 +43,8 @@ function isWriteItem(item: unknown): item is PutItem | DeleteItem {
   if (!Array.isArray(item)) return false;
   const [op, , bytes] = item as readonly unknown[];
   if (op === "delete") return item.length === 2;
-  return op === "put" && item.length === 3 && isByteCount(bytes);
+  return op === "put" && item.length === 3 && isCount(bytes);
 }
-
-export const isByteCount = (bytes: unknown): bytes is number =>
-  Number.isSafeInteger(bytes) && Number(bytes) >= 0;
 
 /** Reads a batch of writes. The values are views of `body`. */
 export function operationsIn(

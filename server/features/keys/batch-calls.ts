@@ -35,8 +35,9 @@ import {
   transactionOfJson,
 } from "../../store/format/transaction-json.ts";
 import type { Match } from "../../store/options.ts";
-import { isByteCount, keyOfItem, batchItemsIn } from "./batch-body.ts";
+import { keyOfItem, batchItemsIn } from "./batch-body.ts";
 import { pathIn } from "./transaction.ts";
+import { isCount } from "../../protocol/peer-json.ts";
 
 export interface BatchCall {
   readonly op: "put" | "delete" | "incr" | "txn";
@@ -74,7 +75,7 @@ function callOf(
   const parts: readonly unknown[] = Array.isArray(item) ? item : [];
   const [op, subject, bytes] = parts;
   if (op === "txn" && parts.length === 2) return transactionCall(subject, name);
-  const isPut = op === "put" && isByteCount(bytes);
+  const isPut = op === "put" && isCount(bytes);
   const optionsAt = isPut ? 3 : 2;
   if (!(isPut || op === "delete" || op === "incr") || parts.length > optionsAt + 1) {
     return invalidValue(name, item, callForms);

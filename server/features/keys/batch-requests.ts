@@ -25,9 +25,10 @@ import type { TransactionOperation } from "../../state/commands/transaction.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
 import { keyPathPrefix, queryOf } from "../../store/format/key-path.ts";
 import { changeOperation } from "./atomic.ts";
-import { batchItemsIn, isByteCount } from "./batch-body.ts";
+import { batchItemsIn } from "./batch-body.ts";
 import { deleteOperation, putOperation } from "./key.ts";
 import { transactionIn, transactOperation } from "./transaction.ts";
+import { isCount } from "../../protocol/peer-json.ts";
 
 export interface BatchedRequest {
   readonly operation: HttpOperation;
@@ -67,7 +68,7 @@ function requestOf(
 ): BatchedRequest | Failure {
   const parts: readonly unknown[] = Array.isArray(item) && item.length === 4 ? item : [];
   const [method, target, bytes, given] = parts;
-  if (typeof method !== "string" || typeof target !== "string" || !isByteCount(bytes)) {
+  if (typeof method !== "string" || typeof target !== "string" || !isCount(bytes)) {
     return invalidValue(name, item, requestForm);
   }
   const headers = headersOf(given);

@@ -18,6 +18,7 @@ import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
 import type { ReplicaRoute } from "../../ports.ts";
 import { assert } from "../../base/assert.ts";
+import { writeUint32 } from "../../state/commands/command-header.ts";
 
 export const frameHeaderBytes = 12;
 export const payloadBytesMax = 8 << 20;
@@ -26,22 +27,14 @@ export const groupMax = 2 ** 32 - 1;
 const incarnationBytes = 16;
 export const routeBytes = 2 * incarnationBytes;
 
-/** A `DataView` would cost more than the rest of a header, because a small array gets its buffer only on demand. */
-function setUint32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
-}
-
 /** The header of a frame of group 0 whose payload is `head` followed by `tail`. */
 export function frameHeader(head: Uint8Array, tail: Uint8Array | null): Uint8Array {
   const length = head.byteLength + (tail?.byteLength ?? 0);
   assert(length <= payloadBytesMax, "a payload fits into a frame");
   const header = new Uint8Array(frameHeaderBytes);
   const headSum = crc32(head);
-  setUint32(header, 0, length);
-  setUint32(header, 4, tail === null ? headSum : crc32(tail, headSum));
+  writeUint32(header, 0, length);
+  writeUint32(header, 4, tail === null ? headSum : crc32(tail, headSum));
   return header;
 }
 

@@ -28,8 +28,6 @@ export interface StatusOptions {
   readonly identityOf: (peer: NodeId) => PeerIdentity | null;
   /** Whether the disk is too full for any replica on this node. Default: only the replica of the status counts. */
   readonly isDiskLow?: () => boolean;
-  /** Features that this version knows. Default: `knownFeatures`. */
-  readonly features?: readonly string[];
 }
 
 /** Stands for a hash that the node does not have, or does not show. */
@@ -110,8 +108,8 @@ function unformedStatus(
 }
 
 function membersOf({ configuration, info }: Replica, options: StatusOptions): MemberStatus[] {
-  const { self, identityOf, features: known = knownFeatures } = options;
-  const features = featuresByMember(configuration, { self, known, identityOf });
+  const { self, identityOf } = options;
+  const features = featuresByMember(configuration, { self, known: knownFeatures, identityOf });
   return configuration.members.map(({ id, role, raft, http }) => {
     const match = info.matchIndex(id);
     return {

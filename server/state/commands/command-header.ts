@@ -64,7 +64,8 @@ export const machineIn = (data: Uint8Array): MachineNumber => data[0] as Machine
 
 // Written by hand, because a `DataView` costs memory for as long as the bytes are kept.
 
-function writeUint32(data: Uint8Array, at: number, value: number): void {
+/** A `DataView` would cost more than the rest of a header, because a small array gets its buffer only on demand. */
+export function writeUint32(data: Uint8Array, at: number, value: number): void {
   data[at] = value >>> 24;
   data[at + 1] = value >>> 16;
   data[at + 2] = value >>> 8;
