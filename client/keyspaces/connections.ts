@@ -23,7 +23,6 @@ import { observed } from "../requests/observer.ts";
 import { checkOptions } from "../requests/option-names.ts";
 import type { ConnectOptions } from "../requests/options.ts";
 import type { RequestChannel } from "../requests/port.ts";
-import { rejectingRedirects } from "../requests/redirects.ts";
 import { RequestLoop, type RequestLoopOptions } from "../requests/request-loop.ts";
 import type { Fetch, FetchInit } from "../requests/request-parts.ts";
 import { TokenSource } from "../requests/token.ts";
@@ -175,3 +174,19 @@ function endedBy(closing: AbortSignal, direct: DirectPort): DirectPort {
     },
   };
 }
+
+const redirects: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
+
+/**
+ * The client follows no redirect, because its target would get the token and the value. A Cloudflare Worker rejects
+ * `redirect: "error"`, so requests ask for `"manual"`, and this function makes the error.
+ */
+const rejectingRedirects =
+  (fetch: Fetch): Fetch =>
+  async (url, init) => {
+    const response = await fetch(url, init);
+    // A browser hides the status of a redirect.
+    if (response.type !== "opaqueredirect" && !redirects.has(response.status)) return response;
+    await response.body?.cancel().catch(() => {});
+    throw new TypeError("the response is a redirect; use the address of a node as the endpoint");
+  };

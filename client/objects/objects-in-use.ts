@@ -7,11 +7,12 @@ import { errorWith } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import type { CallPlace, Fired } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
-import { localStub, type LocalStub } from "./local-stub.ts";
 import { ObjectCalls } from "./object-calls.ts";
 import type { CallAnswer, MethodCall, ObjectHost } from "./object-host.ts";
 import { idProblem } from "./object-id.ts";
 import { keyOfObject } from "./object-run.ts";
+import { warnOnce } from "../requests/option-names.ts";
+import { copyOfArguments } from "./argument-copy.ts";
 
 /** Time between two searches for objects that are no longer needed. */
 const sweepMs = 1_000;
@@ -80,4 +81,37 @@ export class ObjectsInUse {
 function checkId(id: unknown): void {
   const problem = idProblem(id);
   if (problem !== null) throw callError("bad_request", problem);
+}
+
+type StubMethod = (...args: readonly unknown[]) => Promise<unknown>;
+
+type LocalStub = Readonly<Record<string, StubMethod>>;
+
+/** An object whose methods run in this process. Each function copies its arguments, passes the call on, and parses the result. */
+function localStub(
+  kind: AnyKind,
+  run: (call: MethodCall) => Promise<CallAnswer>,
+  warn: ObjectHost["warn"],
+): LocalStub {
+  const methods = Object.keys(kind.methods).map((method) => {
+    const call: StubMethod = async (...given) => {
+      const args = copyOfArguments(given, (className, isShared) => {
+        // The schemas of a method get the JSON form of its arguments.
+        if (!Object.hasOwn(kind.args ?? {}, method))
+          warnOnce(warn, notJson(`${kind.name}.${method}`, className, isShared));
+      });
+      const { result } = await run({ method, args });
+      return result === undefined ? undefined : (JSON.parse(result) as unknown);
+    };
+    return [method, call] as const;
+  });
+  return Object.fromEntries(methods);
+}
+
+function notJson(method: string, className: string, isShared: boolean): string {
+  const detail = `an argument of ${method} contains an object of the class ${className}`;
+  const problem = isShared
+    ? "which is not copied; pass plain data, or change that object neither in the method nor during the call"
+    : "which a call over HTTP, an alarm or a message cannot pass as it is; pass JSON";
+  return `${detail}, ${problem}`;
 }

@@ -18,7 +18,6 @@ import { shardOfKey } from "../values/shard-key.ts";
 import { afterQuietly, elapsedMs, thisMoment, type Moment } from "../values/time.ts";
 import { daySendingMsMax, newIdempotencyKey } from "../requests/idempotency-key.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
-import { forgetAtProgramEnd, tellAtProgramEnd, type AtProgramEnd } from "./program-end.ts";
 import type { RequestPort } from "../requests/port.ts";
 
 const sendEveryMs = 1_000;
@@ -278,3 +277,30 @@ function checkName(name: string): void {
   const detail = `${JSON.stringify(name)} is not the name of a series; use 1 to ${nameBytesMax} bytes without spaces and without \`*\` at the beginning`;
   throw badArgument(detail, "name");
 }
+
+interface AtProgramEnd {
+  /** The program has nothing left to do. It ends after the work that this function begins. */
+  readonly idle: () => void;
+  /** The program ends now, and nothing can be sent any more. */
+  readonly exit: () => void;
+}
+
+interface Process {
+  readonly on?: (event: string, listener: () => void) => void;
+}
+
+const waiting = new Set<AtProgramEnd>();
+let isListening = false;
+
+/** Tells when the program ends, on runtimes that have a `process`. A page in a browser gets no such call. */
+function tellAtProgramEnd(handlers: AtProgramEnd): void {
+  waiting.add(handlers);
+  if (isListening) return;
+  // All clients share two listeners, because a runtime warns of more than ten.
+  isListening = true;
+  const { process } = globalThis as { process?: Process };
+  process?.on?.("beforeExit", () => waiting.forEach(({ idle }) => idle()));
+  process?.on?.("exit", () => waiting.forEach(({ exit }) => exit()));
+}
+
+const forgetAtProgramEnd = (handlers: AtProgramEnd): void => void waiting.delete(handlers);
