@@ -38,7 +38,12 @@ import { write } from "../node/process/output.ts";
 import { versionLine } from "../node/process/version.ts";
 import { nearestCommand } from "../repl/parse/misspellings.ts";
 import { switchWordWarning } from "../repl/parse/switch-words.ts";
-import { knownFlagsOf, type LiteralArguments, requireUtf8 } from "./command-line/arguments.ts";
+import {
+  knownFlagsOf,
+  requireUtf8,
+  readArguments,
+  type LiteralArguments,
+} from "./command-line/arguments.ts";
 import { idleSettings } from "./command-line/idle-settings.ts";
 import {
   commonFlags,
@@ -46,7 +51,6 @@ import {
   type Invocation,
   type Subcommand,
 } from "./command-line/subcommand.ts";
-import { readArguments } from "./command-line/switch-values.ts";
 import { commands } from "./commands.ts";
 import { commandHelp } from "./help.ts";
 

@@ -16,14 +16,20 @@ import { runsInKeyspace, type Family } from "../../server/api/operations/command
 import { existsSync, writeFileSync } from "node:fs";
 import type { Failure, WriteOutcome } from "../../server/store/failure.ts";
 import type { EnterValues } from "../../server/features/leases/entering.ts";
-import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
+import { deletesByEmptyPrefix, type DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
 import { ask } from "../../repl/execute/execute.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReplyData, renderReply } from "../../repl/render/reply-text.ts";
-import { UsageError, exitCodeOf, exitCodes, type ExitCode } from "../../node/process/exit.ts";
+import {
+  UsageError,
+  exitCodeOf,
+  exitCodes,
+  StartError,
+  type ExitCode,
+} from "../../node/process/exit.ts";
 import { masterTokenIn, safeForSecrets } from "../command-line/master-token.ts";
 import { useAccessToken } from "../../node/outbound/access-token.ts";
 import {
@@ -40,10 +46,11 @@ import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./job.ts";
 import { runList } from "./listing.ts";
 import { ReadProgress } from "../remote/read-progress.ts";
-import { confirmWholeDeletion } from "./whole-deletion.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
-import { runStream, untilInterrupted } from "./watch.ts";
 import { OutputError, printStderr, write } from "../../node/process/output.ts";
+import { assert } from "../../server/base/assert.ts";
+import type { CommandStore } from "../../server/store/command-store.ts";
+import { shutdownSignals } from "../process/signals.ts";
 
 /** The last paragraphs of the help of each command that sends a request. */
 export const aboutRequests =
@@ -291,4 +298,65 @@ function answerFor(
   if (mode === "text" && answer.bytes !== undefined && columns === null) return answer.bytes;
   const text = renderReplyData(mode, answer, columns);
   return text === null ? null : `${text}\n`;
+}
+
+/**
+ * `kv delrange ""` deletes all keys, and so does `kv delrange "$PREFIX"` if the variable is not set. Scripts may rely on it,
+ * so the command still deletes. But it asks first at a terminal, and prints a warning anywhere else.
+ * Throws a `StartError` if the user does not agree.
+ */
+async function confirmWholeDeletion(question: DeclaredQuestion, keyspace: string): Promise<void> {
+  if (!deletesByEmptyPrefix(question)) return;
+  const { limit } = question.values;
+  const fact = `an empty prefix selects all keys of the keyspace ${keyspace}`;
+  if (!process.stdin.isTTY || !process.stderr.isTTY) {
+    return printStderr(`kv: warning: ${fact}; if you mean that, use kv delrange --all`);
+  }
+  const which = typeof limit === "number" ? `the first ${limit}` : "them all";
+  const answer = await lineAfter(`kv: ${fact}. Delete ${which}? [y/N] `);
+  if (/^y(?:es)?$/i.test(answer.trim())) return;
+  const advice = "give a prefix, or use --all to delete all keys without this question";
+  throw new StartError(`nothing was deleted; ${advice}`, exitCodes.refused);
+}
+
+/** Empty if the input ends first. */
+async function lineAfter(question: string): Promise<string> {
+  const { createInterface } = await import("node:readline");
+  process.stderr.write(question);
+  for await (const line of createInterface({ input: process.stdin, terminal: false })) return line;
+  return "";
+}
+
+/**
+ * A stream such as `kv watch`: prints one line for each change until Ctrl-C, or until the reader of the output is gone.
+ * Returns null after an interruption, otherwise the failure.
+ */
+async function runStream(
+  store: CommandStore,
+  { command, values }: DeclaredQuestion,
+  mode: Mode,
+): Promise<Failure | null> {
+  const signal = untilInterrupted();
+  assert(command.follow !== undefined, "a stream has `follow`");
+  const answer = await command.follow(store, values, signal);
+  if (signal.aborted) return null;
+  if (!answer.ok) return answer;
+  for await (const batch of answer.batches) {
+    let text = "";
+    for (const event of batch) {
+      if (event.type === "over") return event.failure;
+      const line = mode === "json" ? jsonLine(event.json) : event.text;
+      if (line !== null) text += `${line}\n`;
+    }
+    if (text !== "") await write(process.stdout, text);
+  }
+  return null;
+}
+
+function untilInterrupted(): AbortSignal {
+  const controller = new AbortController();
+  const interrupt = (): void => controller.abort();
+  for (const signal of shutdownSignals()) process.on(signal, interrupt);
+  for (const event of ["error", "close"]) process.stdout.on(event, interrupt);
+  return controller.signal;
 }

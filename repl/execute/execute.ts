@@ -13,18 +13,17 @@ import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { renderFailure } from "../render/answers.ts";
 import { renderProblem, type Problem } from "../parse/words.ts";
-import { helpText } from "../parse/help.ts";
+import { helpText } from "../parse/usage.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
-import type { DeclaredQuestion } from "../parse/declared-words.ts";
+import { deletesByEmptyPrefix, type DeclaredQuestion } from "../parse/declared-words.ts";
 import { parseLine, type ReplCommand } from "../parse/parser.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
-import { deletesByEmptyPrefix } from "./empty-prefix.ts";
 import { UsedKeyspace } from "./keyspace.ts";
 import { firstFoundPage, listReply, printPages } from "./listing.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReply } from "../render/reply-text.ts";
 import { defaultSettings, type ExecuteOptions } from "./options.ts";
-import { printStream } from "./watch.ts";
+import { counted } from "../../server/store/format/counted.ts";
 
 /** `text` is null if there is nothing to print, as for a blank line or `exit`. */
 export interface ExecutedLine {
@@ -162,4 +161,38 @@ function unknownOutcomeOf({ command, family }: DeclaredQuestion): string {
   const advice =
     command.ifInterrupted ?? `${what} may have happened: check with ${family.checkWith}`;
   return command.isWrite ? `; ${advice}` : "";
+}
+
+const needsTerminal = (inShell: string): string =>
+  renderProblem({
+    ok: false,
+    column: null,
+    detail: "watch needs a terminal, because only Ctrl-C ends it",
+    advice: `in a shell: ${inShell}`,
+  });
+
+/**
+ * A stream such as `watch` at the prompt: prints one line for each change until it is interrupted.
+ * Returns the last line: the number of changes, or an error.
+ */
+async function printStream(
+  store: CommandStore,
+  { command, values }: DeclaredQuestion,
+  { signal, print, mode }: ExecuteOptions & { readonly mode: Mode },
+): Promise<string> {
+  if (signal === undefined || print === undefined) return needsTerminal(`kv ${command.name}`);
+  assert(command.follow !== undefined, "a stream has `follow`");
+  const answer = await command.follow(store, values, signal);
+  if (!answer.ok) return renderFailure(answer);
+  let count = 0;
+  for await (const batch of answer.batches) {
+    const lines: string[] = [];
+    for (const event of batch) {
+      if (event.type === "over") return renderFailure(event.failure);
+      if (event.text !== null) lines.push(mode === "json" ? jsonLine(event.json) : event.text);
+    }
+    if (lines.length > 0) await print(lines.join("\n"));
+    count += lines.length;
+  }
+  return `(${counted(count, "change", "changes")})`;
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { whyNoDatabase } from "../../cmd/directory/file-access.ts";
+import { whyNoDatabase } from "../../cmd/directory/backup-parts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kv-file-access-"));
 test.after(() => rmSync(directory, { recursive: true }));
