@@ -15,7 +15,6 @@ import { UsageError } from "../process/exit.ts";
 import { addressOf } from "./flag-parsers.ts";
 import type { Environment, Setting } from "./flag.ts";
 import { queueLimits, withHttpLimits } from "./limit-settings.ts";
-import { requireOwnPorts } from "./listen-addresses.ts";
 import type { NodeFlagValues } from "./node-flags.ts";
 import { NodeSettings, type SettingsBy } from "./node-settings.ts";
 import { readSecrets, type SecretSource } from "./secrets.ts";
@@ -127,4 +126,39 @@ function requireSecret(config: NodeConfig): void {
   throw new UsageError(
     `address ${open} can be reached from other machines; set KV_SECRET or --secret-file on all nodes first`,
   );
+}
+
+interface ListenAddresses {
+  readonly raftListen: SocketAddress;
+  readonly httpListen: SocketAddress;
+  readonly plainListen: SocketAddress | null;
+}
+
+/**
+ * Throws a `UsageError` if the node would need one port for two purposes. Without this check, the node finds its own
+ * port in use, and its error asks for the end of another process.
+ */
+function requireOwnPorts({ raftListen, httpListen, plainListen }: ListenAddresses): void {
+  const uses: readonly (readonly [flag: string, address: SocketAddress | null])[] = [
+    ["--raft", raftListen],
+    ["--http", httpListen],
+    ["--plain-http", plainListen],
+  ];
+  for (const [at, [flag, address]] of uses.entries()) {
+    const other = uses
+      .slice(0, at)
+      .find(([, earlier]) => earlier && address && overlap(earlier, address));
+    if (!other || !address) continue;
+    throw new UsageError(
+      `${other[0]} and ${flag} both need ${formatAddress(address)}; use two different ports`,
+    );
+  }
+}
+
+/** Whether two listeners cannot exist at the same time. */
+function overlap(a: SocketAddress, b: SocketAddress): boolean {
+  if (a.port !== b.port) return false;
+  const isEvery = (host: string): boolean => host === "0.0.0.0" || host === "::";
+  const isOneFamily = isIP(a.host) !== 0 && isIP(a.host) === isIP(b.host);
+  return a.host === b.host || (isOneFamily && (isEvery(a.host) || isEvery(b.host)));
 }

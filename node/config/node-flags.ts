@@ -22,8 +22,7 @@ import {
 } from "./flag-parsers.ts";
 import type { FlagDeclaration, FlagValues, Setting } from "./flag.ts";
 import { parseClusterId, parseFollowedKeyspaces } from "./follow-settings.ts";
-import { parseHistory } from "./history-settings.ts";
-import { defaultMemoryBytes, parseLimits } from "./limit-settings.ts";
+import { defaultMemoryBytes, parseLimits, parseHistory } from "./limit-settings.ts";
 
 export interface NodeFlagDeclaration extends FlagDeclaration {
   /** Throws a `UsageError` if the value is wrong. Without a parser, the value is the `Setting`. */

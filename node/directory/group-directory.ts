@@ -26,8 +26,7 @@ import { SnapshotFiles } from "../../storage/snapshots/snapshot-files.ts";
 import type { SqliteDriver } from "../../storage/sqlite/port.ts";
 import { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { systemRandom } from "../process/system.ts";
-import { damagedError, explainDiskError } from "./directory-errors.ts";
-import { adviseToDeleteSpare } from "./spare-paths.ts";
+import { damagedError, explainDiskError, adviseToDeleteSpare } from "./directory-errors.ts";
 
 export interface OpenedGroup extends GroupFiles<KeyValueStore> {
   readonly space: DiskSpace;

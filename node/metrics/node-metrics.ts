@@ -1,5 +1,6 @@
 /** The metrics of a node, as `/metrics` returns them in the format of Prometheus. */
 
+import { readdirSync } from "node:fs";
 import type { Admission } from "../../server/api/http/admission.ts";
 import type { AdmissionLimit } from "../../server/api/http/admission-limit.ts";
 import type { ResponseBudget } from "../../server/store/response-budget.ts";
@@ -21,9 +22,17 @@ import type { PeerCounters } from "../../server/replica/peers/transport.ts";
 import type { CertificateFiles } from "../access/certificate-files.ts";
 import type { Listener } from "../../server/api/http/server.ts";
 import { followerMetrics, standbyMetrics } from "../standby/standby-metrics.ts";
-import { idempotencyMetrics } from "./idempotency-metrics.ts";
-import { processMetrics } from "../process/process-metrics.ts";
 import type { ReplicaKeeper } from "../running/replica-keeper.ts";
+import {
+  dayLife,
+  requestCount,
+  shortLife,
+  storedBytes,
+  type RequestLife,
+  type RequestQueue,
+} from "../../server/state/keys/stored-requests.ts";
+import { keyGrowthOf } from "../shards/idempotency-growth.ts";
+import { descriptorsMax } from "../process/descriptors.ts";
 
 export interface NodeFigures {
   readonly status: Status;
@@ -306,4 +315,72 @@ function peerMetrics({ status, counters }: NodeFigures): Metric[] {
       each((one) => one.dropped),
     ),
   ];
+}
+
+/** The metrics of idempotency keys: how many are stored, their size, and how far back they and their large results reach. */
+function idempotencyMetrics(replica: Pick<Replica, "machine" | "logTime">): Metric[] {
+  const { requests } = replica.machine;
+  const nowMs = replica.logTime.ms;
+  const each = (value: (life: RequestLife) => number): Sample[] => [
+    { labels: { life: "day" }, value: value(dayLife) },
+    { labels: { life: "short" }, value: value(shortLife) },
+  ];
+  const ageSeconds = (queue: RequestQueue): number =>
+    Math.max(0, Math.floor((nowMs - (requests.oldest(queue)?.timeMs ?? nowMs)) / 1_000));
+  return [
+    gauge(
+      "kv_idempotency_keys",
+      "Stored idempotency keys.",
+      each(({ keys }) => requestCount(requests, keys)),
+    ),
+    gauge(
+      "kv_idempotency_bytes",
+      "About the bytes that stored idempotency keys and their results take in the database.",
+      each((life) => storedBytes(requests, life)),
+    ),
+    gauge(
+      "kv_idempotency_growth_bytes",
+      "Further bytes that idempotency keys will take at the rate of the last 10 minutes.",
+      keyGrowthOf(replica).remainingBytes,
+    ),
+    gauge(
+      "kv_idempotency_oldest_key_seconds",
+      "Age of the oldest stored idempotency key; 0 if there is none.",
+      each(({ keys }) => ageSeconds(keys)),
+    ),
+    gauge(
+      "kv_idempotency_oldest_result_seconds",
+      "Age of the oldest large result that a repeated request can get; 0 if there is none.",
+      each(({ results }) => ageSeconds(results)),
+    ),
+  ];
+}
+
+const startSeconds = Date.now() / 1_000 - process.uptime();
+
+/**
+ * Figures of this process for `/metrics`. The names are those of all Prometheus client libraries, so common
+ * dashboards know them. Figures that the system does not provide are left out.
+ */
+function processMetrics(): Metric[] {
+  const { user, system } = process.cpuUsage();
+  const open = openDescriptors();
+  const max = descriptorsMax();
+  return [
+    counter("process_cpu_seconds_total", "Processor time.", (user + system) / 1e6),
+    gauge("process_resident_memory_bytes", "Resident memory.", process.memoryUsage.rss()),
+    gauge("process_start_time_seconds", "Start of the process, since 1970.", startSeconds),
+    ...(open === null ? [] : [gauge("process_open_fds", "Open file descriptors.", open)]),
+    ...(max === null ? [] : [gauge("process_max_fds", "Maximum open file descriptors.", max)]),
+  ];
+}
+
+/** Null on systems without a directory of the descriptors, such as Windows. */
+function openDescriptors(): number | null {
+  try {
+    // One descriptor is open only to read the directory.
+    return readdirSync("/dev/fd").length - 1;
+  } catch {
+    return null;
+  }
 }

@@ -1,7 +1,6 @@
 /** The objects of this node for clients over HTTP, who must not see the errors of the methods. */
 
 import { Buffer } from "node:buffer";
-import { KvError } from "../../client/client.ts";
 import type { OnceCall } from "../../client/objects/object-host.ts";
 import { failureOf } from "../outbound/answers.ts";
 import type { Failure } from "../../server/store/failure.ts";
@@ -9,8 +8,11 @@ import { noSuchKind, type AskedCall, type ObjectPort } from "../../server/store/
 import { requestKeptMs, shortRequestKeptMs } from "../../server/state/keys/stored-requests.ts";
 import { hasShortLife } from "../../server/store/options.ts";
 import { Refusal, refusalJson } from "../../client/objects/refusal.ts";
-import { mistakeBehind } from "./caller-mistakes.ts";
 import type { ObjectRegistry } from "./object-registry.ts";
+import { wrongArgument } from "../../client/objects/checked-arguments.ts";
+import type { AnyKind } from "../../client/objects/kind.ts";
+import { NoJson } from "../../client/objects/stored-json.ts";
+import { badArgument, KvError } from "../../client/values/error.ts";
 
 /** `report` gets the errors that a client does not see. */
 export const objectPort = (
@@ -56,4 +58,47 @@ function failureFor(error: unknown, label: string, report: (text: string) => voi
   report(`${label} has thrown an error: ${said}`);
   const detail = `${label} failed because of a bug in the service; see the log of the node`;
   return { ok: false, code: "internal", detail, outcome };
+}
+
+/**
+ * Finds the caller's mistake behind an error of a method without schemas. The text of the error stays private, because
+ * it may repeat stored data.
+ * A `bad_request`. Null if nothing points to the arguments.
+ */
+function mistakeBehind(error: unknown, kind: AnyKind, asked: AskedCall): KvError | null {
+  const { method, args } = asked;
+  if (!Object.hasOwn(kind.methods, method) || Object.hasOwn(kind.args ?? {}, method)) return null;
+  const label = `${kind.name}.${method}`;
+  // The length of a function counts `self`, and the parameters before the first default value.
+  const parameters = (kind.methods[method]?.length ?? 0) - 1;
+  const issue = issueIn(error);
+  if (args.length < parameters && (issue !== null || comesFromUndefined(error))) {
+    return wrongArgument(label, args.length, "it is missing, and the method has failed without it");
+  }
+  if (issue === null || args.length === 0) return null;
+  const { expected } = issue;
+  const problem = `a schema in the method expects ${typeof expected === "string" ? expected : "another value"}`;
+  // Valibot's issues have the rejected value, and Zod's do not.
+  const places = [...args.keys()].filter((at) => args.length === 1 || args[at] === issue.input);
+  if (places[0] !== undefined && places.length === 1)
+    return wrongArgument(label, places[0], problem);
+  return badArgument(`an argument of ${label}: ${problem}`, "args", { outcome: "not_applied" });
+}
+
+/** A missing argument becomes `NaN` or `undefined` in the data, or the method reads one of its fields. */
+const comesFromUndefined = (error: unknown): boolean =>
+  error instanceof TypeError || (KvError.is(error, "internal") && error.cause instanceof NoJson);
+
+interface ThrownIssue {
+  readonly expected?: unknown;
+  readonly input?: unknown;
+}
+
+/** The first issue of an error that `parse` of Zod or Valibot has thrown. */
+function issueIn(error: unknown): ThrownIssue | null {
+  const { name, issues } = (error ?? {}) as { readonly name?: unknown; readonly issues?: unknown };
+  const isOfSchema = name === "ZodError" || name === "$ZodError" || name === "ValiError";
+  return isOfSchema && Array.isArray(issues)
+    ? ((issues[0] as ThrownIssue | undefined) ?? null)
+    : null;
 }
