@@ -12,7 +12,7 @@ import { admissionLimits } from "../../server/api/http/admission-limit.ts";
 import { Admission } from "../../server/api/http/admission.ts";
 import type { Http1Limits } from "../../server/api/http/http-limits.ts";
 import { listen, type Listener, type ListenOptions } from "../../server/api/http/server.ts";
-import { portsOfStore } from "../../server/app/store-ports.ts";
+import { portsOfStore } from "../../server/app/replica-store.ts";
 import { assert } from "../../server/base/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { staleFailure } from "../../server/store/failure.ts";

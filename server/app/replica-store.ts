@@ -22,7 +22,7 @@
 
 import { TokenTable, type KnownToken } from "../api/access/token-table.ts";
 import type { DenoWriteCommand } from "../state/commands/deno-write.ts";
-import type { DenoBase } from "../features/deno/databases.ts";
+import { DenoDatabases, type DenoBase } from "../features/deno/databases.ts";
 import { encodeCommand } from "../state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../state/commands/command-header.ts";
 import type { DeleteCommand, PlainCommand, PutCommand, Query } from "../state/commands/command.ts";
@@ -34,11 +34,11 @@ import {
   type TransactionCommand,
 } from "../state/commands/transaction.ts";
 import { notApplied, staleFailure, type Failure, type Result } from "../store/failure.ts";
-import type { MemberChange, CompactAnswer, MembersAnswer } from "../store/cluster.ts";
+import type { MemberChange, CompactAnswer, MembersAnswer, ClusterPort } from "../store/cluster.ts";
 import { barrierMs } from "../replica/members/barriers.ts";
 import type { ClusterAnswer, ClusterRequest } from "../replica/members/membership.ts";
 import type { Replica } from "../replica/loop/replica.ts";
-import type { Random } from "../ports.ts";
+import type { Random, Clock } from "../ports.ts";
 import { assert } from "../base/assert.ts";
 import type { NodeId } from "../raft/entry.ts";
 import {
@@ -91,12 +91,11 @@ import {
   putAnswer,
   seriesCommandForLog,
   transactionAnswer,
+  getAnswer,
 } from "../replica/requests/command-answers.ts";
 import { noLeader, readFailure, stoppingFailure } from "../replica/requests/failures.ts";
 import { writeChain } from "../replica/requests/batch-chain.ts";
-import { compactNode } from "../replica/requests/compacting.ts";
 import { KeyCounting } from "../replica/requests/key-counting.ts";
-import { getAnswer } from "../replica/requests/get-answer.ts";
 import { readResults, readRows, type AnswerOfQuery } from "../replica/requests/many-rows.ts";
 import {
   estimateResult,
@@ -109,6 +108,7 @@ import {
   traceAt,
   whenCurrent,
   writeAt,
+  compactNode,
   type ExecutedWrite,
 } from "../replica/requests/replica-calls.ts";
 import { QueueWaits } from "../features/leases/queue-waits.ts";
@@ -120,14 +120,15 @@ import {
   featureObstacle,
   membersAnswer,
   statusOf,
+  whyNotReady,
   type FormedReplica,
   type StatusOptions,
 } from "../replica/requests/status.ts";
-import { whyNotReady } from "../replica/requests/readiness.ts";
 import { doubtAt, TokenOwner, OwnedStore } from "./owned-store.ts";
 import { StoreTokens } from "../features/tokens/tokens.ts";
 import { openWatch, watchAt } from "../replica/requests/watching.ts";
-import { changeCurrentMembers } from "./current-members.ts";
+import type { ClientPort } from "../api/access/client-port.ts";
+import { StoreSessionLists } from "../features/leases/session-lists.ts";
 
 export interface ReplicaStoreOptions extends StatusOptions {
   /** Called when reading the state has failed: the state is damaged, and must not be read any more. */
@@ -698,3 +699,32 @@ export class ReplicaStore implements Store, DenoBase {
     return noLeader(this.#formed?.replica ?? null);
   }
 }
+
+const attemptsMax = 5;
+
+/**
+ * A change of members for a caller that names no revision of them.
+ * The members also change without a request, such as when a node joins. Then the change is tried on the new members.
+ */
+async function changeCurrentMembers(
+  store: Pick<ClusterPort, "members">,
+  changeAt: (revision: number) => Promise<MembersAnswer>,
+): Promise<MembersAnswer> {
+  for (let attempt = 1; ; attempt++) {
+    const current = await store.members();
+    if (!current.ok) return notApplied(current);
+    const answer = await changeAt(current.revision);
+    const isOutdated = !answer.ok && answer.code === "condition_failed";
+    if (!isOutdated || attempt === attemptsMax) return answer;
+  }
+}
+
+/** The part of a client's port that follows from the store of a replica. It is equal for `default` and for a shard. */
+export const portsOfStore = (
+  store: ReplicaStore,
+  clock: Clock,
+): Pick<ClientPort, "deno" | "lists" | "store"> => ({
+  store,
+  deno: new DenoDatabases(store, clock),
+  lists: new StoreSessionLists(store, (lease) => store.leaseContent(lease)),
+});

@@ -132,3 +132,28 @@ export interface SocketRuntime {
   /** Returns at once. The caller must not write before `connected` is called. */
   dial(address: SocketAddress, events: SocketEvents): RuntimeSocket;
 }
+
+/**
+ * Keeps the exceptions of one connection from the runtime, which would end the process.
+ * The events of an accepted connection. `failed` gets each exception, and must close the connection.
+ */
+export function guardedEvents(
+  events: SocketEvents,
+  failed: (error: unknown) => void,
+): SocketEvents {
+  const guarded =
+    <T = void>(handle: (given: T) => void) =>
+    (given: T): void => {
+      try {
+        handle(given);
+      } catch (error) {
+        failed(error);
+      }
+    };
+  return {
+    data: guarded((chunk: Buffer) => events.data(chunk)),
+    drained: guarded(() => events.drained()),
+    ended: guarded(() => events.ended()),
+    closed: guarded(() => events.closed()),
+  };
+}

@@ -14,7 +14,13 @@
  */
 
 import { decodeCatalogCommand, runCatalogCommand } from "./catalog/catalog-command.ts";
-import { hasDayKey, isNewerCommand, isOnce, takesRoom } from "./commands/command-codec.ts";
+import {
+  hasDayKey,
+  isNewerCommand,
+  isOnce,
+  takesRoom,
+  isRepeatable,
+} from "./commands/command-codec.ts";
 import {
   commandHeaderBytes,
   machineIn,
@@ -23,7 +29,6 @@ import {
   type MachineNumber,
 } from "./commands/command-header.ts";
 import type { CommandResult } from "./commands/command.ts";
-import { isRepeatable } from "./commands/repeatable.ts";
 import { decodeSeriesCommand, seriesOperationIn } from "./commands/series-codec.ts";
 import type { SeriesCommand } from "./commands/series.ts";
 import type { Configuration } from "../raft/configuration.ts";

@@ -6,8 +6,8 @@
  * - It does not answer while the queue has more than `keysMax` keys.
  */
 
-import { KnownKeys } from "./known-keys.ts";
 import type { StoredQueue } from "./stored-queue.ts";
+import { hashOfText } from "./text-hash.ts";
 
 const keysMax = 250_000;
 /** Maximum keys that one question reads. */
@@ -35,3 +35,57 @@ export class QueueKeys {
     return last === newest.number && this.#known.isNew(key);
   }
 }
+
+/** Each key sets three bits of one word. A full filter takes about one new key in a hundred for a stored one. */
+const words = 1 << 17;
+
+/** Stands for each filter that has no key yet. It is never written. */
+const noKeys = new Uint32Array(words);
+
+/**
+ * Tells new idempotency keys from those that may be stored, without a database query. Nearly every request
+ * has a new key, and the query would take as long as the rest of a small write.
+ *
+ * The keys are in two Bloom filters of 512 KiB, each for as many keys as are stored at most:
+ *
+ *   older: full                  newer: being filled
+ *   ██████████████████████████   █████████░░░░░░░░░░░░░░░░░
+ *
+ * When the newer one is full, the older one is emptied and becomes the newer one. So the last `keysMax` keys
+ * are always in one of them. A filter is allocated with its first key, because a node may have many replicas without any.
+ */
+export class KnownKeys {
+  readonly #keysMax: number;
+  #older = noKeys;
+  #newer = noKeys;
+  /** Number of keys in `#newer`. */
+  #count = 0;
+
+  constructor(keysMax: number) {
+    this.#keysMax = keysMax;
+  }
+
+  /** True if `key` is surely not one of the last `keysMax` keys. False if it may be one of them. */
+  isNew(key: string): boolean {
+    const hash = hashOfText(key);
+    const [at, bits] = [hash & (words - 1), bitsOf(hash)];
+    const isNewer = ((this.#newer[at] as number) & bits) === bits;
+    return !isNewer && ((this.#older[at] as number) & bits) !== bits;
+  }
+
+  add(key: string): void {
+    if (this.#count === this.#keysMax) {
+      [this.#older, this.#newer] = [this.#newer, this.#older];
+      this.#count = 0;
+    }
+    if (this.#newer === noKeys) this.#newer = new Uint32Array(words);
+    else if (this.#count === 0) this.#newer.fill(0);
+    const hash = hashOfText(key);
+    this.#newer[hash & (words - 1)] = (this.#newer[hash & (words - 1)] as number) | bitsOf(hash);
+    this.#count++;
+  }
+}
+
+/** The lower 17 bits of the hash select the word. The other 15 select three bits, which may be equal. */
+const bitsOf = (hash: number): number =>
+  (1 << (hash >>> 17)) | (1 << (hash >>> 22)) | (1 << (hash >>> 27));

@@ -9,7 +9,7 @@ import { fingerprintBytes } from "../../server/state/commands/command.ts";
 import { requestsMax } from "../../server/state/keys/once.ts";
 import { dayLife } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteDatabase } from "../../storage/sqlite/port.ts";
-import { KnownKeys } from "../../storage/tables/known-keys.ts";
+import { KnownKeys } from "../../storage/tables/queue-keys.ts";
 import { RequestTable } from "../../storage/tables/request-table.ts";
 import { stateTablesSql } from "../../storage/tables/schema.ts";
 import { StateHash } from "../../storage/tables/state-hash.ts";

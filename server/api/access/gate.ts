@@ -17,11 +17,10 @@ import type { Failure } from "../../store/failure.ts";
 import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import type { Store } from "../../store/store.ts";
 import type { Rights } from "../../store/tokens.ts";
-import type { ClientPort } from "./client-port.ts";
+import type { ClientPort, OperationsPort } from "./client-port.ts";
 import { nameOf, type Audit } from "./audit.ts";
 import { denoUntil, operationsUntil, portUntil } from "./ending.ts";
 import { guardedPort, type Guard, type GuardedCall } from "./guard.ts";
-import { keyspacesFor } from "./keyspace-view.ts";
 import { denoOf, objectsOf } from "./key-scope.ts";
 import {
   forbidden,
@@ -36,11 +35,13 @@ import {
 } from "./refusals.ts";
 import { mayChange, allows, concerns, isWatchOnly, rightsFor, type Need } from "./rights.ts";
 import { hashOf, hasHash, idIn } from "./token-text.ts";
-import { sourceFor } from "./source-view.ts";
 import type { TokenCurrency } from "./token-currency.ts";
 import { KnownToken, type TokenTable } from "./token-table.ts";
 import { WrongTokens } from "./wrong-tokens.ts";
 import { delay } from "../../base/delay.ts";
+import type { KeyspacePort } from "../../store/keyspaces.ts";
+import { wrappedMethods } from "./forward.ts";
+import { keyspaceNeeds, everyKey } from "./needs.ts";
 
 export interface GateOptions {
   readonly table: TokenTable;
@@ -450,6 +451,36 @@ function portOf(token: KnownToken, options: PortOptions): ClientPort {
   const keyspaces = keyspacesFor(open.keyspaces, rights);
   const port = { ...open, store: storeOf(token), objects, deno, keyspaces, operations };
   return guardedPort(port, guardOf(token, options));
+}
+
+/** The keyspaces that a token sees in the list. */
+function keyspacesFor(port: KeyspacePort, rights: Rights): KeyspacePort {
+  return {
+    ...wrappedMethods(port, keyspaceNeeds, (forward) => forward),
+    async list() {
+      const found = await port.list();
+      if (!found.ok) return found;
+      return { ok: true, keyspaces: found.keyspaces.filter(({ name }) => concerns(rights, name)) };
+    },
+  };
+}
+
+/**
+ * Leaves the members out of `GET /v1/log` for tokens that may not see them.
+ * The members have addresses, which need `monitor` elsewhere too. A token that reads the log finds them there, and a
+ * standby needs them to follow another node.
+ */
+function sourceFor(operations: OperationsPort, rights: Rights): OperationsPort {
+  if (allows(rights, { kind: "monitor" }) || allows(rights, everyKey)) return operations;
+  return {
+    ...operations,
+    source: async (isNewest) => {
+      const answer = await operations.source(isNewest);
+      if (!answer.ok) return answer;
+      const { members: _members, ...source } = answer.source;
+      return { ok: true, source };
+    },
+  };
 }
 
 function guardOf(

@@ -42,14 +42,14 @@ import type { Clock, Timer } from "../../ports.ts";
 import type { Head } from "./head.ts";
 import { type Http1Limits, http1Limits, SharedRoom } from "./http-limits.ts";
 import { problemResponse, problemAnswer } from "./problem.ts";
-import { guardedEvents } from "../../socket/guarded-events.ts";
 import { sockets } from "../../socket/runtime.ts";
-import type {
-  RuntimeSocket,
-  SocketEvents,
-  SocketListener,
-  StreamSocket,
-  TlsServer,
+import {
+  guardedEvents,
+  type RuntimeSocket,
+  type SocketEvents,
+  type SocketListener,
+  type StreamSocket,
+  type TlsServer,
 } from "../../socket/socket.ts";
 import { encodeAnswer } from "./encode-answer.ts";
 import { Http1Connection, type HttpConnection } from "./connection.ts";

@@ -19,7 +19,7 @@ import {
 import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import type { Resource } from "../../api/operations/routes.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
-import { portsOfStore } from "../store-ports.ts";
+import { portsOfStore } from "../replica-store.ts";
 import type { Clock } from "../../ports.ts";
 import type { Backups } from "../../replica/requests/backups.ts";
 import type { KeptReplica } from "../../replica/shards/replicas.ts";

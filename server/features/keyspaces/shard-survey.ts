@@ -1,11 +1,11 @@
 /** The state of each shard, from the catalog and from what the nodes report about their replicas. */
 
 import type { NodeId } from "../../raft/entry.ts";
-import type { ReplicaCondition } from "../../replica/shards/replica-conditions.ts";
 import type {
   KeptReport,
   ReplicaReport,
   ReplicasReport,
+  ReplicaCondition,
 } from "../../replica/shards/replica-report.ts";
 import {
   hasLostMajority,

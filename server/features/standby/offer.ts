@@ -1,11 +1,12 @@
 /** What a running node offers to its standbys, as the contract describes it (`store/standby.ts`). */
 
+import { Buffer } from "node:buffer";
 import type { Clock, SnapshotStore } from "../../ports.ts";
 import type { Replica } from "../../replica/loop/replica.ts";
 import { memberInfos } from "../../replica/requests/status.ts";
 import { index } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
-import type { Failure, Result } from "../../store/failure.ts";
+import { CutOff, type Failure, type Result } from "../../store/failure.ts";
 import type {
   FollowerChange,
   FollowerInfo,
@@ -15,9 +16,12 @@ import type {
   SourcePort,
 } from "../../store/standby.ts";
 import type { Watches } from "../../replica/watch/watches.ts";
-import { Followers, type FollowersOptions } from "./followers.ts";
-import { streamBodyOf } from "./stream-body.ts";
+import { Followers, type FollowersOptions, type FollowerStream } from "./followers.ts";
 import { whenCurrent } from "../../replica/requests/replica-calls.ts";
+import { frameHeader } from "../../replica/peers/frame.ts";
+import { PeerEncoder } from "../../replica/peers/peer-codec.ts";
+import type { PeerMessage } from "../../protocol/peer-message.ts";
+import type { Fed } from "./feed.ts";
 
 /** The running node, and the files that its standbys get. */
 export interface OfferedReplica {
@@ -123,4 +127,43 @@ export class Offer extends Followers implements SourcePort {
   end(): void {
     this.endAll("the node stops, or replaces its files");
   }
+}
+
+/**
+ * The messages to a standby as the body of an HTTP answer: frames as on a connection between members.
+ * The stream is read only as fast as the standby reads the answer. If it is incomplete, the body breaks off.
+ */
+export function streamBodyOf(stream: FollowerStream): ReadableStream<Uint8Array> {
+  const encoder = new PeerEncoder();
+  let isCancelled = false;
+  return new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        try {
+          const fed = await new Promise<Fed>((resolve) => stream.next(resolve));
+          // The stream may have waited for this message when the standby disconnected.
+          if (isCancelled) return;
+          if (fed.type !== "end") return controller.enqueue(frameOf(encoder, fed));
+          if ("bug" in fed) throw fed.bug;
+          if (fed.isComplete !== true) throw new CutOff(fed.detail);
+          stream.close();
+          controller.close();
+        } catch (error) {
+          stream.close();
+          throw error;
+        }
+      },
+      cancel() {
+        isCancelled = true;
+        stream.close();
+      },
+    },
+    { highWaterMark: 0 },
+  );
+}
+
+function frameOf(encoder: PeerEncoder, message: PeerMessage): Uint8Array {
+  const { head, tail } = encoder.encode(message);
+  encoder.forgetEntries();
+  return Buffer.concat([frameHeader(head, tail), head, ...(tail === null ? [] : [tail])]);
 }

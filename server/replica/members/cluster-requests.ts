@@ -8,16 +8,17 @@
  * the answer is lost, the operator is told that the result is unknown.
  */
 
-import type { Failure } from "../../store/failure.ts";
-import { decodeClusterAnswer, decodeClusterRequest } from "./cluster-codec.ts";
+import * as v from "valibot";
+import { isFailureCode, type Failure } from "../../store/failure.ts";
 import type { Limits } from "../../limits.ts";
 import type { ClusterAnswer, ClusterRequest, Membership, Verdict } from "./membership.ts";
 import type { Answer, Ask } from "../../protocol/peer-message.ts";
 import type { Clock, Network } from "../../ports.ts";
-import { memberOf, type Configuration } from "../../raft/configuration.ts";
+import { memberOf, decodeConfiguration, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { encodeJson } from "../../protocol/peer-json.ts";
+import { encodeJson, nodeIdShape, shaped, decodeJson } from "../../protocol/peer-json.ts";
+import { knownFeatures } from "../../state/keys/known-features.ts";
 
 export interface ClusterRequestsOptions {
   readonly self: NodeId;
@@ -266,3 +267,51 @@ const unknown: Failure = {
     "the leader has not answered in time; the change may still happen: list the members to see",
   outcome: "unknown",
 };
+
+/** Encodes requests to change the cluster, and their answers, as JSON. Received ones are checked. */
+const changeShape = v.union([
+  v.strictObject({ kind: v.picklist(["promote", "remove"]), id: nodeIdShape }),
+  v.strictObject({ kind: v.literal("handOver"), id: nodeIdShape, to: nodeIdShape }),
+  v.strictObject({
+    kind: v.picklist(["add", "replace", "update"]),
+    id: nodeIdShape,
+    raft: v.string(),
+    http: v.string(),
+  }),
+]);
+
+const requestShape = v.union([
+  v.strictObject({ kind: v.literal("transfer"), to: nodeIdShape }),
+  v.strictObject({ kind: v.literal("enable"), feature: v.picklist(knownFeatures) }),
+  v.strictObject({ kind: v.literal("change"), change: changeShape, revision: v.number() }),
+]);
+
+/** Returns null if the bytes are not a valid request. */
+const decodeClusterRequest = (bytes: Uint8Array): ClusterRequest | null =>
+  shaped(requestShape, decodeJson(bytes));
+
+/** Null means that the node does not lead. Returns undefined if the bytes are not a valid answer. */
+function decodeClusterAnswer(bytes: Uint8Array): ClusterAnswer | null | undefined {
+  const value = decodeJson(bytes);
+  if (value === null) return null;
+  if (typeof value !== "object") return undefined;
+  const fields = value as Record<string, unknown>;
+  if (fields["ok"] === true) {
+    try {
+      const configuration = decodeConfiguration(encodeJson(fields["configuration"]));
+      return { ok: true, configuration };
+    } catch {
+      return undefined;
+    }
+  }
+  const { code, detail, outcome, revision, retryAfterSeconds } = fields;
+  if (!isFailureCode(code) || typeof detail !== "string") return undefined;
+  return {
+    ok: false,
+    code,
+    detail,
+    outcome: outcome === "not_applied" ? outcome : "unknown",
+    ...(typeof revision === "number" ? { revision } : {}),
+    ...(typeof retryAfterSeconds === "number" ? { retryAfterSeconds } : {}),
+  };
+}

@@ -13,6 +13,7 @@ import type {
   DeleteRangeAnswer,
   PutAnswer,
   TransactionAnswer,
+  GetAnswer,
 } from "../../store/store.ts";
 import { notApplied, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import {
@@ -21,6 +22,7 @@ import {
   type OnceOptions,
   type RowMatch,
   type WriteOptions,
+  type QueryAnswer,
 } from "../../store/options.ts";
 import { assert } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
@@ -46,6 +48,7 @@ import { rejectionCode } from "../../state/commands/rejection.ts";
 import { encodeSeriesCommand } from "../../state/commands/series-codec.ts";
 import type { SeriesCommand } from "../../state/commands/series.ts";
 import { rejectionText } from "./rejection-text.ts";
+import type { ReplicaStatus } from "../loop/replica-status.ts";
 
 /** Result of an executed command. With an idempotency key it may have been executed earlier. */
 export type Executed = Exclude<
@@ -263,4 +266,24 @@ function conditionFailed(found: Index | null): Failure {
     outcome: "not_applied",
     ...(found === null ? {} : { revision: found }),
   };
+}
+
+/** Turns the result of the query for one key into the answer to a get. */
+export function getAnswer(
+  answer: QueryAnswer,
+  info: Pick<ReplicaStatus, "mayLackAcknowledged"> | undefined,
+): GetAnswer {
+  if (!answer.ok) return answer;
+  assert(answer.answer.type === "get", "the result is that of a get");
+  const { row } = answer.answer;
+  const { level } = answer.meta;
+  const { revision } = answer;
+  if (level !== "local") return { ok: true, level, row, revision };
+  if (row === null && info?.mayLackAcknowledged) {
+    return staleFailure(
+      "this node has just started, and its log has entries that may be committed; " +
+        "the key may be in one of them: try again, or ask another node",
+    );
+  }
+  return { ok: true, ...answer.meta, row, revision };
 }

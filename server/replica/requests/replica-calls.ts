@@ -10,7 +10,9 @@ import { notApplied, staleFailure, type Failure, type Result } from "../../store
 import { hasShortLife, type OnceOptions } from "../../store/options.ts";
 import type { TraceAnswer } from "../../store/trace.ts";
 import { executedIn, tooLarge, type Executed } from "./command-answers.ts";
-import { namingDisks, notYet, readFailure, writeFailure } from "./failures.ts";
+import { namingDisks, notYet, readFailure, writeFailure, stoppingFailure } from "./failures.ts";
+import type { CompactAnswer } from "../../store/cluster.ts";
+import type { Watches } from "../watch/watches.ts";
 
 export type ExecutedWrite = Result<{ readonly result: Executed }>;
 
@@ -89,4 +91,30 @@ function whenWritten(
     };
     replica.write(command, done, machineNumber);
   });
+}
+
+interface CompactedReplica {
+  readonly nodeId: NodeId;
+  readonly replica: Replica;
+  readonly watches: Watches;
+  /** Waits until the node has applied `revision`, or returns why it has not. */
+  readonly whenApplied: (revision: number) => Promise<Failure | null>;
+}
+
+/** `kv compact`: deletes the history and the log of this node up to a revision. */
+export async function compactNode(
+  { nodeId, replica, watches, whenApplied }: CompactedReplica,
+  revision: number | undefined,
+): Promise<CompactAnswer> {
+  const through = index(revision ?? replica.appliedIndex);
+  const { lastLogIndex } = replica.info;
+  if (through > lastLogIndex) return notYet(through, lastLogIndex);
+  // Without a wait no later change can arrive, which would keep the newest files of the history.
+  const late = through > replica.appliedIndex ? await whenApplied(through) : null;
+  if (late !== null || watches.isClosed) return notApplied(late ?? stoppingFailure);
+  watches.compact(through);
+  await new Promise<void>((resolve) => replica.compactLog(through, resolve));
+  const { firstLogIndex, checkpointIndex: snapshotIndex } = replica.info;
+  const reached = { oldestRevision: watches.oldestRevision, firstLogIndex, snapshotIndex };
+  return { ok: true, nodeId, revision: through, ...reached };
 }

@@ -7,12 +7,13 @@ import { shownLimits, type Limits } from "../../limits.ts";
 import type { Replica } from "../loop/replica.ts";
 import { sourceId } from "../loop/leadership.ts";
 import type { Clock } from "../../ports.ts";
-import type { Configuration, MemberRole } from "../../raft/configuration.ts";
+import { memberOf, type Configuration, type MemberRole } from "../../raft/configuration.ts";
 import { index, term, type NodeId } from "../../raft/entry.ts";
 import { knownFeatures, type Feature } from "../../state/keys/known-features.ts";
 import type { MemberInfo, MembersAnswer, ShownRole } from "../../store/cluster.ts";
-import type { Failure } from "../../store/failure.ts";
+import { staleFailure, type Failure } from "../../store/failure.ts";
 import type { MemberStatus, Status } from "../../store/store.ts";
+import { noLeader, readFailure } from "./failures.ts";
 
 export interface StatusOptions {
   readonly self: NodeId;
@@ -158,4 +159,45 @@ export function featureObstacle({ members }: Status, feature: Feature, what: str
       ? "the cluster has just formed or been upgraded; try again in a moment"
       : `these nodes do not run, or run a version that does not ${what}: ${nodes}; start or update them first`;
   return { ok: false, code: "conflict", detail, retryAfterSeconds: 1 };
+}
+
+const repairing = staleFailure("this node is being repaired");
+
+const noCopy: Failure = {
+  ok: false,
+  code: "no_leader",
+  detail: "this standby has no data of its source yet; see kv standby",
+};
+
+/**
+ * The answer to `GET /readyz`. A load balancer sends requests to a ready node, and an operator stops the next node
+ * when this one is ready. So a ready member can answer reads, confirm writes and vote, all without a delay.
+ * Why a node is not ready; null if it is. `node` is null until the cluster has formed.
+ */
+export function whyNotReady(
+  replica: Replica | null,
+  { self, isStandby }: { readonly self: NodeId; readonly isStandby: boolean },
+): Failure | null {
+  if (replica === null || replica.leadership.leaderId === null) return noLeader(replica);
+  const { info } = replica;
+  if (info.isDoubted) return readFailure({ ok: false, error: "doubted" }, replica);
+  if (isStandby && replica.appliedIndex === 0) return noCopy;
+  if (info.repairs?.state) return repairing;
+  // A standby serves the data that it has, even if its source is gone.
+  if (isStandby) return null;
+  if (info.repairs !== null) return repairing;
+  if (!info.isCaughtUp) return staleFailure("this node has not caught up with the leader");
+  return awaitsVote(replica, self)
+    ? staleFailure("this node has caught up, and waits for its vote")
+    : null;
+}
+
+/** Whether the node replaces a voter, or is being promoted. Until it votes, the cluster survives one failure less. */
+function awaitsVote({ configurations: { committed } }: Replica, self: NodeId): boolean {
+  const role = memberOf(committed, self)?.role;
+  if (role === "voter") return false;
+  const isSuccessor = committed.successors.some(
+    ({ id, role: to }) => id === self && to === "voter",
+  );
+  return isSuccessor || role === "promoted";
 }

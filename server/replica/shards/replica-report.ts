@@ -6,8 +6,8 @@ import type { NodeId } from "../../raft/entry.ts";
 import type { LastEntry } from "../../state/catalog/last-entry.ts";
 import { requestUse } from "../../state/keys/stored-requests.ts";
 import type { Replica } from "../loop/replica.ts";
-import { conditionsOf } from "./replica-conditions.ts";
 import type { Replicas, KeptReplica } from "./replicas.ts";
+import type { ReplicaStatus } from "../loop/replica-status.ts";
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
@@ -135,3 +135,22 @@ const carrierShape = v.object({ shards: v.optional(replicasShape) });
 /** Reads the part `shards` of a node's report. An earlier version leaves it out. */
 export const replicasReportIn = (bytes: Uint8Array): ReplicasReport =>
   shaped(carrierShape, decodeJson(bytes))?.shards ?? { replicas: [], problems: [] };
+
+/**
+ * The faults of a replica that only its own node can find. The report of a replica lists the conditions that hold, and
+ * `server/features/keyspaces/findings.ts` turns them into findings. Reports carry these names, so a name never changes.
+ */
+const checks = {
+  /** The watermark grows with the replica, so the replicas on one disk can differ in this. */
+  disk_low: ({ disk }) => disk.room !== "ok",
+  over_quota: ({ isOverQuota }) => isOverQuota,
+  no_room_for_snapshot: ({ lacksRoomForSnapshot }) => lacksRoomForSnapshot,
+  repairing: ({ repairs }) => repairs !== null,
+} satisfies Record<string, (info: ReplicaStatus) => boolean>;
+
+export type ReplicaCondition = keyof typeof checks;
+
+const replicaConditions = Object.keys(checks) as ReplicaCondition[];
+
+const conditionsOf = (info: ReplicaStatus): ReplicaCondition[] =>
+  replicaConditions.filter((name) => checks[name](info));

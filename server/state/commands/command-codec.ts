@@ -40,7 +40,11 @@ import {
   readLinkedDenoWrite,
 } from "./deno-codec.ts";
 import { fieldBytes, int64Bytes, isKey, Reader, textFieldBytes, Writer } from "./msgpack.ts";
-import type { TransactionOperation } from "./transaction.ts";
+import {
+  isReadOperation,
+  type TransactionOperation,
+  type TransactionCommand,
+} from "./transaction.ts";
 import { encodeTransaction, readTransaction, transactionCode } from "./transaction-codec.ts";
 
 const putCode = 1;
@@ -227,3 +231,26 @@ export const refused = (what: string): RefusedResult => ({
   op: "refused",
   detail: `the log entry is not a valid ${what}; nothing was changed`,
 });
+
+/**
+ * Whether executing `command` twice has the effect of executing it once, even if other commands run in
+ * between. This is false for a put: the second one could overwrite a value that another client has written
+ * since.
+ */
+export function isRepeatable(command: Uint8Array): boolean {
+  const decoded = decodeCommand(command);
+  if (decoded.op === "once") return true;
+  return decoded.op === "transaction" && isRepeatableTransaction(decoded);
+}
+
+/**
+ * True for reads, and for renewing a lease, which at worst lives a little longer. With conditions a renewal
+ * is not repeatable, because the second result could say that a condition does not hold any more.
+ */
+function isRepeatableTransaction({ conditions, then, otherwise }: TransactionCommand): boolean {
+  if ([...then, ...otherwise].every(isReadOperation)) return true;
+  return (
+    conditions.length === 0 &&
+    then.every((operation) => operation.op === "leaseRenew" || isReadOperation(operation))
+  );
+}

@@ -34,6 +34,7 @@ import type { ChangeSink } from "./changes.ts";
 import type { LeaseContent } from "./leased-keys.ts";
 import type { RequestReader } from "./stored-requests.ts";
 import type { RowState } from "./rows.ts";
+import { isActive } from "./known-features.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
 export interface AppliedState {
@@ -229,3 +230,10 @@ export interface StateMachine {
    */
   shrinkSome(bytesMax: number): number;
 }
+
+/**
+ * Tells how much of `deadlinesMax` is used, for code outside the state machine.
+ * The number of rows that count against `deadlinesMax`. 0 if that limit no longer applies.
+ */
+export const limitedDeadlinesOf = (machine: StateMachine): number =>
+  isActive(machine.applied.configuration, "unlimited-expiry") ? 0 : machine.deadlineCount;

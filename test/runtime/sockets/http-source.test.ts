@@ -8,7 +8,7 @@ import { HttpSource, type HttpSourceOptions } from "../../../node/standby/http-s
 import { index, term } from "../../../server/raft/entry.ts";
 import type { Fed } from "../../../server/features/standby/feed.ts";
 import type { OpenedStream } from "../../../server/features/standby/source.ts";
-import { streamBodyOf } from "../../../server/features/standby/stream-body.ts";
+import { streamBodyOf } from "../../../server/features/standby/offer.ts";
 
 const clusterId = "c".repeat(32);
 const described = { clusterId, revision: 9, members: [], directories: [], isLeader: false };

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { Freshness } from "../../../../server/replica/loop/freshness.ts";
-import { whyNotReady } from "../../../../server/replica/requests/readiness.ts";
+import { whyNotReady } from "../../../../server/replica/requests/status.ts";
 import type { ClusterAnswer } from "../../../../server/replica/members/membership.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { memberOf } from "../../../../server/raft/configuration.ts";
