@@ -11,8 +11,10 @@ import type { Lab, LabNode, LabShard } from "./lab.ts";
 import type { SimProcess } from "./process/process.ts";
 import { originOf } from "./simulated-fetch.ts";
 import type { StoryCluster } from "./story-cluster.ts";
-import { StoryShard } from "./story-shard.ts";
 import type { SeededRandom } from "./world/random.ts";
+import { voters } from "../server/raft/configuration.ts";
+import { nodeId } from "../server/raft/entry.ts";
+import type { Shard } from "../server/state/catalog/catalog.ts";
 
 export interface StoryLabOptions {
   readonly seed: number;
@@ -172,4 +174,46 @@ class StoryNode implements LabNode {
 function clientOf({ cluster, fetch }: StoryLabOptions, ids: readonly number[]): Client {
   const keyspace = cluster instanceof KeyspaceCluster && { keyspace: cluster.name };
   return connect(ids.map(originOf), { ...keyspace, discover: false, fetch, warn: () => {} });
+}
+
+/** A shard of the keyspace of a story, as `lab.ts` describes it. */
+class StoryShard implements LabShard {
+  readonly number: number;
+  readonly #first: Shard;
+  readonly #cluster: KeyspaceCluster;
+  readonly #all: readonly LabNode[];
+
+  /** `first` is the shard at the beginning of the story. */
+  constructor(first: Shard, cluster: KeyspaceCluster, all: readonly LabNode[]) {
+    this.number = first.number;
+    this.#first = first;
+    this.#cluster = cluster;
+    this.#all = all;
+  }
+
+  get nodes(): LabNode[] {
+    const committed = this.#cluster.checks.configurationOf(this.#first.group);
+    return voters(must(committed, "the shard has formed")).map((id) => this.#node(id));
+  }
+
+  get leader(): LabNode {
+    return this.#node(this.#cluster.checks.leaderOf(this.#first.group) ?? 0);
+  }
+
+  async move(nodes: readonly number[]): Promise<void> {
+    const { group, wanted } = this.#first;
+    const given: readonly unknown[] = Array.isArray(nodes) ? nodes : [];
+    const known = this.#all.filter(({ id }) => given.includes(id));
+    if (given.length !== wanted.length || known.length !== wanted.length) {
+      const ids = `as many different ids from 1 to ${this.#all.length} as the shard has replicas`;
+      throw new TypeError(`\`move\` takes ${ids}, such as [${wanted.join(", ")}]`);
+    }
+    const { waits } = this.#cluster;
+    waits.requests++;
+    await this.#cluster.move(group, nodes.map(nodeId)).finally(() => waits.requests--);
+  }
+
+  #node(id: number): LabNode {
+    return must(this.#all[id - 1], "ids count from 1");
+  }
 }

@@ -9,7 +9,6 @@ import { simulatedFetch } from "./simulated-fetch.ts";
 import { SimulatedGlobals } from "./simulated-globals.ts";
 import type { StoryCluster } from "./story-cluster.ts";
 import { StoryLab } from "./story-lab.ts";
-import { catchStrayErrors } from "./stray-errors.ts";
 import { SeededRandom } from "./world/random.ts";
 
 export interface StoryOptions {
@@ -175,4 +174,23 @@ class StoryRun {
       await new Promise<void>((resolve) => void later(resolve, stuckMs));
     }
   }
+}
+
+/** Errors that would end the program: rejections that nothing waits for, and exceptions outside any promise. */
+const events = ["unhandledRejection", "uncaughtException"];
+
+/**
+ * Passes such errors to `onError` until the result is called. The listeners of the test framework are left out meanwhile,
+ * because they would report each error a second time.
+ */
+export function catchStrayErrors(onError: (error: unknown) => void): () => void {
+  const emitter: NodeJS.EventEmitter = process;
+  const before = events.map((event) => ({ event, listeners: emitter.listeners(event) }));
+  for (const event of events) emitter.removeAllListeners(event).on(event, onError);
+  return () => {
+    for (const { event, listeners } of before) {
+      emitter.off(event, onError);
+      for (const listener of listeners) emitter.on(event, listener as () => void);
+    }
+  };
 }

@@ -5,7 +5,7 @@ import { realImmediate, useRuntime } from "./runtime.ts";
 import { newIdempotencyKey } from "../../../client/requests/idempotency-key.ts";
 import { SimulatedGlobals } from "../../../lab/simulated-globals.ts";
 import { StoryWaits } from "../../../lab/story-waits.ts";
-import { catchStrayErrors } from "../../../lab/stray-errors.ts";
+import { catchStrayErrors } from "../../../lab/story-run.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import type { Coverage } from "../../../lab/world/trace.ts";
 import type { SimConnections } from "./connections.ts";
