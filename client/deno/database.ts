@@ -7,11 +7,9 @@
  * |---|---|
  * | `atomic-operation.ts`, `listing.ts`, `watch.ts`, `queue.ts` | writes, listings, watches and the queue |
  * | `connection.ts` | the requests of one database |
- * | `bound-members.ts` | methods that work through a `Proxy`, and without their object |
  * | `limits.ts` | the sizes that Deno allows |
  * | `library-fetcher.ts` | the requests of `@deno/kv`, if a program uses that library instead |
  * | `key-parts.ts`, `stored-value.ts` | keys and values as bytes |
- * | `integers.ts` | one integer for the classes `KvU64` of Deno and of `@deno/kv` |
  * | `message.ts`, `atomic-write.ts`, `enqueued.ts` | messages of the protocol |
  *
  * Three rules hold in all of them:

@@ -47,7 +47,7 @@ export function requestInit(
     method,
     headers,
     signal,
-    // `redirects.ts` rejects the response.
+    // `rejectingRedirects` rejects the response.
     redirect: "manual",
     cache: "no-store",
     credentials: "omit",

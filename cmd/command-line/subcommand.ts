@@ -31,7 +31,7 @@ export interface Subcommand<Flags = FlagTable> {
   readonly footer?: string;
   /** The command starts nodes, so its messages have the format of their log. */
   readonly startsNodes?: true;
-  /** Whether the command can take these arguments (`switch-values.ts`). Default: if `usage` has room for them. */
+  /** Whether the command can take these arguments (`readArguments`). Default: if `usage` has room for them. */
   acceptsWords?(words: readonly string[], flags: FlagValues): boolean;
   /** Throws a `UsageError` or a `StartError`, or ends the process with its exit code. */
   run(given: Invocation<Flags>): Promise<unknown>;

@@ -1,4 +1,4 @@
-/** `--limits` and `--memory-bytes`: limits that concern one node alone, and may therefore differ between the nodes. */
+/** `--limits`, `--memory-bytes` and `--history`: limits that concern one node alone, and may therefore differ between the nodes. */
 
 import { UsageError } from "../process/exit.ts";
 import { http1Limits, type Http1Limits } from "../../server/api/http/http-limits.ts";

@@ -4,7 +4,7 @@
  *   line ── parse/parser.ts ──> question ── its declaration ──> store
  *   text <── render/reply-text.ts ── reply <────────────────────┘
  *
- * A stream such as `watch` prints while it runs, so it has its own path in `watch.ts`.
+ * A stream such as `watch` prints while it runs, so it has its own path in `printStream`.
  */
 
 import { runsInKeyspace } from "../../server/api/operations/command.ts";

@@ -85,7 +85,7 @@ export interface SnapshotProgress {
     | "waiting";
 }
 
-/** A request about the cluster to the leader. `server/replica/members/cluster-codec.ts` encodes `body`. */
+/** A request about the cluster to the leader. `server/replica/members/cluster-requests.ts` encodes `body`. */
 export interface Ask {
   readonly type: "ask";
   readonly requestId: number;

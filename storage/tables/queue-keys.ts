@@ -1,5 +1,5 @@
 /**
- * Tells that a key is not in a queue of stored requests, without a database query. The filter (`known-keys.ts`) has a
+ * Tells that a key is not in a queue of stored requests, without a database query. The filter (`KnownKeys`) has a
  * fixed size, and is empty after a start. So it answers only while it has all keys of the queue:
  *
  * - It learns the keys in the order of their numbers, a few with each question. A start reads none of them.

@@ -65,7 +65,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "a method gets arguments that were changed after the call",
-    file: "client/objects/local-stub.ts",
+    file: "client/objects/objects-in-use.ts",
     find: "const args = copyOfArguments(given, ",
     replace: "const args = ((same, _) => same)(given, ",
   },

@@ -132,7 +132,7 @@ export const tokenNeeds: NeedsOf<TokenPort> = {
 };
 
 export const keyspaceNeeds: NeedsOf<KeyspacePort> = {
-  // A token sees only the keyspaces that concern it (`keyspace-view.ts`).
+  // A token sees only the keyspaces that concern it (`keyspacesFor` in `gate.ts`).
   list: reads(one("nothing")),
   show: reads(one("monitor")),
   overview: reads(one("monitor")),
@@ -155,7 +155,7 @@ export const operationsNeeds: NeedsOf<OperationsPort> = {
   backup: streams(one("admin")),
   uploadBackup: writes(one("admin")),
   restoreKeyspace: writes(one("admin")),
-  // Only some tokens see all of it (`source-view.ts`).
+  // Only some tokens see all of it (`sourceFor` in `gate.ts`).
   source: reads(one("nothing")),
   // The log shows every key, with its history.
   follow: streams(() => everyKey),

@@ -3,7 +3,7 @@
  *
  * Every node reports each of its replicas in the same form, also that of `default`. Everything else follows from these reports:
  *
- *     replica-conditions.ts ─► replica-report.ts ─► surveys ─► findings.ts ─► /v1/health, kv health, console
+ *     replica-report.ts ─► surveys ─► findings.ts ─► /v1/health, kv health, console
  *                                                      │            └───────► kv_finding ─► alerts, dashboard
  *                                                      ├─► stop-safety.ts ──► /safez
  *                                                      └─► repair-plan.ts ──► repair-findings.ts ─► the same as findings.ts

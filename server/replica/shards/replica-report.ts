@@ -28,7 +28,7 @@ const replicaShape = v.object({
   matches: v.optional(v.array(v.tuple([count, count]))),
   /** The end of its log. An earlier version leaves it out. */
   last: v.optional(lastShape),
-  /** The names of `replica-conditions.ts` that hold. A later version may add names. */
+  /** The names of `checks` that hold. A later version may add names. */
   conditions: v.optional(v.array(v.string())),
   /** The members whose data differs, as the leader has told this replica. */
   differing: v.optional(v.array(count)),

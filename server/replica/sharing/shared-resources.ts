@@ -5,7 +5,7 @@
  * So the replicas of a process, including group 0, share them in one of three ways:
  *
  *   - a *pool*   any replica may use what the others leave: waiting writes (`write-pool.ts`), responses, watchers, the history on disk
- *   - a *part*   each replica gets an equal part, which changes with their number: caches and buffers (`parts.ts`)
+ *   - a *part*   each replica gets an equal part, which changes with their number: caches and buffers (`limitsOfOne`)
  *   - a *turn*   one replica at a time sends a snapshot, and one receives one (`snapshot-turns.ts`)
  *
  * A replica that is alone has all of each limit.
