@@ -28,19 +28,16 @@ import { TextInput } from "./parse/text-input.ts";
 /** Maximum number of pasted lines that wait. If there are more, reading from the keyboard pauses. */
 export const waitingLinesMax = 1_000;
 
-export interface RunTerminalOptions {
-  /** The store of the cluster, and of the keyspace `default`. */
-  readonly store: CommandStore;
-  /** The other keyspaces, for `use`. */
-  readonly keyspaces?: PromptKeyspaces;
+export interface RunTerminalOptions extends Pick<
+  RunPipeOptions,
+  "keyspaces" | "monotonicMs" | "store"
+> {
   /** Returns the text before the line, such as `nodePrompt(…)`. It is called for each redraw. */
   readonly prompt: () => string;
   readonly input: TerminalInput;
   readonly output: TerminalOutput;
   /** The history file. Null keeps the history in memory. */
   readonly historyPath: string | null;
-  /** The clock for `.timing`. */
-  readonly monotonicMs?: () => number;
 }
 
 export interface TerminalPrompt {

@@ -8,47 +8,45 @@ import { watchesOf } from "../../server/replica/requests/watching.ts";
 import type { TokenTable } from "../../server/api/access/token-table.ts";
 import type { ReplicaOptions } from "../../server/replica/loop/replica-options.ts";
 import { Replica } from "../../server/replica/loop/replica.ts";
-import type { Clock, LogStore } from "../../server/ports.ts";
+import type { LogStore } from "../../server/ports.ts";
 import type { OfferedReplica } from "../../server/features/standby/offer.ts";
-import type { SharedResources, Sharer } from "../../server/replica/sharing/shared-resources.ts";
-import type { Hooks } from "../../server/replica/trace/hooks.ts";
+import type { Sharer } from "../../server/replica/sharing/shared-resources.ts";
 import type { Watches } from "../../server/replica/watch/watches.ts";
 import type { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import type { HistoryStore } from "../../server/state/history/port.ts";
 import type { OpenedGroup } from "../directory/group-directory.ts";
-import type { Log } from "../process/log.ts";
 import { systemRandom } from "../process/system.ts";
 import { BackgroundChecks } from "./background-checks.ts";
+import type { NodeContext } from "./node-context.ts";
 
 const lostEntries =
   "this node has lost log entries that it had acknowledged, so it has no vote until a leader has sent " +
   "them again; if there is no leader, start the other nodes; if most nodes have lost entries, restore a " +
   "backup (kv restore), or copies of all directories that were taken while every node was stopped";
 
-export interface RunningReplicaOptions extends Pick<
-  ReplicaOptions,
-  | "configurationChanged"
-  | "fatal"
-  | "followedIndex"
-  | "incarnation"
-  | "leadershipChanged"
-  | "network"
-  | "oldestCallMs"
-  | "quotaBytes"
-  | "report"
-  | "self"
-  | "steer"
-  | "tracedEntries"
-> {
-  readonly clock: Clock;
+export interface RunningReplicaOptions
+  extends
+    Pick<
+      ReplicaOptions,
+      | "configurationChanged"
+      | "fatal"
+      | "followedIndex"
+      | "incarnation"
+      | "leadershipChanged"
+      | "network"
+      | "oldestCallMs"
+      | "quotaBytes"
+      | "report"
+      | "self"
+      | "steer"
+      | "tracedEntries"
+    >,
+    Pick<NodeContext, "clock" | "hooks" | "log" | "shared"> {
   readonly formed: Formed;
   readonly group: OpenedGroup;
   readonly history: HistoryStore;
-  readonly hooks: Hooks | null;
-  readonly log: Log;
   /** Makes the log that takes the place of the node's own. */
   readonly logStore?: ((own: LogStore) => LogStore) | undefined;
-  readonly shared: SharedResources;
   /** Only group 0 has tokens and a catalog. */
   readonly tokens?: TokenTable;
   readonly catalog?: CatalogTable;

@@ -63,7 +63,7 @@ export interface SourceInfo extends Omit<ValueOf<typeof sourceJson>, "members" |
   readonly origin: { readonly clusterId: string; readonly revision: Index } | null;
 }
 
-export type FollowRequest = FollowPosition & {
+export interface FollowerRequest {
   /** The name of the standby for operators, such as `standby-1`. */
   readonly name: string;
   /** The id of the standby's data directory. Standbys of older versions do not send it. */
@@ -72,7 +72,9 @@ export type FollowRequest = FollowPosition & {
   readonly address: string | null;
   /** Maximum bytes in a second. Null: no limit. */
   readonly rateBytes: number | null;
-};
+}
+
+export type FollowRequest = FollowPosition & FollowerRequest;
 
 /** Where a stream begins. */
 export type FollowPosition =

@@ -22,14 +22,12 @@
  * list of replicas only costs attempts, because a node without a serving replica rejects the request.
  */
 
-import type { ClientPort } from "../../api/access/client-port.ts";
-import { passedGate, type Gate } from "../../api/access/gate.ts";
+import { passedGate } from "../../api/access/gate.ts";
 import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
 import { laneOf } from "../../api/http/admission.ts";
 import { isWrite } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { HttpDispatcher } from "../../api/operations/dispatcher.ts";
-import type { HttpOptions } from "../../api/operations/http-options.ts";
 import { runOperation } from "../../api/operations/input.ts";
 import {
   keyspaceIdHeader,
@@ -46,7 +44,7 @@ import { withHeaders } from "../../api/operations/with-headers.ts";
 import { showingMap, showShardMap } from "../../features/keyspaces/shard-map.ts";
 import { callObject } from "../../features/objects/operations.ts";
 import type { Limits } from "../../limits.ts";
-import type { Clock, Network, Random } from "../../ports.ts";
+import type { Network, Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { Relay, type RelayedAnswer, type RelayedRequest } from "../../replica/relay/relay.ts";
 import { ShardRouting, type ShardRoutingOptions } from "../../replica/relay/routing.ts";
@@ -88,15 +86,16 @@ import {
 } from "./replica-api.ts";
 import { chooseShard, type ShardChoice } from "./shard-choice.ts";
 
-export interface KeyspaceRequestsOptions extends Pick<ReplicaApiOptions, "contact"> {
+export interface KeyspaceRequestsOptions extends Pick<
+  ReplicaApiOptions,
+  "clock" | "contact" | "gate" | "node" | "port"
+> {
   readonly self: NodeId;
-  readonly clock: Clock;
   readonly random: Random;
   readonly limits: Limits;
   readonly network: Network;
   readonly catalog: Pick<CatalogAccess, "table" | "newest">;
   readonly replicas: Pick<Replicas<ServedReplica>, "preferred" | "serving" | "nodesFor">;
-  readonly gate: Gate;
   readonly isStandby: () => boolean;
   /** Null if this node does not have the methods of the objects in that keyspace. */
   readonly objectsIn: (keyspace: string) => ObjectPort | null;
@@ -104,9 +103,6 @@ export interface KeyspaceRequestsOptions extends Pick<ReplicaApiOptions, "contac
   readonly executeForNode?: (request: RelayedRequest) => Promise<RelayedAnswer> | null;
   /** The replica of `default`. Without it, no request for `default` goes to a node with more history. */
   readonly defaultReplica?: () => PastRequest["replica"] | null;
-  /** The port of `default`, and its options. */
-  readonly port: ClientPort;
-  readonly node: HttpOptions;
 }
 
 /** A request on its way to a shard. */

@@ -11,6 +11,7 @@ import {
   type FollowerChange,
   type FollowerInfo,
   type FollowersAnswer,
+  type FollowerRequest,
 } from "../../store/standby.ts";
 import { Copies, CopyFeed, type CopyPart } from "./copy-feed.ts";
 import { Feed, type Fed, type FeedSource } from "./feed.ts";
@@ -22,17 +23,6 @@ export interface FollowersOptions {
   readonly source: () => (FeedSource & { readonly copies: SnapshotStore }) | null;
   /** For a replica of a shard: the standbys of its node. A standby that is suspended there gets no entries here either. */
   readonly ofNode?: Followers;
-}
-
-export interface FollowerRequest {
-  /** A name for operators, such as `standby-1`. */
-  readonly name: string;
-  /** The id of the standby's data directory, if the standby has sent it. */
-  readonly directory?: string | undefined;
-  /** The IP address of the standby. Null if it is unknown. */
-  readonly address: string | null;
-  /** Maximum bytes in a second. Null: no limit. */
-  readonly rateBytes: number | null;
 }
 
 /** The stream to one standby. */

@@ -14,22 +14,20 @@
  * before the disk is low.
  */
 
-import type { Limits } from "../../limits.ts";
 import type { Room } from "../../protocol/peer-message.ts";
-import type { DiskSpace } from "../../ports.ts";
 import { assert, unreachable } from "../../base/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import { reserveBytesMax, type Shortage } from "./space-reserve.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
 
-export interface DiskMonitorOptions {
-  readonly self: NodeId;
-  readonly space: DiskSpace;
-  readonly limits: Limits;
+export interface DiskMonitorOptions extends Pick<
+  ReplicaOptions,
+  "limits" | "self" | "space" | "warn"
+> {
   readonly machine: Pick<StateMachine, "stateBytes" | "unsyncedBytes" | "reusableBytes">;
   readonly history?: Pick<HistoryStore, "bytes" | "fit">;
-  readonly warn: (text: string) => void;
 }
 
 /**

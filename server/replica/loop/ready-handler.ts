@@ -5,12 +5,10 @@
  * step 4, and the caller must leave the Raft core and the log unchanged until it has called `resume`.
  */
 
-import type { Clock, HardStateStore, LogStore, Network } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import type { Envelope } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
 import type { Maintenance } from "../snapshots/maintenance.ts";
 import type { Tracer } from "../trace/tracer.ts";
 import type { Freshness } from "./freshness.ts";
@@ -19,15 +17,14 @@ import type { LogWriter } from "./log-writer.ts";
 import type { ReplicaMeasures } from "./replica-status.ts";
 import type { PendingReads } from "./pending-reads.ts";
 import type { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
 
-export interface ReadyHandlerOptions {
+export interface ReadyHandlerOptions extends Pick<
+  ReplicaOptions,
+  "clock" | "hardState" | "log" | "machine" | "network"
+> {
   readonly raft: Raft;
-  readonly clock: Clock;
-  readonly network: Network;
-  readonly log: LogStore;
   readonly logWriter: LogWriter;
-  readonly hardState: HardStateStore;
-  readonly machine: StateMachine;
   readonly maintenance: Maintenance;
   readonly comparison: ReplicaComparison;
   readonly marks: AppliedMarks;

@@ -27,12 +27,13 @@
 
 import { isNodeId, index, nodeId, type Index, type NodeId } from "../../raft/entry.ts";
 import type { Limits } from "../../limits.ts";
-import type { Clock, Network } from "../../ports.ts";
+import type { Clock } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { voters } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import { decodeJson, encodeJson, isCount, objectOf } from "../../protocol/peer-json.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
 
 /** Two checksums of 32 bits as of one index. Equal replicas have equal marks at equal indexes. */
 export interface Marks {
@@ -79,14 +80,14 @@ export class ReplicaDiffers extends Error {
   override name = "ReplicaDiffers";
 }
 
-export interface ReplicaComparisonOptions {
-  readonly self: NodeId;
+export interface ReplicaComparisonOptions extends Pick<
+  ReplicaOptions,
+  "network" | "self" | "warn"
+> {
   readonly limits: Pick<Limits, "compareMs">;
   readonly raft: Raft;
   readonly marks: AppliedMarks;
   readonly clock: Pick<Clock, "monotonicMs">;
-  readonly network: Network;
-  readonly warn: (text: string) => void;
   /** The member has lost its data directory, and with it the state that was compared. */
   readonly isWiped: (id: NodeId) => boolean;
 }

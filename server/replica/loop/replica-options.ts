@@ -29,7 +29,7 @@ export interface ReplicaOptions {
   readonly features?: readonly string[];
   /** The members that the cluster was formed with. A later configuration in the state or the log wins. */
   readonly formed: Configuration;
-  /** For a replica of a shard: decides its members in place of an operator. */
+  /** For a replica of a shard: decides its members, its features and its leader, in place of an operator. */
   readonly steer?: Steer;
   readonly limits: Limits;
   /** The resources that this replica shares with the other replicas of its process. Default: it is alone. */
@@ -64,7 +64,7 @@ export interface ReplicaOptions {
   readonly followedIndex?: () => Index | null;
   /** When the oldest call of an object that has no answer yet began, by the monotonic clock. Default: there is none. */
   readonly oldestCallMs?: () => number | null;
-  /** The report of this node for the other members (`members/node-reports.ts`). Default: empty. */
+  /** The report of this node for the other members (`members/node-reports.ts`), at most `reportBytesMax` long. Default: it tells nothing. */
   readonly report?: () => Promise<Uint8Array>;
   /** Called when the disk fails or an assertion does. The process must end; the replica answers nothing more. */
   readonly fatal: (error: unknown) => void;

@@ -5,7 +5,6 @@
  */
 
 import type { DiskMonitor } from "./disk-monitor.ts";
-import type { Limits } from "../../limits.ts";
 import type { LogTime } from "./log-time.ts";
 import type { ForwardRefused } from "../../protocol/peer-message.ts";
 import {
@@ -21,7 +20,6 @@ import {
   type ReserveState,
   type Shortage,
 } from "./space-reserve.ts";
-import type { Clock, Network } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import type { LogEntry, NodeId, Term } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -33,14 +31,12 @@ import {
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
 import { machines } from "../../state/machines.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
 
-export interface WriteRouterOptions {
-  readonly self: NodeId;
-  /** Names this life of the node's data directory. */
-  readonly incarnation: string;
-  readonly limits: Limits;
-  readonly clock: Clock;
-  readonly network: Network;
+export interface WriteRouterOptions extends Pick<
+  ReplicaOptions,
+  "clock" | "incarnation" | "limits" | "network" | "self"
+> {
   readonly raft: Raft;
   readonly writes: PendingWrites;
   readonly disk: DiskMonitor;

@@ -12,21 +12,19 @@
 
 import * as v from "valibot";
 import type { Ask, Answer } from "../../protocol/peer-message.ts";
-import type { Clock, Network } from "../../ports.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import { shaped, decodeJson, encodeJson } from "../../protocol/peer-json.ts";
+import type { ReplicaOptions } from "../loop/replica-options.ts";
 
-export interface BarriersOptions {
-  readonly self: NodeId;
-  readonly clock: Clock;
-  readonly network: Network;
+export interface BarriersOptions extends Pick<
+  ReplicaOptions,
+  "clock" | "network" | "oldestCallMs" | "self"
+> {
   readonly raft: { readonly configuration: Configuration };
   readonly machine: { readonly applied: { readonly appliedIndex: Index } };
   readonly writes: Unanswered;
   readonly clusterRequests: Unanswered;
-  /** When the oldest call of an object that has no answer yet began. Default: there is none. */
-  readonly oldestCallMs?: () => number | null;
   /** Random, so that ids differ from those before a restart. */
   readonly firstRequestId: number;
 }

@@ -10,21 +10,19 @@
 
 import * as v from "valibot";
 import { isFailureCode, type Failure } from "../../store/failure.ts";
-import type { Limits } from "../../limits.ts";
 import type { ClusterAnswer, ClusterRequest, Membership, Verdict } from "./membership.ts";
 import type { Answer, Ask } from "../../protocol/peer-message.ts";
-import type { Clock, Network } from "../../ports.ts";
 import { memberOf, decodeConfiguration, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { encodeJson, nodeIdShape, shaped, decodeJson } from "../../protocol/peer-json.ts";
 import { knownFeatures } from "../../state/keys/known-features.ts";
+import type { ReplicaOptions } from "../loop/replica-options.ts";
 
-export interface ClusterRequestsOptions {
-  readonly self: NodeId;
-  readonly limits: Limits;
-  readonly clock: Clock;
-  readonly network: Network;
+export interface ClusterRequestsOptions extends Pick<
+  ReplicaOptions,
+  "clock" | "limits" | "network" | "self"
+> {
   readonly raft: Raft;
   readonly membership: Membership;
   /** Random, so that ids differ from those before a restart. */

@@ -15,7 +15,6 @@
 
 import type { Failure, Result } from "../../store/failure.ts";
 import type { HistoryExchange } from "../history/history-exchange.ts";
-import type { Limits } from "../../limits.ts";
 import {
   featureSurvey,
   membersLacking,
@@ -31,7 +30,6 @@ import {
   type LeaderView,
 } from "./member-change.ts";
 import { haveSameAddresses } from "./moves.ts";
-import type { Clock, Network } from "../../ports.ts";
 import { memberOf, membersMax, voters, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
@@ -43,6 +41,7 @@ import {
   type Feature,
 } from "../../state/keys/known-features.ts";
 import { setNewest } from "../../base/newest-entries.ts";
+import type { ReplicaOptions } from "../loop/replica-options.ts";
 
 /** A change applies only to the configuration with that revision. If the members have changed since, it fails. */
 export type ClusterRequest =
@@ -83,25 +82,19 @@ export type SteeringStep =
 /** Decides the next step of a leader whose configuration is committed. Null: there is none. */
 export type Steer = (current: Configuration, view: MemberView) => SteeringStep | null;
 
-export interface MembershipOptions {
-  readonly self: NodeId;
-  readonly limits: Limits;
-  readonly clock: Clock;
-  readonly network: Network;
+export interface MembershipOptions extends Pick<
+  ReplicaOptions,
+  "clock" | "features" | "limits" | "network" | "self" | "steer" | "warn"
+> {
   readonly raft: Raft;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
   readonly answeredMs: (id: NodeId) => number | null;
   /** Transfers the leadership to another voter, and returns it. Null if none is available. */
   readonly transferLeadership: () => NodeId | null;
-  readonly warn: (text: string) => void;
   /** The nodes have different data, and no majority can tell which is right. */
   readonly isDoubted: () => boolean;
   /** Default: no member copies history. */
   readonly historyExchange?: Pick<HistoryExchange, "isCopying" | "dependentOn"> | null;
-  /** Features that this version knows. Default: `knownFeatures`. */
-  readonly features?: readonly string[];
-  /** For a shard: decides its members, its features and its leader. */
-  readonly steer?: Steer;
 }
 
 /** A leader accepts no writes during a transfer, so a failed one is repeated only after this time. */

@@ -10,18 +10,16 @@
 
 import { delay } from "../../base/delay.ts";
 import type { AskReport, MemberReport } from "../../protocol/peer-message.ts";
-import type { Clock, Network } from "../../ports.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { isActive } from "../../state/keys/known-features.ts";
+import type { ReplicaOptions } from "../loop/replica-options.ts";
 
-export interface NodeReportsOptions {
-  readonly self: NodeId;
-  readonly clock: Clock;
-  readonly network: Network;
+export interface NodeReportsOptions extends Pick<
+  ReplicaOptions,
+  "clock" | "network" | "report" | "self"
+> {
   readonly raft: Raft;
-  /** The report of this node, at most `reportBytesMax` long. Without it, the node tells nothing. */
-  readonly report?: () => Promise<Uint8Array>;
 }
 
 /** What a member has told, and how long ago. */

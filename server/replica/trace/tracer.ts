@@ -17,10 +17,9 @@
  * reading, and the readings that the node needs anyway are used.
  */
 
-import type { Limits } from "../../limits.ts";
 import type { Answer, Ask, PeerMessage } from "../../protocol/peer-message.ts";
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
-import type { Clock, LogStore, Network, Random, Timer } from "../../ports.ts";
+import type { Network, Timer } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { voters, type Configuration } from "../../raft/configuration.ts";
 import type { Index, LogEntry, NodeId } from "../../raft/entry.ts";
@@ -35,19 +34,12 @@ import {
   encodeRecordQuestion,
 } from "./trace-codec.ts";
 import { operationOf } from "./traced-operation.ts";
+import type { ReplicaOptions } from "../loop/replica-options.ts";
 
-export interface TracerOptions {
-  readonly self: NodeId;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly limits: Limits;
-  readonly log: LogStore;
-  readonly network: Network;
-  /** Default: `tracedEntries`. */
-  readonly tracedEntries?: number;
-  /** Functions that hear of each step too. */
-  readonly hooks?: Hooks;
-}
+export type TracerOptions = Pick<
+  ReplicaOptions,
+  "clock" | "hooks" | "limits" | "log" | "network" | "random" | "self" | "tracedEntries"
+>;
 
 /** A trace that this node collects. */
 interface Collection {
