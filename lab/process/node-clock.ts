@@ -1,4 +1,4 @@
-/** The clock of a simulated node. It reports each tick to the checks. */
+/** The clock of a simulated node. It reports each tick to the checks. While a node is idle, it rests: several ticks pass as one. */
 
 import type { Clock } from "../../server/ports.ts";
 import { voters } from "../../server/raft/configuration.ts";
@@ -14,7 +14,9 @@ export interface NodeClockOptions {
   readonly life: () => { readonly replica: Replica; readonly contact: Contact } | null;
 }
 
+/** Wraps the clock of a node. All timers of `every` and `after` count as ticks, so use them for nothing else. */
 export function simulatedNodeClock({ clock, tickMs, coverage, life }: NodeClockOptions): Clock {
+  /** `count` ticks have passed. If a timer has fired, this is called after the node has handled it. */
   const ticked = (count: number): void => {
     const running = life();
     // A node that waits for its disk cannot act on a tick.
@@ -23,22 +25,6 @@ export function simulatedNodeClock({ clock, tickMs, coverage, life }: NodeClockO
     if (count > 1) coverage.add(`a ${leadership.role} rested`);
     running.contact.ticked(leadership, voters(configuration), count);
   };
-  return tickingClock({ clock, tickMs, ticked });
-}
-
-interface TickingOptions {
-  readonly clock: Clock;
-  readonly tickMs: number;
-  /** `count` ticks have passed. If a timer has fired, this is called after the node has handled it. */
-  readonly ticked: (count: number) => void;
-}
-
-/**
- * A clock that tells the simulation how many ticks of a node have passed. While a node is idle, it rests: several
- * ticks pass as one.
- * Wraps the clock of a node. All timers of `every` and `after` count as ticks, so use them for nothing else.
- */
-function tickingClock({ clock, tickMs, ticked }: TickingOptions): Clock {
   const run = (count: number, tick: () => void): void => {
     tick();
     ticked(count);

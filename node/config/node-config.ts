@@ -128,21 +128,17 @@ function requireSecret(config: NodeConfig): void {
   );
 }
 
-interface ListenAddresses {
-  readonly raftListen: SocketAddress;
-  readonly httpListen: SocketAddress;
-  readonly plainListen: SocketAddress | null;
-}
-
 /**
  * Throws a `UsageError` if the node would need one port for two purposes. Without this check, the node finds its own
  * port in use, and its error asks for the end of another process.
  */
-function requireOwnPorts({ raftListen, httpListen, plainListen }: ListenAddresses): void {
+function requireOwnPorts(
+  config: Pick<NodeConfig, "raftListen" | "httpListen" | "plainListen">,
+): void {
   const uses: readonly (readonly [flag: string, address: SocketAddress | null])[] = [
-    ["--raft", raftListen],
-    ["--http", httpListen],
-    ["--plain-http", plainListen],
+    ["--raft", config.raftListen],
+    ["--http", config.httpListen],
+    ["--plain-http", config.plainListen],
   ];
   for (const [at, [flag, address]] of uses.entries()) {
     const other = uses

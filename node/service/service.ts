@@ -33,15 +33,8 @@ import type { GivenKind, Kind, Stub, AnyKind } from "../../client/objects/kind.t
 import type { KindObjects } from "../../client/objects/kind-objects.ts";
 import { keyspaceData, localData } from "./local-data.ts";
 import { Runner } from "./runner/runner.ts";
-import type { Client } from "../../client/client.ts";
-import type { NodeServer } from "../node-server.ts";
 import type { ReplicaKeeper } from "../running/replica-keeper.ts";
-import {
-  defaultShard,
-  keyspaceShards,
-  ReplicaView,
-  type RunnerShard,
-} from "./runner/runner-shard.ts";
+import { defaultShard, keyspaceShards, ReplicaView } from "./runner/runner-shard.ts";
 
 export { object, Refusal } from "../../client/objects/object.ts";
 export type { Kind, ObjectMethod, ObjectMethods, ObjectRows } from "../../client/objects/kind.ts";
@@ -115,12 +108,21 @@ export async function serve(
   const host = { kv, ...stored, clock: server.clock };
   const registry = new ObjectRegistry({ kinds: kinds as readonly AnyKind[], host, warn });
   const logError = (text: string): void => server.log.error(text);
+  const viewOf = (keeper: Pick<ReplicaKeeper, "reader" | "running"> | null): ReplicaView | null => {
+    const reader = keeper?.reader();
+    return reader && keeper?.running ? new ReplicaView(server.id, keeper.running, reader) : null;
+  };
   const runner = new Runner({
     ...host,
     kinds: kinds as readonly AnyKind[],
     objects: registry.objects,
     logError,
-    shards: () => servedShards(server, { keyspace, kv }),
+    shards: () => {
+      // The source of a standby runs the calls.
+      if (server.store.isStandby) return [];
+      if (isOfDefault) return [defaultShard(() => viewOf(server))];
+      return keyspaceShards(kv, find, (shard) => viewOf(replicas.preferred(shard)));
+    },
   });
   const port = objectPort(registry, logError);
   server.host({ keyspace, port, metrics: () => [registry.metric, ...runner.metrics] });
@@ -161,23 +163,3 @@ function separated(options: ServiceKeyspace | undefined) {
 
 /** Nothing handles this rejection, so the runtime ends the program. */
 const endWithNode = async ({ failed }: EmbeddedNode): Promise<void> => failed;
-
-/** The shards whose pending calls the runner of a real node looks after. `kv` is a client of the keyspace. */
-function servedShards(
-  server: NodeServer,
-  { keyspace, kv }: { readonly keyspace: string; readonly kv: Client },
-): RunnerShard[] {
-  // The source of a standby runs the calls.
-  if (server.store.isStandby) return [];
-  const viewOf = (keeper: Pick<ReplicaKeeper, "reader" | "running"> | null): ReplicaView | null => {
-    const reader = keeper?.reader();
-    return reader && keeper?.running ? new ReplicaView(server.id, keeper.running, reader) : null;
-  };
-  if (keyspace === defaultKeyspace) return [defaultShard(() => viewOf(server))];
-  const { catalog, replicas } = server.shards;
-  return keyspaceShards(
-    kv,
-    () => catalog.table.find(keyspace),
-    (shard) => viewOf(replicas.preferred(shard)),
-  );
-}
