@@ -22,7 +22,6 @@ import type { ReplicaStore } from "../server/app/replica-store.ts";
 import { shownHttp1Limits, type Http1Limits } from "../server/api/http/http-limits.ts";
 import { leadershipText, type RoleStatus } from "../server/replica/loop/leadership.ts";
 import type { Clock } from "../server/ports.ts";
-import { ReplicaDiffers } from "../server/replica/loop/replica-comparison.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
 import { noObjects } from "../server/store/objects.ts";
@@ -208,10 +207,8 @@ export class NodeServer {
       ...this.#context,
       ofStores,
       network: this.#peers.transport,
-      whenMember: () => this.store.becomeNewest(),
-      defaultReplica: () => this.#keeper.replica,
+      ofDefault: this.#keeper,
       cluster: () => this.#member,
-      offer: this.#keeper.offer,
       following: () => this.#following,
       catalogChanged: () => this.#following.shards?.follow(),
     });
@@ -220,9 +217,8 @@ export class NodeServer {
   #createFollowing(): Following {
     return new Following({
       ...this.#context,
-      running: () => this.#keeper.offered,
+      keeper: this.#keeper,
       shards: this.shards,
-      differs: (detail) => this.#keeper.failed(new ReplicaDiffers(detail)),
       formed: (formed) => this.#isOver || this.#keeper.start(formed),
       promote: (own, promotion) => {
         try {
@@ -243,7 +239,6 @@ export class NodeServer {
     return new NodeBackups({
       ...this.#context,
       shards: this.shards,
-      topology: () => this.shards.keyspaces.topology(),
       ofDefault: this.#keeper.backups,
       cluster: () => this.#member,
       standbyFailure: () => this.#following.failure,

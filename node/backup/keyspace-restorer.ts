@@ -18,7 +18,7 @@ import {
   lossObstacle,
   oldNodesObstacle,
 } from "../../server/features/keyspaces/copies.ts";
-import { replicasOnNodeMax, type Topology } from "../../server/features/keyspaces/placement.ts";
+import { replicasOnNodeMax } from "../../server/features/keyspaces/placement.ts";
 import {
   intactShard,
   replacedShard,
@@ -85,7 +85,6 @@ export interface RestorerPorts extends Pick<NodeContext, "clock" | "failed"> {
   };
   /** The replica of `default`. */
   readonly cluster: () => FormedReplica;
-  readonly topology: () => Topology;
 }
 
 /** A node with a real directory, from which `files` follows. */
@@ -397,7 +396,7 @@ export class KeyspaceRestorer {
     { old, survey }: CheckedRestore,
     seed: ShardSeed,
   ): Promise<Result<object>> {
-    const { shards, topology } = this.#options;
+    const { shards } = this.#options;
     const { group } = seed;
     if (this.#isStopped) return stopping;
     // If the catalog named a directory that does not run yet, the node would make an empty one.
@@ -419,7 +418,7 @@ export class KeyspaceRestorer {
         asked,
         old: found.old,
         seed,
-        topology: withSpace(topology(), survey.reports),
+        topology: withSpace(shards.keyspaces.topology(), survey.reports),
       };
       return { ok: true, catalog: withRestoredShard(newest, placing) };
     });

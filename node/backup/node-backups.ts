@@ -40,13 +40,13 @@ import {
 } from "../../server/store/failure.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
-import { KeyspaceRestorer, type RestorerPorts } from "./keyspace-restorer.ts";
+import { KeyspaceRestorer } from "./keyspace-restorer.ts";
 import { seedFilesIn } from "./seed-sources.ts";
 import { unknownKeyspace } from "../../server/api/operations/keyspace-request.ts";
 import type { FoundKeyspace, CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { archiveLayout, type ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
 
-export interface NodeBackupsOptions extends NodeContext, Pick<RestorerPorts, "topology"> {
+export interface NodeBackupsOptions extends NodeContext {
   readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
   readonly ofDefault: Pick<Backups, "make" | "catchUp">;
   /** The replica of `default`. Null until the cluster has formed, and on a standby. */

@@ -5,16 +5,12 @@
 
 import { relative } from "node:path";
 import type { Metric } from "../../server/api/metrics/metrics.ts";
-import {
-  ClusterKeyspaces,
-  type ClusterKeyspacesOptions,
-} from "../../server/features/keyspaces/cluster-keyspaces.ts";
+import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
 import { nameOfShard } from "../../server/features/keyspaces/catalog-views.ts";
 import type { Finding } from "../../server/features/keyspaces/findings.ts";
 import type { FollowedShards } from "../../server/features/standby/followed-shards.ts";
 import type { SharedNetwork } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
-import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { FormedReplica } from "../../server/replica/requests/status.ts";
 import { CatalogAccess } from "../../server/replica/shards/catalog-access.ts";
 import { mayBeRemoved } from "../../server/replica/shards/last-removal.ts";
@@ -41,19 +37,17 @@ import { exitCodes, StartError } from "../process/exit.ts";
 import { diskErrorIn } from "../process/fatal-error.ts";
 import { labelledLog } from "../process/log.ts";
 import { systemRandom } from "../process/system.ts";
-import { suspectOf } from "../running/replica-keeper.ts";
+import { suspectOf, type ReplicaKeeper } from "../running/replica-keeper.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import { ShardKeeper, type ShardKeeperOptions } from "./shard-keeper.ts";
 import { shardMetrics } from "./shard-metrics.ts";
 
-export interface NodeShardsOptions
-  extends NodeContext, Pick<ShardKeeperOptions, "ofStores" | "offer"> {
+export interface NodeShardsOptions extends NodeContext, Pick<ShardKeeperOptions, "ofStores"> {
   readonly network: SharedNetwork;
   /** The replica of `default`. Null until the cluster has formed, and on a standby. */
   readonly cluster: () => FormedReplica | null;
-  /** The replica of `default`, also on a standby. */
-  readonly defaultReplica: () => Replica | null;
-  readonly whenMember: ClusterKeyspacesOptions["whenMember"];
+  /** It has the replica of `default` also on a standby. */
+  readonly ofDefault: ReplicaKeeper;
   /** The side of this node that is a standby. On a member, its fields are null or empty. */
   readonly following: () => {
     readonly clusterId: string | null;
@@ -107,17 +101,17 @@ export class NodeShards {
     });
     this.keyspaces = new ClusterKeyspaces({
       ...member,
-      whenMember: options.whenMember,
+      whenMember: () => options.ofDefault.store.becomeNewest(),
       ownReport: () => this.report,
       ownWarnings: () => [...options.following().warnings, ...this.#growthWarnings],
     });
   }
 
   get report(): ReplicasReport {
-    const { config, defaultReplica, network } = this.#options;
+    const { config, ofDefault, network } = this.#options;
     return reportOfReplicas(
       this.replicas,
-      defaultReplica(),
+      ofDefault.replica,
       (id) => id === config.nodeId || network.identityOf(id) !== null,
     );
   }
@@ -125,7 +119,7 @@ export class NodeShards {
   /** The disk as the replica sees it that needs most of it. */
   get disk(): { readonly isLow: boolean; readonly neededBytes: number } {
     const nodes = [...this.replicas.running.values()].map(({ replica }) => replica);
-    const disks = [this.#options.defaultReplica(), ...nodes].flatMap(
+    const disks = [this.#options.ofDefault.replica, ...nodes].flatMap(
       (replica) => replica?.info.disk ?? [],
     );
     return {
@@ -146,7 +140,7 @@ export class NodeShards {
   }
 
   get #growthWarnings(): string[] {
-    const { config, defaultReplica } = this.#options;
+    const { config, ofDefault } = this.#options;
     const catalog = this.catalog.table.current;
     const ofShards = catalog.shards.map((shard) => {
       const isSharded = catalog.keyspaces.some(
@@ -155,7 +149,7 @@ export class NodeShards {
       const name = `keyspace ${nameOfShard(catalog, shard)}${isSharded ? `, shard ${shard.number}` : ""}`;
       return { name, replica: this.replicas.running.get(shard.group)?.replica };
     });
-    const all = [{ name: "keyspace default", replica: defaultReplica() }, ...ofShards];
+    const all = [{ name: "keyspace default", replica: ofDefault.replica }, ...ofShards];
     return growthWarnings(
       config.nodeId,
       all.flatMap(({ name, replica }) => (replica ? [{ name, replica }] : [])),
@@ -209,6 +203,7 @@ export class NodeShards {
     };
     const keeper = new ShardKeeper({
       ...this.#options,
+      offer: this.#options.ofDefault.offer,
       wiring,
       place,
       space,

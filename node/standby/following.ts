@@ -10,10 +10,8 @@ import {
   type Formed,
   type PlannedMember,
 } from "../../server/replica/members/formation.ts";
-import type { Replica } from "../../server/replica/loop/replica.ts";
 import { must, unreachable } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
-import type { LogReader } from "../../server/raft/log-view.ts";
 import { replicasOnNodeMax } from "../../server/features/keyspaces/placement.ts";
 import { FollowedShards, keyspacesWithout } from "../../server/features/standby/followed-shards.ts";
 import { progressOf, shardWarning } from "../../server/features/standby/progress.ts";
@@ -44,13 +42,12 @@ import { labelledLog } from "../process/log.ts";
 import { untilTrue } from "../running/last-requests.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
+import type { ReplicaKeeper } from "../running/replica-keeper.ts";
 
 export interface FollowingOptions extends NodeContext {
-  /** Null while there is no node. */
-  readonly running: () => { readonly replica: Replica; readonly log: LogReader } | null;
+  /** The keeper of `default`. If its data differs from that of the source, `failed` replaces it. */
+  readonly keeper: Pick<ReplicaKeeper, "failed" | "offered">;
   readonly shards: Pick<NodeShards, "catalog" | "replicas">;
-  /** The data differs from that of the source, and has to be replaced. */
-  readonly differs: (detail: string) => void;
   /** Called when the source is known. Starts the node. */
   readonly formed: (source: Formed) => void;
   /** Makes this node a cluster of its own, in this process. Returns its id. */
@@ -155,7 +152,7 @@ export class Following implements StandbyPort {
   /** The findings of `kv health` about the followed keyspaces, `default` included. */
   get warnings(): string[] {
     if (this.#standby === null || this.#shards === null) return [];
-    const progress = progressOf(this.#standby.status, this.#options.running()?.replica);
+    const progress = progressOf(this.#standby.status, this.#options.keeper.offered?.replica);
     const ofDefault = shardWarning({ ...progress, keyspace: defaultKeyspace, shard: 0 });
     const { table } = this.#options.shards.catalog;
     const unknown = (this.#settings?.keyspaces ?? []).filter(
@@ -243,12 +240,12 @@ export class Following implements StandbyPort {
       formed = { clusterId, members };
       directory.saveStandby(settings);
     }
-    const { clock, running, differs, log } = this.#options;
+    const { clock, keeper, log } = this.#options;
     this.#standby = new Standby({
       clock,
       source: this.#source,
-      running: running,
-      differs,
+      running: () => keeper.offered,
+      differs: (detail) => keeper.failed(new ReplicaDiffers(detail)),
       log,
       addresses: () => this.#addresses,
       pace: () => this.#sharedPace,
@@ -259,8 +256,8 @@ export class Following implements StandbyPort {
 
   /** Call it when group 0 runs. */
   #followShards(directory: NodeDirectory, clusterId: string): void {
-    const { clock, failed, log, running, shards } = this.#options;
-    const known = running()?.log.lastIndex ?? 0;
+    const { clock, failed, keeper, log, shards } = this.#options;
+    const known = keeper.offered?.log.lastIndex ?? 0;
     directory.replicas.removeUnfinished();
     this.#shards = new FollowedShards({
       clock,
@@ -269,7 +266,7 @@ export class Following implements StandbyPort {
       replicas: shards.replicas,
       directories: directory.replicas,
       isCatalogCurrent: () => {
-        const replica = running()?.replica;
+        const replica = keeper.offered?.replica;
         return replica?.info.repairs === null && replica.appliedIndex >= known;
       },
       chosen: this.#settings?.keyspaces ?? null,
@@ -366,7 +363,7 @@ export class Following implements StandbyPort {
     const [standby, settings] = [this.#standby, this.#settings];
     if (standby === null || settings === null) return notStandby;
     const { infos: shards = [], missing: missingKeyspaces = [] } = this.#shards ?? {};
-    const progress = progressOf(standby.status, this.#options.running()?.replica);
+    const progress = progressOf(standby.status, this.#options.keeper.offered?.replica);
     const { state, source, problem, receivedBytes, copies, ...lag } = progress;
     return {
       ok: true,
@@ -421,7 +418,7 @@ export class Following implements StandbyPort {
     // While the source was asked, another request may have promoted this node, or its files may be replaced.
     const shards = this.#shards;
     if (shards === null) return notStandby;
-    const { replica, log } = this.#options.running() ?? {};
+    const { replica, log } = this.#options.keeper.offered ?? {};
     if (!replica || !log || replica.appliedIndex === 0 || !shards.isSettled) return isIncomplete;
     if (shards.missing.length > 0 && !isForced) {
       const detail =
@@ -469,7 +466,7 @@ export class Following implements StandbyPort {
     const infos = this.#shards?.infos ?? [];
     const missing = infos.reduce(
       (sum, { lagEntries }) => sum + lagEntries,
-      Math.max(0, newest - (this.#options.running()?.replica.appliedIndex ?? 0)),
+      Math.max(0, newest - (this.#options.keeper.offered?.replica.appliedIndex ?? 0)),
     );
     const unknown = new Set(infos.flatMap(({ keyspace, lagKnown }) => (lagKnown ? [] : keyspace)));
     const lacked = `${counted(missing, "entry", "entries")} that this node lacks`;
@@ -522,7 +519,7 @@ export class Following implements StandbyPort {
 
   get #memberUrls(): ReadonlyMap<number, string> {
     const scheme = this.usesHttps ? "https" : "http";
-    const members = this.#options.running()?.replica.configuration.members ?? [];
+    const members = this.#options.keeper.offered?.replica.configuration.members ?? [];
     return new Map(members.map(({ id, http }) => [id, `${scheme}://${http}`]));
   }
 

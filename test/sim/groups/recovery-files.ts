@@ -35,7 +35,7 @@ export function backupOf({ files }: SimReplica): SeedSource | null {
 }
 
 export function restorerOn(process: GroupProcess, world: RestoringWorld): KeyspaceRestorer {
-  const { id: nodeId, clock, directories, keyspaces, life } = process;
+  const { id: nodeId, clock, directories, life } = process;
   const { clusterId, time, trace } = world;
   const { disk } = world.machine(nodeId);
   return new KeyspaceRestorer({
@@ -51,7 +51,6 @@ export function restorerOn(process: GroupProcess, world: RestoringWorld): Keyspa
     files: seedFilesOn(process, world),
     shards: process,
     cluster: () => ({ replica: process.cluster.replica, clusterId }),
-    topology: () => keyspaces.topology(),
   });
 }
 
