@@ -19,7 +19,7 @@ import { SendRate } from "../../server/features/standby/send-rate.ts";
 import { Standby } from "../../server/features/standby/standby.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import { defaultKeyspace, type Shard } from "../../server/state/catalog/catalog.ts";
-import type { Failure, Result } from "../../server/store/failure.ts";
+import { conflict, type Failure, type Result } from "../../server/store/failure.ts";
 import {
   lackOfStandby,
   notStandby,
@@ -61,19 +61,12 @@ const silentMs = 1_000;
 /** After a start, a promotion waits at most this long for the replicas to open. */
 const openingMs = 5_000;
 
-const isOff: Failure = {
-  ok: false,
-  code: "conflict",
-  detail:
-    "the following was ended with kv standby off; to follow again, start the node with another --data-dir",
-  outcome: "not_applied",
-};
-const isIncomplete: Failure = {
-  ok: false,
-  code: "conflict",
-  detail: "this node does not have all data yet: it is being copied or repaired",
-  outcome: "not_applied",
-};
+const isOff = conflict(
+  "the following was ended with kv standby off; to follow again, start the node with another --data-dir",
+);
+const isIncomplete = conflict(
+  "this node does not have all data yet: it is being copied or repaired",
+);
 
 const unexposed =
   "the source has no tokens, and only its own machine reaches it: this node is on a network, so it refuses requests until " +
@@ -424,7 +417,7 @@ export class Following implements StandbyPort {
       const detail =
         `${lackOfStandby(shards.missing)}; promote with --force, and fill what is missing from a backup ` +
         "with kv keyspace restore";
-      return { ok: false, code: "conflict", detail, outcome: "not_applied" };
+      return conflict(detail);
     }
     const revision = replica.appliedIndex;
     const promotion = { promotedAt: log.lastIndex, promotedGroups: shards.release() };
@@ -486,7 +479,7 @@ export class Following implements StandbyPort {
       `${lack}; ` +
       (names.length > 0 ? `${lackOfStandby(names)}; ` : "") +
       "both would accept writes: stop the source first, or promote with --force";
-    return { ok: false, code: "conflict", detail, outcome: "not_applied" };
+    return conflict(detail);
   }
 
   get #settings(): StandbySettings | null {

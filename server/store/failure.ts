@@ -94,6 +94,15 @@ export const staleFailure = (detail: string): Failure => ({
 /** The failure as the answer to a write that was certainly not executed. */
 export const notApplied = (failure: Failure): Failure => ({ ...failure, outcome: "not_applied" });
 
+/** The failure of a write that was not executed, because it does not fit the present state. */
+export const conflict = (detail: string, field?: string): Failure => ({
+  ok: false,
+  code: "conflict",
+  detail,
+  outcome: "not_applied",
+  ...(field === undefined ? {} : { field }),
+});
+
 /** The failure of a request whose code has thrown an exception. */
 export const bugFailure: Failure = {
   ok: false,

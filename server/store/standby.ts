@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import type { Index, Term } from "../raft/entry.ts";
 import type { MemberInfo } from "./cluster.ts";
-import type { Failure, Result } from "./failure.ts";
+import { conflict, type Failure, type Result } from "./failure.ts";
 import {
   documented,
   frozenList,
@@ -129,12 +129,7 @@ export interface StandbyPort {
   promote(isForced: boolean): Promise<Result<Promoted>>;
 }
 
-export const notStandby: Failure = {
-  ok: false,
-  code: "conflict",
-  detail: "this node is not a standby; start one with --follow",
-  outcome: "not_applied",
-};
+export const notStandby: Failure = conflict("this node is not a standby; start one with --follow");
 
 /**
  * - `connecting`: there is no connection to the source.

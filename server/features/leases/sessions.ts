@@ -7,7 +7,7 @@
  *     revision that created a row is its *token*: it only grows, so it can fence off earlier holders.
  */
 
-import { notApplied, type Failure, type Result } from "../../store/failure.ts";
+import { notApplied, conflict, type Failure, type Result } from "../../store/failure.ts";
 import type { Abortable, OnceOptions } from "../../store/options.ts";
 import { turnOf, type QueuePlace, type SessionStore } from "./queue-turn.ts";
 import type { QueueWaits } from "./queue-waits.ts";
@@ -34,14 +34,6 @@ import {
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
 import type { WatchBatches, WatchOver } from "../../store/watching.ts";
-
-const conflict = (detail: string, field?: string): Failure => ({
-  ok: false,
-  code: "conflict",
-  detail,
-  outcome: "not_applied",
-  ...(field === undefined ? {} : { field }),
-});
 
 const taken = conflict(
   "another client is first in the queue; `wait` sets how long to wait for your turn",

@@ -19,6 +19,7 @@ import {
   badRequest,
   invalidValue,
   notApplied,
+  conflict,
   type Failure,
   type Result,
 } from "../../store/failure.ts";
@@ -63,12 +64,7 @@ const idTaken: Failure = {
   outcome: "not_applied",
 };
 
-const tooMany: Failure = {
-  ok: false,
-  code: "conflict",
-  detail: `there are ${tokensMax} tokens, which is the maximum; revoke some first`,
-  outcome: "not_applied",
-};
+const tooMany = conflict(`there are ${tokensMax} tokens, which is the maximum; revoke some first`);
 
 export class StoreTokens implements TokenPort {
   readonly #store: Pick<Store, "transact">;

@@ -13,7 +13,7 @@
  * new addresses, and `features.ts` makes rolling upgrades safe.
  */
 
-import type { Failure, Result } from "../../store/failure.ts";
+import { conflict, type Failure, type Result } from "../../store/failure.ts";
 import type { HistoryExchange } from "../history/history-exchange.ts";
 import {
   featureSurvey,
@@ -385,13 +385,6 @@ export class Membership implements LeaderView, MemberView {
 const answered = (answer: ClusterAnswer): Verdict & { kind: "answered" } => ({
   kind: "answered",
   answer,
-});
-
-const conflict = (detail: string): Failure => ({
-  ok: false,
-  code: "conflict",
-  detail,
-  outcome: "not_applied",
 });
 
 const stale = (revision: number): Failure => ({
