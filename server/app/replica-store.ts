@@ -96,12 +96,14 @@ import {
 import { noLeader, readFailure, stoppingFailure } from "../replica/requests/failures.ts";
 import { writeChain } from "../replica/requests/batch-chain.ts";
 import { KeyCounting } from "../replica/requests/key-counting.ts";
-import { readResults, readRows, type AnswerOfQuery } from "../replica/requests/many-rows.ts";
 import {
   estimateResult,
   lookUpMetered,
   returnsValues,
   waitOf,
+  readResults,
+  readRows,
+  type AnswerOfQuery,
 } from "../replica/requests/metered-reads.ts";
 import {
   barrierAt,

@@ -9,7 +9,7 @@ import {
   decodeRecordQuestion,
   encodeRecordAnswer,
   encodeRecordQuestion,
-} from "../../server/replica/trace/trace-codec.ts";
+} from "../../server/replica/trace/tracer.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 

@@ -64,7 +64,7 @@ import type { DenoBase } from "../../server/features/deno/databases.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Rows } from "../../server/state/keys/rows.ts";
 import { QueueWaits } from "../../server/features/leases/queue-waits.ts";
-import { readResults } from "../../server/replica/requests/many-rows.ts";
+import { readResults } from "../../server/replica/requests/metered-reads.ts";
 import { writeChain } from "../../server/replica/requests/batch-chain.ts";
 import { openWatch } from "../../server/replica/requests/watching.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";

@@ -42,7 +42,7 @@ import type { WatchAnswer } from "../../store/watching.ts";
 
 import { readMessage } from "./messages.ts";
 import { delay } from "../../base/delay.ts";
-import type { AnswerOfQuery } from "../../replica/requests/many-rows.ts";
+import type { AnswerOfQuery } from "../../replica/requests/metered-reads.ts";
 
 type Ranges = { readonly ranges: readonly (readonly Row[])[] };
 

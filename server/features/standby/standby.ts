@@ -35,14 +35,19 @@ import { knownFeatures } from "../../state/keys/known-features.ts";
 import { areEqualMarks } from "../../replica/loop/replica-comparison.ts";
 import { missingFeatures } from "../../replica/members/features.ts";
 import { AgeQuestions } from "./age-questions.ts";
-import { CopyNeed, failedCopies } from "./copy-need.ts";
 import type { Fed } from "./feed.ts";
 import type { Append } from "../../raft/message.ts";
 import type { StandbyState } from "../../store/standby.ts";
 import { DeliveryWindow, withoutCommitted, type Bulk } from "./delivery-window.ts";
 import { marksOf, readMarks, readSuspended, type StateMarks } from "./marks.ts";
 import type { StandbyReplica, StandbyOptions, StandbyStatus } from "./standby-options.ts";
-import { connectionFailure, isWaiting, type SourceConnection } from "./source-connection.ts";
+import {
+  connectionFailure,
+  isWaiting,
+  CopyNeed,
+  failedCopies,
+  type SourceConnection,
+} from "./source-connection.ts";
 import type { OpenedStream } from "./source.ts";
 
 /** Time between two heartbeats to the node. It must be shorter than an election timeout. */

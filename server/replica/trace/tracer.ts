@@ -17,24 +17,28 @@
  * reading, and the readings that the node needs anyway are used.
  */
 
+import * as v from "valibot";
 import type { Answer, Ask, PeerMessage } from "../../protocol/peer-message.ts";
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
 import type { Network, Timer } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { voters, type Configuration } from "../../raft/configuration.ts";
-import type { Index, LogEntry, NodeId } from "../../raft/entry.ts";
+import {
+  index,
+  isNodeId,
+  nodeId,
+  term,
+  type Index,
+  type LogEntry,
+  type NodeId,
+} from "../../raft/entry.ts";
 import type { TraceAnswer, WriteTrace } from "../../store/trace.ts";
-import { EntryTimes } from "./entry-times.ts";
+import { EntryTimes, ownSteps, type EntryRecord, type OwnStep } from "./entry-times.ts";
 import type { Hooks } from "./hooks.ts";
 import { mergedTrace, type NodeRecord } from "./merged-trace.ts";
-import {
-  decodeRecordAnswer,
-  decodeRecordQuestion,
-  encodeRecordAnswer,
-  encodeRecordQuestion,
-} from "./trace-codec.ts";
 import { operationOf } from "./traced-operation.ts";
 import type { ReplicaOptions } from "../loop/replica-options.ts";
+import { shaped, decodeJson, encodeJson, isCount, objectOf } from "../../protocol/peer-json.ts";
 
 export type TracerOptions = Pick<
   ReplicaOptions,
@@ -277,3 +281,53 @@ const overloaded: TraceAnswer = {
   detail: "this node is collecting too many traces; try again later",
   retryAfterSeconds: 1,
 };
+
+/** The record of one node. A node of an older version does not answer. */
+interface RecordAnswer {
+  /** Null if the node does not remember the entry. */
+  readonly record: EntryRecord | null;
+  /** When the question arrived and when the answer was sent, by the clock of the node. */
+  readonly arrivedMs: number;
+  readonly sentMs: number;
+}
+
+/** What nodes ask each other for a trace, as JSON in the messages `ask` and `answer`. Received ones are checked. */
+const questionShape = v.strictObject({
+  kind: v.literal("trace"),
+  at: v.pipe(v.number(), v.safeInteger(), v.minValue(1), v.transform(index)),
+});
+
+export const encodeRecordQuestion = (at: Index): Uint8Array => encodeJson({ kind: "trace", at });
+
+/** Returns the index of the entry, or null if the bytes are another question. */
+export const decodeRecordQuestion = (body: Uint8Array): Index | null =>
+  shaped(questionShape, decodeJson(body))?.at ?? null;
+
+export const encodeRecordAnswer = (answer: RecordAnswer): Uint8Array => encodeJson(answer);
+
+/** Returns null if the bytes are not a valid answer. */
+export function decodeRecordAnswer(body: Uint8Array): RecordAnswer | null {
+  const fields = objectOf(decodeJson(body));
+  const { arrivedMs, sentMs, record: given } = fields ?? {};
+  if (!isTime(arrivedMs) || !isTime(sentMs)) return null;
+  if (given === null) return { record: null, arrivedMs, sentMs };
+  const record = recordIn(given);
+  return record && { record, arrivedMs, sentMs };
+}
+
+function recordIn(value: unknown): EntryRecord | null {
+  const { term: inTerm, leader, times: given, peers: list } = objectOf(value) ?? {};
+  const known = objectOf(given);
+  if (!isCount(inTerm) || !isNodeId(leader) || known === null || !Array.isArray(list)) return null;
+  const times: Partial<Record<OwnStep, number>> = {};
+  for (const step of ownSteps) if (isTime(known[step])) times[step] = known[step];
+  const peers = list.flatMap((each) => {
+    const { id, sent, accepted } = objectOf(each) ?? {};
+    if (!isNodeId(id) || !isTime(sent)) return [];
+    return [{ id: nodeId(id), sent, ...(isTime(accepted) ? { accepted } : {}) }];
+  });
+  return { term: term(inTerm), leader: nodeId(leader), times, peers };
+}
+
+const isTime = (value: unknown): value is number =>
+  typeof value === "number" && Number.isFinite(value);

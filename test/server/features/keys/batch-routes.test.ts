@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { keyBytesMax } from "../../../../server/state/commands/row.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
-import { readRows } from "../../../../server/replica/requests/many-rows.ts";
+import { readRows } from "../../../../server/replica/requests/metered-reads.ts";
 import type { Query } from "../../../../server/state/commands/command.ts";
 import type { Index } from "../../../../server/raft/entry.ts";
 import { client, type Answered } from "../../asker.ts";
