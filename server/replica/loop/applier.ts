@@ -10,25 +10,19 @@
  * limit no more entries are applied until the disk has space.
  */
 
-import type { DiskMonitor } from "./disk-monitor.ts";
 import type { Quota } from "./quota.ts";
-import type { AppliedMarks } from "./replica-comparison.ts";
-import type { Limits } from "../../limits.ts";
 import { must } from "../../base/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
-import type { Raft } from "../../raft/raft.ts";
 import type { CommandResult } from "../../state/commands/command.ts";
 import { resultBytesOf } from "../../state/commands/result-bytes.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 
-export interface ApplierOptions {
-  readonly machine: StateMachine;
-  readonly raft: Raft;
-  readonly limits: Limits;
-  readonly disk: DiskMonitor;
+export interface ApplierOptions extends Pick<
+  ReplicaParts,
+  "disk" | "limits" | "machine" | "marks" | "raft"
+> {
   readonly quota?: Pick<Quota, "needsFlush">;
-  readonly marks: AppliedMarks;
   readonly history?: Pick<HistoryStore, "isBehind" | "catchUp">;
   readonly answer: (
     entries: readonly LogEntry[],

@@ -1,16 +1,9 @@
 /** Keeps a marker on disk for as long as this node's files are damaged, so that a restart continues the repair. */
 
-import type { DiskMonitor } from "./disk-monitor.ts";
-import type { RepairStore } from "../../ports.ts";
 import type { Index } from "../../raft/entry.ts";
-import type { Raft } from "../../raft/raft.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 
-export interface DamageMarkerOptions {
-  readonly repairs: RepairStore;
-  readonly raft: Raft;
-  readonly disk: DiskMonitor;
-  readonly warn: (text: string) => void;
-}
+export type DamageMarkerOptions = Pick<ReplicaParts, "disk" | "raft" | "repairs" | "warn">;
 
 export class DamageMarker {
   readonly #options: DamageMarkerOptions;

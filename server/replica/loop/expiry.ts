@@ -10,16 +10,13 @@
  * The command also deletes stored requests whose life has ended (`server/state/keys/once.ts`).
  */
 
-import type { LogTime } from "./log-time.ts";
-import type { PendingWrites } from "./pending-writes.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Progress } from "../../raft/progress.ts";
-import type { Raft } from "../../raft/raft.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { expiredPerEntry } from "../../state/keys/deadlines.ts";
 import { isActive } from "../../state/keys/known-features.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
 import { nextRequestEndMs } from "../../state/keys/stored-requests.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 
 /**
  * While any key has a TTL, the log gets time stamps, because a node that starts continues from the newest one. A stamp costs a
@@ -32,12 +29,10 @@ const sweepDelayMs = 60_000;
 
 const command = encodeCommand({ op: "expire" });
 
-export interface ExpiryOptions {
-  readonly machine: StateMachine;
-  readonly raft: Raft;
-  readonly writes: PendingWrites;
-  readonly logTime: LogTime;
-  readonly nowMs: () => number;
+export interface ExpiryOptions extends Pick<
+  ReplicaParts,
+  "logTime" | "machine" | "nowMs" | "raft" | "writes"
+> {
   /** Called when a command was added to `writes`. */
   readonly added: () => void;
 }

@@ -6,15 +6,10 @@ import type { ClusterRequests } from "../members/cluster-requests.ts";
 import type { NodeReports } from "../members/node-reports.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { Raft } from "../../raft/raft.ts";
-import type { Maintenance } from "../snapshots/maintenance.ts";
-import type { Tracer } from "../trace/tracer.ts";
-import type { DiskMonitor } from "./disk-monitor.ts";
-import type { Freshness } from "./freshness.ts";
 import type { LeasePromise } from "./lease-promise.ts";
 import type { ReadLease } from "./read-lease.ts";
-import type { ReplicaComparison } from "./replica-comparison.ts";
 import type { WriteRouter } from "./write-router.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 
 export interface Received {
   readonly from: NodeId;
@@ -54,21 +49,17 @@ export class Inbox {
 
 const nothing: readonly Received[] = [];
 
-export interface DispatcherOptions {
-  readonly raft: Raft;
+export interface DispatcherOptions extends Pick<
+  ReplicaParts,
+  "comparison" | "disk" | "freshness" | "maintenance" | "nowMs" | "raft" | "tracer"
+> {
   readonly router: WriteRouter;
-  readonly disk: DiskMonitor;
-  readonly comparison: ReplicaComparison;
   readonly clusterRequests: ClusterRequests;
   readonly barriers: Barriers;
-  readonly maintenance: Maintenance;
   readonly historyExchange: HistoryExchange | null;
   readonly reports: NodeReports;
-  readonly freshness: Freshness;
   readonly readLease: ReadLease;
   readonly promise: LeasePromise;
-  readonly tracer: Tracer;
-  readonly nowMs: () => number;
 }
 
 /** Elections never raise a term this far at once. A single false term could use up all terms that are left. */

@@ -3,21 +3,11 @@
  * `storage/log/raft-log.ts`.
  */
 
-import type { DiskMonitor } from "./disk-monitor.ts";
-import type { LogTime } from "./log-time.ts";
-import type { LogStore } from "../../ports.ts";
 import { entryBytes, type LogEntry } from "../../raft/entry.ts";
-import type { Raft } from "../../raft/raft.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
 import { refuseNewer } from "../../state/keys/newer-entry.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 
-export interface LogWriterOptions {
-  readonly log: LogStore;
-  readonly machine: StateMachine;
-  readonly disk: DiskMonitor;
-  readonly raft: Raft;
-  readonly logTime: LogTime;
-}
+export type LogWriterOptions = Pick<ReplicaParts, "disk" | "log" | "logTime" | "machine" | "raft">;
 
 export class LogWriter {
   readonly #options: LogWriterOptions;

@@ -7,31 +7,29 @@
 
 import { must } from "../../base/assert.ts";
 import type { Envelope } from "../../raft/message.ts";
-import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
-import type { Maintenance } from "../snapshots/maintenance.ts";
-import type { Tracer } from "../trace/tracer.ts";
-import type { Freshness } from "./freshness.ts";
-import type { LogTime } from "./log-time.ts";
 import type { LogWriter } from "./log-writer.ts";
 import type { ReplicaMeasures } from "./replica-status.ts";
 import type { PendingReads } from "./pending-reads.ts";
-import type { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
-import type { ReplicaOptions } from "./replica-options.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 
 export interface ReadyHandlerOptions extends Pick<
-  ReplicaOptions,
-  "clock" | "hardState" | "log" | "machine" | "network"
+  ReplicaParts,
+  | "clock"
+  | "comparison"
+  | "freshness"
+  | "hardState"
+  | "log"
+  | "logTime"
+  | "machine"
+  | "maintenance"
+  | "marks"
+  | "network"
+  | "raft"
+  | "tracer"
 > {
-  readonly raft: Raft;
   readonly logWriter: LogWriter;
-  readonly maintenance: Maintenance;
-  readonly comparison: ReplicaComparison;
-  readonly marks: AppliedMarks;
-  readonly logTime: LogTime;
   readonly reads: PendingReads;
-  readonly freshness: Freshness;
-  readonly tracer: Tracer;
   readonly measures: ReplicaMeasures;
   /** Requests another turn. */
   readonly schedule: () => void;

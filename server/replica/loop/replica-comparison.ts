@@ -30,10 +30,9 @@ import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { voters } from "../../raft/configuration.ts";
-import type { Raft } from "../../raft/raft.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import { decodeJson, encodeJson, isCount, objectOf } from "../../protocol/peer-json.ts";
-import type { ReplicaOptions } from "./replica-options.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 
 /** Two checksums of 32 bits as of one index. Equal replicas have equal marks at equal indexes. */
 export interface Marks {
@@ -81,12 +80,10 @@ export class ReplicaDiffers extends Error {
 }
 
 export interface ReplicaComparisonOptions extends Pick<
-  ReplicaOptions,
-  "network" | "self" | "warn"
+  ReplicaParts,
+  "marks" | "network" | "raft" | "self" | "warn"
 > {
   readonly limits: Pick<Limits, "compareMs">;
-  readonly raft: Raft;
-  readonly marks: AppliedMarks;
   readonly clock: Pick<Clock, "monotonicMs">;
   /** The member has lost its data directory, and with it the state that was compared. */
   readonly isWiped: (id: NodeId) => boolean;

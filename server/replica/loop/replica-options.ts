@@ -20,6 +20,15 @@ import type { Steer } from "../members/membership.ts";
 import type { SharedResources } from "../sharing/shared-resources.ts";
 import type { Hooks } from "../trace/hooks.ts";
 import type { RoleStatus } from "./leadership.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Tracer } from "../trace/tracer.ts";
+import type { DiskMonitor } from "./disk-monitor.ts";
+import type { Quota } from "./quota.ts";
+import type { Freshness } from "./freshness.ts";
+import type { LogTime } from "./log-time.ts";
+import type { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
+import type { PendingWrites } from "./pending-writes.ts";
+import type { Maintenance } from "../snapshots/maintenance.ts";
 
 export interface ReplicaOptions {
   readonly self: NodeId;
@@ -78,4 +87,19 @@ export interface ReplicaOptions {
   readonly hooks?: Hooks;
   /** Logs a sentence. A warning about a peer is given once, however often its reason recurs. */
   readonly warn: (text: string) => void;
+}
+
+/** The options of a replica, and those of its parts that several other parts use. Each part picks the ones that it needs. */
+export interface ReplicaParts extends ReplicaOptions {
+  readonly raft: Raft;
+  readonly tracer: Tracer;
+  readonly disk: DiskMonitor;
+  readonly quota: Quota;
+  readonly freshness: Freshness;
+  readonly logTime: LogTime;
+  readonly marks: AppliedMarks;
+  readonly writes: PendingWrites;
+  readonly comparison: ReplicaComparison;
+  readonly maintenance: Maintenance;
+  readonly nowMs: () => number;
 }

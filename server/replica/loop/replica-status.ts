@@ -5,27 +5,15 @@
 
 import { Histogram } from "../../base/histogram.ts";
 import type { Room } from "../../protocol/peer-message.ts";
-import type { Repairs, RepairStore } from "../../ports.ts";
+import type { Repairs } from "../../ports.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
-import type { Raft } from "../../raft/raft.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
-import type { Maintenance } from "../snapshots/maintenance.ts";
-import type { DiskMonitor } from "./disk-monitor.ts";
-import type { Freshness } from "./freshness.ts";
 import type { RoleStatus } from "./leadership.ts";
-import type { Quota } from "./quota.ts";
-import type { ReplicaComparison } from "./replica-comparison.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 
-export interface ReplicaStatusOptions {
-  readonly raft: Raft;
-  readonly repairs: RepairStore;
-  readonly disk: DiskMonitor;
-  readonly machine: StateMachine;
-  readonly quota: Quota;
-  readonly maintenance: Maintenance;
-  readonly freshness: Freshness;
-  readonly comparison: ReplicaComparison;
-}
+export type ReplicaStatusOptions = Pick<
+  ReplicaParts,
+  "comparison" | "disk" | "freshness" | "machine" | "maintenance" | "quota" | "raft" | "repairs"
+>;
 
 export class ReplicaStatus {
   readonly #options: ReplicaStatusOptions;

@@ -4,16 +4,8 @@
  * comes when its node applies the entry.
  */
 
-import type { DiskMonitor } from "./disk-monitor.ts";
-import type { LogTime } from "./log-time.ts";
 import type { ForwardRefused } from "../../protocol/peer-message.ts";
-import {
-  isLackOfRoom,
-  type LackOfRoom,
-  type PendingWrite,
-  type PendingWrites,
-} from "./pending-writes.ts";
-import type { Quota } from "./quota.ts";
+import { isLackOfRoom, type LackOfRoom, type PendingWrite } from "./pending-writes.ts";
 import {
   SpaceReserve,
   type OfferedWrite,
@@ -31,18 +23,22 @@ import {
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
 import { machines } from "../../state/machines.ts";
-import type { ReplicaOptions } from "./replica-options.ts";
+import type { ReplicaParts } from "./replica-options.ts";
 
 export interface WriteRouterOptions extends Pick<
-  ReplicaOptions,
-  "clock" | "incarnation" | "limits" | "network" | "self"
+  ReplicaParts,
+  | "clock"
+  | "disk"
+  | "incarnation"
+  | "limits"
+  | "logTime"
+  | "network"
+  | "quota"
+  | "raft"
+  | "self"
+  | "writes"
 > {
-  readonly raft: Raft;
-  readonly writes: PendingWrites;
-  readonly disk: DiskMonitor;
-  readonly quota: Quota;
   readonly machine: ReserveState;
-  readonly logTime: LogTime;
 }
 
 export interface AppliedEntries {

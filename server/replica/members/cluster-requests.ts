@@ -14,16 +14,14 @@ import type { ClusterAnswer, ClusterRequest, Membership, Verdict } from "./membe
 import type { Answer, Ask } from "../../protocol/peer-message.ts";
 import { memberOf, decodeConfiguration, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
-import type { Raft } from "../../raft/raft.ts";
 import { encodeJson, nodeIdShape, shaped, decodeJson } from "../../protocol/peer-json.ts";
 import { knownFeatures } from "../../state/keys/known-features.ts";
-import type { ReplicaOptions } from "../loop/replica-options.ts";
+import type { ReplicaParts } from "../loop/replica-options.ts";
 
 export interface ClusterRequestsOptions extends Pick<
-  ReplicaOptions,
-  "clock" | "limits" | "network" | "self"
+  ReplicaParts,
+  "clock" | "limits" | "network" | "raft" | "self"
 > {
-  readonly raft: Raft;
   readonly membership: Membership;
   /** Random, so that ids differ from those before a restart. */
   readonly firstRequestId: number;

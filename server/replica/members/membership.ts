@@ -41,7 +41,7 @@ import {
   type Feature,
 } from "../../state/keys/known-features.ts";
 import { setNewest } from "../../base/newest-entries.ts";
-import type { ReplicaOptions } from "../loop/replica-options.ts";
+import type { ReplicaParts } from "../loop/replica-options.ts";
 
 /** A change applies only to the configuration with that revision. If the members have changed since, it fails. */
 export type ClusterRequest =
@@ -83,10 +83,9 @@ export type SteeringStep =
 export type Steer = (current: Configuration, view: MemberView) => SteeringStep | null;
 
 export interface MembershipOptions extends Pick<
-  ReplicaOptions,
-  "clock" | "features" | "limits" | "network" | "self" | "steer" | "warn"
+  ReplicaParts,
+  "clock" | "features" | "limits" | "network" | "raft" | "self" | "steer" | "warn"
 > {
-  readonly raft: Raft;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
   readonly answeredMs: (id: NodeId) => number | null;
   /** Transfers the leadership to another voter, and returns it. Null if none is available. */

@@ -11,16 +11,13 @@
 import { delay } from "../../base/delay.ts";
 import type { AskReport, MemberReport } from "../../protocol/peer-message.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
-import type { Raft } from "../../raft/raft.ts";
 import { isActive } from "../../state/keys/known-features.ts";
-import type { ReplicaOptions } from "../loop/replica-options.ts";
+import type { ReplicaParts } from "../loop/replica-options.ts";
 
-export interface NodeReportsOptions extends Pick<
-  ReplicaOptions,
-  "clock" | "network" | "report" | "self"
-> {
-  readonly raft: Raft;
-}
+export type NodeReportsOptions = Pick<
+  ReplicaParts,
+  "clock" | "network" | "raft" | "report" | "self"
+>;
 
 /** What a member has told, and how long ago. */
 export interface ReceivedReport {

@@ -22,29 +22,30 @@ import {
   neededFrom,
   type CompactionBounds,
 } from "./compaction.ts";
-import type { Limits } from "../../limits.ts";
 import type { SnapshotMessage, SnapshotOffer } from "../../protocol/peer-message.ts";
-import type { Clock, LogStore, Network, SnapshotStore } from "../../ports.ts";
 import { unreachable } from "../../base/assert.ts";
 import { index, type Index, type NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
-import type { Raft } from "../../raft/raft.ts";
 import type { SnapshotToInstall } from "../../raft/ready.ts";
 import type { SharedResources } from "../sharing/shared-resources.ts";
 import { SnapshotTurn, TurnQueue } from "../sharing/snapshot-turns.ts";
 import { SnapshotReceiver } from "./receiver.ts";
 import { SnapshotSender, type Pace } from "./sender.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
+import type { ReplicaParts } from "../loop/replica-options.ts";
 
-export interface MaintenanceOptions {
-  readonly self: NodeId;
-  readonly raft: Raft;
-  readonly limits: Limits;
-  readonly clock: Clock;
-  readonly network: Network;
-  readonly log: LogStore;
-  readonly machine: StateMachine;
-  readonly snapshots: SnapshotStore;
+export interface MaintenanceOptions extends Pick<
+  ReplicaParts,
+  | "clock"
+  | "followedIndex"
+  | "limits"
+  | "log"
+  | "machine"
+  | "network"
+  | "raft"
+  | "self"
+  | "snapshots"
+  | "warn"
+> {
   /** Default: no other replica sends or receives snapshots. */
   readonly shared?: Partial<Pick<SharedResources, "snapshotTurns">>;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
@@ -55,9 +56,6 @@ export interface MaintenanceOptions {
   readonly wantCheckpoint: () => void;
   /** Whether a snapshot of this index was compared with the other members, and may be sent. */
   readonly isCompared: (snapshot: Index) => boolean;
-  /** The last entry that every standby of this node has. Null without standbys. Default: null. */
-  readonly followedIndex?: () => Index | null;
-  readonly warn: (text: string) => void;
 }
 
 /** A request to compact the log up to an index. */
