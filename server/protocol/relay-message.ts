@@ -50,11 +50,14 @@ interface OfExchange {
 /** A request, with the first bytes of its body. */
 export interface RelayRequestHead extends OfExchange {
   readonly kind: "request";
+  /** The Raft group of the shard. */
   readonly group: number;
   readonly method: string;
   readonly target: string;
   readonly headers: HeaderPairs;
+  /** The address of the client. Null if it has none. */
   readonly address: string | null;
+  /** The request comes from a prompt or the embedding program, and needs no token. */
   readonly isTrusted: boolean;
   /** Size of the whole body. */
   readonly bodyBytes: number;

@@ -13,12 +13,10 @@
  * A member is never removed, so a node that returns deletes its retired replicas and is a spare node.
  */
 
-import type { Clock, Timer } from "../../ports.ts";
+import type { Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { VoteHandover } from "../../replica/members/member-change.ts";
 import type { ClusterAnswer } from "../../replica/members/membership.ts";
-import type { FormedReplica } from "../../replica/requests/status.ts";
-import type { CatalogAccess } from "../../replica/shards/catalog-access.ts";
 import type { Catalog, RepairDecision } from "../../state/catalog/catalog.ts";
 import { stepText } from "../../store/format/series-json.ts";
 import type { RepairState } from "../../store/keyspaces.ts";
@@ -31,16 +29,14 @@ import type { Topology } from "./placement.ts";
 import { repairFindings, waitLine, type RepairFindings } from "./repair-findings.ts";
 import { missedNodes, planRepair, type RepairPlan } from "./repair-plan.ts";
 import { nodeIn, withSpace } from "./topology.ts";
+import type { ClusterKeyspacesOptions } from "./cluster-keyspaces.ts";
 
-export interface SelfRepairOptions {
-  readonly clock: Clock;
-  readonly catalog: CatalogAccess;
-  /** The replica of `default`. Null until the cluster has formed, and on a standby. */
-  readonly cluster: () => FormedReplica | null;
+export interface SelfRepairOptions extends Pick<
+  ClusterKeyspacesOptions,
+  "catalog" | "clock" | "cluster" | "fatal" | "warn"
+> {
   readonly topology: () => Topology;
   readonly survey: () => Promise<ClusterSurvey>;
-  readonly warn: (text: string) => void;
-  readonly fatal: (error: unknown) => void;
 }
 
 const tickMs = 1_000;

@@ -1,19 +1,13 @@
 /** HTTP requests and answers as the relay carries them. */
 
-import type { HeaderPairs } from "../../protocol/relay-message.ts";
+import type { RelayRequestHead } from "../../protocol/relay-message.ts";
 import { CutOff } from "../../store/failure.ts";
 
-export interface RelayedRequest {
-  /** The Raft group of the shard. */
-  readonly group: number;
-  readonly method: string;
-  readonly target: string;
-  readonly headers: HeaderPairs;
+export interface RelayedRequest extends Pick<
+  RelayRequestHead,
+  "address" | "group" | "headers" | "isTrusted" | "method" | "target"
+> {
   readonly body: Uint8Array;
-  /** The address of the client. Null if it has none. */
-  readonly address: string | null;
-  /** The request comes from a prompt or the embedding program, and needs no token. */
-  readonly isTrusted: boolean;
 }
 
 export interface RelayedAnswer {
