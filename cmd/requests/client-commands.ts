@@ -43,7 +43,7 @@ import {
 import type { KeyspaceUpload } from "../directory/keyspace-upload.ts";
 import type { CommandWords } from "./child-command.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
-import type { TakeValues } from "./job.ts";
+import type { TakeValues } from "./hold.ts";
 import { runList } from "./listing.ts";
 import { ReadProgress } from "../remote/read-progress.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
@@ -272,7 +272,7 @@ async function hold(
     family: { family: kind },
     values,
   } = question;
-  const [{ runHolding }, { runJob }] = await Promise.all([import("./hold.ts"), import("./job.ts")]);
+  const { runHolding, runJob } = await import("./hold.ts");
   const ended =
     kind === "lock" || kind === "election"
       ? await runHolding({ ...(values as EnterValues), kind }, command, target)

@@ -1,4 +1,4 @@
-/** `kv lock acquire NAME -- COMMAND`: holds a lock or a leadership while a command runs. */
+/** `kv lock acquire NAME -- COMMAND`: holds a lock or a leadership while a command runs. `kv job take` holds a job. */
 
 import { connect, KvError, type Lock } from "../../client/client.ts";
 import type { Failure } from "../../server/store/failure.ts";
@@ -10,11 +10,14 @@ import {
 import type { QueueKind } from "../../server/store/sessions.ts";
 import type { DataTarget } from "../../node/config/endpoints.ts";
 import { accessToken } from "../../node/outbound/access-token.ts";
-import { failureOf } from "../../node/outbound/answers.ts";
+import { failureOf, answered } from "../../node/outbound/answers.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { exitCodes } from "../../node/process/exit.ts";
 import { printStderr } from "../../node/process/output.ts";
 import { runCommand, untilSignalled, type CommandWords } from "./child-command.ts";
+import type { jobTakeCommand } from "../../server/features/jobs/operations.ts";
+import type { ValuesOf } from "../../server/store/field.ts";
+import { directClient } from "../remote/direct-client.ts";
 
 type HoldQuestion = EnterValues & { readonly kind: QueueKind };
 
@@ -71,4 +74,39 @@ function variablesOf({ kind }: HoldQuestion, { token, lease }: Lock): NodeJS.Pro
 function lossOf({ name, signal }: Lock): string {
   const why = signal.reason instanceof Error ? signal.reason.message : "the lock is lost";
   return `${why}; the command is stopped, because another client may now hold "${name}"`;
+}
+
+export type TakeValues = ValuesOf<typeof jobTakeCommand.fields>;
+
+/**
+ * `kv job take QUEUE -- COMMAND`: does one job with a command, which reads the value from standard input.
+ * Returns the exit code of the command, or that of kv if there is no job.
+ */
+export async function runJob(
+  { queue, ttl, wait }: TakeValues,
+  command: CommandWords,
+  { endpoints, keyspace }: DataTarget,
+): Promise<number | Failure> {
+  const jobs = directClient(endpoints, { keyspace }).jobs(queue);
+  // After a signal, a job that is on its way is given back.
+  const signal = untilSignalled();
+  const taken = await answered(async () => ({ job: await jobs.take({ ttl, wait, signal }) }));
+  if (signal.aborted && !(taken.ok && taken.job)) return signal.reason as number;
+  if (!taken.ok) return taken;
+  const { job } = taken;
+  if (job === undefined) {
+    printStderr("no job");
+    return exitCodes.refused;
+  }
+  const code = await runCommand(command, {
+    variables: { KV_JOB_ATTEMPT: String(job.attempt) },
+    input: job.value,
+    lost: job.signal,
+    why: () => "the job is lost, and another client may do it; the command is stopped",
+  });
+  const ended = await answered(async () => {
+    await (code === 0 ? job.finish() : job.giveBack());
+    return {};
+  });
+  return ended.ok ? code : ended;
 }
