@@ -15,12 +15,11 @@
 
 import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
 import { delay } from "../../base/delay.ts";
-import type { Clock } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { memberOf } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { FormedReplica } from "../../replica/requests/status.ts";
-import type { CatalogAccess, CatalogAnswer } from "../../replica/shards/catalog-access.ts";
+import type { CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import { replicasReportIn, type ReplicasReport } from "../../replica/shards/replica-report.ts";
 import { hasLostMajority, type Catalog, type Keyspace } from "../../state/catalog/catalog.ts";
 import { isActive } from "../../state/keys/known-features.ts";
@@ -67,23 +66,17 @@ import { withReplicasBalanced, type Topology } from "./placement.ts";
 import { SelfRepair } from "./self-repair.ts";
 import { keyspaceDetails, pendingLeaders, pendingMoves, type ShardSurvey } from "./shard-survey.ts";
 import { nodeIn, topologyOf, withSpace, type TopologySources } from "./topology.ts";
+import type { ReplicasOptions, KeptReplica } from "../../replica/shards/replicas.ts";
 
-export interface ClusterKeyspacesOptions extends Pick<
-  TopologySources,
-  "self" | "zone" | "network"
-> {
-  readonly clock: Clock;
-  readonly catalog: CatalogAccess;
-  /** The replica of `default`. Null until the cluster has formed, and on a standby. */
-  readonly cluster: () => FormedReplica | null;
+export interface ClusterKeyspacesOptions
+  extends
+    Pick<TopologySources, "self" | "zone" | "network">,
+    Pick<ReplicasOptions<KeptReplica>, "catalog" | "clock" | "cluster" | "fatal" | "warn"> {
   /** Called if `cluster` has no node. Resolves to null when it has one, or to the reason why it has none. */
   readonly whenMember: () => Promise<Failure | null>;
   readonly ownReport: () => ReplicasReport;
   /** Warnings about this node alone, such as the shards that a standby lacks. Default: there are none. */
   readonly ownWarnings?: () => string[];
-  readonly warn: (text: string) => void;
-  /** Called when an assertion fails. The process must end. */
-  readonly fatal: (error: unknown) => void;
 }
 
 /** The longest wait for a new keyspace's leader, or for the end of a deleted one. Commands wait twice as long for an answer. */

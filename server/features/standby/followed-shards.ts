@@ -11,9 +11,9 @@
  * another. So the shards of a standby are not of one instant.
  */
 
-import type { Clock, ReplicaDirectories, Timer } from "../../ports.ts";
+import type { ReplicaDirectories, Timer } from "../../ports.ts";
 import { index } from "../../raft/entry.ts";
-import type { Replicas, KeptReplica } from "../../replica/shards/replicas.ts";
+import type { Replicas, KeptReplica, ReplicasOptions } from "../../replica/shards/replicas.ts";
 import { memberOfShard } from "../../replica/shards/steering.ts";
 import type { CatalogTable } from "../../state/catalog/catalog-table.ts";
 import { keyspaceNames, type Shard } from "../../state/catalog/catalog.ts";
@@ -28,8 +28,10 @@ export interface FollowingReplica extends KeptReplica {
   readonly offered: Pick<OfferedReplica, "replica" | "log"> | null;
 }
 
-export interface FollowedShardsOptions {
-  readonly clock: Clock;
+export interface FollowedShardsOptions extends Pick<
+  ReplicasOptions<KeptReplica>,
+  "clock" | "fatal" | "warn"
+> {
   /** The id of the source. */
   readonly clusterId: string;
   readonly table: CatalogTable;
@@ -49,9 +51,6 @@ export interface FollowedShardsOptions {
     keyspace: string,
     shard: Shard,
   ) => Pick<StandbyOptions, "source" | "addresses" | "differs" | "pace" | "log">;
-  readonly warn: (text: string) => void;
-  /** Called when the disk fails or an assertion does. The process must end. */
-  readonly fatal: (error: unknown) => void;
 }
 
 interface ChosenShard {

@@ -17,8 +17,6 @@
  */
 
 import { unreachable } from "../../base/assert.ts";
-import type { Limits } from "../../limits.ts";
-import type { Clock, Network } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { HistoryCopies, OutgoingGeneration } from "../../state/history/copy-port.ts";
@@ -29,15 +27,15 @@ import {
   sendHistoryMessage,
   type HistoryMessageOf,
 } from "./history-messages.ts";
+import type { ReplicaOptions } from "../loop/replica-options.ts";
 
-export interface HistoryExchangeOptions {
-  readonly self: NodeId;
+export interface HistoryExchangeOptions extends Pick<
+  ReplicaOptions,
+  "clock" | "limits" | "network" | "self"
+> {
   readonly raft: Pick<Raft, "configuration">;
   readonly copies: HistoryCopies;
   readonly floor: () => number;
-  readonly limits: Limits;
-  readonly clock: Clock;
-  readonly network: Network;
   /** Differs between the processes of a replica. */
   readonly firstId: number;
   /** Whether the data of this replica may be wrong. No member gets its history then. */

@@ -1,15 +1,13 @@
 /** What all exchanges of a relay share: one flush for each turn of the event loop, and one timer while any is open. */
 
-import type { Clock, Network, Random, Timer } from "../../ports.ts";
+import type { Clock, Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { RelayContent } from "../../protocol/relay-message.ts";
 import type { ResponseBudget } from "../../store/response-budget.ts";
 import type { RelayLimits } from "./relay-limits.ts";
+import type { RelayOptions } from "./relay.ts";
 
-export interface RelayLineOptions {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly network: Network;
+export interface RelayLineOptions extends Pick<RelayOptions, "clock" | "network" | "random"> {
   readonly limits: RelayLimits;
   readonly responses: ResponseBudget;
   /** Returns true if further ticks are needed. */
