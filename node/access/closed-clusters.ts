@@ -7,6 +7,8 @@ import { isLoopback, type NodeConfig } from "../config/node-config.ts";
 import type { ReplicaStore } from "../../server/app/replica-store.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { Identity } from "../../storage/directory/identity.ts";
+import { formatAddress } from "../../server/socket/address.ts";
+import type { NodeContext } from "../running/node-context.ts";
 
 /** No leader, or a full disk, may last for a while. */
 const retryMs = 10_000;
@@ -41,4 +43,39 @@ export function keepClosed(
   const isClosed = isOnNetwork && tokenTable.closed.aborted;
   if ((identity?.asksForTokens === true && !isOpen) || isClosed) closeSoon();
   else if (isOnNetwork) tokenTable.closed.addEventListener("abort", closeSoon, { once: true });
+}
+
+const dayMs = 86_400_000;
+
+interface AccessState {
+  /** Requests without a token are let in. */
+  readonly isOpen: boolean;
+  readonly hasTokens: boolean;
+}
+
+/** A node on a network warns after its start if other programs can reach its data, and repeats that every day with `--open`. */
+export function warnOfAccess({ config, clock, log }: NodeContext, state: () => AccessState): void {
+  const { httpListen, isOpen: isOpenOnPurpose, tls } = config;
+  if (isLoopback(httpListen.host)) return;
+  const address = formatAddress(httpListen);
+  const warnIfOpen = (): void => {
+    if (!state().isOpen) return;
+    const advice = isOpenOnPurpose
+      ? "start the node without --open to ask for tokens"
+      : "the first token closes the cluster (kv token create ops --admin)";
+    log.warn(`every program that reaches ${address} may read and change everything; ${advice}`);
+  };
+  warnIfOpen();
+  if (isOpenOnPurpose) clock.every(dayMs, warnIfOpen);
+  const { isOpen, hasTokens } = state();
+  if (!isOpen && !hasTokens) {
+    const command = "kv token create ops --admin --secret-file FILE";
+    log.warn(
+      `this cluster has no tokens yet: requests are refused until there is one (${command})`,
+    );
+  }
+  if (tls !== null) return;
+  log.warn(
+    "tokens and values can be read on the way; set --tls-cert, or put a proxy with TLS in front",
+  );
 }

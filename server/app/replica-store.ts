@@ -7,7 +7,7 @@
  *     read    linearizable         node.read, then the state machine answers the query
  *             lease                the state machine answers at once if the read lease holds; otherwise linearizable
  *             local                the state machine answers at once, or when the state is recent enough
- *                                  (`read-bounds.ts`)
+ *                                  (`replica-calls.ts`)
  *     list    range-reads.ts       reads in steps
  *     past    past-reads.ts        the newest rows, set back with the history on disk
  *     watch   watching.ts          the change history of this node
@@ -111,12 +111,12 @@ import {
   whenCurrent,
   writeAt,
   compactNode,
+  whenWithin,
   type ExecutedWrite,
 } from "../replica/requests/replica-calls.ts";
 import { QueueWaits } from "../features/leases/queue-waits.ts";
 import { noHistoryBefore } from "../replica/requests/past-reads.ts";
 import { RangeReads, type PastRead } from "../replica/requests/range-reads.ts";
-import { whenWithin } from "../replica/requests/read-bounds.ts";
 import { StoreSessions } from "../features/leases/sessions.ts";
 import {
   featureObstacle,

@@ -2,7 +2,7 @@
 
 import type { PlantedBug } from "./planted-bugs.ts";
 
-const bounds = "server/replica/requests/read-bounds.ts";
+const bounds = "server/replica/requests/replica-calls.ts";
 const poll = "server/store/long-poll.ts";
 const client = "server/app/replica-store.ts";
 

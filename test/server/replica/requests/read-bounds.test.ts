@@ -7,7 +7,7 @@ import type { ReadOptions } from "../../../../server/store/options.ts";
 import { parseDuration } from "../../../../server/store/format/duration.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { index } from "../../../../server/raft/entry.ts";
-import { whenWithin } from "../../../../server/replica/requests/read-bounds.ts";
+import { whenWithin } from "../../../../server/replica/requests/replica-calls.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
 import { VirtualTime } from "../../simulated-nodes.ts";
 
