@@ -34,7 +34,7 @@ import {
   type TransactionCommand,
 } from "../state/commands/transaction.ts";
 import { notApplied, staleFailure, type Failure, type Result } from "../store/failure.ts";
-import type { MemberChange, CompactAnswer, MembersAnswer, ClusterPort } from "../store/cluster.ts";
+import type { MemberChange, CompactAnswer, MembersAnswer } from "../store/cluster.ts";
 import { barrierMs } from "../replica/members/barriers.ts";
 import type { ClusterAnswer, ClusterRequest } from "../replica/members/membership.ts";
 import type { Replica } from "../replica/loop/replica.ts";
@@ -152,6 +152,8 @@ export interface ReplicaStoreOptions extends StatusOptions {
 
 /** Maximum requests that wait until the cluster has formed. Each may hold a value in memory. */
 const unformedRequestsMax = 64;
+
+const memberAttemptsMax = 5;
 
 const newest: ReadMeta = { level: "linearizable" };
 
@@ -346,11 +348,6 @@ export class ReplicaStore implements Store, DenoBase {
     return new OwnedStore(this, owner, { sessions, self: () => token.info });
   }
 
-  /** Number of watchers, including long polls. */
-  get watcherCount(): number {
-    return this.#watches?.count ?? 0;
-  }
-
   /** Number of keys in this node's data. Null while they are being counted. */
   get keyCount(): number | null {
     return this.#keys?.total ?? null;
@@ -396,7 +393,23 @@ export class ReplicaStore implements Store, DenoBase {
       const answer = await this.#askLeader({ kind: "change", change, revision });
       return answer.ok ? membersAnswer(answer.configuration) : answer;
     };
-    return named === undefined ? changeCurrentMembers(this, changeAt) : changeAt(named);
+    return named === undefined ? this.#changeCurrentMembers(changeAt) : changeAt(named);
+  }
+
+  /**
+   * A change of members for a caller that names no revision of them.
+   * The members also change without a request, such as when a node joins. Then the change is tried on the new members.
+   */
+  async #changeCurrentMembers(
+    changeAt: (revision: number) => Promise<MembersAnswer>,
+  ): Promise<MembersAnswer> {
+    for (let attempt = 1; ; attempt++) {
+      const current = await this.members();
+      if (!current.ok) return notApplied(current);
+      const answer = await changeAt(current.revision);
+      const isOutdated = !answer.ok && answer.code === "condition_failed";
+      if (!isOutdated || attempt === memberAttemptsMax) return answer;
+    }
   }
 
   async transferLeadership(to: NodeId): Promise<Result<{ readonly leader: NodeId }>> {
@@ -699,25 +712,6 @@ export class ReplicaStore implements Store, DenoBase {
 
   #noLeader(): Failure {
     return noLeader(this.#formed?.replica ?? null);
-  }
-}
-
-const attemptsMax = 5;
-
-/**
- * A change of members for a caller that names no revision of them.
- * The members also change without a request, such as when a node joins. Then the change is tried on the new members.
- */
-async function changeCurrentMembers(
-  store: Pick<ClusterPort, "members">,
-  changeAt: (revision: number) => Promise<MembersAnswer>,
-): Promise<MembersAnswer> {
-  for (let attempt = 1; ; attempt++) {
-    const current = await store.members();
-    if (!current.ok) return notApplied(current);
-    const answer = await changeAt(current.revision);
-    const isOutdated = !answer.ok && answer.code === "condition_failed";
-    if (!isOutdated || attempt === attemptsMax) return answer;
   }
 }
 

@@ -60,7 +60,7 @@ scenario("a token has rights by keyspace, and strangers learn no names", async (
   assert.is(watch.status, 200);
   await watcher.revoke();
   await watch.text().catch(() => "the revocation ends it");
-  assert.is(serverOf(3).shards.replicas.serving(1)?.store.watcherCount, 0);
+  assert.is(serverOf(3).shards.replicas.serving(1)?.running?.watches.count, 0);
 });
 
 scenario(

@@ -277,7 +277,7 @@ scenario("a long poll learns that its keyspace was deleted", async (scope) => {
   await type("keyspace create mail --replicas 1");
   const polls = [1, 2, 3].map((id) => ask(id, "GET /keyspaces/mail/v1/kv/k?wait=50s"));
   await until("the polls wait", settleMs, () =>
-    [1, 2, 3].some((id) => serverOf(id).shards.replicas.serving(1)?.store.watcherCount === 3),
+    [1, 2, 3].some((id) => serverOf(id).shards.replicas.serving(1)?.running?.watches.count === 3),
   );
   await type("keyspace delete mail --confirm mail");
   for (const poll of await Promise.all(polls))

@@ -135,14 +135,14 @@ scenario("every node answers for a keyspace, and rejects what is wrong", async (
   const onlyRelayed = { keyspace: "shop", discover: false, signal: closing.signal };
   await exercise(`127.0.0.1:${nodes.portOf(1)}`, "client/", onlyRelayed);
 
-  const { store } = serverOf(3).shards.replicas.serving(1) ?? missing();
-  await until("no watch is left", settleMs, () => store.watcherCount === 0);
+  const { watches } = serverOf(3).shards.replicas.serving(1)?.running ?? missing();
+  await until("no watch is left", settleMs, () => watches.count === 0);
   const leaving = new AbortController();
   await fetch(`http://127.0.0.1:${nodes.portOf(1)}/keyspaces/shop/v1/watch`, leaving);
-  assert.is(store.watcherCount, 1);
+  assert.is(watches.count, 1);
   assert.match((await ask(3, "GET /metrics")).text, /^kv_watchers 1$/m);
   leaving.abort();
-  await until("the watch ends with its client", settleMs, () => store.watcherCount === 0);
+  await until("the watch ends with its client", settleMs, () => watches.count === 0);
 
   await recordKeyspace(serverOf(1), { name: "full", on: [3], maxBytes: 1 });
   await untilShardsSettle(serverOf(1));
