@@ -177,7 +177,7 @@ class StoryRun {
 }
 
 /** Errors that would end the program: rejections that nothing waits for, and exceptions outside any promise. */
-const events = ["unhandledRejection", "uncaughtException"];
+const strayEvents = ["unhandledRejection", "uncaughtException"];
 
 /**
  * Passes such errors to `onError` until the result is called. The listeners of the test framework are left out meanwhile,
@@ -185,8 +185,8 @@ const events = ["unhandledRejection", "uncaughtException"];
  */
 export function catchStrayErrors(onError: (error: unknown) => void): () => void {
   const emitter: NodeJS.EventEmitter = process;
-  const before = events.map((event) => ({ event, listeners: emitter.listeners(event) }));
-  for (const event of events) emitter.removeAllListeners(event).on(event, onError);
+  const before = strayEvents.map((event) => ({ event, listeners: emitter.listeners(event) }));
+  for (const event of strayEvents) emitter.removeAllListeners(event).on(event, onError);
   return () => {
     for (const { event, listeners } of before) {
       emitter.off(event, onError);

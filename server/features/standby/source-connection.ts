@@ -1,4 +1,4 @@
-/** The state of the connection of a standby to its source. */
+/** The state of the connection of a standby to its source, and of a copy that takes several connections. */
 
 import type { SnapshotOffer } from "../../protocol/peer-message.ts";
 import type { SourceStream, WantedCopy } from "./source.ts";

@@ -1,4 +1,4 @@
-/** The options of a replica: its identity, its limits, and ports to everything outside it. */
+/** The options of a replica: its identity, its limits, and ports to everything outside it. Its parts get them too. */
 
 import type { Limits } from "../../limits.ts";
 import type {

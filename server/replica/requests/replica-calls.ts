@@ -1,4 +1,4 @@
-/** Calls of the node as promises. The node calls back in its own turn, where the exception of one request would stop it. */
+/** Calls of a replica as promises, and waits for its state. The node calls back in its own turn, where the exception of one request would stop it. */
 
 import type { MachineNumber } from "../../state/commands/command-header.ts";
 import type { Replica } from "../loop/replica.ts";

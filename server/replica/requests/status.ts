@@ -1,4 +1,4 @@
-/** Builds the answer to `GET /v1/status`. Programs read the names of its fields, so they never change. */
+/** Builds the answer to `GET /v1/status`, and decides `/readyz`. Programs read the names of the fields, so they never change. */
 
 import { featuresByMember } from "../members/features.ts";
 import type { PlannedMember } from "../members/formation.ts";
