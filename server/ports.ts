@@ -28,6 +28,8 @@ import type { Configuration, Member } from "./raft/configuration.ts";
 import type { LogEntry, HardState, Index, NodeId, Term } from "./raft/entry.ts";
 import type { LogReader } from "./raft/log-view.ts";
 import type { ShardStart } from "./state/catalog/catalog.ts";
+import type { Limits } from "./limits.ts";
+import type { StateMachine } from "./state/keys/port.ts";
 
 export interface Timer {
   cancel(): void;
@@ -295,4 +297,28 @@ export interface ReplicaDirectories {
   form(group: number, forming: ReplicaForming): "made" | "full";
   /** Its files must be closed. */
   remove(group: number): void;
+}
+
+/** The options of a replica (`replica/loop/replica-options.ts`) that its parts in other folders take too. */
+export interface ReplicaPorts {
+  readonly self: NodeId;
+  /** Features that this version knows. Default: `knownFeatures`. */
+  readonly features?: readonly string[];
+  readonly limits: Limits;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly network: Network;
+  readonly log: LogStore;
+  readonly machine: StateMachine;
+  readonly snapshots: SnapshotStore;
+  /** The last entry that every standby of this replica has. Null without standbys. Default: null. */
+  readonly followedIndex?: () => Index | null;
+  /** When the oldest call of an object that has no answer yet began, by the monotonic clock. Default: there is none. */
+  readonly oldestCallMs?: () => number | null;
+  /** The report of this node for the other members (`replica/members/node-reports.ts`), at most `reportBytesMax` long. Default: it tells nothing. */
+  readonly report?: () => Promise<Uint8Array>;
+  /** Number of entries whose steps are remembered for traces. Default: `tracedEntries`. */
+  readonly tracedEntries?: number;
+  /** Logs a sentence. A warning about a peer is given once, however often its reason recurs. */
+  readonly warn: (text: string) => void;
 }

@@ -27,10 +27,10 @@ import {
   sendHistoryMessage,
   type HistoryMessageOf,
 } from "./history-messages.ts";
-import type { ReplicaOptions } from "../loop/replica-options.ts";
+import type { ReplicaPorts } from "../../ports.ts";
 
 export interface HistoryExchangeOptions extends Pick<
-  ReplicaOptions,
+  ReplicaPorts,
   "clock" | "limits" | "network" | "self"
 > {
   readonly raft: Pick<Raft, "configuration">;

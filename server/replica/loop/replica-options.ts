@@ -1,21 +1,15 @@
 /** The options of a replica: its identity, its limits, and ports to everything outside it. Its parts get them too. */
 
-import type { Limits } from "../../limits.ts";
 import type {
   Clock,
   CommitStore,
   DiskSpace,
   HardStateStore,
-  LogStore,
-  Network,
-  Random,
   RepairStore,
-  SnapshotStore,
+  ReplicaPorts,
 } from "../../ports.ts";
 import type { Configuration, Configurations } from "../../raft/configuration.ts";
-import type { Index, NodeId } from "../../raft/entry.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
 import type { Steer } from "../members/membership.ts";
 import type { SharedResources } from "../sharing/shared-resources.ts";
 import type { Hooks } from "../trace/hooks.ts";
@@ -30,33 +24,24 @@ import type { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
 import type { PendingWrites } from "./pending-writes.ts";
 import type { Maintenance } from "../snapshots/maintenance.ts";
 
-export interface ReplicaOptions {
-  readonly self: NodeId;
+export interface ReplicaOptions extends ReplicaPorts {
   /** Names this life of the node's data directory. A wiped directory gets a new incarnation. */
   readonly incarnation: string;
-  /** Features that this version knows. Default: `knownFeatures`. */
-  readonly features?: readonly string[];
   /** The members that the cluster was formed with. A later configuration in the state or the log wins. */
   readonly formed: Configuration;
   /** For a replica of a shard: decides its members, its features and its leader, in place of an operator. */
   readonly steer?: Steer;
-  readonly limits: Limits;
   /** The resources that this replica shares with the other replicas of its process. Default: it is alone. */
   readonly shared?: Pick<SharedResources, "writes"> &
     Partial<Pick<SharedResources, "hasSeveral" | "snapshotTurns">>;
-  readonly clock: Clock;
   /** Has the timers of the ticks, and no others. Default: `clock`. */
   readonly tickClock?: Clock;
-  readonly random: Random;
-  readonly network: Network;
-  readonly log: LogStore;
   /**
    * Whether the log is synced in the background, so that other replicas use the thread meanwhile. It is asked in each
    * turn. A log without `syncInBackground` always blocks. Default: false.
    */
   readonly syncsInBackground?: () => boolean;
   readonly hardState: HardStateStore;
-  readonly machine: StateMachine;
   readonly space: DiskSpace;
   /** Maximum size of the data (`quota.ts`). It may change at any time. Default: null, which is no limit. */
   readonly quotaBytes?: () => number | null;
@@ -65,28 +50,17 @@ export interface ReplicaOptions {
     HistoryStore,
     "bytes" | "fit" | "isBehind" | "catchUp" | "copies" | "floor"
   >;
-  readonly snapshots: SnapshotStore;
   readonly repairs: RepairStore;
   /** Default: after a crash, the replica knows only that the entries of its database were committed. */
   readonly commits?: CommitStore;
-  /** The last entry that every standby of this replica has. Null without standbys. Default: null. */
-  readonly followedIndex?: () => Index | null;
-  /** When the oldest call of an object that has no answer yet began, by the monotonic clock. Default: there is none. */
-  readonly oldestCallMs?: () => number | null;
-  /** The report of this node for the other members (`members/node-reports.ts`), at most `reportBytesMax` long. Default: it tells nothing. */
-  readonly report?: () => Promise<Uint8Array>;
   /** Called when the disk fails or an assertion does. The process must end; the replica answers nothing more. */
   readonly fatal: (error: unknown) => void;
   /** Called when this replica's role, its term or the leader has changed. */
   readonly leadershipChanged: (now: RoleStatus) => void;
   /** Called when the log gets a configuration, and again when that configuration is committed. */
   readonly configurationChanged: (now: Configurations) => void;
-  /** Number of entries whose steps are remembered for traces. Default: `tracedEntries`. */
-  readonly tracedEntries?: number;
   /** Functions of the program around the node that hear of each step. */
   readonly hooks?: Hooks;
-  /** Logs a sentence. A warning about a peer is given once, however often its reason recurs. */
-  readonly warn: (text: string) => void;
 }
 
 /** The options of a replica, and those of its parts that several other parts use. Each part picks the ones that it needs. */

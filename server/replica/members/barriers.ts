@@ -15,10 +15,10 @@ import type { Ask, Answer } from "../../protocol/peer-message.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import { shaped, decodeJson, encodeJson } from "../../protocol/peer-json.ts";
-import type { ReplicaOptions } from "../loop/replica-options.ts";
+import type { ReplicaPorts } from "../../ports.ts";
 
 export interface BarriersOptions extends Pick<
-  ReplicaOptions,
+  ReplicaPorts,
   "clock" | "network" | "oldestCallMs" | "self"
 > {
   readonly raft: { readonly configuration: Configuration };

@@ -16,12 +16,14 @@ import { memberOf, decodeConfiguration, type Configuration } from "../../raft/co
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import { encodeJson, nodeIdShape, shaped, decodeJson } from "../../protocol/peer-json.ts";
 import { knownFeatures } from "../../state/keys/known-features.ts";
-import type { ReplicaParts } from "../loop/replica-options.ts";
+import type { ReplicaPorts } from "../../ports.ts";
+import type { Raft } from "../../raft/raft.ts";
 
 export interface ClusterRequestsOptions extends Pick<
-  ReplicaParts,
-  "clock" | "limits" | "network" | "raft" | "self"
+  ReplicaPorts,
+  "clock" | "limits" | "network" | "self"
 > {
+  readonly raft: Raft;
   readonly membership: Membership;
   /** Random, so that ids differ from those before a restart. */
   readonly firstRequestId: number;

@@ -41,7 +41,7 @@ import {
   type Feature,
 } from "../../state/keys/known-features.ts";
 import { setNewest } from "../../base/newest-entries.ts";
-import type { ReplicaParts } from "../loop/replica-options.ts";
+import type { ReplicaPorts } from "../../ports.ts";
 
 /** A change applies only to the configuration with that revision. If the members have changed since, it fails. */
 export type ClusterRequest =
@@ -83,9 +83,12 @@ export type SteeringStep =
 export type Steer = (current: Configuration, view: MemberView) => SteeringStep | null;
 
 export interface MembershipOptions extends Pick<
-  ReplicaParts,
-  "clock" | "features" | "limits" | "network" | "raft" | "self" | "steer" | "warn"
+  ReplicaPorts,
+  "clock" | "features" | "limits" | "network" | "self" | "warn"
 > {
+  readonly raft: Raft;
+  /** For a shard: decides its members, its features and its leader. */
+  readonly steer?: Steer;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */
   readonly answeredMs: (id: NodeId) => number | null;
   /** Transfers the leadership to another voter, and returns it. Null if none is available. */

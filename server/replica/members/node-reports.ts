@@ -12,12 +12,15 @@ import { delay } from "../../base/delay.ts";
 import type { AskReport, MemberReport } from "../../protocol/peer-message.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import { isActive } from "../../state/keys/known-features.ts";
-import type { ReplicaParts } from "../loop/replica-options.ts";
+import type { ReplicaPorts } from "../../ports.ts";
+import type { Raft } from "../../raft/raft.ts";
 
-export type NodeReportsOptions = Pick<
-  ReplicaParts,
-  "clock" | "network" | "raft" | "report" | "self"
->;
+export interface NodeReportsOptions extends Pick<
+  ReplicaPorts,
+  "clock" | "network" | "report" | "self"
+> {
+  readonly raft: Raft;
+}
 
 /** What a member has told, and how long ago. */
 export interface ReceivedReport {

@@ -31,21 +31,22 @@ import type { SharedResources } from "../sharing/shared-resources.ts";
 import { SnapshotTurn, TurnQueue } from "../sharing/snapshot-turns.ts";
 import { SnapshotReceiver } from "./receiver.ts";
 import { SnapshotSender, type Pace } from "./sender.ts";
-import type { ReplicaParts } from "../loop/replica-options.ts";
+import type { ReplicaPorts } from "../../ports.ts";
+import type { Raft } from "../../raft/raft.ts";
 
 export interface MaintenanceOptions extends Pick<
-  ReplicaParts,
+  ReplicaPorts,
   | "clock"
   | "followedIndex"
   | "limits"
   | "log"
   | "machine"
   | "network"
-  | "raft"
   | "self"
   | "snapshots"
   | "warn"
 > {
+  readonly raft: Raft;
   /** Default: no other replica sends or receives snapshots. */
   readonly shared?: Partial<Pick<SharedResources, "snapshotTurns">>;
   /** Monotonic time of the last answer of a member to this leader. Null if there was none. */

@@ -20,7 +20,7 @@
 import * as v from "valibot";
 import type { Answer, Ask, PeerMessage } from "../../protocol/peer-message.ts";
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
-import type { Network, Timer } from "../../ports.ts";
+import type { Network, Timer, ReplicaPorts } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { voters, type Configuration } from "../../raft/configuration.ts";
 import {
@@ -37,13 +37,15 @@ import { EntryTimes, ownSteps, type EntryRecord, type OwnStep } from "./entry-ti
 import type { Hooks } from "./hooks.ts";
 import { mergedTrace, type NodeRecord } from "./merged-trace.ts";
 import { operationOf } from "./traced-operation.ts";
-import type { ReplicaOptions } from "../loop/replica-options.ts";
 import { shaped, decodeJson, encodeJson, isCount, objectOf } from "../../protocol/peer-json.ts";
 
-export type TracerOptions = Pick<
-  ReplicaOptions,
-  "clock" | "hooks" | "limits" | "log" | "network" | "random" | "self" | "tracedEntries"
->;
+export interface TracerOptions extends Pick<
+  ReplicaPorts,
+  "clock" | "limits" | "log" | "network" | "random" | "self" | "tracedEntries"
+> {
+  /** Functions that hear of each step too. */
+  readonly hooks?: Hooks;
+}
 
 /** A trace that this node collects. */
 interface Collection {
