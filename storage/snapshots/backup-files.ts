@@ -1,21 +1,18 @@
 /** Makes backups while the node runs, one at a time. The file is deleted after it was sent. */
 
 import type { BackupMaking, BackupStore } from "../../server/ports.ts";
-import type { Configuration } from "../../server/raft/configuration.ts";
-import type { StateMachine } from "../../server/state/keys/port.ts";
-import { readFully, type Disk, type DiskFile } from "../disk/disk.ts";
+import { readFully, type DiskFile } from "../disk/disk.ts";
 import { isFullDatabase, type SqliteDriver } from "../sqlite/port.ts";
 import { BackupWriter, type BackupHead } from "./backup-file.ts";
+import type { SnapshotFilesOptions } from "./snapshot-files.ts";
 
-export interface BackupFilesOptions {
-  readonly disk: Disk;
+export interface BackupFilesOptions extends Pick<
+  SnapshotFilesOptions,
+  "clusterId" | "disk" | "formed" | "machine"
+> {
   readonly driver: SqliteDriver;
   /** The directory for snapshots. A start deletes its content. */
   readonly directory: string;
-  readonly clusterId: string;
-  readonly machine: StateMachine;
-  /** The members if no configuration was applied yet. */
-  readonly formed: Configuration;
 }
 
 export class BackupFiles implements BackupStore {
