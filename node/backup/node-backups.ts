@@ -18,7 +18,6 @@ import type { NodeId } from "../../server/raft/entry.ts";
 import type { Relay, RelayedAnswer, RelayedRequest } from "../../server/replica/relay/relay.ts";
 import type { Backups } from "../../server/replica/requests/backups.ts";
 import { noLeader } from "../../server/replica/requests/failures.ts";
-import type { FormedReplica } from "../../server/replica/requests/status.ts";
 import { defaultKeyspace, keyspaceNames, type Shard } from "../../server/state/catalog/catalog.ts";
 import type {
   BackupBody,
@@ -39,18 +38,16 @@ import {
   type Result,
 } from "../../server/store/failure.ts";
 import type { NodeContext } from "../running/node-context.ts";
-import type { NodeShards } from "../shards/node-shards.ts";
+import type { NodeShards, NodeShardsOptions } from "../shards/node-shards.ts";
 import { KeyspaceRestorer } from "./keyspace-restorer.ts";
 import { seedFilesIn } from "./seed-sources.ts";
 import { unknownKeyspace } from "../../server/api/operations/keyspace-request.ts";
 import type { FoundKeyspace, CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { archiveLayout, type ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
 
-export interface NodeBackupsOptions extends NodeContext {
+export interface NodeBackupsOptions extends NodeContext, Pick<NodeShardsOptions, "cluster"> {
   readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
   readonly ofDefault: Pick<Backups, "make" | "catchUp">;
-  /** The replica of `default`. Null until the cluster has formed, and on a standby. */
-  readonly cluster: () => FormedReplica | null;
   /** Null unless this node is a standby. */
   readonly standbyFailure: () => Failure | null;
   readonly relay: () => Pick<Relay, "send">;
