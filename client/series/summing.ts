@@ -289,18 +289,18 @@ interface Process {
   readonly on?: (event: string, listener: () => void) => void;
 }
 
-const waiting = new Set<AtProgramEnd>();
+const told = new Set<AtProgramEnd>();
 let isListening = false;
 
 /** Tells when the program ends, on runtimes that have a `process`. A page in a browser gets no such call. */
 function tellAtProgramEnd(handlers: AtProgramEnd): void {
-  waiting.add(handlers);
+  told.add(handlers);
   if (isListening) return;
   // All clients share two listeners, because a runtime warns of more than ten.
   isListening = true;
   const { process } = globalThis as { process?: Process };
-  process?.on?.("beforeExit", () => waiting.forEach(({ idle }) => idle()));
-  process?.on?.("exit", () => waiting.forEach(({ exit }) => exit()));
+  process?.on?.("beforeExit", () => told.forEach(({ idle }) => idle()));
+  process?.on?.("exit", () => told.forEach(({ exit }) => exit()));
 }
 
-const forgetAtProgramEnd = (handlers: AtProgramEnd): void => void waiting.delete(handlers);
+const forgetAtProgramEnd = (handlers: AtProgramEnd): void => void told.delete(handlers);

@@ -178,9 +178,9 @@ const needsTerminal = (inShell: string): string =>
 async function printStream(
   store: CommandStore,
   { command, values }: DeclaredQuestion,
-  { signal, print, mode }: ExecuteOptions & { readonly mode: Mode },
+  { signal, print: show, mode }: ExecuteOptions & { readonly mode: Mode },
 ): Promise<string> {
-  if (signal === undefined || print === undefined) return needsTerminal(`kv ${command.name}`);
+  if (signal === undefined || show === undefined) return needsTerminal(`kv ${command.name}`);
   assert(command.follow !== undefined, "a stream has `follow`");
   const answer = await command.follow(store, values, signal);
   if (!answer.ok) return renderFailure(answer);
@@ -191,7 +191,7 @@ async function printStream(
       if (event.type === "over") return renderFailure(event.failure);
       if (event.text !== null) lines.push(mode === "json" ? jsonLine(event.json) : event.text);
     }
-    if (lines.length > 0) await print(lines.join("\n"));
+    if (lines.length > 0) await show(lines.join("\n"));
     count += lines.length;
   }
   return `(${counted(count, "change", "changes")})`;

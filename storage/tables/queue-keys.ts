@@ -61,8 +61,8 @@ export class KnownKeys {
   /** Number of keys in `#newer`. */
   #count = 0;
 
-  constructor(keysMax: number) {
-    this.#keysMax = keysMax;
+  constructor(count: number) {
+    this.#keysMax = count;
   }
 
   /** True if `key` is surely not one of the last `keysMax` keys. False if it may be one of them. */

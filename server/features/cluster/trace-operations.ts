@@ -96,8 +96,8 @@ const exactMs = 1;
 
 /** Renders the way of a write through the cluster: one line for each step. */
 export function renderTrace(trace: WriteTrace): string {
-  const { revision, term, leader, operation, keys, tookMs, steps, missing } = trace;
-  const what = [operation ?? "entry", ...keys.map(renderKey)].join(" ");
+  const { revision, term, leader, keys, tookMs, steps, missing } = trace;
+  const what = [trace.operation ?? "entry", ...keys.map(renderKey)].join(" ");
   const took = tookMs === null ? "" : `, ${tookMs.toFixed(2)} ms`;
   const nodes = new Map(
     steps.map(({ node }) => [node, `node ${node}${node === leader ? " (leader)" : ""}`]),

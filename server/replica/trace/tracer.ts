@@ -148,13 +148,13 @@ export class Tracer implements Network {
     hooks?.entries("applied", entries);
     hooks?.logBegins(log.firstIndex);
     if (this.#questions.size === 0) return;
-    const { index } = must(entries.at(-1), "an entry was applied");
-    for (const question of this.#questions) if (question.at <= index) this.#reply(question);
+    const last = must(entries.at(-1), "an entry was applied").index;
+    for (const question of this.#questions) if (question.at <= last) this.#reply(question);
   }
 
-  answered(index: Index, write: { startMs: number; forwardedMs: number }, nowMs: number): void {
-    this.#times.answered(index, write, nowMs);
-    this.#options.hooks?.call("answered", index, nowMs - write.startMs);
+  answered(at: Index, write: { startMs: number; forwardedMs: number }, nowMs: number): void {
+    this.#times.answered(at, write, nowMs);
+    this.#options.hooks?.call("answered", at, nowMs - write.startMs);
   }
 
   // ------------------------------------------------------------------ traces
