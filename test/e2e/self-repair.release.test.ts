@@ -43,14 +43,18 @@ async function assertWhole(cluster: Cluster, node: ClusterNode): Promise<true> {
 }
 
 scopedTest("every shard has three copies again after each loss", async (scope) => {
-  const cluster = await Cluster.prepare(scope, { size: 9, founders: 3 });
+  // With such a short log, a new replica gets a snapshot, which has no history.
+  const flags = ["--snapshot-entries", "20"];
+  const cluster = await Cluster.prepare(scope, { flags, size: 9, founders: 3 });
   for (const node of cluster.nodes) node.flags = ["--zone", `zone-${node.id % 3}`];
-  cluster.startAll();
-  await until("node 1 is ready", repairMs, () => cluster.node(1).isReady());
+  const [founders, learners] = [cluster.nodes.slice(0, 3), cluster.nodes.slice(3)];
+  for (const node of founders) node.start();
+  for (const node of founders) await until("it is ready", repairMs, () => node.isReady());
+  for (const node of learners) node.start();
   const last = cluster.node(9);
   const kvAt = (node: ClusterNode, line: string) =>
     until(line, repairMs, () => kvOutput(scope, [node], ...line.split(" ")));
-  for (const node of cluster.nodes.slice(3)) await cluster.join(node);
+  for (const node of learners) await cluster.join(node);
   await kvAt(last, "keyspace create mail");
   await kvAt(last, "keyspace create wide --shards 3");
   assert.match(await kvAt(last, "keyspace list"), "mail: ready, 3 replicas on nodes 1, 2, 3");
