@@ -3,19 +3,17 @@
  * a process of its own: the prompt, the signals that stop the node, and the exit code.
  */
 
-import { localFetch, localOrigin } from "../../node/http/local-fetch.ts";
 import { NodeServer } from "../../node/node-server.ts";
 import { lineBytesMax } from "../../repl/parse/words.ts";
 import { nodePrompt } from "../../repl/repl.ts";
-import { localCommands } from "../../server/app/local-commands.ts";
 import { unknownVariables } from "../../node/config/environment.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { DirectoryRemoved, endAtOnce, exitCodes } from "../../node/process/exit.ts";
 import { reportFatal } from "../../node/process/fatal-error.ts";
 import { lifelineEnd } from "../../node/process/input.ts";
 import { endsWithTerminal, signalled } from "../process/signals.ts";
-import { keyspaceOpener } from "../remote/keyspace-store.ts";
 import { collectAfterLargeReads, collectWhileIdle } from "./heap.ts";
+import { promptStores } from "./prompt-store.ts";
 import { ServingPrompt } from "./prompt.ts";
 
 export async function runNode(config: NodeConfig): Promise<void> {
@@ -62,12 +60,8 @@ async function runPrompt(
 ): Promise<"exit"> {
   // The first line waits for a leader, because lines may be written before the start has finished.
   if (prompt.input === "pipe") await server.ready();
-  const store = localCommands(server.http.reach, (ms) => AbortSignal.timeout(ms));
-  // The node may have no replica of a keyspace. Its own routes relay the requests then.
-  const open = keyspaceOpener([localOrigin], { fetch: localFetch(() => server.http.own.app) });
   return prompt.run({
-    store,
-    keyspaces: { open },
+    ...promptStores(server),
     prompt: () => nodePrompt(server.id, server.role),
     directory,
   });

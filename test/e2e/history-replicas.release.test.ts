@@ -118,6 +118,12 @@ scenario("a node without history relays, with the rights of the token", async (s
   }
   assert.ok((await floorOf(one)) > first);
 
+  await one.stop();
+  const prompt = one.start({ input: "pipe" });
+  await cluster.whole();
+  prompt.write(`get p/k --revision ${first}\nlist p/a --revision ${first}\n`);
+  await prompt.says(/value 0\n[^]*p\/a/, { within: waitMs });
+
   const create = async (name: string, rights: object) =>
     String((await answered(one, "POST /v1/tokens", posted({ name, rights }))).json()["token"]);
   cluster.token = await create("admin", { admin: true });

@@ -157,7 +157,8 @@ async function takes(method: string, path: string, name: string, byOp: boolean):
   for (const query of queries) {
     const { status, json } = await client().ask(method.toUpperCase(), path + query);
     const isUnknown = String(json["detail"]).startsWith("there is no parameter");
-    if (!isUnknown && status !== 501) return true;
+    const isOfKeyspaces = json["detail"] === "this cluster has only the keyspace default";
+    if (!isUnknown && (status !== 501 || isOfKeyspaces)) return true;
   }
   return false;
 }
