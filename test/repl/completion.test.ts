@@ -67,7 +67,7 @@ test("an empty line offers every command", async () => {
 });
 
 test("what can be done with members is offered behind the word", async () => {
-  assert.is((await completer(storeWith())("member "))?.candidates.length, 7);
+  assert.is((await completer(storeWith())("member "))?.candidates.length, 8);
   assert.is(await completed(storeWith(), "member re"), "member re");
   assert.is(await completed(storeWith(), "member rem"), "member remove ");
 });
