@@ -97,7 +97,8 @@ scopedTest("every shard has three copies again after each loss", async (scope) =
 
   for (const [at, name] of keyspaces.entries()) {
     const seen: string[] = [];
-    for await (const change of kv.keyspace(name).watch({ since: starts[at] ?? 0 })) {
+    const asked = { since: starts[at] ?? 0, signal: AbortSignal.timeout(repairMs) };
+    for await (const change of kv.keyspace(name).watch(asked)) {
       if (seen.push(change.key) === load.keys.length) break;
     }
     assert.equal(seen.toSorted(), load.keys.toSorted(), `the watcher of ${name}`);
