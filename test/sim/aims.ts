@@ -36,6 +36,18 @@ const small = ({ limits }: SimOptions) =>
 /** Callers need a watcher, because their answers are compared with the recorded changes. */
 const manyCallers = { watchers: 1, callers: 6, clients: 1 } as const;
 
+/** With these limits, a node that was disconnected soon needs a snapshot. */
+const shortLog = {
+  logEntriesMax: 2,
+  logTailBytesMin: 500,
+  logBytesMax: 1_000,
+  checkpointBytes: 100,
+};
+const smallSegments = { segmentBytes: 300, preallocateBytes: 512, cacheBytes: 1_000 };
+
+/** All features are in force from the start. */
+const newerVersion = { firstVersion: "newer", historyVersions: ["newer"] } as const;
+
 const aims = {
   /** Nodes lose their peers while the cluster is idle. */
   rests: ({ limits }) => ({
@@ -73,8 +85,8 @@ const aims = {
   /** Nodes fall behind a short log, and their snapshots are damaged. */
   snapshots: () => ({
     faults: ["snapshotRot", "partition", "kill"],
-    limits: { logEntriesMax: 2, logTailBytesMin: 500, logBytesMax: 1_000, checkpointBytes: 100 },
-    logSizes: { segmentBytes: 300, preallocateBytes: 512, cacheBytes: 1_000 },
+    limits: shortLog,
+    logSizes: smallSegments,
   }),
   /** Nodes lose their history by snapshots and damage, and copy it from each other. */
   "history-copies": ({ limits }) => ({
@@ -103,14 +115,43 @@ const aims = {
     faults: ["handOver"],
     leaseMs: 3 * limits.electionTimeoutMs,
   }),
+  /** Listings and counts take several steps, at nodes that lag behind. */
+  pages: () => ({
+    ...manyCallers,
+    faults: ["slowLinks"],
+    valueBytesMax: 600,
+    limits: { countRowsMax: 2, listBytesMax: 400 },
+  }),
+  /** Wall clocks jump while keys and leases wait for their expiry. */
+  "wall-clocks": () => ({ faults: ["wallClockJumps", "handOver"], sessions: 3, watchers: 1 }),
   /** The log time leaps by days, so that stored responses expire. */
-  leaps: () => ({ ...manyCallers, faults: ["clockDrift"], leaps: true }),
-  /** Reads wait for changes and revisions at nodes that lag behind, or that repair their state. */
+  leaps: () => ({ ...manyCallers, ...newerVersion, faults: ["clockDrift"], leaps: true }),
+  /** Reads wait for changes and revisions at nodes that lag behind. */
   "waiting-reads": ({ limits }) => ({
     faults: ["slowLinks", "partition", "stateDamage"],
     watchers: 1,
     waitingReaders: 8,
     thinkMs: limits.electionTimeoutMs / 8,
+  }),
+  /** Followers are always behind, watchers get one change at a time, and the history is often compacted. */
+  "slow-network": ({ limits }) => ({
+    faults: ["partition"],
+    faultEveryMs: 8 * limits.electionTimeoutMs,
+    latencyMs: limits.electionTimeoutMs / 8,
+    keys: 1,
+    watchers: 12,
+    waitingReaders: 24,
+    forgetEveryMs: 4 * limits.electionTimeoutMs,
+    watcherLimits: { queuedMax: 1_024, batchBytesMax: 1, scanMax: 50 },
+    limits: { watchersMax: 1_000, watchProgressMs: limits.electionTimeoutMs / 5 },
+  }),
+  /** Reads arrive while a node waits for the snapshot that replaces its damaged state. */
+  repairs: () => ({
+    faults: ["stateDamage"],
+    watchers: 1,
+    waitingReaders: 12,
+    limits: { ...shortLog, snapshotChunkBytes: 40, snapshotTickBytes: 200 },
+    logSizes: smallSegments,
   }),
   /** The members change all the time, and so do the leaders. */
   members: ({ limits }) => ({
@@ -119,10 +160,72 @@ const aims = {
     operatorEveryMs: limits.electionTimeoutMs / 2,
     faultEveryMs: 4 * limits.electionTimeoutMs,
   }),
+  /** The operator asks for the next change of the members while the last one is being replicated. */
+  "quick-changes": ({ limits }) => ({
+    faults: ["slowLinks"],
+    spareCount: 2,
+    latencyMs: limits.electionTimeoutMs / 10,
+    operatorEveryMs: limits.electionTimeoutMs / 20,
+  }),
+  /** Messages of a deleted directory arrive while the new directory catches up slowly. */
+  wipes: ({ limits }) => ({
+    faults: ["wipe"],
+    faultEveryMs: 4 * limits.electionTimeoutMs,
+    latencyMs: limits.electionTimeoutMs / 30,
+    limits: { appendBytesMax: 1, inflightMessagesMax: 1 },
+  }),
   /** The state of a node changes without an entry. */
   "silent-changes": ({ limits }) => ({
     faults: ["silentChange"],
     limits: { compareMs: limits.electionTimeoutMs },
+  }),
+  /** Only the faults of the read lease strike, and the lease is long. */
+  "read-leases": ({ limits }) => ({
+    faults: ["clockDrift"],
+    ...newerVersion,
+    faultEveryMs: 20 * limits.electionTimeoutMs,
+    durationMs: 80 * limits.electionTimeoutMs,
+    limits: {
+      readLeaseMs: 1.2 * limits.electionTimeoutMs,
+      firstElectionTimeoutMs: Math.max(
+        limits.heartbeatMs + limits.tickMs,
+        limits.electionTimeoutMs / 4,
+      ),
+    },
+  }),
+  /** Requests with idempotency keys are repeated while the nodes are upgraded, and large results are dropped. */
+  upgrades: ({ limits }) => ({
+    faults: ["handOver"],
+    firstVersion: "older",
+    historyVersions: ["newer"],
+    upgradeEveryMs: 2 * limits.electionTimeoutMs,
+    repeatsRequests: true,
+    limits: { smallResultBytesMax: 400, requestsBytesMax: 1_000 },
+  }),
+  /** Watchers lose their connections and their nodes, and some nodes need snapshots. */
+  watches: () => ({
+    faults: ["partition", "kill", "shutDown"],
+    watchers: 6,
+    callers: 1,
+    limits: { ...shortLog, watchersMax: 1_000 },
+    logSizes: smallSegments,
+  }),
+  /** The history in memory is so short that watchers read the files, and the oldest files are soon deleted. */
+  "history-files": ({ limits }) => ({
+    ...newerVersion,
+    faults: ["partition"],
+    watchers: 12,
+    callers: 1,
+    valueBytesMax: 8,
+    forgetEveryMs: 0,
+    watcherLimits: { queuedMax: 4, batchBytesMax: 1, scanMax: 50 },
+    limits: {
+      watchersMax: 1_000,
+      watchChangesMax: 4,
+      historyMs: 12 * limits.electionTimeoutMs,
+      historyBytesMax: 20_000,
+      historySegmentChanges: 3,
+    },
   }),
 } satisfies Record<string, (drawn: SimOptions) => Aimed>;
 

@@ -11,7 +11,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { plantedBugs, type PlantedBug } from "./planted-bugs.ts";
-import { cpuSecondsMax, type SearchOutcome, searchWithBug } from "./planting.ts";
+import { cpuSecondsMax, runWithoutBug, type SearchOutcome, searchWithBug } from "./planting.ts";
 
 /** Seeds a bug may stay hidden for. */
 const seedsMax = 3_000;
@@ -73,6 +73,14 @@ function search(bug: PlantedBug, cpuSeconds: number): SearchOutcome {
   return searchWithBug(bug, { first: 1, last: seedsMax, cpuSeconds });
 }
 
+/** A seed that also fails without the bug has not found it. */
+function confirmed(bug: PlantedBug, outcome: SearchOutcome): SearchOutcome {
+  const control = outcome.seed === null ? null : runWithoutBug(bug, outcome.seed);
+  if (control === null || control.seed === null) return outcome;
+  const message = `seed ${control.seed} also fails without the bug: ${control.message}`;
+  return { ...outcome, seed: null, message };
+}
+
 function given(): { only: string[]; cpuSeconds: number; write: boolean } {
   try {
     const { only, seconds, write } = parseArgs({
@@ -95,7 +103,7 @@ const { only, cpuSeconds, write } = given();
 const chosen = plantedBugs.filter(({ name }) => only.some((text) => name.includes(text)));
 let foundCount = 0;
 for (const bug of chosen) {
-  const outcome = search(bug, cpuSeconds);
+  const outcome = confirmed(bug, search(bug, cpuSeconds));
   const row = rowOf(bug, outcome);
   console.log(row);
   if (write) saveRow(bug, row);

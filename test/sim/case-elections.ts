@@ -116,7 +116,7 @@ export class CaseElections {
       const isGone = this.#isFailed(code);
       return this.#judge.undone(transactionOf([], join), seen, isGone);
     }
-    if (code !== "conflict" || !failure.detail.startsWith("somebody else")) return;
+    if (code !== "conflict" || !failure.detail.startsWith("another client is first")) return;
     const since = { ...seen, acknowledged: seen.since };
     this.#judge.true("somebody else is in front", since, (rows) => tokenIn(rows) !== null);
   }

@@ -101,7 +101,11 @@ export class PastReaders {
       if (!found.ok) return found;
       if (found.answer.type !== "list") throw new Error("a list has the result of a list");
       rows.push(...found.answer.rows);
-      range = found.answer.rest;
+      const { rest } = found.answer;
+      // Otherwise this loop would never end, and the simulation would report nothing.
+      const isShorter = rest?.start !== range.start || rest.end !== range.end;
+      claim(isShorter, () => `a step of a list at revision ${revision} makes no progress`);
+      range = rest;
     }
     const isIn = (key: string) =>
       compareKeys(key, whole.start) >= 0 && compareKeys(key, whole.end) < 0;

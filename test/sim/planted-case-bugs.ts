@@ -119,6 +119,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "listings: going back it begins with what was given last",
+    aim: "pages",
     file: listing,
     find: "if (reverse) return { start, end: compareKeys(key, end) < 0 ? key : end };",
     replace: "if (reverse) return { start, end: compareKeys(key, end) < 0 ? afterKey(key) : end };",
@@ -162,6 +163,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "counts: they do not mind where to begin",
+    aim: "cases",
     file: ranges,
     find: "let range: KeyRange | null = rangeOf(options);",
     replace: 'let range: KeyRange | null = rangeOf({ ...options, start: options.prefix ?? "" });',
@@ -174,6 +176,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "leases: one that is revoked leaves a key behind",
+    aim: "cases",
     file: leases,
     find: "for (const leased of rows.leased.keysOf(lease)) {",
     replace: "for (const leased of rows.leased.keysOf(lease).slice(1)) {",
@@ -193,6 +196,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "leases: a key that is written without one stays with its lease",
+    aim: "cases",
     file: transact,
     find: "expiresMs: this.#deadlineAfter(ttlMs), lease };",
     replace: "expiresMs: this.#deadlineAfter(ttlMs), lease: lease ?? this.#rows.get(key)?.lease };",
@@ -220,6 +224,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "elections: another value of who leads is not told",
+    aim: "cases",
     file: sessions,
     find: "const now = `${rows[0]?.createRevision} ${rows[0]?.revision}`;",
     replace: "const now = `${rows[0]?.createRevision}`;",
@@ -232,6 +237,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "elections: whoever waits is let in at once",
+    aim: "cases",
     file: "server/features/leases/queue-turn.ts",
     find: "before: before?.key ?? null, revision };",
     replace: "before: before === undefined ? null : null, revision };",
@@ -244,12 +250,14 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "elections: who comes again under his lease keeps his old value",
+    aim: "cases",
     file: leases,
     find: "rows.put({ key: own, value, contentType: null, lease }, revision);",
     replace: "",
   },
   {
     name: "elections: who comes again under his lease frees his place from it",
+    aim: "cases",
     file: leases,
     find: "rows.put({ key: own, value, contentType: null, lease }, revision);",
     replace: "rows.put({ key: own, value, contentType: null }, revision);",
@@ -268,12 +276,14 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "once: what could not be done is tried anew",
+    aim: "cases",
     file: once,
     find: "  const request = { key",
     replace: '  if (result.op === "failed") return result;\n  const request = { key',
   },
   {
     name: "once: an answer that is given again has forgotten who created a row",
+    aim: "cases",
     file: "server/state/commands/result-codec.ts",
     find: "writer.count(row.revision).count(row.createRevision);",
     replace: "writer.count(row.revision).count(row.revision);",
@@ -294,6 +304,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "once: a request whose large result was dropped is executed again",
+    aim: "upgrades",
     file: once,
     find: "    return storedResult(requests, known);",
     replace:
@@ -301,24 +312,28 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "once: a dropped result leaves a wrong revision",
+    aim: "upgrades",
     file: once,
     find: 'return { op: "large", revision, succeeded,',
     replace: 'return { op: "large", revision: revision + 1, succeeded,',
   },
   {
     name: "once: after the upgrade, every key has a short life",
+    aim: "leaps",
     file: once,
     find: "isShortLived ? shortLife : dayLife;",
     replace: "shortLife;",
   },
   {
     name: "once: a short life is a tenth of a second",
+    aim: "upgrades",
     file: "server/state/keys/stored-requests.ts",
     find: "shortRequestKeptMs: number = 10 * minuteMs;",
     replace: "shortRequestKeptMs: number = 100;",
   },
   {
     name: "once: the upgrade forgets the keys from before",
+    aim: "upgrades",
     file: once,
     find: "  const ageMs = timeMs - (known?.timeMs ?? -Infinity);",
     replace:
@@ -326,18 +341,21 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "counts: between two steps a row is left out",
+    aim: "pages",
     file: listing,
     find: "rest: { ...range, start: key } };",
     replace: "rest: { ...range, start: afterKey(key) } };",
   },
   {
     name: "listings: what keys take of the bytes is not counted",
+    aim: "pages",
     file: listing,
     find: "this.#bytes += Buffer.byteLength(row.key) + row.value.byteLength;",
     replace: "this.#bytes += row.value.byteLength;",
   },
   {
     name: "listings: a local one is of what its node had before it was asked to wait",
+    aim: "pages",
     file: ranges,
     find: "const ready = await this.#options.read(nothing, recency);",
     replace:

@@ -14,18 +14,21 @@ export const plantedHistoryBugs: readonly PlantedBug[] = [
   },
   {
     name: "history: a snapshot leaves the changes of before",
+    aim: "watches",
     file: "server/replica/watch/watches.ts",
     find: "    this.stored?.restart();\n",
     replace: "",
   },
   {
     name: "history: a start uses files that end before its state",
+    aim: "watches",
     file: "storage/history/segment.ts",
     find: "if (mark.revision !== point.revision || mark.entryChain !== point.entryChain) continue;",
     replace: "if (mark.revision > point.revision) continue;",
   },
   {
     name: "history: the floor stays when a generation is deleted",
+    aim: "history-files",
     file: files,
     find: "      this.#floor = index(Math.max(this.#floor, last.end?.revision ?? 0));\n",
     replace: "",
@@ -39,6 +42,7 @@ export const plantedHistoryBugs: readonly PlantedBug[] = [
   },
   {
     name: "history: a watcher that turns to the disk gets a part of a revision again",
+    aim: "history-files",
     file: "server/replica/watch/watcher.ts",
     find: "this.#toldCount = hasMore ? this.#toldCount + 1 : 0;",
     replace: "this.#toldCount = 0;",

@@ -11,42 +11,49 @@ const afterTransfer = "if (role.hasSentTimeoutNow) return false;";
 const bugs: readonly PlantedBug[] = [
   {
     name: "read lease: a promise has no margin for drift",
+    aim: "read-leases",
     file: promise,
     find: "const promiseFactor = 1.25;",
     replace: "const promiseFactor = 1;",
   },
   {
     name: "read lease: a pause between two ticks does not count",
+    aim: "read-leases",
     file: lease,
     find: age,
     replace: "this.#lastSentMs - sent.ms + limits.readLeaseMs / 2 <",
   },
   {
     name: "read lease: a suspension of the machine does not count",
+    aim: "read-leases",
     file: lease,
     find: age,
     replace: "clock.monotonicMs() - sent.ms <",
   },
   {
     name: "read lease: a restart forgets the promise",
+    aim: "read-leases",
     file: promise,
     find: "if (options.raft.term > 0) this.#promise();",
     replace: "",
   },
   {
     name: "read lease: it holds during a transfer",
+    aim: "read-leases",
     file: lease,
     find: afterTransfer,
     replace: "",
   },
   {
     name: "read lease: it holds again after an aborted transfer",
+    aim: "read-leases",
     file: lease,
     find: afterTransfer,
     replace: "if (role.transfer !== null) return false;",
   },
   {
     name: "read lease: a broken connection ends the promise",
+    aim: "read-leases",
     file: "server/replica/loop/replica.ts",
     find: "    else this.#raft.unreachable(peer);\n",
     replace:
@@ -55,6 +62,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "read lease: a node that has promised may elect itself",
+    aim: "read-leases",
     file: promise,
     find: 'message.type === "voteResponse" || ',
     replace: "",
@@ -67,6 +75,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "read lease: a new leader uses it before it has committed an entry",
+    aim: "read-leases",
     file: lease,
     find: " || !hasCommittedInTerm(raft)",
     replace: "",

@@ -9,7 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { must } from "../../server/base/assert.ts";
 import { plantedBugs } from "./planted-bugs.ts";
-import { searchWithBug, searchWithoutBug } from "./planting.ts";
+import { runWithoutBug, searchWithBug } from "./planting.ts";
 
 const seeds = { first: 1, last: 100 };
 
@@ -46,18 +46,12 @@ test("the sample has bugs of every simulator", () => {
   assert.equal(simulatorsOf(sample), simulatorsOf(plantedBugs));
 });
 
-/** The runs that are known to pass without a bug. */
-const passing = new Set<string>();
-
 for (const bug of sample) {
   test(`the simulator finds: ${bug.name}`, () => {
     const { seed } = searchWithBug(bug, seeds);
     assert.ok(seed !== null, `the seeds ${seeds.first} to ${seeds.last} pass with the bug`);
-    const run = `${bug.simulator} ${bug.story} ${bug.aim} ${seed}`;
-    if (passing.has(run)) return;
-    const control = searchWithoutBug(bug, { first: seed, last: seed });
+    const control = runWithoutBug(bug, seed);
     assert.is(control.seed, null, `seed ${seed} also fails without the bug: ${control.message}`);
-    passing.add(run);
   });
 }
 

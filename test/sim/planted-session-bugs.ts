@@ -11,6 +11,7 @@ export const plantedSessionBugs: readonly PlantedBug[] = [
   },
   {
     name: "lasting: the log's time follows the wall clock",
+    aim: "wall-clocks",
     file: "server/replica/loop/log-time.ts",
     find: "const now = this.#seen.timeMs + Math.max(0, atMs - this.#seen.atMs);",
     replace: "const now = this.#clock.wallMs();",

@@ -16,6 +16,7 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: of a key that an entry changes twice what was in between is told",
+    aim: "watches",
     file: hub,
     find: "    else net.set(change.key, { ...change, revisionsBefore, rowBefore });",
     replace: "    else net.set(change.key, change);",
@@ -40,6 +41,7 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: progress passes over changes that are waited for",
+    aim: "slow-network",
     file: watcher,
     find: "if (this.#queue.length > 0 || this.#scanPlace !== null) return events;",
     replace: "if (this.#scanPlace !== null) return events;",
@@ -58,30 +60,35 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: a revision is called whole before its last change",
+    aim: "watches",
     file: watcher,
     find: "    if (next !== undefined) return history.at(next).revision === change.revision;\n",
     replace: "    if (next !== undefined) return history.at(next).revision > change.revision;\n",
   },
   {
     name: "watch: the history claims to reach further back than it does",
+    aim: "watches",
     file: history,
     find: "    this.#floor = revision;\n    this.#bytes -= bytes;",
     replace: "    this.#floor = (revision - 1) as Index;\n    this.#bytes -= bytes;",
   },
   {
     name: "watch: a snapshot leaves the history of before",
+    aim: "watches",
     file: history,
     find: "    this.#bytes = 0;\n    this.#floor = appliedIndex;",
     replace: "    this.#bytes = 0;",
   },
   {
     name: "watch: a snapshot does not end the watches",
+    aim: "watches",
     file: hub,
     find: '    this.#endAll("replaced");\n',
     replace: "",
   },
   {
     name: "watch: a history that outlives its process reaches back further than before",
+    aim: "watches",
     file: "server/replica/watch/history-rows.ts",
     find: "return { appliedIndex, floor: history.floor, rows: rowsOf(history) };",
     replace: "return { appliedIndex, floor: index(0), rows: rowsOf(history) };",
@@ -94,12 +101,14 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: what a node has not heard of is taken for the future",
+    aim: "watches",
     file: ends,
     find: "if (since !== undefined && since <= watches.appliedIndex && isCurrent) done",
     replace: "if (since !== undefined && isCurrent) done",
   },
   {
     name: "watch: now is what the node happens to know",
+    aim: "slow-network",
     file: ends,
     find: "if (since !== undefined && since <= watches.appliedIndex && isCurrent) done",
     replace: "if ((since ?? 0) <= watches.appliedIndex && isCurrent) done",
@@ -112,6 +121,7 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: who watches everything is told of what is hidden",
+    aim: "watches",
     file: "server/replica/watch/watch-index.ts",
     find: "      if (length === 0 && isHidden(key)) continue;\n",
     replace: "",
@@ -131,6 +141,7 @@ export const plantedWatchBugs: readonly PlantedBug[] = [
   },
   {
     name: "watch: a client counts on where the last connection has broken off",
+    aim: "watches",
     file: "client/watch/watch-place.ts",
     find: "    this.#partial.come = 0;\n",
     replace: "",

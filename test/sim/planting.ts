@@ -94,6 +94,13 @@ export function searchWithBug(bug: PlantedBug, seeds: SeedRange): SearchOutcome 
   }
 }
 
-/** Runs the simulator of `bug` on the source as it is. */
-export const searchWithoutBug = (bug: PlantedBug, seeds: SeedRange): SearchOutcome =>
-  search(root, bug, seeds);
+/** The outcomes of runs without a bug. Many bugs are found by the same run. */
+const controls = new Map<string, SearchOutcome>();
+
+/** Runs one seed of the simulator of `bug` on the source as it is. If it fails, it proves nothing about the bug. */
+export function runWithoutBug(bug: PlantedBug, seed: number): SearchOutcome {
+  const run = `${bug.simulator} ${bug.story} ${bug.aim} ${seed}`;
+  const outcome = controls.get(run) ?? search(root, bug, { first: seed, last: seed });
+  controls.set(run, outcome);
+  return outcome;
+}

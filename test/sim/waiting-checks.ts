@@ -174,8 +174,11 @@ export class WaitingChecks {
       return claim(field === "after" && (wait?.after ?? 0) > committedBefore, why);
     }
     claim(code !== "compacted", why);
-    const isUnreached = detail.includes("has not reached");
+    const isUnreached = detail.includes("did not reach revision");
     if (!isUnreached && !detail.includes("is older than")) return;
+    this.#world.coverage.add(
+      `a read waited in vain for ${isUnreached ? "a revision" : "a recent state"}`,
+    );
     claim(isUnreached ? (minRevision ?? 0) > appliedBefore : maxStaleMs !== null, why);
     const waitedMs = nowMs - arrivedMs;
     claim(this.#isAtLeast(waitedMs, timeoutMs), () => `${why()}, after ${waitedMs} ms`);
