@@ -9,7 +9,8 @@
  *   3. formed     when all wanted nodes have done so, they are the *founders*, and begin with equal files. Every later
  *                 directory begins empty, and without a vote
  *   4. voting     the leader of the shard adds, promotes and removes replicas (`steering.ts`), and records the result
- *   5. deleted    when the catalog says that this incarnation is retired, or that its keyspace is deleted
+ *   5. deleted    when the catalog says that its keyspace is deleted, or that this incarnation is retired and the shard has
+ *                 other copies
  *
  * Each step follows from the catalog and the disk alone, so it continues after a crash. The catalog of a node may be old.
  * That is safe, because steps 3 and 5 need a record with the incarnation, which is never used twice. A formed directory
@@ -26,10 +27,12 @@ import type { Clock, ReplicaDirectories, ReplicaRoute, SharedNetwork, Timer } fr
 import { memberOf, type Member } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import {
+  hasLostMajority,
   isSameReplica,
   recordOn,
   votesOn,
   type Catalog,
+  type ReplicaRecord,
   type Shard,
 } from "../../state/catalog/catalog.ts";
 import type { LastEntry } from "../../state/catalog/last-entry.ts";
@@ -247,10 +250,16 @@ export class Replicas<Running extends KeptReplica> {
     return committed === undefined ? null : this.#lastRemoval.observe(committed);
   }
 
+  /** Whether the catalog has the directory as a replica that is not retired. */
   #isNamed(group: number, incarnation: string): boolean {
+    return this.#recordOf(group, incarnation)?.isRetired === false;
+  }
+
+  #recordOf(group: number, incarnation: string): ReplicaRecord | null {
     const { catalog, self } = this.#options;
     const shard = catalog.table.shard(group);
-    return shard !== null && recordOn(shard, self)?.incarnation === incarnation;
+    const record = shard && recordOn(shard, self);
+    return record?.incarnation === incarnation ? record : null;
   }
 
   get #followedCluster(): string | null {
@@ -323,8 +332,10 @@ export class Replicas<Running extends KeptReplica> {
         return own && held.foreignId ? advice(group, held.foreignId, own) : held.detail;
       }
       const isNew = held.kind === "empty" || this.provisional.has(group);
-      if (!own || isNew || this.#isNamed(group, held.incarnation) || !this.#isRecent) return [];
-      return advice(group, own, own);
+      if (!own || isNew || !this.#isRecent) return [];
+      const [record, shard] = [this.#recordOf(group, held.incarnation), catalog.table.shard(group)];
+      const isSource = record?.isRetired === true && shard !== null && hasLostMajority(shard);
+      return record === null || isSource ? advice(group, own, own) : [];
     });
     return [...unmade, ...ofHeld];
   }
@@ -378,13 +389,22 @@ export class Replicas<Running extends KeptReplica> {
       return;
     }
     if (record === undefined || record.incarnation !== held.incarnation) return;
-    if (record.isRetired || shard.isDeleted) this.delete(group);
-    else if (held.kind === "empty" && founders !== null) {
+    if (shard.isDeleted || (record.isRetired && this.#hasCopiesElsewhere(shard)))
+      this.delete(group);
+    else if (held.kind === "empty" && founders !== null && !record.isRetired) {
       const isFounder = founders.some((founder) => isSameReplica(founder, record));
       const members = founders.map((founder) => memberOfShard(founder, "voter"));
       const forming = { clusterId, members, start: isFounder ? start : null };
       this.#made(group, directories().form(group, forming));
     }
+  }
+
+  /** A node may learn of its retirement long afterwards. Its replica may be the last copy by then. */
+  #hasCopiesElsewhere(shard: Shard): boolean {
+    const present = shard.voters.filter(
+      ({ node }) => votesOn(shard, node) && this.#options.network.isConnected(node),
+    );
+    return this.#isRecent && 2 * present.length > shard.voters.length;
   }
 
   #made(group: number, result: "made" | "full"): void {

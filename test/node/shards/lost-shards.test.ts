@@ -10,12 +10,12 @@ import type { Clock } from "../../../server/ports.ts";
 import { must } from "../../../server/base/assert.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { cutOffMs } from "../../../server/replica/shards/last-removal.ts";
-import { hasLostMajority, votesOn } from "../../../server/state/catalog/catalog.ts";
+import { hasLostMajority, votesOn, withEachShard } from "../../../server/state/catalog/catalog.ts";
 import type { NodeServer } from "../../../node/node-server.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { endpointOf, loneNode, restoreAt } from "./backup-scene.ts";
-import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
+import { keyspaceNodes, planAt, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
 import { freeMember, typeAt as type } from "./managed-nodes.ts";
 
 const from = (id: number) => ({ fromNode: nodeId(id), force: true });
@@ -321,5 +321,32 @@ scenario(
     assert.is((await scene.nodeOf(1).kv.keyspace("shop").get("k"))?.text(), "only");
   },
 );
+
+scenario("a node that returns keeps its retired replica if the shard is lost", async (scope) => {
+  const scene = await keyspaceNodes(scope);
+  const { dataDir = "" } = scene.options[0];
+  await scene.create({ name: "shop", on: [1, 2, 3] });
+  await scene.nodeOf(3).kv.keyspace("shop").put("k", "kept");
+  await scene.nodeOf(3).stop();
+  await planAt(scene.serverOf(1), (catalog) => ({
+    ...withEachShard(catalog, (shard) => ({ ...shard, wanted: [nodeId(1)] })),
+    keyspaces: catalog.keyspaces.map((each) => ({ ...each, replicas: 1 })),
+  }));
+  await untilShardsSettle(scene.serverOf(1));
+  await until("node 2 has no copy", settleMs, () => !existsSync(`${dataDir}/node-2/group-1`));
+  await scene.nodeOf(1).stop();
+  rmSync(`${dataDir}/node-1/group-1`, { recursive: true });
+  await scene.startAgain(1);
+  await untilLost(scene.serverOf(1));
+  await scene.startAgain(3);
+  const server = scene.serverOf(3);
+  await untilLost(server);
+  await until("health names the copy", settleMs, async () => {
+    const health = await server.shards.keyspaces.health();
+    return health.ok && /node 3 has the newest copy/.test(health.problems.join());
+  });
+  await restoreAt(server, "shop", { ...from(3), oldNodesStopped: true });
+  assert.is((await scene.nodeOf(2).kv.keyspace("shop").get("k"))?.text(), "kept");
+});
 
 test.run();
