@@ -8,6 +8,7 @@ import {
   shardsOf,
   type Catalog,
   type Keyspace,
+  type RepairDecision,
   type Shard,
 } from "../../state/catalog/catalog.ts";
 import type { KeyspaceInfo, PlannedMove } from "../../store/keyspaces.ts";
@@ -30,6 +31,10 @@ export function shardNames(catalog: Catalog, shard: Shard) {
   const names = { keyspace: nameOfShard(catalog, shard), shard: shard.number };
   return shardCount > 1 ? { ...names, shardCount } : names;
 }
+
+/** A cluster that was restored, recovered or promoted has the catalog of another one, but not its nodes. */
+export const decisionsIn = ({ head }: Catalog, { clusterId }: OfCluster): RepairDecision[] =>
+  (head.repairs ?? []).filter((decision) => decision.clusterId === clusterId);
 
 export const nodesInMaintenance = ({ nodes }: Catalog): NodeId[] =>
   nodes.filter(({ isInMaintenance }) => isInMaintenance).map(({ id }) => id);

@@ -142,7 +142,7 @@ export function withDrainMark(catalog: Catalog, node: PlacementNode, isDrained: 
   return isSame ? catalog : withCatalogNode(catalog, { ...old, id, zone, isDrained });
 }
 
-/** The node counts as drained while it has the incarnation `replaced`, so its successor does not. */
+/** The node counts as drained while it has the incarnation `replaced`, so its successor does not. A replacement ends its maintenance. */
 export function withReplacementMark(
   catalog: Catalog,
   { id, zone }: PlacementNode,
@@ -150,7 +150,8 @@ export function withReplacementMark(
 ): Catalog {
   const old = catalog.nodes.find((each) => each.id === id);
   if (old?.replaced === replaced) return catalog;
-  return withCatalogNode(catalog, { id, zone, isDrained: false, ...old, replaced });
+  const ended = old?.isInMaintenance && replaced !== undefined && { isInMaintenance: false };
+  return withCatalogNode(catalog, { id, zone, isDrained: false, ...old, replaced, ...ended });
 }
 
 const notMember = (id: NodeId): Failure =>

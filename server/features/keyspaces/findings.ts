@@ -154,7 +154,11 @@ function missingOf(survey: ShardSurvey, shard: Shard): Fault {
   const [newest] = copiesOf(survey, shard);
   const missing = "missing in this cluster; use kv keyspace restore";
   if (newest === undefined)
-    return problem("missing", [], `${missing} with --file or --empty, or kv keyspace delete`);
+    return problem(
+      "missing",
+      [],
+      `${missing} with --file, or add a former node that has a copy; or lose the data with --empty or kv keyspace delete`,
+    );
   const { node } = newest;
   const text = `${missing} with --from-node ${node}, because node ${node} has the newest copy`;
   return problem("missing", [node], text);
@@ -306,7 +310,10 @@ function concentrationOf({ survey: { topology }, shard, keyspace }: CheckedShard
       [...groupedBy(nodes, placeOf)].find(([, own]) => 2 * own.length > wanted.length) ?? [];
     if (place === undefined || places < 2) continue;
     const where = place === null ? "the nodes without a zone have" : `${kind} ${place} has`;
-    const advice = places < 3 ? `use three ${kind}s` : "run kv rebalance";
+    const down = allowed.filter(({ isUp }) => !isUp).map(({ id }) => id);
+    const isShort = new Set(allowed.filter(({ isUp }) => isUp).map(placeOf)).size < 3;
+    const first = isShort ? `start or replace ${nodesPhrase(down)}, and ` : "";
+    const advice = places < 3 ? `use three ${kind}s` : `${first}run kv rebalance`;
     const ids = crowded.map(({ id }) => id);
     return [warning("concentrated", ids, `${where} a majority of the replicas; ${advice}`)];
   }

@@ -2,7 +2,8 @@
 
 import { learners, voters } from "../../raft/configuration.ts";
 import type { RepairDecision } from "../../state/catalog/catalog.ts";
-import { liveShards, nodesInMaintenance } from "./catalog-views.ts";
+import { decisionsIn, liveShards, nodesInMaintenance } from "./catalog-views.ts";
+import { keyspacesOn } from "./decisions.ts";
 import type { ClusterSurvey } from "./default-survey.ts";
 import type { Finding } from "./findings.ts";
 import { nodesAre } from "./phrases.ts";
@@ -20,7 +21,7 @@ const recentMs = 3_600_000;
 
 export const waitLine = ({ node, text }: RepairWait): string => `node ${node}: ${text}`;
 
-export const decisionLine = ({ atMs, text }: RepairDecision): string =>
+export const decisionLine = ({ atMs, text }: Pick<RepairDecision, "atMs" | "text">): string =>
   `${new Date(atMs).toISOString().replace(/\.\d+/, "")} ${text}`;
 
 export function repairFindings(
@@ -28,7 +29,7 @@ export function repairFindings(
   { waits, wallMs }: { readonly waits: readonly RepairWait[]; readonly wallMs: number },
 ): RepairFindings {
   const { catalog, topology } = survey.shards;
-  const decisions = (catalog.head.repairs ?? []).filter(
+  const decisions = decisionsIn(catalog, topology).filter(
     ({ atMs, node }) => wallMs - atMs < recentMs || nodeIn(topology, node)?.isUp === false,
   );
   return {
@@ -51,7 +52,8 @@ function adviceFor(survey: ClusterSurvey): string[] {
   const [marked, missed] = [nodesInMaintenance(catalog), missedNodes(survey)];
   const idle = topology.nodes
     .filter(({ id, isUp }) => !isUp && !missed.includes(id) && !marked.includes(id))
-    .map(({ id }) => id);
+    .map(({ id }) => id)
+    .filter((id) => keyspacesOn(catalog, topology, id).length === 0);
   return [
     marked.length > 0 &&
       `${nodesAre(marked, "under maintenance")}; end it with kv member maintenance ID --undo`,

@@ -183,9 +183,11 @@ function planVote(
   if (!voters.includes(id)) return { handover: null, waits: [] };
   const learners = topology.nodes.filter((node) => !voters.includes(node.id));
   const obstacleOf = (node: PlacementNode): string | null => {
-    const { isCaughtUp, conditions = [], differing = [] } = reports.get(node.id)?.ofDefault ?? {};
-    const isWhole = isCaughtUp === true && conditions.length === 0 && !differing.includes(node.id);
-    return unfitness(sources, node) ?? (isWhole ? null : "without a current copy");
+    const [unfit, report] = [unfitness(sources, node), reports.get(node.id)?.ofDefault];
+    if (unfit !== null || report === undefined) return unfit ?? "of an earlier version";
+    const { isCaughtUp, conditions = [], differing = [] } = report;
+    const isWhole = isCaughtUp && conditions.length === 0 && !differing.includes(node.id);
+    return isWhole ? null : "without a current copy";
   };
   const staying = voters.flatMap((each) => (each === id ? [] : (nodeIn(topology, each) ?? [])));
   const [best] = learners

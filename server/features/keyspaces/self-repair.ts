@@ -21,7 +21,7 @@ import type { Catalog, RepairDecision } from "../../state/catalog/catalog.ts";
 import { stepText } from "../../store/format/series-json.ts";
 import type { RepairState } from "../../store/keyspaces.ts";
 import { Absences } from "./absences.ts";
-import { movesBetween, nodesInMaintenance } from "./catalog-views.ts";
+import { decisionsIn, movesBetween, nodesInMaintenance } from "./catalog-views.ts";
 import type { ClusterSurvey } from "./default-survey.ts";
 import { moveLine } from "./keyspace-text.ts";
 import { keyspacesPhrase, nodesPhrase } from "./phrases.ts";
@@ -75,8 +75,13 @@ export class SelfRepair {
 
   async state(): Promise<RepairState> {
     const survey = await this.#options.survey();
-    const { catalog } = survey.shards;
-    const { repairAfterMs: afterMs = null, repairs: decisions = [] } = catalog.head;
+    const { catalog, topology } = survey.shards;
+    const { repairAfterMs: afterMs = null } = catalog.head;
+    const decisions = decisionsIn(catalog, topology).map(({ atMs, node, text }) => ({
+      atMs,
+      node,
+      text,
+    }));
     const waits = this.#planFor(survey).waits.map(waitLine);
     return { afterMs, maintenance: nodesInMaintenance(catalog), waits, decisions };
   }
@@ -182,7 +187,8 @@ export class SelfRepair {
 
   #decision({ head }: Catalog, node: NodeId, action: string): RepairDecision {
     const text = `node ${node} was down for ${stepText(head.repairAfterMs ?? 0)}, so ${action}`;
-    return { atMs: Math.floor(this.#options.clock.wallMs()), node, text };
+    const { clusterId } = this.#options.topology();
+    return { clusterId, atMs: Math.floor(this.#options.clock.wallMs()), node, text };
   }
 
   #log(line: string): void {

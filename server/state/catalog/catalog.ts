@@ -46,6 +46,7 @@ export interface CatalogHead {
 }
 
 export interface RepairDecision {
+  readonly clusterId: string;
   /** The wall clock of the leader that has decided. */
   readonly atMs: number;
   /** The node that was down. */

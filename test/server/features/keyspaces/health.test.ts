@@ -89,6 +89,12 @@ const wiped = (...ids: number[]) => ({
 const cases: readonly (readonly [name: string, scene: Scene, asked: number, findings: RegExp])[] = [
   ["all is well on one machine", {}, 1, /^$/],
   ["three zones on one machine", { zones: "abca" }, 1, /^$/],
+  [
+    "the third zone is down",
+    { zones: "aabc", down: [4] },
+    1,
+    /zone a .* start or replace node 4, and run/,
+  ],
   ["a minority is down", { down: [3] }, 1, /^warning.*node 3 is down$/],
   [
     "a majority is down",

@@ -131,6 +131,7 @@ const cases: readonly (readonly [name: string, scene: Scene, outcome: RegExp])[]
   ],
   ["the vote stays in its zone", { down: [3] }, /^4,5,6 \| vote 3 to 6$/],
   ["a learner that is behind", { down: [3], behind: [6] }, /^4,5,6 \| vote 3 to 9$/],
+  ["a learner of 0.3", { zones: "abca", voting: [2], down: [1], older: 4 }, /earlier version$/],
   [
     "no learner is fit",
     { zones: "abca", voting: [2], down: [1], behind: [4] },
@@ -153,9 +154,13 @@ test("health suggests it only where it was never set, and a spare node exists", 
   assert.is(notesOf({}, { repairAfterMs: null }), "");
   assert.is(notesOf({}, { repairAfterMs: 5_000 }), "");
   assert.is(notesOf({ zones: "abc", voting: [1, 2, 3] }, {}), "");
-  const decided = { repairAfterMs: 5_000, repairs: [{ atMs: 0, node: 7, text: "moved" }] };
+  const decided = {
+    repairAfterMs: 5_000,
+    repairs: ["c", "source"].map((clusterId) => ({ clusterId, atMs: 0, node: 7, text: "moved" })),
+  };
   assert.is(notesOf({}, decided), "");
   assert.match(notesOf({ down: [7] }, decided), /^1970-01-01T00:00:00Z moved\|node 7 is down and/);
+  assert.is(notesOf({ down: [4], wanted: [1, 5, 6] }, decided), "", "it still votes");
 });
 
 test("only an unbroken absence counts, and a long one is followed by as long a probation", () => {
