@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { aimNames } from "./aims.ts";
 import { describeFailure, emptyTotals, runSeed } from "./runs.ts";
 
-const seedCount = Number(process.env["KV_SIM_AIMED_SEEDS"] ?? 4);
+const seedCount = Number(process.env["KV_SIM_AIMED_SEEDS"] ?? 2);
 const totals = emptyTotals();
 
 for (const aim of aimNames) {

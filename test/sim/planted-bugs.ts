@@ -4,6 +4,7 @@
  */
 
 import { must } from "../../server/base/assert.ts";
+import type { ClientAim } from "../lab/client/aims.ts";
 import type { Aim } from "./aims.ts";
 import { plantedCaseBugs } from "./planted-case-bugs.ts";
 import { plantedClientBugs } from "./planted-client-bugs.ts";
@@ -37,8 +38,8 @@ export interface PlantedBug extends SourceChange {
     | "recovery"
     | "repair"
     | "shards";
-  /** With the simulator of the nodes: the aim of the runs, if few plain seeds reach the bug. */
-  readonly aim?: Aim;
+  /** With the simulators of the nodes and of the client: the aim of the runs, if few plain seeds reach the bug. */
+  readonly aim?: Aim | ClientAim;
   /** With the simulator `examples`: the story that has to find it. */
   readonly story?: string;
 }

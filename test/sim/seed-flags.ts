@@ -87,22 +87,22 @@ interface SeededRun {
   readonly failure: unknown;
 }
 
-interface Simulator<Run extends SeededRun> {
-  readonly simulate: (seed: number) => Promise<Run>;
+interface Simulator<Run extends SeededRun, Aim> extends Pick<Abilities<Aim>, "aims"> {
+  readonly simulate: (seed: number, aim?: Aim) => Promise<Run>;
   readonly describe: (run: Run, eventCount: number) => string;
 }
 
 /** Runs the seeds that the flags name, prints what held, and sets the exit code. */
-export async function runChosenSeeds<Run extends SeededRun>(
+export async function runChosenSeeds<Run extends SeededRun, Aim extends string = never>(
   name: string,
-  { simulate, describe }: Simulator<Run>,
+  { simulate, describe, aims = [] }: Simulator<Run, Aim>,
 ): Promise<void> {
-  const choice = seedChoice(name, { canShrink: false });
+  const choice = seedChoice(name, { canShrink: false, aims });
   const isReplay = "seed" in choice;
   const coverage = new Coverage();
   let [seeds, failed, simulatedMs] = [0, 0, 0];
   for (const seed of isReplay ? [choice.seed] : choice.seeds) {
-    const run = await simulate(seed);
+    const run = await simulate(seed, choice.aim);
     seeds++;
     simulatedMs += run.simulatedMs;
     coverage.merge(run.coverage);

@@ -4,9 +4,10 @@ import { describeClientRun, simulateClients } from "./simulation.ts";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Coverage } from "../../../lab/world/trace.ts";
+import { clientAimNames } from "./aims.ts";
 import { clientFaults } from "./faults.ts";
 
-/** The first seeds, and the later ones that find a planted bug. */
+/** The first seeds, and some later ones. */
 const seeds = [...Array.from({ length: 20 }, (_, at) => at + 1), 25, 31, 41, 57];
 
 /** A simulation that does not reach these proves nothing about them. */
@@ -41,6 +42,13 @@ test("the client library agrees with the model under every kind of fault", async
 test("a seed gives the same run again, and another seed gives another run", async () => {
   assert.is((await simulateClients(3)).trace.hash, hashes.get(3));
   assert.is(new Set(hashes.values()).size, seeds.length);
+});
+
+test("the first seed of every aim holds", async () => {
+  for (const aim of clientAimNames) {
+    const run = await simulateClients(1, aim);
+    if (run.failure !== null) assert.unreachable(describeClientRun(run, 30));
+  }
 });
 
 test.run();

@@ -19,6 +19,7 @@ import { afterPromises, simulateRuntime } from "./surroundings.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { SimTime } from "../../../lab/world/time.ts";
 import { claim, Coverage, Trace } from "../../../lab/world/trace.ts";
+import { clientAims, type ClientAim } from "./aims.ts";
 import { SimConnections } from "./connections.ts";
 import { ClientFaults, clientFaults, nodeFaults, type ClientFault } from "./faults.ts";
 import { keyCalls } from "./programs/keys.ts";
@@ -52,6 +53,8 @@ interface Plan {
   readonly nodeCount: number;
   readonly programs: readonly string[];
   readonly faults: readonly ClientFault[];
+  /** Missing in a plain run. */
+  readonly aim?: ClientAim;
 }
 
 export interface ClientRun {
@@ -77,9 +80,10 @@ function drawPlan(random: SeededRandom): Plan {
   };
 }
 
-export async function simulateClients(seed: number): Promise<ClientRun> {
+export async function simulateClients(seed: number, aim?: ClientAim): Promise<ClientRun> {
   const random = new SeededRandom(seed);
-  const simulation = new ClientSimulation(random, drawPlan(random));
+  const plan = { ...drawPlan(random), ...(aim && { ...clientAims[aim], aim }) };
+  const simulation = new ClientSimulation(random, plan);
   return { seed, ...(await simulation.run()) };
 }
 
@@ -187,11 +191,12 @@ export function describeClientRun(
   events: number,
 ): string {
   const error = failure?.error;
+  const aim = plan.aim === undefined ? "" : ` --aim ${plan.aim}`;
   const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return [
     failure === null ? `seed ${seed} holds` : `seed ${seed} fails: ${reason}`,
     `${plan.nodeCount} nodes; programs: ${plan.programs.join(", ")}; faults: ${plan.faults.join(", ") || "none"}`,
     ...trace.lastEvents.slice(-events),
-    `trace hash ${trace.hash}; replay: npm run sim -- client --seed ${seed}`,
+    `trace hash ${trace.hash}; replay: npm run sim -- client${aim} --seed ${seed}`,
   ].join("\n");
 }

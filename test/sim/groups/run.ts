@@ -3,4 +3,7 @@
 import { runChosenSeeds } from "../seed-flags.ts";
 import { describeGroupRun, simulateGroups } from "./group-simulation.ts";
 
-await runChosenSeeds("keyspaces", { simulate: simulateGroups, describe: describeGroupRun });
+await runChosenSeeds("keyspaces", {
+  simulate: (seed) => simulateGroups(seed),
+  describe: describeGroupRun,
+});

@@ -1,0 +1,19 @@
+/**
+ * Aimed runs: `npm run sim -- client --aim NAME`. A plain seed draws a few of the programs and faults, so a certain pair
+ * of them is rare. An aim names both, and the seed decides everything else.
+ */
+
+import type { ClientFault } from "./faults.ts";
+
+export const clientAims = {
+  workers: { programs: ["workers"], faults: [] },
+  "late-workers": { programs: ["workers"], faults: ["stall", "freeze"] },
+  "late-calls": { programs: ["keys"], faults: ["stall"] },
+  "new-clusters": { programs: ["mirrors", "watches"], faults: ["replace"] },
+  "frozen-nodes": { programs: ["waits", "watches"], faults: ["freeze"] },
+  "dead-connections": { programs: ["locks", "mirrors"], faults: ["silence"] },
+} satisfies Record<string, { programs: string[]; faults: ClientFault[] }>;
+
+export type ClientAim = keyof typeof clientAims;
+
+export const clientAimNames = Object.keys(clientAims) as ClientAim[];
