@@ -46,7 +46,7 @@ export class GroupChecks {
     return checks;
   }
 
-  /** Called when a node has opened a directory of the group. A new directory with a state is that of a founder. */
+  /** Called when a node has opened a directory of the group. If a new directory has a state, its node is a founder. */
   opened(
     group: number,
     { id, incarnation, files }: { id: NodeId; incarnation: string; files: GroupFiles<SimMachine> },

@@ -2,7 +2,7 @@
  * # A simulated cluster with keyspaces
  *
  * Each node runs group 0 and its replicas of shards, with the code of the product. Nodes 1 to 3 vote in group 0.
- * The machines are those of every simulation (`../process/process.ts`).
+ * Every simulation uses the same machines (`../process/process.ts`).
  *
  *   this file          the connections between the machines, and the time that their work takes
  *   group-process.ts   the catalog, the shards and the relay of one process

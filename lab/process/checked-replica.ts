@@ -33,7 +33,7 @@ import type { SimProcess } from "./process.ts";
 import type { Surroundings } from "./surroundings.ts";
 import { WatchedHardState, WatchedLog, watchedNote, type Watched } from "./watched.ts";
 
-/** What one life of a process gives to its replicas. */
+/** The ports that one life of a process gives to its replicas. */
 export interface Host {
   readonly machine: SimProcess;
   readonly world: Surroundings;

@@ -80,7 +80,7 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
   readonly machineFile = new MachineFile();
   /** The databases of all groups, by group. */
   readonly #machineFiles = new Map([[0, this.machineFile]]);
-  /** What the checks know about the files of group 0. */
+  /** The record that the checks keep of the files of group 0. */
   shadow: Shadow;
   /** Set while the node waits with an empty directory. Null if it is a member or does not run. */
   newcomer: { readonly identity: PeerIdentity; readonly formation: Formation } | null = null;

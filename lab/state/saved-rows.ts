@@ -1,4 +1,4 @@
-/** What a state machine in memory keeps of a new state that is not complete: the batches up to the last `save`. */
+/** The saved part of an incomplete new state: the batches up to the last `save`. */
 
 import type {
   AppliedState,

@@ -149,7 +149,7 @@ function outageOf(checked: CheckedShard): Fault | null {
   return problem("lost", lost, text);
 }
 
-/** The ids in the catalog are those of another cluster, so only a node that keeps a copy can be named. */
+/** The ids in the catalog belong to another cluster, so only a node that keeps a copy can be named. */
 function missingOf(survey: ShardSurvey, shard: Shard): Fault {
   const [newest] = copiesOf(survey, shard);
   const missing = "missing in this cluster; use kv keyspace restore";

@@ -1,4 +1,4 @@
-/** What health says about self-repair. An obstacle is a warning. Everything else is a *note*, which no alert reads. */
+/** The findings and notes about self-repair. An obstacle is a warning. Everything else is a *note*, which no alert reads. */
 
 import { learners, voters } from "../../raft/configuration.ts";
 import type { RepairDecision } from "../../state/catalog/catalog.ts";

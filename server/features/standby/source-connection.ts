@@ -50,7 +50,7 @@ export function connectionFailure(
 export const isWaiting = ({ offer, isTaken, offset }: SourceConnection): boolean =>
   offer !== null && (!isTaken || offset === offer.bytes);
 
-/** What a standby knows about the copy of the whole state that it needs, over several connections. */
+/** The progress of a standby's copy of the whole state. It lasts over several connections. */
 export class CopyNeed {
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** The log of the source does not reach back to the last entry of this node. */
