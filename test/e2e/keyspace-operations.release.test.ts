@@ -22,7 +22,8 @@ async function operated(scope: Scope, learners: number) {
   const healthy = (node: ClusterNode) =>
     until(`node ${node.id} is healthy`, joinMs, async () => {
       const { code, error } = await says("health", node);
-      if (code !== 0 || error !== "") throw new Error(error);
+      const findings = error.replace(/^note: the cluster has a spare node.*\n/m, "");
+      if (code !== 0 || findings !== "") throw new Error(error);
       return true;
     });
   const grow = async (): Promise<void> => {

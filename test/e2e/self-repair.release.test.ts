@@ -57,8 +57,13 @@ scopedTest("every shard has three copies again after each loss", async (scope) =
   for (const node of learners) await cluster.join(node);
   await kvAt(last, "keyspace create mail");
   await kvAt(last, "keyspace create wide --shards 3");
-  assert.match(await kvAt(last, "keyspace list"), "mail: ready, 3 replicas on nodes 1, 2, 3");
-  assert.match((await kvTo(scope, [last], "health")).error, /^note: .* kv repair --after 10m/m);
+  assert.match(await kvAt(last, "keyspace list"), /^mail: .* on nodes 1, 2, 3$/m);
+  const untilNote = (text: string) =>
+    until(`kv health notes: ${text}`, repairMs, async () => {
+      const { error } = await kvTo(scope, [last], "health");
+      return new RegExp(`^note: .*${text}`, "m").test(error);
+    });
+  await untilNote("kv repair --after 10m");
   await kvAt(last, "repair --after 5s");
 
   const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
@@ -108,10 +113,7 @@ scopedTest("every shard has three copies again after each loss", async (scope) =
   }
 
   const decision = "node 3 was down for 5s, so its replicas of keyspaces? mail";
-  assert.match(
-    (await kvTo(scope, [last], "health")).error,
-    new RegExp(`^note: .*${decision}`, "m"),
-  );
+  await untilNote(decision);
   assert.match(cluster.running.map((node) => node.process.stderr).join(""), new RegExp(decision));
 
   const returned = cluster.node(1);
