@@ -104,6 +104,12 @@ const repairBugs: readonly PlantedBug[] = [
     replace: "{}",
   },
   {
+    name: "repair: the learner that takes over a vote is not promoted",
+    file: "server/replica/members/member-change.ts",
+    find: '{ ...heir, role: "voter" as const }',
+    replace: "heir",
+  },
+  {
     name: "repair: short absences add up",
     file: "server/features/keyspaces/absences.ts",
     find: "return { downMs: null, probationMs:",

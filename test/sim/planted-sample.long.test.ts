@@ -29,7 +29,7 @@ const sample = [
   "keyspaces: a new directory has the incarnation of an earlier one",
   "recovery: a restore does not wait for removed nodes that still run",
   "recovery: a restore takes an older copy although a newer one answers",
-  "repair: a shard without a majority is repaired",
+  "repair: the learner that takes over a vote is not promoted",
   "shards: a watcher resumes a shard from the wrong revision",
   "shards: a node resumes only the first shard of a watch, and begins the others anew",
   "examples: an alarm runs 40 ms early",
