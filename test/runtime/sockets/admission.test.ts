@@ -184,12 +184,15 @@ test("those who come again at once are heard one after the other, and all of the
 
 test("when there is room, those who were refused do not wait until they were told to come", () =>
   scene(async ({ port, relieve }) => {
+    const sentMs = performance.now();
     const all = Array.from({ length: 400 }, () => new RawConnection(port));
     for (const connection of all) connection.send(`${put}Content-Length: 1\r\n\r\nv`);
     const answers = (): number => all.reduce((sum, each) => sum + statuses(each).length, 0);
     await untilHolds("all were refused", () => answers() === 400);
     const told = all.map(({ received }) => Number(/Retry-After: (\d+)/.exec(received)?.[1]));
-    assert.is(Math.max(...told), 4);
+    // The last retry is due 4 s after the first rejection, and a slow machine has used a part of that time.
+    const passedSeconds = Math.floor((performance.now() - sentMs) / 1_000 + 0.1);
+    assert.ok(Math.max(...told) <= 4 && Math.max(...told) >= 4 - passedSeconds, told.join());
     relieve();
     const began = performance.now();
     for (const connection of all) connection.send(`${put}Content-Length: 1\r\n\r\nv`);
