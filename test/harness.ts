@@ -34,8 +34,8 @@ const longest = [
   ...["recorded/", "sim/", "lab/", "server/replica/snapshots/", "server/api/access/reach"],
 ];
 
-/** These keep a core busy with their processes, so no simulation should run beside them. */
-const busyEndToEnd = /^test\/released\/(?:upgrade-keyspaces|differential\/differential)\.long/;
+/** It keeps a core busy with its processes, so no simulation should run beside it. */
+const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
 
 /** Files with a lower rank begin first. Most unit tests are short, so they fill the end of a run. */
 function rankOf(path: string): number {

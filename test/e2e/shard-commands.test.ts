@@ -211,7 +211,10 @@ scenario(
         `shard ${crowded} has \\d+ % of the keys, because .* the shard key app/orders .*--shard-depth`,
       ),
     );
-    assert.match(await kv(scope, "health"), /^0 [^]*warning: keyspace shop: shard \d \(node \d\) has/);
+    assert.match(
+      await kv(scope, "health"),
+      /^0 [^]*warning: keyspace shop: shard \d \(node \d\) has/,
+    );
 
     const { shard = 0, leader } =
       (await shardsAt(cluster().node(1), "shop")).find((each) => each.leader !== 1) ?? {};
