@@ -5,7 +5,14 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ProxyNetwork } from "../faults/network.ts";
-import { assertShown, badScenario, isSafe, noticeMs, started } from "./bad-state-scene.ts";
+import {
+  assertShown,
+  badScenario,
+  consoleOf,
+  isSafe,
+  noticeMs,
+  started,
+} from "./bad-state-scene.ts";
 import { Cluster, memberSpecOf } from "./cluster.ts";
 import { kvOutput, kvTo } from "./members-scene.ts";
 import { Remedy } from "./remedies.ts";
@@ -111,6 +118,26 @@ badScenario("a shard cannot form, because a node has a damaged directory of it",
   });
   await remedy.byHand("forming", "away", () => remedy.moveAway(late, "group-2"));
   await remedy.assertEnded("forming");
+});
+
+badScenario("the console shows why self-repair waits, and then its decision", async (scope) => {
+  const cluster = await Cluster.prepare(scope, { size: 4, founders: 3 });
+  await started(scope, cluster);
+  const node = cluster.node(1);
+  cluster.node(4).start();
+  await cluster.join(cluster.node(4));
+  const kv = (line: string) =>
+    until(line, noticeMs, () => kvOutput(scope, [node], ...line.split(" ")));
+  await kv("repair --after 5s");
+  await kv("member maintenance 3");
+  await cluster.node(3).kill();
+  const page = await consoleOf(scope, node);
+  await page
+    .getByText("its repair waits until its maintenance ends")
+    .waitFor({ timeout: noticeMs });
+  await kv("member maintenance 3 --undo");
+  for (const text of ["keyspace mail move to node 4", "node 4 takes over its vote in default"])
+    await page.getByText(text).waitFor({ timeout: noticeMs });
 });
 
 test.run();

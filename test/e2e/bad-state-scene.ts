@@ -70,6 +70,9 @@ export function badScenario(name: string, run: (scope: Scope) => Promise<void>):
   else scenario(name, run);
 }
 
+export const consoleOf = (scope: Scope, node: ClusterNode) =>
+  openConsole(scope, must(pages(), "a browser runs"), { node });
+
 /** Node 1 runs in every scene. */
 export async function assertShown(scope: Scope, cluster: Cluster, state: BadState): Promise<void> {
   const node = cluster.node(1);
@@ -82,7 +85,7 @@ export async function assertShown(scope: Scope, cluster: Cluster, state: BadStat
   });
   assert.ok(isLineOf(state.cause, line), `docs/repair.md quotes no words of: ${line}`);
   await assertAlert(cluster, state);
-  const page = await openConsole(scope, must(pages(), "a browser runs"), { node });
+  const page = await consoleOf(scope, node);
   await page.getByText(line.replace(/^\w+: /, "")).waitFor();
   assert.is(await page.locator(".headline .good").count(), 0, "the headline is green");
   const directory = process.env["KV_SCREENSHOTS"];
