@@ -153,7 +153,7 @@ export class ObjectCalls {
       }
       this.#alone = isCause ? Math.max(0, this.#alone - 1) : 0;
       if (isImpossible(error)) this.#failFirst(this.#impossible(error));
-      else this.#reject(count, error);
+      else this.#reject(count, withAnyOutcome(error));
     }
   }
 
@@ -285,6 +285,10 @@ export class ObjectCalls {
     return succeeded;
   }
 }
+
+/** Only the error of a read lacks an outcome, and the calls read nothing after their transaction has succeeded. */
+const withAnyOutcome = (error: unknown): unknown =>
+  KvError.is(error) && error.outcome === undefined ? error.withOutcome("not_applied") : error;
 
 /** Whether the nodes have no room for this transaction. They still accept one that frees space. */
 const lacksSpace = (error: unknown): boolean =>
