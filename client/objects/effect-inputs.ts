@@ -9,7 +9,7 @@ import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
 import { callError } from "./call-error.ts";
 import { argumentsJson, checkedArguments } from "./checked-arguments.ts";
 import type { AnyKind } from "./kind.ts";
-import { idProblem, kindForm, methodForm } from "./object-id.ts";
+import { kindForm, methodForm, remoteIdProblem } from "./object-id.ts";
 import { shardFitProblem } from "./shard-fit.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
 import { bytesBeyond, fitsInKey } from "./stored-size.ts";
@@ -90,7 +90,7 @@ export class EffectInputs {
   }
 
   receiverId(id: unknown, layout: ShardLayout | null): string {
-    const problem = idProblem(id) ?? shardFitProblem(id as string, layout);
+    const problem = remoteIdProblem(id) ?? shardFitProblem(id as string, layout);
     if (problem !== null) throw this.#bad(problem);
     return id as string;
   }

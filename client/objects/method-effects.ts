@@ -170,13 +170,13 @@ export class MethodEffects {
     const inputs = this.#inputs("send");
     const { kind: sender, id: senderId, layout, nowMs } = this.#scope;
     const kind = inputs.receiverKind(given.kind, sender);
-    const to = {
-      kind: typeof kind === "string" ? kind : kind.name,
-      id: inputs.receiverId(given.id, layout),
-    };
+    const kindName = typeof kind === "string" ? kind : kind.name;
+    // The sender exists, so its id is possible, even if no URL can have it.
+    const isOwn = kindName === sender.name && given.id === senderId;
+    const to = { kind: kindName, id: isOwn ? senderId : inputs.receiverId(given.id, layout) };
     const { delay = 0 } = inputs.options(given.options, ["delay"]);
     const { at, delayMs } = dueAfter(inputs.delayMs(delay), nowMs);
-    const isDirect = layout === null || (to.kind === sender.name && to.id === senderId);
+    const isDirect = layout === null || isOwn;
     const send = (method: string, args: readonly unknown[]): void => {
       checkUse();
       const call = { at, method, args: inputs.callArguments(kind, method, args) };

@@ -21,5 +21,11 @@ export function idProblem(id: unknown): string | null {
   return `${given} is not an id; an id has 1 to ${idBytesMax} bytes, without \`/\``;
 }
 
+/** Null if a client can name the object in a URL. `fetch` removes the segments `.` and `..`, also if they are escaped. */
+export const remoteIdProblem = (id: unknown): string | null =>
+  id === "." || id === ".."
+    ? `the id "${id}" cannot be part of a URL; use another one`
+    : idProblem(id);
+
 /** A promise that resolves to an object calls its `then`. */
 export const isMethodName = (name: string): boolean => methodForm.test(name) && name !== "then";

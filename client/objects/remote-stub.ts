@@ -14,7 +14,7 @@ import { badArgument, KvError } from "../values/error.ts";
 import { argumentsJson } from "./checked-arguments.ts";
 import type { JsonArguments, JsonOf, NullForUndefined } from "./json-types.ts";
 import type { Kind } from "./kind.ts";
-import { idProblem, isMethodName, kindNameProblem } from "./object-id.ts";
+import { isMethodName, kindNameProblem, remoteIdProblem } from "./object-id.ts";
 import { Refusal } from "./refusal.ts";
 
 /** The methods of an object without `self`. Arguments and results are JSON, so a result `undefined` arrives as null. */
@@ -65,11 +65,7 @@ function pathOfObject(kind: string, id: string): string {
   const fields = { outcome: "not_applied" } as const;
   const ofKind = kindNameProblem(kind);
   if (ofKind !== null) throw badArgument(ofKind, "kind", fields);
-  // `fetch` removes these segments from a path, also if they are escaped.
-  const isRelative = id === "." || id === "..";
-  const ofId = isRelative
-    ? `the id "${id}" cannot be part of a URL; use another one`
-    : idProblem(id);
+  const ofId = remoteIdProblem(id);
   if (ofId !== null) throw badArgument(ofId, "id", fields);
   return `/v1/objects/${kind}/${encodeURIComponent(id)}`;
 }

@@ -160,6 +160,8 @@ const mistakes: readonly (readonly [(self: Desk) => unknown, string])[] = [
   [(s) => s.send(wrong(undefined), "a"), "send in desk.does: the receiver is a kind or the name"],
   [(s) => s.send("stranger", "a"), 'option { sendsTo: ["other","mail","{mail}","stranger"] }'],
   [(s) => s.send(desk, "a/b"), 'send in desk.does: "a/b" is not an id'],
+  [(s) => s.send(desk, "."), 'send in desk.does: the id "." cannot be part of a URL'],
+  [(s) => s.send("other", ".."), 'send in desk.does: the id ".." cannot be part of a URL'],
   [(s) => s.send(desk, wrong(7)), "7 is not an id"],
   [(s) => s.send(desk, "a", wrong({ at: 1 })), "there is no option `at`; use delay"],
   [(s) => s.send("desk", "a")["sub"]?.(), "desk has no method sub"],
@@ -187,6 +189,13 @@ test("each wrong input fails the call with one line, and nothing is stored", () 
       assert.match(failure, expected);
     }
     assert.equal(await keysOn(lab.kv, ""), []);
+  }));
+
+test("an object whose id cannot be part of a URL can send a message to itself", () =>
+  simulate(alone, async (lab) => {
+    await scriptOn(lab.kv).run(({ send, id }) => send(desk, id).add(), "..");
+    const [message] = await placesOn(lab.kv);
+    assert.equal([message?.type, message?.id], ["message", ".."]);
   }));
 
 test("a member of `self` that is used after its method says so", () =>
