@@ -11,7 +11,7 @@ import { argumentsJson, checkedArguments } from "./checked-arguments.ts";
 import type { AnyKind } from "./kind.ts";
 import { kindForm, methodForm, remoteIdProblem } from "./object-id.ts";
 import { shardFitProblem } from "./shard-fit.ts";
-import { NoJson, storedJson } from "./stored-json.ts";
+import { NoJson, storedJson, type OnBuffer } from "./stored-json.ts";
 import { bytesBeyond, fitsInKey } from "./stored-size.ts";
 import { isRecord } from "./argument-copy.ts";
 
@@ -39,10 +39,12 @@ export const dueAfter = (delayMs: number, nowMs: number): DueTime => ({
 /** The input of one use of a member of `self`. */
 export class EffectInputs {
   readonly #label: string;
+  readonly #onBuffer: OnBuffer;
 
   /** Each error begins with `label`, such as "alarms.set in show.hold". */
-  constructor(label: string) {
+  constructor(label: string, onBuffer: OnBuffer) {
     this.#label = label;
+    this.#onBuffer = onBuffer;
   }
 
   alarmName(name: unknown): string {
@@ -105,7 +107,7 @@ export class EffectInputs {
       const names = Object.keys(kind.methods).join(", ");
       throw this.#bad(`${name} has no method ${method}; it has ${names}`);
     }
-    const json = this.#labeled(() => argumentsJson(`${name}.${method}`, args));
+    const json = this.#labeled(() => argumentsJson(`${name}.${method}`, args, this.#onBuffer));
     this.#checkSize(json, `the arguments of ${name}.${method} have`, argumentBytesMax);
     // A schema may change its input, so it gets a copy of its own.
     const copy = (): unknown[] => JSON.parse(json) as unknown[];
@@ -126,7 +128,7 @@ export class EffectInputs {
   jobValue(value: unknown): string {
     let json: string | undefined;
     try {
-      json = storedJson(value);
+      json = storedJson(value, this.#onBuffer);
     } catch (error) {
       if (!(error instanceof NoJson)) throw error;
       throw this.#bad(`the value contains ${error.message}, which JSON cannot hold`);

@@ -14,6 +14,7 @@ import type { CallChange, CallPlace, PendingCall, StoredCall } from "./call-rows
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
 import type { PendingAlarm, FullSelf, AnyKind } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
+import type { OnBuffer } from "./stored-json.ts";
 
 /** Each alarm that a call reads is a condition of its transaction, which has at most 128. */
 const alarmsPerCallMax = 100;
@@ -63,15 +64,17 @@ export class MethodEffects {
   readonly #scope: EffectScope;
   /** Such as `show.hold`. */
   readonly #method: string;
+  readonly #onBuffer: OnBuffer;
   readonly #alarmNames = new Set<string>();
   /** The removal of the pending call that runs. */
   #removal: CallEffect | null = null;
   #isDeleting = false;
   #characters = 0;
 
-  constructor(scope: EffectScope, method: string) {
+  constructor(scope: EffectScope, method: string, onBuffer: OnBuffer) {
     this.#scope = scope;
     this.#method = method;
+    this.#onBuffer = onBuffer;
   }
 
   get isDeleting(): boolean {
@@ -249,6 +252,6 @@ export class MethodEffects {
   }
 
   #inputs(member: string): EffectInputs {
-    return new EffectInputs(`${member} in ${this.#method}`);
+    return new EffectInputs(`${member} in ${this.#method}`, this.#onBuffer);
   }
 }

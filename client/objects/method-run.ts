@@ -7,6 +7,7 @@ import type { FullMethod, ObjectRows, RowsOptions, FullSelf } from "./kind.ts";
 import { effectMembers, MethodEffects, type EffectScope } from "./method-effects.ts";
 import { checkedJson, checkedState, checkedValue, parsedValue } from "./object-values.ts";
 import { listRows } from "./row-listing.ts";
+import { bufferWarning } from "./stored-json.ts";
 import { fitsInKey } from "./stored-size.ts";
 
 /** A transaction has room for this many writes of a call, the state and the results of calls. */
@@ -44,6 +45,8 @@ export class MethodRun {
   /** Null until the method has an effect. */
   #effects: MethodEffects | null = null;
   #hasEnded = false;
+  readonly #onBuffer = (): void =>
+    warnOnce(this.#scope.warn, bufferWarning(`a value of ${this.#label}`));
 
   /** `due` is the pending call that runs. The run removes it. */
   constructor(scope: MethodScope, name: string, due?: PendingCall) {
@@ -69,11 +72,17 @@ export class MethodRun {
         "Methods have to return at once; to do work later, add a job with `self.addJob`.";
       throw callError("internal", `${label} is async. ${advice}`);
     }
-    const result = checkedJson(returned, `the result of ${label}`);
+    const result = checkedJson(returned, `the result of ${label}`, this.#onBuffer);
     const { key, kind } = this.#scope;
     const state = this.#effects?.isDeleting
       ? tombstone
-      : checkedState(self.state, { label, key, initial: kind.initial, before });
+      : checkedState(self.state, {
+          label,
+          key,
+          initial: kind.initial,
+          before,
+          onBuffer: this.#onBuffer,
+        });
     this.#checkWriteCount();
     return this.#called(state, result);
   }
@@ -124,7 +133,7 @@ export class MethodRun {
   }
 
   #ownEffects(): MethodEffects {
-    return (this.#effects ??= new MethodEffects(this.#scope, this.#label));
+    return (this.#effects ??= new MethodEffects(this.#scope, this.#label, this.#onBuffer));
   }
 
   #objectRows(): ObjectRows {
@@ -160,7 +169,7 @@ export class MethodRun {
 
   #write(member: string, key: string, value: unknown): void {
     this.#checkWrite(member, key);
-    this.#rows.set(key, checkedValue(value, `the value of ${key}`));
+    this.#rows.set(key, checkedValue(value, `the value of ${key}`, this.#onBuffer));
   }
 
   #checkWrite(member: string, key: string): void {

@@ -1,7 +1,7 @@
 /** The JSON of states, rows and results. Each function throws a `KvError` that says why a value cannot be read or stored. */
 
 import { callError } from "./call-error.ts";
-import { NoJson, storedJson } from "./stored-json.ts";
+import { NoJson, storedJson, type OnBuffer } from "./stored-json.ts";
 import { bytesBeyond } from "./stored-size.ts";
 
 /** The nodes refuse larger values. */
@@ -24,9 +24,9 @@ export function parsedState(key: string, json: string): object {
 }
 
 /** Undefined if `value` is undefined. `what` names the value in an error. */
-export function checkedJson(value: unknown, what: string): string | undefined {
+export function checkedJson(value: unknown, what: string, onBuffer: OnBuffer): string | undefined {
   try {
-    return storedJson(value);
+    return storedJson(value, onBuffer);
   } catch (error) {
     if (!(error instanceof NoJson)) throw error;
     const detail = `${what} contains ${error.message}, which JSON cannot hold`;
@@ -35,8 +35,8 @@ export function checkedJson(value: unknown, what: string): string | undefined {
 }
 
 /** The JSON of a state or a row. */
-export function checkedValue(value: unknown, what: string): string {
-  const json = checkedJson(value, what);
+export function checkedValue(value: unknown, what: string, onBuffer: OnBuffer): string {
+  const json = checkedJson(value, what, onBuffer);
   if (json === undefined)
     throw callError("internal", `${what} is undefined`, new NoJson("undefined"));
   const bytes = bytesBeyond(json, valueBytesMax);
@@ -52,6 +52,7 @@ interface StateChange {
   readonly initial: object;
   /** The JSON of the state that the method got. */
   readonly before: string;
+  readonly onBuffer: OnBuffer;
 }
 
 /**
@@ -59,7 +60,8 @@ interface StateChange {
  * client that no compiler has checked cannot turn a number into text. If an older version of the service has stored
  * another type, the field may keep that one.
  */
-export function checkedState(state: object, { label, key, initial, before }: StateChange): string {
+export function checkedState(state: object, given: StateChange): string {
+  const { label, key, initial, before, onBuffer } = given;
   const what = `the state of ${key}`;
   if (typeOf(state) !== "object") {
     throw callError("internal", `${label} would replace ${what} by ${withArticle(typeOf(state))}`);
@@ -72,7 +74,7 @@ export function checkedState(state: object, { label, key, initial, before }: Sta
     const change = `change \`${field}\` from ${withArticle(from)} to ${withArticle(to)}`;
     throw callError("bad_request", `${label} would ${change}; check the arguments`);
   }
-  return checkedValue(state, what);
+  return checkedValue(state, what, onBuffer);
 }
 
 /** A remembered result is a value of the store. `label` names the method. */

@@ -3,7 +3,7 @@
 import { warnOnce } from "../requests/option-names.ts";
 import { bytesOf } from "../values/bytes.ts";
 import type { RefusalJson } from "../values/error.ts";
-import { storedJson, type NoJson } from "./stored-json.ts";
+import { bufferWarning, storedJson, type NoJson } from "./stored-json.ts";
 
 const codeCharactersMax = 64;
 const dataBytesMax = 8_192;
@@ -91,7 +91,7 @@ function sendableCode(code: unknown): unknown {
 
 function sendableData(data: unknown): unknown {
   try {
-    if (bytesOf(storedJson(data) ?? "").length <= dataBytesMax) return data;
+    if (bytesOf(storedJson(data, warnOfBuffer) ?? "").length <= dataBytesMax) return data;
     return leftOut("data", `use at most ${dataBytesMax} bytes of JSON`);
   } catch (error) {
     return leftOut("data", `it contains ${(error as NoJson).message}, which JSON cannot hold`);
@@ -99,6 +99,8 @@ function sendableData(data: unknown): unknown {
 }
 
 const warn = (text: string): void => console.warn(`kv: ${text}`);
+
+const warnOfBuffer = (): void => warnOnce(warn, bufferWarning("the data of a refusal"));
 
 function leftOut(part: string, advice: string): undefined {
   warnOnce(warn, `the ${part} of a refusal is left out; ${advice}`);

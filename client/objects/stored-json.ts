@@ -3,10 +3,24 @@
 /** What a value is that cannot be stored, such as "a Map". */
 export class NoJson extends Error {}
 
+/**
+ * Is called if a value contains a `Buffer`. Other bytes are rejected. A `Buffer` has a `toJSON`, and released programs
+ * read that form back with `Buffer.from`, so it only gives a warning.
+ */
+export type OnBuffer = () => void;
+
+/** `subject` is a method or a call, and has no id, because each text is printed once. */
+export const bufferWarning = (subject: string): string =>
+  `${subject} has a Buffer, which JSON turns into {"type":"Buffer","data":[…]}; use text, such as buffer.toString("base64")`;
+
 /** Undefined if `value` is undefined. Throws `NoJson`. */
-export function storedJson(value: unknown): string | undefined {
+export function storedJson(value: unknown, onBuffer?: OnBuffer): string | undefined {
   try {
-    return JSON.stringify(value, refuseLosses);
+    return JSON.stringify(value, function (this: Readonly<Record<string, unknown>>, key, each) {
+      // `each` is the result of `toJSON`. The original is read only then, because it may be a getter.
+      if (isJsonOfBuffer(each) && ArrayBuffer.isView(this[key])) onBuffer?.();
+      return refuseLosses(each);
+    });
   } catch (error) {
     if (error instanceof NoJson) throw error;
     // A getter or `toJSON` may throw, and deep nesting overflows the stack. Their text may repeat stored data.
@@ -16,7 +30,10 @@ export function storedJson(value: unknown): string | undefined {
   }
 }
 
-function refuseLosses(_key: string, value: unknown): unknown {
+const isJsonOfBuffer = (value: unknown): boolean =>
+  typeof value === "object" && value !== null && "type" in value && value.type === "Buffer";
+
+function refuseLosses(value: unknown): unknown {
   switch (typeof value) {
     case "number":
       if (!Number.isFinite(value)) throw new NoJson(String(value));

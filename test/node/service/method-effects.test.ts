@@ -1,5 +1,6 @@
 /** The alarms, messages and jobs of a method are stored with its changes or not at all. The nodes are simulated. */
 
+import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { recordKey, storedCallIn } from "../../../client/objects/call-rows.ts";
@@ -196,6 +197,31 @@ test("an object whose id cannot be part of a URL can send a message to itself", 
     await scriptOn(lab.kv).run(({ send, id }) => send(desk, id).add(), "..");
     const [message] = await placesOn(lab.kv);
     assert.equal([message?.type, message?.id], ["message", ".."]);
+  }));
+
+const bytes = Buffer.from("hi");
+const usesOfBuffer: readonly ((self: Desk) => unknown)[] = [
+  () => bytes,
+  (s) => void Object.assign(s.state, { nested: [{ bytes }] }),
+  (s) => s.rows.set("row", bytes),
+  (s) => s.also("key", bytes),
+  (s) => s.addJob("mail", { bytes }),
+  (s) => s.alarms.set("a", hour, "add", bytes),
+  (s) => s.send("other", "a")["take"]?.(bytes),
+];
+
+test("a Buffer keeps its JSON form, and gives one warning wherever a method uses it", () =>
+  simulate(alone, async (lab) => {
+    for (const use of usesOfBuffer) {
+      const { run, warnings } = scriptOn(lab.kv);
+      await run(use);
+      await run(use);
+      assert.is(warnings.length, 1, String(use));
+      assert.match(String(warnings[0]), /^a value of desk.does has a Buffer, .*"base64"/);
+    }
+    const { run, warnings } = scriptOn(lab.kv);
+    assert.equal(await run(({ rows }) => rows.get("row")), { type: "Buffer", data: [104, 105] });
+    assert.equal(warnings, []);
   }));
 
 test("a member of `self` that is used after its method says so", () =>
