@@ -590,6 +590,7 @@ export class Client {
     return {
       timeoutMs: this.#timeoutMs,
       isInProcess: this.#connections.isInProcess,
+      workers: this.#connections.workers,
       sharesRequests,
       batch: (call) => this.#locks.enter({ ...call, isBatch: true }),
       newKey: () => this.#sender.newKey({}),

@@ -20,7 +20,10 @@ export interface EmbeddedNode extends AsyncDisposable {
   ready(this: void): Promise<void>;
   /** Answers a request of the HTTP interface. Use it behind a server of your own. */
   fetch(request: Request): Promise<Response>;
-  /** Transfers the leadership, finishes pending requests and closes the files. Takes at most three seconds. */
+  /**
+   * Transfers the leadership, finishes pending requests and closes the files. Takes at most three seconds. Before that,
+   * it waits up to five seconds for the running handlers of `work`, and gives back the jobs of slower ones.
+   */
   stop(): Promise<void>;
 }
 

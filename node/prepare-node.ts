@@ -7,6 +7,7 @@ import { requireRuntime } from "./process/version.ts";
 import { withTurns } from "./http/event-loop-turns.ts";
 import { localFetch, localOrigin, LocalRequests } from "./http/local-fetch.ts";
 import { NodeServer } from "./node-server.ts";
+import { finishJobs } from "./running/last-jobs.ts";
 import type { NodeServerOptions } from "./running/server-options.ts";
 import type { EmbeddedNode } from "./options.ts";
 
@@ -40,24 +41,32 @@ export function prepareNode(setup: NodeSetup): PreparedNode {
     if (setup.isForUser) reason.stack = `Error: ${reason.message}`;
     return reason;
   };
+  let canWrite = true;
   const server = created(setup, publicError, (error) => {
+    canWrite = false;
     server.halt();
     const reason = publicError(error);
     setup.print(`kv: ${reason.message}`);
     failure.reject(reason);
   });
   const ask = localFetch(() => server.http.own.app);
+  const local = new LocalRequests(() => server.http.own.direct);
   const kv = new Client(
     localOrigin,
     { discover: false, fetch: (url, init) => withTurns(ask(url, init)) },
-    new LocalRequests(() => server.http.own.direct),
+    local,
   );
-  const stop = async (): Promise<void> => {
+  const shutDown = async (): Promise<void> => {
+    if (canWrite && !local.workers.isEmpty) await finishJobs(local.workers, server);
     kv.close();
     await server.shutDown();
   };
+  // A second signal must not let the program end before the first stop is complete.
+  let stopped: Promise<void> | undefined;
+  const stop = (): Promise<void> => (stopped ??= shutDown());
   const endAfterRemoval = async (): Promise<void> => {
     await server.removed;
+    canWrite = false;
     await stop();
     failure.reject(new Error(`node ${server.id} was removed from the cluster`));
   };

@@ -9,6 +9,7 @@ import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
 import { decoded, KvError } from "../values/error.ts";
 import type { Duration, Moment } from "../values/time.ts";
+import type { LocalWorkers } from "../requests/local-workers.ts";
 
 export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
 
@@ -29,6 +30,8 @@ export interface JobPort {
   ) => Promise<Reply>;
   /** Whether the node runs in this process. */
   readonly isInProcess?: boolean;
+  /** Set if the node runs in this process. */
+  readonly workers?: LocalWorkers | undefined;
   readonly warn: (message: string) => void;
   readonly closing: AbortSignal;
 }

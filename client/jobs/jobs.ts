@@ -143,7 +143,7 @@ export class Jobs {
       onTaken: () => (this.#warned = null),
       onTakeError: (error) => this.#warnOnce(error),
     });
-    await worker.run();
+    await (this.#port.workers?.run(worker) ?? worker.run());
   }
 
   #warnOnce(error: unknown): void {

@@ -14,6 +14,7 @@ import { errorWith, isOutage, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
 import { jobsPerRequestMax, type JobBatches, type JobPlace } from "./job-batches.ts";
 import { Job, type HeldJob, type JobPort } from "./job.ts";
+import type { LocalWorker } from "../requests/local-workers.ts";
 import { hasAged, takeJob, withFreshLease } from "./taking.ts";
 
 export interface JobWorkerOptions {
@@ -43,10 +44,16 @@ const lasting = [
   ...(["method_not_allowed", "not_implemented", "too_large", "key_too_long"] as const),
 ];
 
-export class JobWorker {
+export class JobWorker implements LocalWorker {
   readonly #options: JobWorkerOptions;
   /** Aborts with the error that ends the worker. */
   readonly #over = new AbortController();
+  readonly #stopped = new AbortController();
+  readonly #abandoned = new AbortController();
+  /** The port of the jobs. They also lose their leases when the worker abandons them. */
+  readonly #jobPort: JobPort;
+  /** The jobs whose handlers run. Each function gives its job back without using up a try. */
+  readonly #handled = new Map<Job, () => Promise<void>>();
   /** Aborts when the worker must take no more jobs. */
   readonly #until: AbortSignal;
   /** One promise for each place that has a job. They never reject. */
@@ -63,7 +70,9 @@ export class JobWorker {
   constructor(options: JobWorkerOptions) {
     const { port, signal, concurrency } = options;
     this.#options = options;
-    this.#until = AbortSignal.any([port.closing, this.#over.signal, ...(signal ? [signal] : [])]);
+    const own = [this.#over.signal, this.#stopped.signal];
+    this.#until = AbortSignal.any([port.closing, ...own, ...(signal ? [signal] : [])]);
+    this.#jobPort = { ...port, closing: AbortSignal.any([port.closing, this.#abandoned.signal]) };
     this.#free = concurrency;
   }
 
@@ -72,6 +81,17 @@ export class JobWorker {
     await Promise.all(Array.from({ length }, () => this.#keepTaking().catch(this.#end)));
     await Promise.all(this.#running);
     this.#over.signal.throwIfAborted();
+  }
+
+  stopTaking(): void {
+    this.#stopped.abort();
+  }
+
+  async abandon(): Promise<number> {
+    this.#abandoned.abort();
+    const open = [...this.#handled].filter(([job]) => !job.isOver);
+    await Promise.all(open.map(([, giveBack]) => giveBack()));
+    return open.length;
   }
 
   readonly #end = (error: unknown): void => this.#over.abort(error);
@@ -167,11 +187,21 @@ export class JobWorker {
 
   /** Calls the handler, and ends the job. Resolves to the next job of its place. */
   async #do(held: HeldJob): Promise<HeldJob | undefined> {
-    const { port, batches, handler, onError, onLost } = this.#options;
+    const { batches, handler, onError, onLost } = this.#options;
     const place: JobPlace = { isFree: () => !this.#until.aborted, next: undefined };
     // Only the worker's own call of `finish` gets the place. A handler may call it too, even after it has returned.
     const offered: JobPlace[] = [];
-    const job = new Job(port, held, (token) => batches.finish(held, token, offered.pop()));
+    let isAbandoned = false;
+    const job = new Job(this.#jobPort, held, (token) => {
+      if (!isAbandoned) return batches.finish(held, token, offered.pop());
+      // If the handler calls `finish` later, that call must fail.
+      isAbandoned = false;
+      return batches.giveBack({ ...held, token });
+    });
+    this.#handled.set(job, () => {
+      isAbandoned = true;
+      return job.finish();
+    });
     const report = (listener: typeof onError, error: unknown): void => {
       try {
         const result: unknown = listener(error, job);
@@ -189,6 +219,7 @@ export class JobWorker {
       hasFailed = true;
       report(onError, error);
     }
+    this.#handled.delete(job);
     if (job.isOver) return undefined;
     if (!hasFailed) offered.push(place);
     const ending = hasFailed ? job.giveBack() : job.finish();

@@ -15,6 +15,7 @@
  * Requests for the keyspace `default` have no prefix, so nodes of all versions understand them.
  */
 
+import type { LocalWorkers } from "../requests/local-workers.ts";
 import { DirectRequests, type DirectPort } from "../requests/direct.ts";
 import { Discovery } from "../requests/discovery.ts";
 import { Endpoints } from "../requests/endpoints.ts";
@@ -37,9 +38,13 @@ import { ShardMap } from "./shard-map.ts";
 const timeoutMsDefault = 10_000;
 const longReadTimeoutMsDefault = 300_000;
 
+/** The way to a node in the same process. */
+export interface LocalPort extends DirectPort {
+  readonly workers?: LocalWorkers;
+}
+
 export interface ConnectionsOptions {
-  /** The way to a node in the same process. */
-  readonly local: DirectPort | null;
+  readonly local: LocalPort | null;
   /** Aborts when the client that `connect` has returned is closed. */
   readonly closing: AbortSignal;
   /** Connections with the same addresses and options. The new ones share their knowledge of the nodes, and nothing that waits. */
@@ -57,6 +62,8 @@ export class Connections<C> {
   readonly sharedRevisions: boolean;
   /** Whether the node runs in this process. */
   readonly isInProcess: boolean;
+  /** The workers of all keyspaces, if the node runs in this process. */
+  readonly workers: LocalWorkers | undefined;
   /** Whether calls may share a request. A program that sends the requests itself sees one request for each call. */
   readonly sharesRequests: () => boolean;
   readonly #endpoints: Endpoints;
@@ -98,6 +105,7 @@ export class Connections<C> {
     this.sharedRevisions = options.sharedRevisions === true;
     this.sharesRequests = () => !hasOwnFetch && (local !== null || !isFetchReplaced());
     this.isInProcess = local !== null;
+    this.workers = local?.workers;
     this.#endpoints = connection.endpoints;
     this.#ways = {
       ...connection,

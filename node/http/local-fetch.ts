@@ -9,7 +9,8 @@
  */
 
 import type { Fetch, Reply } from "../../client/client.ts";
-import type { DirectPort } from "../../client/requests/direct.ts";
+import { LocalWorkers } from "../../client/requests/local-workers.ts";
+import type { LocalPort } from "../../client/keyspaces/connections.ts";
 import type { Exchange } from "../../client/requests/exchange.ts";
 import type { PlainRequest } from "../../client/sockets/request.ts";
 import { silenceOf, type Silence } from "../../client/sockets/silence.ts";
@@ -38,7 +39,8 @@ export const localFetch =
     return signal ? unlessAborted(Promise.resolve(answer), signal) : answer;
   };
 
-export class LocalRequests implements DirectPort {
+export class LocalRequests implements LocalPort {
+  readonly workers: LocalWorkers = new LocalWorkers();
   readonly #handler: () => DirectHandler;
 
   /** `handler` is called with each request. */

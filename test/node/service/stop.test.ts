@@ -2,10 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { KvError } from "../../../client/client.ts";
+import { KvError, type Job } from "../../../client/client.ts";
 import { object, serve, type EmbeddedNodeOptions } from "../../../node/service/service.ts";
+import { handlersMs } from "../../../node/running/last-jobs.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
+import { until } from "../../e2e/wait.ts";
 
 const counter = object("counter", { value: 0 }, { add: ({ state }) => ++state.value });
 
@@ -43,6 +45,81 @@ scenario("a call that `stop` interrupts has an outcome, which is true", async (s
     const outcome = await before[at];
     assert.ok(outcome === stored || outcome === "unknown", `${id}: ${String(outcome)}`);
   }
+});
+
+/** A service in which the time for handlers passes only with `timeOut`. */
+async function startWithJobs(scope: Scope) {
+  const start = await starter(scope);
+  const timers: (() => void)[] = [];
+  const lines: string[] = [];
+  let isStopping = false;
+  const service = await start({
+    log: (line) => void lines.push(line),
+    clock: (own) => ({
+      ...own,
+      after(ms, run) {
+        if (!isStopping) return own.after(ms, run);
+        if (ms === handlersMs) timers.push(run);
+        return own.after(60_000, run);
+      },
+    }),
+  });
+  const stop = (): Promise<void> => {
+    isStopping = true;
+    const stopped = service.stop();
+    isStopping = false;
+    return stopped;
+  };
+  return { start, service, lines, stop, timeOut: () => timers.forEach((run) => run()) };
+}
+
+scenario("`stop` waits for a running handler, and its worker takes no other job", async (scope) => {
+  const { start, service, stop } = await startWithJobs(scope);
+  const creation = {
+    method: "POST",
+    body: '{"name":"shop","replicas":1}',
+    headers: { "Content-Type": "application/json" },
+  };
+  assert.ok((await service.fetch(new Request("http://localhost/v1/keyspaces", creation))).ok);
+  const mails = service.kv.keyspace("shop").jobs("{mail}");
+  for (const text of ["first", "second"]) await mails.add(text, { retry: [] });
+  const [begun, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const working = mails.work(async () => {
+    begun.resolve();
+    await mayEnd.promise;
+    await service.get(counter, "mails").add();
+  });
+  await begun.promise;
+  const stopped = stop();
+  assert.is(await service.get(counter, "mails").add(), 1);
+  mayEnd.resolve();
+  await Promise.all([service.stop(), working]);
+  const again = await start();
+  await stopped;
+  assert.is(await again.get(counter, "mails").add(), 3);
+  assert.equal(await again.kv.keyspace("shop").jobs("{mail}").count(), { due: 1, later: 0 });
+});
+
+scenario("`stop` gives back the jobs of slow handlers, which uses no try", async (scope) => {
+  const { start, service, lines, stop, timeOut } = await startWithJobs(scope);
+  const mails = service.kv.jobs("mail");
+  for (const text of ["deaf", "listening"]) await mails.add(text, { retry: [] });
+  const jobs: Job[] = [];
+  const handler = (job: Job): Promise<void> =>
+    new Promise((_, reject) => {
+      jobs.push(job);
+      if (job.text() === "listening") job.signal.addEventListener("abort", reject);
+    });
+  void mails.work(handler, { concurrency: 2, onError: () => {} });
+  await until("both handlers run", 20_000, () => jobs.length === 2);
+  const stopped = stop();
+  timeOut();
+  await stopped;
+  assert.ok(jobs.every(({ signal }) => signal.aborted));
+  assert.match(lines.join("\n"), "handlers still ran after 5 s, and their jobs");
+  assert.is(await outcomeOf(Promise.resolve(jobs[0]?.finish())), "not_applied");
+  const later = (await start()).kv.jobs("mail");
+  assert.equal([(await later.take())?.attempt, (await later.take())?.attempt], [1, 1]);
 });
 
 test.run();

@@ -1,0 +1,43 @@
+/** The calls of `work` on the client of a node in this process. The node ends them before it stops, while it can still write. */
+
+/** One call of `work`. */
+export interface LocalWorker {
+  /** Takes no more jobs. Running handlers continue. */
+  stopTaking(): void;
+  /** Aborts the signals of the running jobs, and gives the jobs back without using up a try. Resolves to their number. */
+  abandon(): Promise<number>;
+  run(): Promise<void>;
+}
+
+export class LocalWorkers {
+  readonly #runs = new Map<LocalWorker, Promise<void>>();
+  #isStopped = false;
+
+  get isEmpty(): boolean {
+    return this.#runs.size === 0;
+  }
+
+  async run(worker: LocalWorker): Promise<void> {
+    if (this.#isStopped) return;
+    const run = worker.run();
+    this.#runs.set(worker, run);
+    try {
+      await run;
+    } finally {
+      this.#runs.delete(worker);
+    }
+  }
+
+  /** Takes no more jobs. Resolves when all handlers have returned and their jobs have ended. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const worker of this.#runs.keys()) worker.stopTaking();
+    await Promise.allSettled(this.#runs.values());
+  }
+
+  /** Gives back the jobs whose handlers still run. Resolves to their number. */
+  async abandon(): Promise<number> {
+    const counts = await Promise.all([...this.#runs.keys()].map((worker) => worker.abandon()));
+    return counts.reduce((sum, count) => sum + count, 0);
+  }
+}

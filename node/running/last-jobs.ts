@@ -1,0 +1,33 @@
+/** The end of the workers in the program of a node. A stop must not use up a try of a job, or leave it to its lease. */
+
+import type { LocalWorkers } from "../../client/requests/local-workers.ts";
+import type { Clock } from "../../server/ports.ts";
+import type { Log } from "../process/log.ts";
+
+/** With the 3 s of the node itself, a stop fits into the 10 s after which Docker kills a container. */
+export const handlersMs = 5_000;
+const giveBackMs = 1_500;
+
+/** Waits for the running handlers, and gives back the jobs of slower ones. */
+export async function finishJobs(
+  workers: LocalWorkers,
+  { clock, log }: { readonly clock: Clock; readonly log: Log },
+): Promise<void> {
+  await within(clock, handlersMs, workers.stop());
+  const count = await within(clock, giveBackMs, workers.abandon());
+  if (count === 0) return;
+  const jobs = count === null ? "return when their leases end" : "were given back";
+  const advice = "to wait longer, abort the signal of `work` and await it before `stop`";
+  log.warn(`handlers still ran after ${handlersMs / 1_000} s, and their jobs ${jobs}; ${advice}`);
+}
+
+/** Null if `work` takes longer than `ms`. */
+async function within<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T | null> {
+  const late = Promise.withResolvers<null>();
+  const timer = clock.after(ms, () => late.resolve(null));
+  try {
+    return await Promise.race([work, late.promise]);
+  } finally {
+    timer.cancel();
+  }
+}
