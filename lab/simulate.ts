@@ -16,6 +16,7 @@ import { keyspaceNameProblem } from "../client/keyspaces/keyspace-name.ts";
 import type { AnyKind, Kind } from "../client/objects/kind.ts";
 import { membersMax } from "../server/raft/configuration.ts";
 import type { LabKeyspace, Story } from "./lab.ts";
+import { isSignal, withStopSignal } from "./stop-signal.ts";
 import { runStory } from "./story-run.ts";
 
 export { checkLogStore } from "./ports/check-log-store.ts";
@@ -33,6 +34,8 @@ export interface SimulateOptions {
   readonly objects?: readonly Kind[];
   /** Puts the data and the objects of the story into a keyspace: `{ shards: 4 }`. Default: they are in `default`. */
   readonly keyspace?: LabKeyspace;
+  /** Stops the simulation and restores the real timers and clocks at once. `simulate` then rejects with its reason. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** A story has failed. `cause` is the error that it has thrown. */
@@ -52,18 +55,26 @@ export class StoryFailure extends Error {
 const [seedsDefault, nodesDefault] = [10, 3];
 const [seedMax, nodesMax] = [2 ** 31, 7];
 
-/** Rejects with a `StoryFailure` at the first seed that fails. Only one simulation can run at a time. */
+/** Rejects with a `StoryFailure` at the first seed that fails. Only one simulation can run at a time: a later one stops it. */
 export async function simulate(options: SimulateOptions, story: Story): Promise<void> {
-  const { seeds = seedsDefault, nodes = nodesDefault, objects = [], keyspace } = options;
+  const { seeds = seedsDefault, nodes = nodesDefault, objects = [], keyspace, signal } = options;
   const nodeCount = wholeNumber(nodes, "nodes", keyspace === undefined ? nodesMax : membersMax);
   if (keyspace !== undefined) checkKeyspace(keyspace);
+  if (signal !== undefined && !isSignal(signal)) {
+    throw new TypeError(
+      "`signal` is not an AbortSignal; use the signal of the test or of an AbortController",
+    );
+  }
   const kinds = objects as readonly AnyKind[];
   const only = process.env["KV_SEED"];
   const last = wholeNumber(only === undefined ? seeds : Number(only), "seeds", seedMax);
-  for (let seed = only === undefined ? 1 : last; seed <= last; seed++) {
-    const { failure, storyMs } = await runStory({ seed, nodeCount, kinds, keyspace }, story);
-    if (failure !== null) throw new StoryFailure(seed, storyMs, failure.error);
-  }
+  await withStopSignal(signal, async (stop) => {
+    for (let seed = only === undefined ? 1 : last; seed <= last; seed++) {
+      const run = { seed, nodeCount, kinds, keyspace, signal: stop };
+      const { failure, storyMs } = await runStory(run, story);
+      if (failure !== null) throw new StoryFailure(seed, storyMs, failure.error);
+    }
+  });
 }
 
 /** The nodes check the other settings. */

@@ -78,8 +78,10 @@ export class SimulatedGlobals {
   /** Call `restore` when the simulation is over, also if it has failed. */
   install(): void {
     const now = (): number => epochMs + Math.floor(this.#waits.time.nowMs);
-    const clear = (timer: unknown): void => {
+    const { clearTimeout: clearReal } = globalThis;
+    const clear = (timer: Parameters<typeof clearReal>[0] | StoryTimer): void => {
       if (timer instanceof StoryTimer) timer.cancel();
+      else clearReal(timer);
     };
     const set = (run: Run, ms = 0, ...given: unknown[]): StoryTimer =>
       this.#timer(() => this.#waits.after(delayOf(ms), () => run(...given)));

@@ -7,6 +7,7 @@ import { PlainCluster } from "./plain-cluster.ts";
 import { labOptions } from "./process/options.ts";
 import { simulatedFetch } from "./simulated-fetch.ts";
 import { SimulatedGlobals } from "./simulated-globals.ts";
+import { anotherIsRunning } from "./stop-signal.ts";
 import type { StoryCluster } from "./story-cluster.ts";
 import { StoryLab } from "./story-lab.ts";
 import { SeededRandom } from "./world/random.ts";
@@ -17,6 +18,8 @@ export interface StoryOptions {
   readonly kinds: readonly AnyKind[];
   /** Default: the story uses `default`, and the cluster has one Raft group. */
   readonly keyspace?: LabKeyspace | undefined;
+  /** Stops the run, which then rejects with the reason. */
+  readonly signal?: AbortSignal;
 }
 
 export interface StoryResult {
@@ -33,6 +36,8 @@ const storyMsMax = 24 * 60 * 60 * 1_000;
 const electionMsMax = 60_000;
 /** Real time for files and other things that are not simulated, before a story counts as stuck. */
 const [stuckMs, stuckTries] = [5, 100];
+/** Real timers run after at most this many events. It is no time, because the seed alone must decide when promises continue. */
+const eventsPerTurnMax = 1_000;
 
 /** Kept from the start, because the timers of the program are simulated while a story runs. */
 const { setImmediate: soon, setTimeout: later } = globalThis;
@@ -40,14 +45,26 @@ const { setImmediate: soon, setTimeout: later } = globalThis;
 let isRunning = false;
 
 export async function runStory(options: StoryOptions, story: Story): Promise<StoryResult> {
-  if (isRunning) throw new Error("another simulation is running; await it before the next one");
-  isRunning = true;
+  const { signal } = options;
+  signal?.throwIfAborted();
+  if (isRunning) throw new Error(anotherIsRunning);
   const run = new StoryRun(options);
+  isRunning = true;
+  // The next test may begin before `play` continues.
+  const release = (): void => {
+    run.release();
+    isRunning = false;
+  };
+  signal?.addEventListener("abort", release);
   try {
     return await run.play(story);
   } finally {
-    run.end();
-    isRunning = false;
+    signal?.removeEventListener("abort", release);
+    // A stopped story stands still. If its calls were rejected, its code would continue during other tests.
+    if (!signal?.aborted) {
+      run.close();
+      release();
+    }
   }
 }
 
@@ -93,19 +110,25 @@ class StoryRun {
       // A check of the simulation has failed, or the story is stuck.
       this.#ended = { error };
     }
+    this.#options.signal?.throwIfAborted();
     const failure = this.#ended === "running" ? null : this.#ended;
     return { failure, storyMs: time.nowMs - startMs, hash: trace.hash };
   }
 
-  end(): void {
+  close(): void {
     this.#lab?.close();
     this.#cluster.close();
+  }
+
+  /** Gives the timers, the clocks and the stray errors back to the program. */
+  release(): void {
     this.#globals.restore();
     this.#releaseErrors();
   }
 
   async #tell(story: Story): Promise<void> {
-    const { seed, kinds } = this.#options;
+    const { seed, kinds, signal } = this.#options;
+    signal?.throwIfAborted();
     const [cluster, random, { waits }] = [this.#cluster, this.#random, this.#cluster];
     const lab = new StoryLab({
       seed,
@@ -123,13 +146,15 @@ class StoryRun {
     );
     await this.#settled();
     const endMs = waits.time.nowMs + storyMsMax;
-    while (this.#ended === "running") {
+    for (let count = 1; this.#ended === "running"; count++) {
       if (this.#isStuck) await this.#waitForRealThings();
       const { events } = waits;
       const mayContinue = waits.isBusy || waits.hasAbandoned || this.#nodesUsePromises;
+      const endsTurn = count % eventsPerTurnMax === 0;
       this.#step(endMs, "the story has not ended after a simulated day");
       // Waiting costs more than most events.
-      if (mayContinue || waits.events !== events || this.#nodesUsePromises) await this.#settled();
+      if (mayContinue || endsTurn || waits.events !== events || this.#nodesUsePromises)
+        await this.#settled();
     }
   }
 
@@ -144,6 +169,7 @@ class StoryRun {
   }
 
   #step(endMs: number, late: string): void {
+    this.#options.signal?.throwIfAborted();
     if (!this.#cluster.step(endMs)) throw new Error(late);
   }
 
@@ -165,6 +191,7 @@ class StoryRun {
 
   async #waitForRealThings(): Promise<void> {
     for (let tries = 0; this.#isStuck && this.#ended === "running"; tries++) {
+      this.#options.signal?.throwIfAborted();
       if (tries === stuckTries) {
         throw new Error(
           "nothing can happen any more: the story waits for a promise that no call of `lab` settles. " +

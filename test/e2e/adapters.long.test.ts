@@ -32,7 +32,7 @@ scenario("Keyv's own suite passes over the adapter", async (scope) => {
     name: "Keyv's suite",
     command: [
       join(root, "node_modules/.bin/node"),
-      join(directory, "run-vitest.ts"),
+      join(root, "test/e2e/run-vitest.ts"),
       join(directory, "keyv-suite.ts"),
     ],
     directory: root,
