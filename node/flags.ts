@@ -3,7 +3,7 @@
 import { parseArgs } from "node:util";
 import { unknownVariables } from "./config/environment.ts";
 import { camelCase } from "./config/flag.ts";
-import { nodeConfig } from "./config/node-config.ts";
+import { nodeConfig, type NodeConfig } from "./config/node-config.ts";
 import {
   nodeFlagList,
   type NodeFlag,
@@ -15,7 +15,7 @@ import { printStderr } from "./process/output.ts";
 import { hookNames, type HookName } from "../server/replica/trace/hooks.ts";
 import type { NodeObserver } from "../server/replica/trace/observer.ts";
 import type { NodeSetup } from "./prepare-node.ts";
-import type { EmbeddedNodeOptions } from "./options.ts";
+import type { EmbeddedNodeOptions, ProgramFlags } from "./options.ts";
 
 type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
   ? `${First}${Capitalize<CamelCase<Rest>>}`
@@ -40,6 +40,12 @@ const otherOptions: readonly Exclude<keyof EmbeddedNodeOptions, FlagOption>[] = 
   "logStore",
   "clock",
 ];
+
+const optionNames: readonly string[] = [
+  ...flagOptions.map(({ option }) => option),
+  ...otherOptions,
+];
+const isOption = (name: string): boolean => optionNames.includes(name);
 
 /** A node in another program has no prompt, so `--no-repl` changes nothing. */
 const noPrompt = { KV_NO_REPL: "1" };
@@ -68,10 +74,10 @@ function checkObserver(observe: NodeObserver): void {
   throw new UsageError(`\`observe\` has no step \`${unknown}\`; use ${hookNames.join(", ")}`);
 }
 
-/** For a program that takes the flags and environment variables of `kv --nodeid`. */
-export function setupOfCommandLine(): NodeSetup {
+/** For a program that takes the flags and environment variables of `kv --nodeid`, beside its `own` flags. */
+export function setupOfCommandLine(own: ProgramFlags = {}): NodeSetup {
   return {
-    config: () => nodeConfig(flagsIn(process.argv.slice(2)), { ...process.env, ...noPrompt }),
+    config: () => nodeConfig(flagsIn(process.argv.slice(2), own), { ...process.env, ...noPrompt }),
     hasHttp: true,
     print: printStderr,
     warnings: unknownVariables(process.env).map(({ warning }) => warning),
@@ -80,7 +86,8 @@ export function setupOfCommandLine(): NodeSetup {
   };
 }
 
-function flagsIn(words: readonly string[]): NodeFlagValues {
+function flagsIn(words: readonly string[], own: ProgramFlags): NodeFlagValues {
+  checkProgramFlags(own);
   const options = Object.fromEntries(
     nodeFlagList.map(
       ([name, { value }]) => [name, { type: value === undefined ? "boolean" : "string" }] as const,
@@ -91,19 +98,53 @@ function flagsIn(words: readonly string[]): NodeFlagValues {
     Object.hasOwn(options, /^-([^=]+)/.exec(word)?.[1] ?? "") ? `-${word}` : word,
   );
   try {
-    return parseArgs({ args, options }).values;
+    const { values } = parseArgs({ args, options: { ...own, ...options } });
+    return Object.fromEntries(Object.entries(values).filter(([name]) => !Object.hasOwn(own, name)));
   } catch (error) {
-    const known = Object.keys(options).map((name) => `--${name}`);
-    throw new UsageError(`${(error as Error).message}; the flags are ${known.join(", ")}`);
+    const { code, message } = error as NodeJS.ErrnoException;
+    const known = Object.keys({ ...own, ...options }).map((name) => `--${name}`);
+    const advice =
+      code === "ERR_PARSE_ARGS_UNKNOWN_OPTION"
+        ? "; name a flag of the program in the option `programFlags` of `serve`"
+        : "";
+    throw new UsageError(`${message}${advice}; the flags are ${known.join(", ")}`);
   }
+}
+
+function checkProgramFlags(own: ProgramFlags): void {
+  const isFlag = (flag: ProgramFlags[string] | null): boolean =>
+    flag?.type === "string" || flag?.type === "boolean";
+  if (typeof own !== "object" || own === null || !Object.values(own).every(isFlag)) {
+    const example = '{ port: { type: "string" }, verbose: { type: "boolean" } }';
+    throw new UsageError(`\`programFlags\` is invalid; use the form ${example}`);
+  }
+  const taken = nodeFlagList.find(([name]) => Object.hasOwn(own, name));
+  if (taken === undefined) return;
+  throw new UsageError(`--${taken[0]} is a flag of the node; use another name in \`programFlags\``);
+}
+
+/** For `serve`, whose options of the node replace the command line. */
+export function setupOfService(options: EmbeddedNodeOptions): NodeSetup {
+  const setup = setupOf(options);
+  const config = (): NodeConfig => {
+    const [name] = Object.keys(options).filter((each) => each !== "programFlags");
+    const given = name === undefined ? "an empty object of options" : `the option \`${name}\``;
+    const cause = `with ${given}, \`serve\` reads no flags and no environment variables`;
+    if (Object.hasOwn(options, "programFlags")) {
+      throw new UsageError(`${cause}; remove \`programFlags\`, or the options of the node`);
+    }
+    if (options.id !== undefined || !Object.keys(options).every(isOption)) return setup.config();
+    const advice = "add `id`, or use only the options `keyspace` and `programFlags`";
+    throw new UsageError(`id is missing; ${cause}; ${advice}`);
+  };
+  return { ...setup, config };
 }
 
 /** The values of the flags that mean the same as `options`. Throws if an option does not exist. */
 function flagsOf(options: EmbeddedNodeOptions): NodeFlagValues {
-  const names: readonly string[] = [...flagOptions.map(({ option }) => option), ...otherOptions];
-  const unknown = Object.keys(options).find((name) => !names.includes(name));
+  const unknown = Object.keys(options).find((name) => !isOption(name));
   if (unknown !== undefined) {
-    throw new UsageError(`there is no option \`${unknown}\`; use ${names.join(", ")}`);
+    throw new UsageError(`there is no option \`${unknown}\`; use ${optionNames.join(", ")}`);
   }
   const flags: Record<string, string | true> = {};
   for (const { flag, option, isSwitch } of flagOptions) {

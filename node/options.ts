@@ -27,6 +27,19 @@ export interface EmbeddedNode extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
+/** Flags by their long names, in the form of the `options` of `parseArgs` in `node:util`. */
+export type ProgramFlags = Readonly<
+  Record<
+    string,
+    {
+      readonly type: "string" | "boolean";
+      readonly short?: string;
+      readonly multiple?: boolean;
+      readonly default?: string | boolean | string[] | boolean[];
+    }
+  >
+>;
+
 export interface EmbeddedNodeOptions {
   /** Which member of the cluster this node is. */
   readonly id: number;

@@ -23,9 +23,9 @@
 import { checkOptions } from "../../client/requests/option-names.ts";
 import type { OfAnyRelease } from "../../client/values/released-type.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
-import { setupOf, setupOfCommandLine } from "../flags.ts";
+import { setupOfCommandLine, setupOfService } from "../flags.ts";
 import { prepareNode } from "../prepare-node.ts";
-import type { EmbeddedNode, EmbeddedNodeOptions } from "../options.ts";
+import type { EmbeddedNode, EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
 import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts";
 import { objectPort } from "./object-port.ts";
 import { ObjectRegistry } from "./object-registry.ts";
@@ -49,7 +49,7 @@ export type { AlarmTime, JsonOf, KindOptions, ObjectAlarms } from "../../client/
 export type { DefinedKind, FullSelf, PendingAlarm } from "../../client/objects/object.ts";
 export type { RefusalFields, RefusalOptions, Sending } from "../../client/objects/object.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
-export type { EmbeddedNodeOptions } from "../options.ts";
+export type { EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
 
 export interface ServiceKeyspace {
   /**
@@ -61,6 +61,13 @@ export interface ServiceKeyspace {
 
 /** Options that name only a keyspace. They have the members of the other form too, because released programs read these. */
 interface OnlyKeyspace extends Partial<EmbeddedNodeOptions>, Required<ServiceKeyspace> {
+  readonly id?: OfAnyRelease;
+}
+
+/** Options of a program that has flags of its own. */
+interface WithProgramFlags extends Partial<EmbeddedNodeOptions>, ServiceKeyspace {
+  /** The flags that the node leaves to the program, such as `{ port: { type: "string" } }`. Other unknown flags are errors. */
+  readonly programFlags: ProgramFlags;
   readonly id?: OfAnyRelease;
 }
 
@@ -86,16 +93,16 @@ export interface FullService extends Service {
 
 /**
  * Starts a node that serves these objects. Resolves when it is ready, which needs a majority of the nodes. Without
- * `options`, or with only `keyspace`, the program takes the flags and environment variables of `kv --nodeid`, and ends if the node fails and
- * nothing handles `failed`.
+ * `options`, or with only `keyspace` and `programFlags`, the program takes the flags and environment variables of
+ * `kv --nodeid`, and ends if the node fails and nothing handles `failed`.
  */
 export async function serve(
   kinds: readonly Kind[],
-  options?: (EmbeddedNodeOptions & ServiceKeyspace) | OnlyKeyspace,
+  options?: (EmbeddedNodeOptions & ServiceKeyspace) | OnlyKeyspace | WithProgramFlags,
 ): Promise<FullService> {
-  const { keyspace = defaultKeyspace, ofNode } = separated(options);
+  const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
   const { node, server, start } = prepareNode(
-    ofNode === undefined ? setupOfCommandLine() : setupOf(ofNode),
+    ofNode === undefined ? setupOfCommandLine(programFlags) : setupOfService(ofNode),
   );
   const isOfDefault = keyspace === defaultKeyspace;
   const kv = isOfDefault ? node.kv : node.kv.keyspace(keyspace);
@@ -152,13 +159,14 @@ const awaitedKeyspace = (name: string): string =>
   `calls fail until the keyspace ${name} exists; make it with kv keyspace create ${name}, and add --shards N to spread its objects`;
 
 /** `ofNode` is undefined if the command line has the options of the node. */
-function separated(options: ServiceKeyspace | undefined) {
-  if (!Object.hasOwn(options ?? {}, "keyspace")) {
-    return { keyspace: undefined, ofNode: options as EmbeddedNodeOptions | undefined };
+function separated(options: Partial<WithProgramFlags> | undefined) {
+  if (!["keyspace", "programFlags"].some((name) => Object.hasOwn(options ?? {}, name))) {
+    return { ofNode: options as EmbeddedNodeOptions | undefined };
   }
   const { keyspace, ...others } = options ?? {};
-  const hasOthers = Object.keys(others).length > 0;
-  return { keyspace, ofNode: hasOthers ? (others as EmbeddedNodeOptions) : undefined };
+  const hasOthers = Object.keys(others).some((name) => name !== "programFlags");
+  const ofNode = hasOthers ? (others as EmbeddedNodeOptions) : undefined;
+  return { keyspace, programFlags: others.programFlags, ofNode };
 }
 
 /** Nothing handles this rejection, so the runtime ends the program. */
