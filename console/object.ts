@@ -2,6 +2,7 @@
 
 import { tombstone } from "../client/objects/call-rows.ts";
 import { deleteObject, purgeStep } from "../client/objects/purge.ts";
+import { looksLikeState } from "../client/objects/stored-state.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
 import { tabMayWrite } from "./access.ts";
 import { nodeTimeMs } from "./api.ts";
@@ -24,7 +25,7 @@ const callTables = {
 
 /** Whether the key has the form of a state. The key of another program may have it too. */
 export const isObjectState = (entry: JsonEntry | undefined): boolean =>
-  entry?.contentType === "application/json" && entry.value?.startsWith("{") === true;
+  entry?.contentType === "application/json" && looksLikeState(entry.value ?? "");
 
 export function objectView({ query, signal }: OpenView, kind: string, id: string): View {
   const key = `${kind}/${id}`;

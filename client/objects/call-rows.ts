@@ -65,6 +65,8 @@ export interface StoredCall {
   readonly to?: CallTarget;
   /** Whether the receiver has stored an outgoing call. */
   readonly isDelivered?: true;
+  /** Whether no schema of the sender has accepted the arguments of a message. */
+  readonly isUnchecked?: true;
 }
 
 /** `revision` is that of the record. */
@@ -98,8 +100,8 @@ export type Fired =
   | { readonly is: "gone" }
   /** The time has come, but the delay key exists. */
   | { readonly is: "early"; readonly call: PendingCall }
-  /** The code of this process lacks the method, or the receiver in `sendsTo`. */
-  | { readonly is: "lacking"; readonly call: PendingCall }
+  /** The code of this process cannot run the call, and other code may. `lack` says why. */
+  | { readonly is: "lacking"; readonly call: PendingCall; readonly lack: string }
   | {
       readonly is: "thrown";
       readonly call: PendingCall;
@@ -192,8 +194,20 @@ export function pendingCallOf(record: Entry): PendingCall | null {
 
 /** A `PendingCall` is a `StoredCall` too, but its place and revision are not stored. */
 function recordJson(call: StoredCall): string {
-  const { at, method, args, hasDelay, attempt, error, isFailed, to, isDelivered } = call;
-  return JSON.stringify({ at, method, args, hasDelay, attempt, error, isFailed, to, isDelivered });
+  const { at, method, args, hasDelay, attempt, error, isFailed, to, isDelivered, isUnchecked } =
+    call;
+  return JSON.stringify({
+    at,
+    method,
+    args,
+    hasDelay,
+    attempt,
+    error,
+    isFailed,
+    to,
+    isDelivered,
+    isUnchecked,
+  });
 }
 
 export interface CallChange {

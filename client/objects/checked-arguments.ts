@@ -70,6 +70,17 @@ export function checkedArguments(
   });
 }
 
+/** Whether the kind is known, and its schemas accept the arguments. */
+export function accepts(kind: Kind | undefined, method: string, args: readonly unknown[]): boolean {
+  if (kind === undefined) return false;
+  try {
+    checkedArguments(kind, method, args);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 function rejectedArgument(label: string, at: number, issue: SchemaIssue): KvError {
   const steps = namesInPath(issue).map((name) => (/^\d+$/.test(name) ? `[${name}]` : `.${name}`));
   const path = shortened(steps.join(""));

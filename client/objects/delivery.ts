@@ -65,8 +65,9 @@ export async function deliverOutgoing(
   }
   // A token for the keys of the kind can write any record, and the deliverer has the rights of the service.
   const isOwn = !("queue" in to) && to.kind === kind.name;
-  if (!isOwn && !kind.sendsTo?.includes("queue" in to ? to.queue : to.kind)) {
-    return { is: "lacking", call };
+  const receiver = "queue" in to ? to.queue : to.kind;
+  if (!isOwn && !kind.sendsTo?.includes(receiver)) {
+    return { is: "lacking", call, lack: `${receiver} is not in the sendsTo of ${kind.name}` };
   }
   try {
     const { isRemoved } = await deliver(kv, call, { to, writes: arrivalWrites(call, to) });
@@ -176,9 +177,12 @@ function arrivalWrites(call: PendingCall, to: CallTarget): AnyOperation<string>[
     const { queue, value, delayMs: delay, retryMs: retry } = to;
     return [{ op: "addJob", queue, value, contentType, delay, ...(retry && { retry }) }];
   }
-  const { at, method, args, name } = call;
+  const { at, method, args, name, isUnchecked } = call;
   const place = { kind: to.kind, id: to.id, type: "message", name } as const;
-  return callWrites(place, { before: null, after: { at, method, args } });
+  return callWrites(place, {
+    before: null,
+    after: { at, method, args, ...(isUnchecked && { isUnchecked }) },
+  });
 }
 
 function isTarget(to: unknown): to is CallTarget {

@@ -32,7 +32,7 @@ import type { Kind, RowsOptions } from "./kind.ts";
 import { idProblem, kindNameProblem } from "./object-id.ts";
 import { deleteObject } from "./purge.ts";
 import { rowBounds } from "./row-listing.ts";
-import { stateIn } from "./stored-json.ts";
+import { stateIn } from "./stored-state.ts";
 
 export interface ListedObject<S> {
   readonly id: string;
@@ -61,7 +61,7 @@ const recordsTogetherMax = 64;
 export class KindObjects<S = Readonly<Record<string, unknown>>> {
   readonly #kv: ObjectsClient;
   readonly #name: string;
-  readonly #initial: unknown;
+  readonly #kind: Kind<S>;
   readonly #warn: (message: string) => void;
 
   constructor(kv: ObjectsClient, kind: Kind<S> | string, warn: (message: string) => void) {
@@ -71,7 +71,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     if (problem !== null) throw badArgument(problem, "kind");
     this.#kv = kv;
     this.#name = String(name);
-    this.#initial = typeof kind === "string" ? {} : kind.initial;
+    this.#kind = typeof kind === "string" ? { name: kind, initial: {} as S, methods: {} } : kind;
     this.#warn = warn;
   }
 
@@ -95,7 +95,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       for await (const entry of page) {
         count++;
         start = `${entry.key}\u0001`;
-        const state = stateIn(entry.text(), this.#initial as S);
+        const state = stateIn(this.#kind, entry.key, entry.text());
         if (state === null) continue;
         yield { id: entry.key.slice(prefix.length), state, revision: entry.revision };
         if (--left === 0) return;

@@ -49,7 +49,7 @@ type IsPromise<R> = 0 extends 1 & R
       : false;
 
 /** Objects with equal methods, such as all counters. */
-export interface Kind<S = unknown, M = unknown> {
+export interface Kind<S = unknown, M = unknown> extends CodeOptions<unknown> {
   readonly name: string;
   readonly initial: S;
   readonly methods: M;
@@ -62,8 +62,19 @@ export interface Kind<S = unknown, M = unknown> {
 /** The kinds of a service. Their methods are called with what a client sends. */
 export type AnyKind = Kind<object, FullMethods<object>>;
 
+interface CodeOptions<Migrated> {
+  /**
+   * The version of the state: a whole number from 1 on. Code with a lower version leaves an object alone after this code has
+   * changed it. With a version, stored states get all nested fields of `initial` that they lack.
+   */
+  readonly version?: number;
+  /** Returns the state of `version` for a stored state of the lower version `from`. A kind without a version has stored 1. */
+  // oxlint-disable-next-line typescript/no-explicit-any -- the compiler no longer has the types of earlier versions
+  readonly migrate?: (stored: any, from: number) => Migrated;
+}
+
 /** The last argument of `object()`. */
-export interface KindOptions<Schemas> {
+export interface KindOptions<Schemas, S = object> extends CodeOptions<Partial<S>> {
   /**
    * By method: one Standard Schema for each argument. The schema gets the JSON form of the argument, and the method gets the
    * output of the schema.

@@ -11,10 +11,12 @@ import { shardKeyOfPrefix, type ShardLayout } from "../values/shard-key.ts";
 import { callError } from "./call-error.ts";
 import { deletionPlace, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallChange, CallPlace, PendingCall, StoredCall } from "./call-rows.ts";
+import { accepts } from "./checked-arguments.ts";
 import { dueAfter, EffectInputs } from "./effect-inputs.ts";
 import type { PendingAlarm, FullSelf, AnyKind } from "./kind.ts";
 import type { NotedReads } from "./noted-reads.ts";
 import type { OnBuffer } from "./stored-json.ts";
+import type { ObjectHost } from "./object-host.ts";
 
 /** Each alarm that a call reads is a condition of its transaction, which has at most 128. */
 const alarmsPerCallMax = 100;
@@ -38,6 +40,7 @@ export interface EffectScope {
   /** The effects of the earlier calls of the batch, by the key of the record. */
   readonly kept: ReadonlyMap<string, CallEffect>;
   readonly randomBytes: (count: number) => Uint8Array;
+  readonly kindNamed: ObjectHost["kindNamed"] | undefined;
 }
 
 type Members = Pick<FullSelf<object>, "alarms" | "send" | "addJob" | "delete" | "expire">;
@@ -171,7 +174,7 @@ export class MethodEffects {
   /** Returns the methods of the receiver. `checkUse` throws if the method that got them has returned. */
   sending(given: { kind: unknown; id: unknown; options: unknown }, checkUse: () => void): object {
     const inputs = this.#inputs("send");
-    const { kind: sender, id: senderId, layout, nowMs } = this.#scope;
+    const { kind: sender, id: senderId, layout, nowMs, kindNamed } = this.#scope;
     const kind = inputs.receiverKind(given.kind, sender);
     const kindName = typeof kind === "string" ? kind : kind.name;
     // The sender exists, so its id is possible, even if no URL can have it.
@@ -182,7 +185,14 @@ export class MethodEffects {
     const isDirect = layout === null || isOwn;
     const send = (method: string, args: readonly unknown[]): void => {
       checkUse();
-      const call = { at, method, args: inputs.callArguments(kind, method, args) };
+      const stored = inputs.callArguments(kind, method, args);
+      const isChecked = typeof kind !== "string" || accepts(kindNamed?.(kind), method, stored);
+      const call: StoredCall = {
+        at,
+        method,
+        args: stored,
+        ...(!isChecked && { isUnchecked: true }),
+      };
       if (isDirect) this.#add({ ...to, type: "message" }, call, delayMs);
       else this.#addOutgoing({ ...call, to }, delayMs);
     };

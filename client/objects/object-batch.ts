@@ -10,7 +10,7 @@
  */
 
 import type { AnyOperation } from "../keys/transaction.ts";
-import { KvError, type RefusalJson } from "../values/error.ts";
+import { isWrongArgument, KvError, type RefusalJson } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import { delayKey, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallPlace, Fired, PendingCall } from "./call-rows.ts";
@@ -22,6 +22,7 @@ import type { CallAnswer, MethodCall, ObjectHost, OnceCall } from "./object-host
 import { ObjectRun } from "./object-run.ts";
 import { checkRememberedResult } from "./object-values.ts";
 import { Refusal, refusalJson } from "./refusal.ts";
+import { isNewerState } from "./stored-state.ts";
 
 const callsMax = 100;
 /** A transaction has at most 128 operations, and 128 conditions. A single call always fits. */
@@ -225,7 +226,7 @@ export class ObjectBatch {
     }
     const isDeletion = place.type === "deletion";
     if (!isDeletion && !Object.hasOwn(this.#kind.methods, call.method)) {
-      return ending({ is: "lacking", call });
+      return ending({ is: "lacking", call, lack: `${call.kind} has no method ${call.method}` });
     }
     try {
       const { method, args } = call;
@@ -235,6 +236,10 @@ export class ObjectBatch {
       waiting.ran = call;
       return { called, ...ending({ is: "done" }) };
     } catch (error) {
+      // A schema has accepted the arguments when the call was made, so other code can run it.
+      if (isNewerState(error) || (isWrongArgument(error) && !call.isUnchecked)) {
+        return ending({ is: "lacking", call, lack: error.message });
+      }
       const isFinal = error instanceof Refusal || KvError.is(error, "bad_request");
       return ending({ is: "thrown", call, error, isFinal });
     }

@@ -1,6 +1,7 @@
 /** The engine in `object-calls.ts` runs methods. These types describe its process, and the calls that it takes. */
 
 import type { ShardLayout } from "../values/shard-key.ts";
+import type { AnyKind } from "./kind.ts";
 import type { ObjectData } from "./object-data.ts";
 import type { TurnOptions } from "./object-turn.ts";
 import type { purgeStep } from "./purge.ts";
@@ -16,6 +17,8 @@ export interface ObjectHost extends Pick<TurnOptions, "clock"> {
   readonly layout?: () => ShardLayout | null;
   /** The source of the names of messages. Default: `crypto.getRandomValues`. */
   readonly randomBytes?: (count: number) => Uint8Array;
+  /** A kind that this process serves. */
+  readonly kindNamed?: (name: string) => AnyKind | undefined;
   /** Called after each method, with the time that it took. */
   readonly ran?: (kind: string, method: string, ms: number) => void;
   readonly warn: (text: string) => void;

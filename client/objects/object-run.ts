@@ -1,7 +1,7 @@
 /**
  * Runs methods of one object on its data, one after the other. Each sees what the one before has left:
  *
- *   1. `ObjectRun` reads the state, and its revision.
+ *   1. `ObjectRun` reads the state, and its revision. The first call migrates the state (`stored-state.ts`).
  *   2. `call` runs a method on copies of the state and of the arguments (`method-run.ts`). If the method throws, nothing is
  *      left of its changes.
  *   3. `keep` adds the changes of a call to those of the calls before it.
@@ -21,7 +21,8 @@ import { MethodRun, type Called, type MethodScope } from "./method-run.ts";
 import { NotedReads } from "./noted-reads.ts";
 import type { ObjectData } from "./object-data.ts";
 import type { ObjectHost } from "./object-host.ts";
-import { parsedState } from "./object-values.ts";
+import { comesFromUndefined } from "./object-values.ts";
+import { currentState, stateValue, withEmptyFields } from "./stored-state.ts";
 
 const contentType = "application/json";
 
@@ -43,12 +44,12 @@ export class ObjectRun {
   readonly #jobs: AnyOperation<string>[] = [];
   #effectOperations = 0;
   #hasEffects = false;
-  /** The error of each method if the stored state cannot be read. A deletion is still possible. */
-  readonly #unreadable: { readonly error: unknown } | null = null;
-  /** The state before the first call, with the fields that `initial` has and the stored state lacks. */
-  readonly #before: string;
+  /** Null if the object does not exist. */
+  readonly #stored: string | null;
+  /** The state that the first call gets. Null until a method needs it, because a deletion works with any stored value. */
+  #before: string | null;
   /** The state after the last call. */
-  #state: string;
+  #state: string | null;
 
   constructor(kind: AnyKind, id: string, { host, data }: { host: ObjectHost; data: ObjectData }) {
     this.key = keyOfObject(kind.name, id);
@@ -67,15 +68,11 @@ export class ObjectRun {
       kept: this.#calls,
       layout: host.layout?.() ?? null,
       randomBytes: host.randomBytes ?? cryptoBytes,
+      kindNamed: host.kindNamed,
       warn: host.warn,
     };
-    let stored = {};
-    try {
-      if (row !== null && !this.hasTombstone) stored = parsedState(this.key, row.json);
-    } catch (error) {
-      this.#unreadable = { error };
-    }
-    this.#before = this.hasTombstone ? tombstone : JSON.stringify({ ...kind.initial, ...stored });
+    this.#stored = row?.json ?? null;
+    this.#before = this.hasTombstone ? tombstone : null;
     this.#state = this.#before;
   }
 
@@ -111,8 +108,9 @@ export class ObjectRun {
   /** The writes of the kept calls. Empty if they have changed nothing. */
   get operations(): AnyOperation<string>[] {
     const operations: AnyOperation<string>[] = [];
-    if (this.isChanged) {
-      operations.push({ op: "put", key: this.key, value: this.#state, contentType });
+    if (this.#state !== null && this.isChanged) {
+      const value = this.isDeleted ? tombstone : stateValue(this.#scope.kind, this.#state);
+      operations.push({ op: "put", key: this.key, value, contentType });
     }
     for (const [key, value] of this.#written) {
       operations.push(
@@ -126,16 +124,21 @@ export class ObjectRun {
 
   /** `due` is the pending call that runs. The call removes it. */
   call(name: string, args: readonly unknown[], due?: PendingCall): Called {
-    if (this.#unreadable !== null) throw this.#unreadable.error;
     const { kind } = this.#scope;
+    const state = (this.#state ??= this.#before = currentState(kind, this.key, this.#stored));
     const method = kind.methods[name];
     if (method === undefined) throw new Error(`${kind.name} has no method ${name}`);
     const checked = checkedArguments(kind, name, args);
-    return new MethodRun(this.#scope, name, due).call(
-      method,
-      copyOfArguments(checked),
-      this.#state,
-    );
+    const runOn = (json: string): Called =>
+      new MethodRun(this.#scope, name, due).call(method, copyOfArguments(checked), json);
+    try {
+      return runOn(state);
+    } catch (error) {
+      // A nested field may be new in `initial`, or a method may have deleted it. Only a call that fails without it gets it.
+      const filled = comesFromUndefined(error) ? withEmptyFields(kind, state) : state;
+      if (filled === state) throw error;
+      return runOn(filled);
+    }
   }
 
   /** The call that deletes an object that has expired. */

@@ -1,5 +1,6 @@
 /** The JSON of states, rows and results. Each function throws a `KvError` that says why a value cannot be read or stored. */
 
+import { KvError } from "../values/error.ts";
 import { callError } from "./call-error.ts";
 import { NoJson, storedJson, type OnBuffer } from "./stored-json.ts";
 import { bytesBeyond } from "./stored-size.ts";
@@ -16,12 +17,14 @@ export function parsedValue(key: string, json: string): unknown {
   }
 }
 
-export function parsedState(key: string, json: string): object {
-  const stored = parsedValue(key, json);
-  if (typeOf(stored) === "object") return stored as object;
+export function notAState(key: string, stored: unknown): KvError {
   const detail = `the value of ${key} is ${withArticle(typeOf(stored))}, not the state of an object`;
-  throw callError("undecodable", `${detail}; ${keysAdvice}`);
+  return callError("undecodable", `${detail}; ${keysAdvice}`);
 }
+
+/** A missing argument or field becomes `NaN` or `undefined` in the data, or the method reads one of its fields. */
+export const comesFromUndefined = (error: unknown): boolean =>
+  error instanceof TypeError || (KvError.is(error, "internal") && error.cause instanceof NoJson);
 
 /** Undefined if `value` is undefined. `what` names the value in an error. */
 export function checkedJson(value: unknown, what: string, onBuffer: OnBuffer): string | undefined {

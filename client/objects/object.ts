@@ -26,6 +26,9 @@ import type {
 import { isMethodName, kindNameProblem } from "./object-id.ts";
 import { NoJson, storedJson } from "./stored-json.ts";
 
+/** Like `NoInfer`, which TypeScript 5.2 lacks. */
+type NotInferred<T> = [T][T extends unknown ? 0 : never];
+
 /**
  * Defines a kind of objects. An object that does not exist yet has the state `initial`. Throws a `TypeError` if the
  * definition cannot work.
@@ -34,7 +37,7 @@ function defineObject<S extends object, M extends FullMethods<S>, const Schemas 
   name: string,
   initial: S,
   methods: M & AtOnce<M>,
-  options: KindOptions<Schemas & MethodSchemas<M, keyof Schemas>> = {},
+  options: KindOptions<Schemas & MethodSchemas<M, keyof Schemas>, NotInferred<S>> = {},
 ): DefinedKind<S, CheckedMethods<M, Schemas>> {
   const nameProblem = kindNameProblem(name);
   if (nameProblem !== null) throw new TypeError(nameProblem);
@@ -59,15 +62,15 @@ function checkedOptions(
   name: string,
   methods: object,
   options: unknown,
-): Pick<Kind, "args" | "sendsTo"> {
+): Omit<Kind, "name" | "initial" | "methods"> {
   if (!isRecord(options)) {
     throw new TypeError(`the options of ${name} are not an object; use { args, sendsTo }`);
   }
-  const { args, sendsTo, ...others } = options;
+  const { args, sendsTo, version, migrate, ...others } = options;
   const [other] = Object.keys(others);
   if (other !== undefined) {
     throw new TypeError(
-      `there is no option \`${other}\` of ${name}; the options are args, sendsTo`,
+      `there is no option \`${other}\` of ${name}; the options are args, sendsTo, version, migrate`,
     );
   }
   if (sendsTo !== undefined && !isListOf(sendsTo, isName)) {
@@ -77,7 +80,25 @@ function checkedOptions(
   return {
     ...(args === undefined ? {} : { args: checkedSchemas(name, methods, args) }),
     ...(sendsTo === undefined ? {} : { sendsTo: [...sendsTo] }),
+    ...checkedVersion(name, version, migrate),
   };
+}
+
+function checkedVersion(
+  name: string,
+  version: unknown,
+  migrate: unknown,
+): Pick<Kind, "version" | "migrate"> {
+  if (version === undefined && migrate === undefined) return {};
+  const least = migrate === undefined ? 1 : 2;
+  if (typeof version !== "number" || !Number.isSafeInteger(version) || version < least) {
+    const reason = migrate === undefined ? "" : ", because the kind has `migrate`";
+    throw new TypeError(`\`version\` of ${name} must be a whole number from ${least} on${reason}`);
+  }
+  if (migrate === undefined) return { version };
+  if (typeof migrate === "function") return { version, migrate: migrate as () => unknown };
+  const form = "use one such as (stored, from) => ({ cents: stored.euros * 100 })";
+  throw new TypeError(`\`migrate\` of ${name} is not a function; ${form}`);
 }
 
 function checkedSchemas(name: string, methods: object, args: unknown): NonNullable<Kind["args"]> {

@@ -59,15 +59,3 @@ function isPlain(value: object | null): boolean {
   // A test runner may have its own `Object`, while `structuredClone` and `fetch` use that of the runtime.
   return Object.getPrototypeOf(prototype) === null && prototype.constructor?.name === "Object";
 }
-
-/** The state in the value of an object's key. Fields that it lacks are those of `initial`. Null for a tombstone, or any other value. */
-export function stateIn<S>(json: string, initial: S): S | null {
-  let stored: unknown;
-  try {
-    stored = JSON.parse(json);
-  } catch {
-    return null;
-  }
-  const isState = typeof stored === "object" && stored !== null && !Array.isArray(stored);
-  return isState ? { ...structuredClone(initial), ...(stored as Partial<S>) } : null;
-}

@@ -1,7 +1,13 @@
 /** The tries of one call that brought no result, and the one error that the caller gets for all of them. */
 
 import type { Call } from "./call.ts";
-import { isPassing, KvError, type KvErrorCode, type Outcome } from "../values/error.ts";
+import {
+  isPassing,
+  isWrongArgument,
+  KvError,
+  type KvErrorCode,
+  type Outcome,
+} from "../values/error.ts";
 import type { Silence } from "../sockets/silence.ts";
 import type { Limit } from "./limit.ts";
 
@@ -17,7 +23,7 @@ export interface Miss {
   readonly passing: boolean;
   /** The id of the keyspace, if the node has named one. */
   readonly keyspaceId?: string | null;
-  /** The node has no such kind of objects, or no such method. */
+  /** The code of the node cannot run the call: it lacks the kind or the method, rejects the arguments, or is older than the state. */
   readonly lacksMethod?: boolean;
 }
 
@@ -41,6 +47,14 @@ const heldMs = 2_500;
 /** Within this time the client learns that a connection is refused. */
 const connectMs = 200;
 
+/** How far a call has come in the code of a node that cannot run it. */
+function closenessOf(error: KvError | null): number {
+  if (error === null) return 0;
+  const { field } = error;
+  if (isWrongArgument(error)) return 4;
+  return field === "version" ? 3 : field === "method" ? 2 : 1;
+}
+
 export class Misses {
   /** The id of the keyspace in the first answer that had one. */
   keyspaceId: string | null = null;
@@ -51,7 +65,7 @@ export class Misses {
   #last: Miss | null = null;
   /** The reasons why no answer came, by origin. */
   readonly #silences = new Map<string, Silence>();
-  /** The answer of a node that lacks the method. One that has the kind says more than one that lacks it too. */
+  /** The response of the node whose code came closest to running the call. */
   #lacking: KvError | null = null;
   /** The nodes whose last try has not shown whether they have the method. */
   #undecided: Set<string> | null = null;
@@ -67,7 +81,7 @@ export class Misses {
     if (perhapsDone) this.#call.onDoubt?.();
     if (miss.lacksMethod === true) {
       this.#undecided?.delete(url);
-      if (this.#lacking?.field !== "method") this.#lacking = error;
+      if (closenessOf(error) > closenessOf(this.#lacking)) this.#lacking = error;
       return;
     }
     if (this.#call.needsMethod === true) (this.#undecided ??= new Set()).add(url);
@@ -93,6 +107,11 @@ export class Misses {
   /** Whether every node that was asked lacks the method of the call. */
   get isMethodLacking(): boolean {
     return this.#lacking !== null && (this.#undecided?.size ?? 0) === 0;
+  }
+
+  /** The error if a node has rejected the arguments. They are most likely wrong, so the client does not wait for absent nodes. */
+  get wrongArgument(): KvError | null {
+    return isWrongArgument(this.#lacking) ? this.refusal(this.#lacking) : null;
   }
 
   /** Whether this node was sent the request and has not answered. */
@@ -125,7 +144,7 @@ export class Misses {
     // The last try was silent and has left the outcome open, and no other try follows.
     const isOpen = last !== null && last.silence !== null && last.perhapsDone;
     const isFinal = isOpen && (!last.passing || last.error.code === "timeout");
-    const ofMethod = this.#lacking?.field === "method" ? this.#lacking : null;
+    const ofMethod = closenessOf(this.#lacking) > 1 ? this.#lacking : null;
     const answered = this.isMethodLacking
       ? this.#lacking
       : isFinal

@@ -165,6 +165,7 @@ export class RequestLoop {
         const reply = await this.#askEach(call, progress);
         if (reply !== null) return reply;
         if (gaps.isFinal) break;
+        if (misses.wrongArgument !== null) throw limit.abortion ?? misses.wrongArgument;
         // An absent node may come back with the code.
         if (misses.isMethodLacking && this.#options.endpoints.absent().length === 0) break;
         if (eachNodeOnce || misses.isHopeless || misses.isTooLate(limit.leftMs)) break;

@@ -14,6 +14,7 @@ import {
   errorOf,
   isOfOtherCluster,
   isPassing,
+  isWrongArgument,
   KvError,
   objectIn,
   type ErrorAnswer,
@@ -83,7 +84,7 @@ export class Verdicts {
     if (typeof leader === "number") endpoints.hint(leader);
     const perhapsDone = call.write && error.outcome === "unknown";
     // The node is healthy, and the next one may have the code.
-    if (call.needsMethod === true && error.code === "not_found") {
+    if (call.needsMethod === true && (error.code === "not_found" || isWrongArgument(error))) {
       return {
         url,
         error,

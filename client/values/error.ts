@@ -279,3 +279,7 @@ export function objectIn(text: string): Readonly<Record<string, unknown>> {
     return {};
   }
 }
+
+/** Whether the code of one process has rejected the arguments of a method. Other code may accept them. */
+export const isWrongArgument = (error: unknown): error is KvError =>
+  KvError.is(error, "bad_request") && error.field?.startsWith("args[") === true;

@@ -3,7 +3,7 @@
 import { KvError, type Client } from "../../client/client.ts";
 import type { Kind } from "../../client/objects/kind.ts";
 import { keyOfObject } from "../../client/objects/object-run.ts";
-import { stateIn } from "../../client/objects/stored-json.ts";
+import { stateIn } from "../../client/objects/stored-state.ts";
 import type { OfAnyRelease } from "../../client/values/released-type.ts";
 import { shardOfRevision } from "../../client/values/shard-key.ts";
 
@@ -30,9 +30,10 @@ export interface ChangesOptions {
  */
 export async function* changesOf<S extends object>(
   whole: Pick<Client, "keys" | "list" | "watch" | "shardOf">,
-  { name, initial }: Kind<S>,
+  kind: Kind<S>,
   { id, since, signal }: ChangesOptions = {},
 ): AsyncGenerator<ObjectChange<S>, void> {
+  const { name } = kind;
   const prefix = `${name}/`;
   const key = id === undefined ? null : keyOfObject(name, id);
   const kv = key === null ? whole : whole.shardOf(key);
@@ -47,7 +48,7 @@ export async function* changesOf<S extends object>(
   /** Null for a row, a tombstone, and a value that a program has written without a method. */
   const changed = (at: string, text: string, revision: number): ObjectChange<S> | null => {
     const objectId = at.slice(prefix.length);
-    const state = objectId.includes("/") ? null : stateIn(text, initial);
+    const state = objectId.includes("/") ? null : stateIn(kind, at, text);
     return state && { id: objectId, state, revision };
   };
   for (;;) {

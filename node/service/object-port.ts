@@ -11,7 +11,7 @@ import { Refusal, refusalJson } from "../../client/objects/refusal.ts";
 import type { ObjectRegistry } from "./object-registry.ts";
 import { wrongArgument } from "../../client/objects/checked-arguments.ts";
 import type { AnyKind } from "../../client/objects/kind.ts";
-import { NoJson } from "../../client/objects/stored-json.ts";
+import { comesFromUndefined } from "../../client/objects/object-values.ts";
 import { badArgument, KvError } from "../../client/values/error.ts";
 
 /** `report` gets the errors that a client does not see. */
@@ -84,10 +84,6 @@ function mistakeBehind(error: unknown, kind: AnyKind, asked: AskedCall): KvError
     return wrongArgument(label, places[0], problem);
   return badArgument(`an argument of ${label}: ${problem}`, "args", { outcome: "not_applied" });
 }
-
-/** A missing argument becomes `NaN` or `undefined` in the data, or the method reads one of its fields. */
-const comesFromUndefined = (error: unknown): boolean =>
-  error instanceof TypeError || (KvError.is(error, "internal") && error.cause instanceof NoJson);
 
 interface ThrownIssue {
   readonly expected?: unknown;

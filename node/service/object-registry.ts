@@ -11,7 +11,7 @@ const slowMs = 100;
 
 export interface RegistryOptions {
   readonly kinds: readonly AnyKind[];
-  readonly host: Omit<ObjectHost, "ran" | "warn">;
+  readonly host: Omit<ObjectHost, "kindNamed" | "ran" | "warn">;
   readonly warn: (text: string) => void;
 }
 
@@ -27,7 +27,7 @@ export class ObjectRegistry {
     this.#warn = warn;
     const ran = (kind: string, method: string, ms: number): void =>
       this.#ran(`${kind}.${method}`, ms);
-    this.objects = new ObjectsInUse({ ...host, ran, warn });
+    this.objects = new ObjectsInUse({ ...host, kindNamed: (name) => this.kind(name), ran, warn });
     if (this.#kinds.size === kinds.length) return;
     const names = kinds.map(({ name }) => name).join(", ");
     throw new TypeError(`two kinds have the same name; the names are ${names}`);

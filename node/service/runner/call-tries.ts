@@ -25,10 +25,11 @@ import { firstErrorLine, type RunnerLog } from "./runner-log.ts";
 import type { RunnerShard } from "./runner-shard.ts";
 
 /**
- * A call waits for a process that has its method, such as during an upgrade. After the first time its record gets the error, and
+ * A call waits for a process whose code can run it, such as during an upgrade. After the first time its record gets the error, and
  * after the second time from then on it fails. The age alone proves nothing, because an outage may have delayed the call.
  */
-const [lackNoticeMs, lackingMsMax] = [60_000, 3_600_000];
+export const lackNoticeMs = 60_000;
+const lackingMsMax = 3_600_000;
 /** A call that is early moves by at least this time. */
 const moveMsMin = 100;
 
@@ -113,7 +114,7 @@ export class CallTries {
         return this.#commit(replacingCall(fired.call, { ...fired.call, at }));
       }
       case "lacking":
-        return this.#lack(fired.call, nowMs);
+        return this.#lack(fired.call, firstErrorLine(fired.lack), nowMs);
       case "thrown":
         return this.#fail(fired.call, fired, nowMs);
       default:
@@ -121,8 +122,7 @@ export class CallTries {
     }
   }
 
-  async #lack(call: PendingCall, nowMs: number): Promise<Tried> {
-    const error = firstErrorLine(lackOf(call));
+  async #lack(call: PendingCall, error: string, nowMs: number): Promise<Tried> {
     const isNoted = call.error === error;
     if (nowMs - call.at < (isNoted ? lackingMsMax : lackNoticeMs)) return "left";
     if (isNoted) return this.#fail(call, { error, isFinal: true }, nowMs);
@@ -165,10 +165,5 @@ export class CallTries {
   }
 }
 
-const labelOf = ({ kind, id, type, name }: CallPlace): string =>
+export const labelOf = ({ kind, id, type, name }: CallPlace): string =>
   `the ${type} ${JSON.stringify(name)} of ${JSON.stringify(`${kind}/${id}`)}`;
-
-function lackOf({ kind, method, to }: PendingCall): string {
-  if (to === undefined) return `${kind} has no method ${method}`;
-  return `${"queue" in to ? to.queue : to.kind} is not in the sendsTo of ${kind}`;
-}

@@ -7,6 +7,7 @@
  *   wrong-times.ts   corrects the times that a wrong clock has written
  *   duty.ts          says whether this node runs the due calls, or leaves them to another node
  *   call-tries.ts    tries one call, and stores its next try or its failure; a shard that is down delays no other one
+ *   unserved-calls.ts  shows that messages wait for a kind that no process serves
  *   runner-shard.ts  the data of a shard: on this node, or on others
  *
  * The runner only decides when and where a call is tried. The try itself checks that the call is due, and removes it in the

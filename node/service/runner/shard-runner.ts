@@ -5,10 +5,12 @@ import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { Watcher } from "../../../server/replica/watch/watcher.ts";
 import type { Watches } from "../../../server/replica/watch/watches.ts";
 import { IndexLane, type LaneOptions } from "./lane.ts";
+import { UnservedCalls, unservedKinds, type UnservedOptions } from "./unserved-calls.ts";
 import { WrongTimes, type WrongTimesOptions } from "./wrong-times.ts";
 
 export interface ShardRunnerOptions extends Omit<LaneOptions, "name" | "kind">, WrongTimesOptions {
   readonly kinds: readonly AnyKind[];
+  readonly log: UnservedOptions["log"];
 }
 
 /** Matches the part of an index key before its time. */
@@ -18,18 +20,31 @@ export class ShardRunner {
   readonly #options: ShardRunnerOptions;
   /** By the prefix of their index. */
   readonly #lanes = new Map<string, IndexLane>();
+  readonly #prefixes: readonly string[];
   readonly #wrongTimes: WrongTimes;
   #open: { readonly watches: Watches; readonly watcher: Watcher } | null = null;
 
   constructor(options: ShardRunnerOptions) {
     this.#options = options;
     this.#wrongTimes = new WrongTimes(options);
+    const unserved = unservedKinds(options.kinds);
+    this.#prefixes = [...options.kinds, ...unserved].map(({ name }) => callsPrefix(name));
     for (const kind of options.kinds) {
       for (const name of ["due.call", "due.send"] as const) {
-        const lane = new IndexLane({ ...options, name, kind });
-        this.#lanes.set(lane.prefix, lane);
+        this.#addLane({ ...options, name, kind });
       }
     }
+    // Only a node with a replica looks at these messages.
+    const shard = { ...options.shard, fetchKeys: null };
+    for (const kind of unserved) {
+      const tries = new UnservedCalls(options);
+      this.#addLane({ ...options, name: "due.call", kind, shard, tries });
+    }
+  }
+
+  #addLane(options: LaneOptions): void {
+    const lane = new IndexLane(options);
+    this.#lanes.set(lane.prefix, lane);
   }
 
   get isBusy(): boolean {
@@ -57,8 +72,7 @@ export class ShardRunner {
   #follow(watches: Watches | null): boolean {
     if (this.#open?.watches === watches && this.#open.watcher.end === null) return true;
     this.#open?.watcher.close();
-    const prefixes = this.#options.kinds.map(({ name }) => callsPrefix(name));
-    const opened = watches?.open({ kind: "prefixes", prefixes }, null, false);
+    const opened = watches?.open({ kind: "prefixes", prefixes: this.#prefixes }, null, false);
     this.#open = watches && opened?.ok ? { watches, watcher: opened.watcher } : null;
     if (this.#open !== null) this.#listen(this.#open.watcher);
     return false;

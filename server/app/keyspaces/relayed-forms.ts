@@ -89,16 +89,22 @@ export function attemptOf(
     body instanceof ReadableStream
       ? new Response(body, { status, headers })
       : { status, headers, body };
-  if (isInsufficient?.(answer) === true) return { kind: "unavailable", answer };
+  // A later replica may be a plain node, which knows nothing about the arguments of a method.
+  if (isInsufficient?.(answer) === true)
+    return { kind: "unavailable", answer, isKept: status === 400 };
   return { kind: "answered", answer, leader: leader === undefined ? null : nodeId(Number(leader)) };
 }
 
-export function hasCode({ body }: OperationAnswer, code: Failure["code"]): boolean {
+export const hasCode = (answer: OperationAnswer, code: Failure["code"]): boolean =>
+  hasText(answer, `"code":"${code}"`);
+
+function hasText({ body }: OperationAnswer, part: string): boolean {
   const text = body instanceof Uint8Array ? new TextDecoder().decode(body) : body;
-  return typeof text === "string" && text.includes(`"code":"${code}"`);
+  return typeof text === "string" && text.includes(part);
 }
 
-/** Whether a node has not run a call of an object, because it has no such kind or method. */
+/** Whether a node has not run a call of an object, because its code lacks the method, or rejects the arguments or the state. */
 export function lacksMethod(answer: OperationAnswer): boolean {
+  if (answer.status === 400) return hasText(answer, '"field":"args[');
   return answer.status === 404 && hasCode(answer, "not_found");
 }

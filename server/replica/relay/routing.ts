@@ -30,7 +30,8 @@ export interface ShardRoutingOptions {
 export type RelayAttempt<Answer> =
   /** `leader` is the leader of the shard, as far as the replica knows. */
   | { readonly kind: "answered"; readonly answer: Answer; readonly leader: NodeId | null }
-  | { readonly kind: "unavailable"; readonly answer: Answer }
+  /** With `isKept`, the answer says more than any later one of this kind, and counts in their place. */
+  | { readonly kind: "unavailable"; readonly answer: Answer; readonly isKept?: boolean }
   | { readonly kind: "rejected" }
   | { readonly kind: "broken" };
 
@@ -103,6 +104,7 @@ export class ShardRouting {
   ): Promise<RoutingResult<Answer> | null> {
     const known = this.#experienceOf(shard);
     let last: RoutingResult<Answer> | null = null;
+    let isKept = false;
     for (const to of this.#inOrder(shard, known)) {
       const attempt = await request.attempt(to);
       known.failed.delete(to);
@@ -115,7 +117,10 @@ export class ShardRouting {
       known.failed.add(to);
       if (known.leader === to) known.leader = null;
       if (attempt.kind === "broken" && request.isWrite) return { kind: "unknown" };
-      if (attempt.kind === "unavailable") last = { kind: "answered", answer: attempt.answer };
+      if (attempt.kind === "unavailable" && !isKept) {
+        last = { kind: "answered", answer: attempt.answer };
+        isKept = attempt.isKept === true;
+      }
       // Each replica without a leader holds the request for a while itself.
       if (request.signal.aborted || (last !== null && isLate())) break;
     }

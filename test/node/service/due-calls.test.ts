@@ -130,14 +130,16 @@ story("a failed alarm does not run, and a method can replace it", async ({ run, 
   assert.equal([await fire(ring), await keysOn(lab.kv)], [{ is: "done" }, ["desk/one"]]);
 });
 
-story("other code leaves an alarm alone, or rejects its arguments", async ({ run }, lab) => {
-  await run(({ alarms }) => alarms.set("ring", now, "add", 1.5));
-  assert.is((await scriptOn(lab.kv, object("desk", {}, {})).fire(ring)).is, "lacking");
-  const methods = { add: (_self: unknown, by: number) => by };
-  const stricter = object("desk", {}, methods, { args: { add: [z.int()] } });
-  const fired = await scriptOn(lab.kv, stricter).fire(ring);
-  assert.ok(fired.is === "thrown" && fired.isFinal);
-});
+story(
+  "other code leaves an alarm alone if it lacks the method or rejects the arguments",
+  async ({ run }, lab) => {
+    await run(({ alarms }) => alarms.set("ring", now, "add", 1.5));
+    assert.is((await scriptOn(lab.kv, object("desk", {}, {})).fire(ring)).is, "lacking");
+    const methods = { add: (_self: unknown, by: number) => by };
+    const stricter = object("desk", {}, methods, { args: { add: [z.int()] } });
+    assert.is((await scriptOn(lab.kv, stricter).fire(ring)).is, "lacking");
+  },
+);
 
 story("damaged keys fail the alarm, and are no outage", async ({ run, fire }, lab) => {
   await run(({ alarms }) => alarms.set("ring", now, "add"));

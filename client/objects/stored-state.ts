@@ -1,0 +1,108 @@
+/**
+ * The stored state of an object, as code of another version has left it.
+ *
+ * A state of version 1 is a JSON object. A later version is stored as `["kv:version", N, state]`. Releases that know no versions
+ * reject every value that is not an object, so no old code overwrites a newer state.
+ */
+
+import { KvError, errorWith } from "../values/error.ts";
+import { isRecord } from "./argument-copy.ts";
+import { callError } from "./call-error.ts";
+import type { Kind } from "./kind.ts";
+import { checkedValue, notAState, parsedValue } from "./object-values.ts";
+
+type StateKind = Pick<Kind, "name" | "initial" | "version" | "migrate">;
+type Fields = Record<string, unknown>;
+
+interface StoredState {
+  readonly version: number;
+  readonly state: Fields;
+}
+
+const versionMark = "kv:version";
+
+/** The value of the key of an object. `json` is its state. */
+export const stateValue = ({ version = 1 }: StateKind, json: string): string =>
+  version === 1 ? json : `["${versionMark}",${version},${json}]`;
+
+/** Whether a value begins like a state. */
+export const looksLikeState = (json: string): boolean =>
+  json.startsWith("{") || json.startsWith(`["${versionMark}",`);
+
+function storedStateOf(value: unknown): StoredState | null {
+  if (isRecord(value)) return { version: 1, state: value };
+  if (!Array.isArray(value) || value.length !== 3) return null;
+  const [mark, version, state] = value as unknown[];
+  const isVersion = mark === versionMark && Number.isSafeInteger(version) && Number(version) > 1;
+  return isVersion && isRecord(state) ? { version: Number(version), state } : null;
+}
+
+/** The JSON of the state that a method gets. `json` is the value of `key`, or null for a new object. */
+export function currentState(kind: StateKind, key: string, json: string | null): string {
+  if (json === null) return JSON.stringify(kind.initial);
+  const value = parsedValue(key, json);
+  const stored = storedStateOf(value);
+  if (stored === null) throw notAState(key, value);
+  const { version = 1 } = kind;
+  if (stored.version <= version) return JSON.stringify(migrated(kind, key, stored));
+  const detail = `${key} has a state of version ${stored.version}, and this code of ${kind.name} has version ${version}`;
+  throw errorWith(callError("not_found", `${detail}; run the newer code`), { field: "version" });
+}
+
+/** Whether a call has not run, because the state is too new for the code of this process. */
+export const isNewerState = (error: unknown): error is KvError =>
+  KvError.is(error, "not_found") && error.field === "version";
+
+/** The state in the value of an object's key, for a reader. A newer state is as it was stored. Null if the value is no state. */
+export function stateIn<S>(
+  kind: StateKind & { readonly initial: S },
+  key: string,
+  json: string,
+): S | null {
+  let stored: StoredState | null;
+  try {
+    stored = storedStateOf(JSON.parse(json));
+  } catch {
+    return null;
+  }
+  return (
+    stored && (migrated({ ...kind, initial: structuredClone(kind.initial) }, key, stored) as S)
+  );
+}
+
+/** The result shares its added fields with `initial`. */
+function migrated(kind: StateKind, key: string, stored: StoredState): Fields {
+  const { version, migrate } = kind;
+  const initial = kind.initial as Fields;
+  if (version === undefined) return { ...initial, ...stored.state };
+  let { state } = stored;
+  if (migrate !== undefined && stored.version < version) {
+    const returned = migrate(state, stored.version);
+    const what = `the result of \`migrate\` for ${key}`;
+    if (!isRecord(returned) || typeof returned["then"] === "function") {
+      throw callError("internal", `${what} is not a state; return the new state at once`);
+    }
+    state = JSON.parse(checkedValue(returned, what, () => {})) as Fields;
+  }
+  return withFields(state, initial, () => true);
+}
+
+/**
+ * Adds the nested fields that are empty in `initial`, such as 0 or `[]`. Other ones may be entries of a map that a method has
+ * deleted, and must not return.
+ */
+export const withEmptyFields = (kind: StateKind, json: string): string =>
+  JSON.stringify(withFields(JSON.parse(json) as Fields, kind.initial as Fields, isEmpty));
+
+const isEmpty = (value: unknown): boolean =>
+  typeof value === "object" && value !== null ? Object.values(value).every(isEmpty) : !value;
+
+function withFields(state: Fields, initial: Fields, isAdded: (value: unknown) => boolean): Fields {
+  const fields = new Map(Object.entries(state));
+  for (const [name, first] of Object.entries(initial)) {
+    const stored = fields.get(name);
+    if (stored === undefined && isAdded(first)) fields.set(name, first);
+    if (isRecord(stored) && isRecord(first)) fields.set(name, withFields(stored, first, isAdded));
+  }
+  return Object.fromEntries(fields);
+}
