@@ -141,7 +141,9 @@ for (const options of [alone, sharded]) {
       const names = [".", "..", "/", "a/../b", "}/alarm/{x}", "\n", "😀".repeat(64)];
       const { run, count } = scriptOn(lab.kv);
       for (const id of ids) {
-        await run(({ send }) => send(desk, id, { delay: 10 }).add(100));
+        // Only an object itself can send to an id that no URL can have.
+        const sender = id === "." || id === ".." ? id : "one";
+        await run(({ send }) => send(desk, id, { delay: 10 }).add(100), sender);
         await run(({ alarms, expire }) => {
           for (const name of names) alarms.set(name, { delay: 10 }, "add");
           alarms.set("{later}/", hour, "add");
