@@ -93,7 +93,9 @@ export class LabServer {
     this.#kv = connect(localOrigin, { discover: false, fetch: this.fetch });
     const host = { ...this.#objectHost(), randomBytes: this.#randomBytes };
     const logError = (text: string): void => console.warn(text);
-    this.registry = new ObjectRegistry({ ...setting, host, warn: () => {} });
+    // Simulated time stands still while a method runs, so no election begins, and each run gets the whole timeout.
+    const guard = { firstRunMs: Infinity, logError, note: () => null };
+    this.registry = new ObjectRegistry({ ...setting, host, guard, warn: () => {} });
     this.runner = new Runner({
       ...host,
       kinds: setting.kinds,

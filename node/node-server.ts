@@ -272,6 +272,10 @@ export class NodeServer {
     return this.#following.link === null ? this.#config.tls !== null : this.#following.usesHttps;
   }
 
+  get directoryPath(): string {
+    return this.#config.directory;
+  }
+
   /** The ports are opened before the directory is created, so that a failed start leaves no files behind. */
   async start(): Promise<void> {
     const opened = await NodeDirectory.open({

@@ -83,6 +83,11 @@ const bench: Record<string, Program> = {
     summary: "CPU time of a call on one hot counter, beside that of a put",
     command: ["bun", "--smol", "test/bench/objects.ts"],
   },
+  methods: {
+    summary:
+      "CPU time of a call of a method, beside that in the checkout OTHER; --runtime node or deno",
+    command: ["node", "test/bench/methods.ts"],
+  },
   alarms: {
     summary:
       "idle CPU time and memory of 100,000 pending alarms, and their lateness; fails above the targets",

@@ -5,6 +5,15 @@ import { KvError, type KvErrorCode } from "../values/error.ts";
 export const callError = (code: KvErrorCode, message: string, cause?: unknown): KvError =>
   new KvError(code, message, { outcome: "not_applied", ...(cause === undefined ? {} : { cause }) });
 
+class EndedRun extends Error {}
+
+/** The error of a run that would have stopped its node, or has stopped it. */
+export const endedError = (message: string): KvError =>
+  callError("internal", message, new EndedRun("the run was ended"));
+
+export const wasEnded = (error: unknown): boolean =>
+  KvError.is(error, "internal") && error.cause instanceof EndedRun;
+
 /** For `catch`: gives the error of one step the outcome of the whole call. */
 export const withOutcome =
   (outcome: "not_applied" | "unknown") =>

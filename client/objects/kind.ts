@@ -57,6 +57,7 @@ export interface Kind<S = unknown, M = unknown> extends CodeOptions<unknown> {
   readonly args?: Readonly<Record<string, readonly StandardSchema[]>>;
   /** The other kinds to which methods send messages, and the queues to which they add jobs. */
   readonly sendsTo?: readonly string[];
+  readonly timeoutMs?: number;
 }
 
 /** The kinds of a service. Their methods are called with what a client sends. */
@@ -82,6 +83,8 @@ export interface KindOptions<Schemas, S = object> extends CodeOptions<Partial<S>
   readonly args?: Schemas;
   /** The other kinds to which methods send messages, and the queues to which they add jobs. */
   readonly sendsTo?: readonly string[];
+  /** A node ends a method that runs longer, from 10ms to 1h. Default: 5s. */
+  readonly timeout?: Duration;
 }
 
 /**

@@ -11,14 +11,15 @@
 
 import type { AnyOperation } from "../keys/transaction.ts";
 import { isWrongArgument, KvError, type RefusalJson } from "../values/error.ts";
-import { callError } from "./call-error.ts";
+import { callError, wasEnded } from "./call-error.ts";
 import { delayKey, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallPlace, Fired, PendingCall } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
 import type { Called } from "./method-run.ts";
 import type { KeyRevision } from "./noted-reads.ts";
 import type { ObjectData } from "./object-data.ts";
-import type { CallAnswer, MethodCall, ObjectHost, OnceCall } from "./object-host.ts";
+import type { BegunMethod, CallAnswer, MethodCall } from "./object-host.ts";
+import type { ObjectGuard, ObjectHost, OnceCall } from "./object-host.ts";
 import { ObjectRun } from "./object-run.ts";
 import { checkRememberedResult } from "./object-values.ts";
 import { Refusal, refusalJson } from "./refusal.ts";
@@ -75,6 +76,12 @@ interface Step {
   readonly remembered?: ResultRow | undefined;
 }
 
+interface BatchOptions {
+  readonly host: ObjectHost;
+  readonly data: ObjectData;
+  readonly guard: ObjectGuard | undefined;
+}
+
 export class ObjectBatch {
   readonly run: ObjectRun;
   readonly data: ObjectData;
@@ -83,18 +90,20 @@ export class ObjectBatch {
   readonly #kind: AnyKind;
   readonly #id: string;
   readonly #host: ObjectHost;
+  readonly #guard: ObjectGuard | undefined;
   /** By key. */
   readonly #results = new Map<string, ResultRow>();
   /** The number of noted reads that belong to the calls of the batch. Later ones are of a call that did not fit. */
   #readCount = 0;
   #characters = 0;
 
-  constructor(kind: AnyKind, id: string, { host, data }: { host: ObjectHost; data: ObjectData }) {
+  constructor(kind: AnyKind, id: string, { host, data, guard }: BatchOptions) {
     this.run = new ObjectRun(kind, id, { host, data });
     this.data = data;
     this.#kind = kind;
     this.#id = id;
     this.#host = host;
+    this.#guard = guard;
   }
 
   /** Runs at most the first `count` calls. Runs none on a tombstone. */
@@ -146,11 +155,16 @@ export class ObjectBatch {
     this.settlings.push(settle);
   }
 
-  #timed(method: string, run: () => Called): Called {
+  #runMethod(begun: BegunMethod, args: readonly unknown[]): Called {
+    const run = (): Called => this.#timed(begun, args);
+    return this.#guard === undefined ? run() : this.#guard.method(begun, run);
+  }
+
+  #timed({ method, due }: BegunMethod, args: readonly unknown[]): Called {
     const { clock, ran } = this.#host;
     const startMs = clock.monotonicMs();
     try {
-      return run();
+      return this.run.call(method, args, due);
     } finally {
       ran?.(this.#kind.name, method, clock.monotonicMs() - startMs);
     }
@@ -168,7 +182,7 @@ export class ObjectBatch {
       return { settle: (revision) => settleAgain(settled, call, { stored, revision }) };
     }
     try {
-      const called = this.#timed(method, () => this.run.call(method, args));
+      const called = this.#runMethod({ call, method }, args);
       const { result } = called;
       const remembered = once && this.#resultRow(once, { result });
       if (remembered !== undefined) {
@@ -232,7 +246,7 @@ export class ObjectBatch {
       const { method, args } = call;
       const called = isDeletion
         ? run.deletion()
-        : this.#timed(method, () => run.call(method, args, call));
+        : this.#runMethod({ call: waiting, method, due: call }, args);
       waiting.ran = call;
       return { called, ...ending({ is: "done" }) };
     } catch (error) {
@@ -240,7 +254,9 @@ export class ObjectBatch {
       if (isNewerState(error) || (isWrongArgument(error) && !call.isUnchecked)) {
         return ending({ is: "lacking", call, lack: error.message });
       }
-      const isFinal = error instanceof Refusal || KvError.is(error, "bad_request");
+      // The first end may be an accident, such as a kill of the process during the run.
+      const isEndedAgain = wasEnded(error) && call.attempt !== undefined;
+      const isFinal = isEndedAgain || error instanceof Refusal || KvError.is(error, "bad_request");
       return ending({ is: "thrown", call, error, isFinal });
     }
   }

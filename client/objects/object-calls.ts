@@ -23,7 +23,7 @@ import type { AnyKind } from "./kind.ts";
 import type { KeyRevision } from "./noted-reads.ts";
 import { ObjectBatch, type QueuedObjectCall } from "./object-batch.ts";
 import type { ObjectData } from "./object-data.ts";
-import type { CallAnswer, MethodCall, ObjectHost } from "./object-host.ts";
+import type { CallAnswer, MethodCall, ObjectGuard, ObjectHost } from "./object-host.ts";
 import { keyOfObject } from "./object-run.ts";
 import { ObjectTurn } from "./object-turn.ts";
 import { purgeStep } from "./purge.ts";
@@ -31,6 +31,8 @@ import { shardFitProblem } from "./shard-fit.ts";
 
 /** Maximum calls of one object that wait on this node. */
 const waitingMax = 10_000;
+/** If a method of the object is too slow, further pending calls are postponed, because they would fill the runner. */
+const suspectedWaitingMax = 16;
 /** Maximum time in which other nodes may be faster. */
 const triesMs = 10_000;
 /** Microtasks between an answer and the next call of the same caller. */
@@ -47,6 +49,7 @@ export class ObjectCalls {
   readonly #idle: () => void;
   readonly #waiting: QueuedObjectCall[] = [];
   readonly #turn: ObjectTurn;
+  readonly #guard: ObjectGuard | undefined;
   #isWorking = false;
   /** Number of the next calls that get a transaction of their own. */
   #alone = 0;
@@ -57,6 +60,7 @@ export class ObjectCalls {
     this.#id = id;
     this.#host = host;
     this.#idle = idle;
+    this.#guard = host.guard?.(kind, id);
     // No object has an empty id, so a program does not use this name for a lock of its own.
     this.#turn = new ObjectTurn({ kv: host.kv, clock: host.clock, name: `${kind.name}//${id}` });
   }
@@ -74,8 +78,9 @@ export class ObjectCalls {
   }
 
   #add(waiting: QueuedObjectCall): void {
-    if (this.#waiting.length >= waitingMax) {
-      const detail = `${waitingMax} calls of ${this.#label} wait in this process; try again later`;
+    const isHeldUp = "place" in waiting && this.#guard?.isSuspected === true;
+    if (this.#waiting.length >= (isHeldUp ? suspectedWaitingMax : waitingMax)) {
+      const detail = `${this.#waiting.length} calls of ${this.#label} wait in this process; try again later`;
       return waiting.settled.reject(callError("overloaded", detail));
     }
     this.#waiting.push(waiting);
@@ -221,28 +226,30 @@ export class ObjectCalls {
 
   /** Runs at most the first `count` calls. */
   async #run(count: number): Promise<ObjectBatch> {
-    const given = this.#host.data(this.#label);
-    const data = given instanceof Promise ? await given : given;
-    const { fetchMissing } = data;
-    if (fetchMissing === undefined) return this.#runOn(data, count);
+    let data: ObjectData | undefined;
     for (;;) {
-      let batch: ObjectBatch | null = null;
-      let failure: unknown;
-      try {
-        batch = this.#runOn(data, count);
-      } catch (error) {
-        failure = error;
+      // Fetched data keeps what the earlier runs have missed.
+      if (data?.fetchMissing === undefined) {
+        const given = this.#host.data(this.#label);
+        data = given instanceof Promise ? await given : given;
       }
+      const options = { host: this.#host, data, guard: this.#guard };
+      let batch = null as ObjectBatch | null;
+      let failure: unknown;
+      const fill = (): void => {
+        try {
+          batch = new ObjectBatch(this.kind, this.#id, options).fill(this.#waiting, count);
+        } catch (error) {
+          failure = error;
+        }
+      };
+      if (this.#guard === undefined) fill();
+      else if (!(await this.#guard.batch(fill))) continue;
       // Without its data, a method may have failed or have returned anything.
-      if (await fetchMissing()) continue;
+      if (data.fetchMissing !== undefined && (await data.fetchMissing())) continue;
       if (batch === null) throw failure;
       return batch;
     }
-  }
-
-  #runOn(data: ObjectData, count: number): ObjectBatch {
-    const batch = new ObjectBatch(this.kind, this.#id, { host: this.#host, data });
-    return batch.fill(this.#waiting, count);
   }
 
   // ------------------------------------------------------------------ the log

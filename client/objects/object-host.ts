@@ -1,6 +1,7 @@
 /** The engine in `object-calls.ts` runs methods. These types describe its process, and the calls that it takes. */
 
 import type { ShardLayout } from "../values/shard-key.ts";
+import type { PendingCall } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
 import type { ObjectData } from "./object-data.ts";
 import type { TurnOptions } from "./object-turn.ts";
@@ -19,9 +20,28 @@ export interface ObjectHost extends Pick<TurnOptions, "clock"> {
   readonly randomBytes?: (count: number) => Uint8Array;
   /** A kind that this process serves. */
   readonly kindNamed?: (name: string) => AnyKind | undefined;
+  /** Makes the guard of an object. Without one, a method may take any time. */
+  readonly guard?: (kind: AnyKind, id: string) => ObjectGuard;
   /** Called after each method, with the time that it took. */
   readonly ran?: (kind: string, method: string, ms: number) => void;
   readonly warn: (text: string) => void;
+}
+
+/** Ends the methods of one object that do not return. */
+export interface ObjectGuard {
+  /** Calls `fill`, which makes a batch and must not throw. Resolves to false if the batch has to be made again. Rejects in an outage. */
+  batch(fill: () => void): Promise<boolean>;
+  /** Runs each method of the batch. Throws in its place if an earlier run of the call was ended. */
+  method<T>(begun: BegunMethod, run: () => T): T;
+  /** Whether a method of the object has been too slow, so that its calls may take long. */
+  readonly isSuspected: boolean;
+}
+
+export interface BegunMethod {
+  /** Identifies the call across its runs. */
+  readonly call: object;
+  readonly method: string;
+  readonly due?: PendingCall;
 }
 
 export interface MethodCall {

@@ -13,6 +13,7 @@
  */
 
 import type { StandardSchema } from "../values/codec.ts";
+import { millisecondsOf, type Duration } from "../values/time.ts";
 import { copyOf, isRecord } from "./argument-copy.ts";
 import type {
   AtOnce,
@@ -66,11 +67,11 @@ function checkedOptions(
   if (!isRecord(options)) {
     throw new TypeError(`the options of ${name} are not an object; use { args, sendsTo }`);
   }
-  const { args, sendsTo, version, migrate, ...others } = options;
+  const { args, sendsTo, version, migrate, timeout, ...others } = options;
   const [other] = Object.keys(others);
   if (other !== undefined) {
     throw new TypeError(
-      `there is no option \`${other}\` of ${name}; the options are args, sendsTo, version, migrate`,
+      `there is no option \`${other}\` of ${name}; the options are args, sendsTo, version, migrate, timeout`,
     );
   }
   if (sendsTo !== undefined && !isListOf(sendsTo, isName)) {
@@ -81,7 +82,19 @@ function checkedOptions(
     ...(args === undefined ? {} : { args: checkedSchemas(name, methods, args) }),
     ...(sendsTo === undefined ? {} : { sendsTo: [...sendsTo] }),
     ...checkedVersion(name, version, migrate),
+    ...(timeout === undefined ? {} : { timeoutMs: checkedTimeoutMs(name, timeout) }),
   };
+}
+
+function checkedTimeoutMs(name: string, timeout: unknown): number {
+  let ms = 0;
+  try {
+    ms = millisecondsOf(timeout as Duration, "timeout");
+  } catch {
+    // The error below names the kind and the limits.
+  }
+  if (ms >= 10 && ms <= 3_600_000) return ms;
+  throw new TypeError(`\`timeout\` of ${name} must be a time from 10ms to 1h, such as "5s"`);
 }
 
 function checkedVersion(

@@ -5,13 +5,16 @@ import type { ObjectHost } from "../../client/objects/object-host.ts";
 import { histogramSamples, type Metric } from "../../server/api/metrics/metrics.ts";
 import { Histogram } from "../../server/base/histogram.ts";
 import { ObjectsInUse } from "../../client/objects/objects-in-use.ts";
+import { methodGuards, type GuardOptions } from "./guard/method-guard.ts";
 
 /** A method that takes longer is a problem for the whole node. */
 const slowMs = 100;
 
 export interface RegistryOptions {
   readonly kinds: readonly AnyKind[];
-  readonly host: Omit<ObjectHost, "kindNamed" | "ran" | "warn">;
+  readonly host: Omit<ObjectHost, "guard" | "kindNamed" | "ran" | "warn"> &
+    Pick<GuardOptions, "clock">;
+  readonly guard: Pick<GuardOptions, "firstRunMs" | "logError" | "note">;
   readonly warn: (text: string) => void;
 }
 
@@ -22,12 +25,15 @@ export class ObjectRegistry {
   /** By method, such as `cart.pay`. */
   readonly #durations = new Map<string, Histogram>();
 
-  constructor({ kinds, host, warn }: RegistryOptions) {
+  constructor({ kinds, host, guard: ofGuard, warn }: RegistryOptions) {
     this.#kinds = new Map(kinds.map((kind) => [kind.name, kind]));
     this.#warn = warn;
     const ran = (kind: string, method: string, ms: number): void =>
       this.#ran(`${kind}.${method}`, ms);
-    this.objects = new ObjectsInUse({ ...host, kindNamed: (name) => this.kind(name), ran, warn });
+    const meanMs = (method: string): number => this.#meanMs(method);
+    const guard = methodGuards({ ...host, ...ofGuard, meanMs, warn });
+    const kindNamed = (name: string): AnyKind | undefined => this.kind(name);
+    this.objects = new ObjectsInUse({ ...host, guard, kindNamed, ran, warn });
     if (this.#kinds.size === kinds.length) return;
     const names = kinds.map(({ name }) => name).join(", ");
     throw new TypeError(`two kinds have the same name; the names are ${names}`);
@@ -45,6 +51,17 @@ export class ObjectRegistry {
 
   kind(name: string): AnyKind | undefined {
     return this.#kinds.get(name);
+  }
+
+  #meanMs(method: string): number {
+    const { counts = [], seconds = 0 } = this.#durations.get(method) ?? {};
+    return (
+      (1_000 * seconds) /
+      Math.max(
+        1,
+        [...counts].reduce((sum, count) => sum + count, 0),
+      )
+    );
   }
 
   #ran(method: string, ms: number): void {

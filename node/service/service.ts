@@ -27,6 +27,8 @@ import { setupOfCommandLine, setupOfService } from "../flags.ts";
 import { prepareNode } from "../prepare-node.ts";
 import type { EmbeddedNode, EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
 import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts";
+import { firstRunMs } from "./guard/method-guard.ts";
+import { MethodNote } from "./guard/method-note.ts";
 import { objectPort } from "./object-port.ts";
 import { ObjectRegistry } from "./object-registry.ts";
 import type { GivenKind, Kind, Stub, AnyKind } from "../../client/objects/kind.ts";
@@ -113,8 +115,10 @@ export async function serve(
     : keyspaceData(kv, find, (shard) => replicas.preferred(shard)?.reader() ?? null);
   const warn = (text: string): void => server.log.warn(text);
   const host = { kv, ...stored, clock: server.clock };
-  const registry = new ObjectRegistry({ kinds: kinds as readonly AnyKind[], host, warn });
   const logError = (text: string): void => server.log.error(text);
+  let note: MethodNote | null = null;
+  const guard = { firstRunMs, logError, note: () => note };
+  const registry = new ObjectRegistry({ kinds: kinds as readonly AnyKind[], host, guard, warn });
   const viewOf = (keeper: Pick<ReplicaKeeper, "reader" | "running"> | null): ReplicaView | null => {
     const reader = keeper?.reader();
     return reader && keeper?.running ? new ReplicaView(server.id, keeper.running, reader) : null;
@@ -134,8 +138,11 @@ export async function serve(
   const port = objectPort(registry, logError);
   server.host({ keyspace, port, metrics: () => [registry.metric, ...runner.metrics] });
   await start();
+  note = new MethodNote(server.directoryPath);
+  if (note.fatal !== null) logError(`the last process has ended while ${note.fatal.label} ran`);
   const stop = async (): Promise<void> => {
     runner.stop();
+    note?.close();
     await node.stop();
   };
   if (ofNode === undefined) void endWithNode(node);

@@ -27,11 +27,16 @@ export interface WaitingRow {
 /** New keys are collected up to this number and then sorted together. */
 const recentMax = 1_024;
 
+interface KeyOrder {
+  /** All keys except the newest ones, in sorted runs. Each run is at least twice as long as the next one. */
+  readonly runs: readonly string[][];
+  readonly recent: string[];
+}
+
 export class RowBuffer {
   readonly #rows = new Map<string, WaitingRow>();
-  /** All keys except the newest ones, in sorted runs. Each run is at least twice as long as the next one. */
-  readonly #runs: string[][] = [];
-  #recent: string[] = [];
+  /** It is replaced in one step, because the runtime may end a method at any point of its read. */
+  #keys: KeyOrder = { runs: [], recent: [] };
   #replacing = 0;
   #addedBytes = 0;
 
@@ -59,8 +64,7 @@ export class RowBuffer {
     this.#rows.set(key, waiting);
     if (waiting.stored !== null) this.#replacing++;
     else this.#addedBytes += bytesOf(waiting.row);
-    this.#recent.push(key);
-    if (this.#recent.length === recentMax) this.#sortRecent();
+    if (this.#keys.recent.push(key) === recentMax) this.#sortRecent();
   }
 
   /** Changes a row of the buffer again. */
@@ -79,7 +83,7 @@ export class RowBuffer {
   *within({ start, end }: KeyRange, reverse: boolean): Generator<[string, WaitingRow]> {
     this.#sortRecent();
     const left: Cursor[] = [];
-    for (const run of this.#runs) {
+    for (const run of this.#keys.runs) {
       const cursor = { run, from: positionOf(start, run), to: positionOf(end, run) };
       if (cursor.from < cursor.to) left.push(cursor);
     }
@@ -90,15 +94,16 @@ export class RowBuffer {
   }
 
   #sortRecent(): void {
-    if (this.#recent.length === 0) return;
-    let run = sorted(this.#recent);
-    this.#recent = [];
-    for (let last = this.#runs.at(-1); last && last.length < 2 * run.length;) {
+    if (this.#keys.recent.length === 0) return;
+    const runs = [...this.#keys.runs];
+    let run = sorted([...this.#keys.recent]);
+    for (let last = runs.at(-1); last && last.length < 2 * run.length;) {
       run = merged(last, run);
-      this.#runs.pop();
-      last = this.#runs.at(-1);
+      runs.pop();
+      last = runs.at(-1);
     }
-    this.#runs.push(run);
+    runs.push(run);
+    this.#keys = { runs, recent: [] };
   }
 }
 

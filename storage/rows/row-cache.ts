@@ -36,11 +36,13 @@ export class RowCache {
   readonly #ring = new KeyedRing({ bytesMax });
   readonly #types: (string | null)[] = [];
   readonly #typeNumbers = new Map<string | null, number>();
+  /** The runtime may end a method during its read. If that leaves an `add` half done, the next use clears the cache. */
+  #isAdding = false;
 
   /** Null if the row is not in the cache. The caller owns the value. */
   get(key: string): Row | null {
     const ring = this.#ring;
-    const place = ring.find(key);
+    const place = this.#find(key);
     if (place === 0) return null;
     const type = ring.word(place, typeWord);
     const value = ring.bytes(place, ring.word(place, lengthWord));
@@ -56,15 +58,17 @@ export class RowCache {
 
   /** Adds a row that was read from the table and verified. */
   add(row: Row): void {
-    if (row.value.byteLength > cachedValueBytesMax || this.#ring.find(row.key) !== 0) return;
+    if (row.value.byteLength > cachedValueBytesMax || this.#find(row.key) !== 0) return;
+    this.#isAdding = true;
     const type = this.#typeNumber(row.contentType);
     const place = this.#ring.add(row.key, neededBytes(row));
     if (place !== 0) this.#fill(place, row, type);
+    this.#isAdding = false;
   }
 
   /** Call this when the table changes. Null: the row is deleted. */
   written(key: string, row: Row | null): void {
-    const place = this.#ring.find(key);
+    const place = this.#find(key);
     if (place === 0) return;
     if (row !== null && neededBytes(row) <= this.#ring.room(place)) {
       const type = this.#typeNumbers.get(row.contentType);
@@ -86,6 +90,14 @@ export class RowCache {
     this.#ring.clear();
     this.#types.length = 0;
     this.#typeNumbers.clear();
+  }
+
+  #find(key: string): Place {
+    if (this.#isAdding) {
+      this.clear();
+      this.#isAdding = false;
+    }
+    return this.#ring.find(key);
   }
 
   #fill(place: Place, row: Row, type: number): void {

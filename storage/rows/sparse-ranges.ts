@@ -26,6 +26,8 @@ interface SparseRange {
   end: string;
   /** Invariant: these are the keys of all rows from `start` to before `end`, in order. */
   readonly keys: string[];
+  /** Stays true if the runtime has ended a method in the middle of its read. The range is not used again then. */
+  isChanging: boolean;
 }
 
 /** The rows of the table with all their changes. */
@@ -55,9 +57,12 @@ export class SparseRanges {
   /** Returns the rows that `layers.scan` returns. That scan must go forward, and count its deleted rows in `effort`. */
   *scan({ start, end }: KeyRange, layers: Layers, effort: ScanEffort): Generator<Row> {
     const kept = this.#ranges.find(
-      (each) => compareKeys(each.start, start) <= 0 && compareKeys(start, each.end) <= 0,
+      (each) =>
+        !each.isChanging &&
+        compareKeys(each.start, start) <= 0 &&
+        compareKeys(start, each.end) <= 0,
     );
-    const range = kept ?? { start, end: start, keys: [] };
+    const range = kept ?? { start, end: start, keys: [], isChanging: false };
     const { keys } = range;
     for (let at = placeOf(start, keys); at < keys.length; at++) {
       const key = keys[at] as string;
@@ -70,8 +75,10 @@ export class SparseRanges {
     let last: string | null = null;
     const extendTo = (key: string): void => {
       if (keys.length === keysMax || compareKeys(key, last ?? range.end) <= 0) return;
+      range.isChanging = true;
       if (last !== null) keys.push(last);
       range.end = key;
+      range.isChanging = false;
     };
     try {
       for (const row of layers.scan({ start: range.end, end })) {

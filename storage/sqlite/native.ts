@@ -39,6 +39,9 @@ export interface NativeModule {
   row(path: string, row: Record<string, SqliteValue>): SqliteRow;
 }
 
+/** `before` is called before each read of any database. It is set while a method of an object runs under a time limit. */
+export const readHook: { before: (() => void) | null } = { before: null };
+
 export const driverOf = (module: NativeModule): SqliteDriver => ({
   name: module.name,
   open: (path) => new OpenDatabase(resolve(path), module),
@@ -123,6 +126,7 @@ class PreparedStatement implements SqliteStatement {
   }
 
   get(...values: SqliteValue[]): SqliteRow | null {
+    readHook.before?.();
     try {
       const row = this.#statement.get(...values) as Record<string, SqliteValue> | null | undefined;
       return row ? this.#module.row(this.#path, row) : null;
@@ -132,6 +136,7 @@ class PreparedStatement implements SqliteStatement {
   }
 
   all(...values: SqliteValue[]): SqliteRow[] {
+    readHook.before?.();
     try {
       const rows = this.#statement.all(...values) as Record<string, SqliteValue>[];
       for (const row of rows) this.#module.row(this.#path, row);

@@ -96,7 +96,7 @@ const table: readonly Rule[] = [
     from: "lab/",
     may: [
       ...["lab/", "server/", "storage/", "client/", "node:", "node/http/local-fetch.ts"],
-      "node/service/runner/",
+      ...["node/service/guard/", "node/service/runner/"],
       ...["local-data", "object-port", "object-registry"].map((name) => `node/service/${name}.ts`),
     ],
   },

@@ -10,6 +10,8 @@ import { localData } from "../../../node/service/local-data.ts";
 import { object } from "../../../client/objects/object.ts";
 import { ObjectRegistry } from "../../../node/service/object-registry.ts";
 
+const guard = { firstRunMs: Infinity, logError: assert.unreachable, note: () => null };
+
 test("a call is not executed if its token is revoked while it waits", async () => {
   let runs = 0;
   const kind = object("counter", { value: 0 }, { get: () => ++runs }) as unknown as AnyKind;
@@ -24,6 +26,7 @@ test("a call is not executed if its token is revoked while it waits", async () =
   const registry = new ObjectRegistry({
     kinds: [kind],
     host: { kv, data: localData(kv, () => served), clock: systemClock },
+    guard,
     warn: () => {},
   });
   const given = new AbortController();
@@ -58,8 +61,9 @@ test("calls that take long together do not keep the node from its other work", a
     host: {
       kv: { get } as never,
       data: localData({ get }, () => reader),
-      clock: { monotonicMs: () => nowMs },
+      clock: { ...systemClock, monotonicMs: () => nowMs },
     },
+    guard,
     warn: () => {},
   });
   const call = { method: "work", args: [] };

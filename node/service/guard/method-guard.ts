@@ -1,0 +1,258 @@
+/**
+ * Keeps a bug in a method from stopping the cluster. A method runs in the thread of its node, so the node sends no heartbeats
+ * meanwhile. If an endless alarm had its whole `timeout` on each new leader, no majority would be left. So a call gets its time in steps:
+ *
+ *   1. The first run is ended before the other nodes would hold an election (`shared-runs.ts`, `interruption.ts`). Its batch is
+ *      dropped, and the method is *suspected* for this object.
+ *   2. The node claims the method (`slow-claims.ts`), and runs it again for the whole `timeout`. Only this node is blocked.
+ *   3. If that run is ended too, the call fails, and the other nodes learn it from the claim.
+ *
+ * For a suspected method, step 1 takes only some milliseconds. If the method was ended before, step 2 is left out. So calls that
+ * return quickly still succeed, and a stream of endless calls costs little. A pause of the machine only leads to step 2.
+ *
+ * A run may end anywhere. A batch writes nothing, reads leave the caches whole at every point, and no read of SQLite
+ * begins near the end.
+ * If a pending call ends the process itself, `method-note.ts` tells the next start, and the call uses up a try.
+ */
+
+import { callError, endedError } from "../../../client/objects/call-error.ts";
+import { recordKey, type PlanClient } from "../../../client/objects/call-rows.ts";
+import type { AnyKind } from "../../../client/objects/kind.ts";
+import type { BegunMethod, ObjectGuard } from "../../../client/objects/object-host.ts";
+import { delay } from "../../../server/base/delay.ts";
+import type { Clock } from "../../../server/ports.ts";
+import { readMarginMs, runWithin, type Ending } from "./interruption.ts";
+import type { MethodNote } from "./method-note.ts";
+import { SharedRuns } from "./shared-runs.ts";
+import { claimRun, suspicionMs, type Claim } from "./slow-claims.ts";
+
+const timeoutMsDefault = 5_000;
+/** With the margin for a read and the time since the last heartbeat, this is less than the shortest wait for an election. */
+export const firstRunMs = 500;
+/** A suspected method gets ten times its mean time, and at least this. */
+const shortRunMsMin = 5;
+const suspectedObjectsMax = 10_000;
+
+export interface GuardOptions {
+  readonly kv: PlanClient;
+  readonly clock: Clock;
+  /** The limit of step 1. */
+  readonly firstRunMs: number;
+  /** The mean time of the runs of a method that have returned, such as for `cart.pay`. */
+  readonly meanMs: (method: string) => number;
+  /** Null if the process has no directory. */
+  readonly note: () => MethodNote | null;
+  readonly warn: (text: string) => void;
+  readonly logError: (text: string) => void;
+}
+
+interface Suspicion {
+  /** By method. True if a run was ended after its whole time. */
+  readonly methods: Map<string, boolean>;
+  /** A monotonic time. */
+  readonly untilMs: number;
+}
+
+interface Shared extends GuardOptions {
+  readonly runs: SharedRuns;
+  /** By the key of the object, the oldest first. */
+  readonly suspicions: Map<string, Suspicion>;
+}
+
+/** Returns the function that makes the guard of an object. */
+export function methodGuards(options: GuardOptions): (kind: AnyKind, id: string) => ObjectGuard {
+  const shared: Shared = { ...options, runs: new SharedRuns(options.clock), suspicions: new Map() };
+  return (kind, id) => new MethodGuard(shared, kind, id);
+}
+
+/** Tries twice, because the machine may be busy. Only a method that reads the database gets the margin, which is far longer. */
+function runBriefly<T>(ms: number, run: () => T): Ending<T> {
+  const first = runWithin(ms, run);
+  return typeof first === "string"
+    ? runWithin(first === "held" ? ms + readMarginMs : ms, run)
+    : first;
+}
+
+/** A run that has not returned within `ms`. */
+interface Overrun {
+  readonly begun: BegunMethod;
+  readonly ms: number;
+}
+
+class MethodGuard implements ObjectGuard {
+  readonly #shared: Shared;
+  readonly #kind: AnyKind;
+  readonly #id: string;
+  readonly #timeoutMs: number;
+  /** The calls that have failed, and run no more. */
+  #errors: WeakMap<object, unknown> | null = null;
+  /** The call that gets the whole time in the next batch. */
+  #claimed: { readonly call: object; readonly claim: Claim } | null = null;
+  /** While a batch runs in which each method has a limit of its own: the suspected methods. */
+  #suspected: Suspicion["methods"] | null = null;
+  /** The last method that the running batch has begun. */
+  #begun: BegunMethod | null = null;
+  #overrun: Overrun | null = null;
+
+  constructor(shared: Shared, kind: AnyKind, id: string) {
+    this.#shared = shared;
+    this.#kind = kind;
+    this.#id = id;
+    this.#timeoutMs = kind.timeoutMs ?? timeoutMsDefault;
+  }
+
+  get isSuspected(): boolean {
+    return this.#suspicion !== undefined;
+  }
+
+  async batch(fill: () => void): Promise<boolean> {
+    const { runs, note } = this.#shared;
+    if (runs.pause !== null) return runs.pause.then(() => false);
+    const suspected = this.#suspicion?.methods;
+    if (suspected !== undefined) return this.#suspectedBatch(fill, suspected);
+    this.#begun = null;
+    const end = await runs.run(this.#firstMs, () => {
+      fill();
+      note()?.clear();
+    });
+    if (end === "done") return true;
+    note()?.clear();
+    const begun = this.#begun as BegunMethod | null;
+    if (end === "ended" && begun !== null) await this.#judge({ begun, ms: this.#firstMs }, null);
+    return false;
+  }
+
+  method<T>(begun: BegunMethod, run: () => T): T {
+    if (this.#errors?.has(begun.call) === true) throw this.#errors.get(begun.call);
+    // A note for each call of a caller would cost more than most methods.
+    if (begun.due !== undefined || this.#suspected !== null) this.#note(begun);
+    else this.#shared.note()?.clear();
+    this.#begun = begun;
+    if (this.#suspected === null) return run();
+    if (this.#overrun === null) {
+      const ms = this.#limitMs(begun, this.#suspected);
+      const ran = ms < this.#firstMs ? runBriefly(ms, run) : runWithin(ms + readMarginMs, run);
+      if (typeof ran !== "string") return ran.value;
+      this.#overrun = { begun, ms };
+    }
+    throw new Error("this batch is dropped");
+  }
+
+  get #firstMs(): number {
+    return Math.min(this.#shared.firstRunMs, this.#timeoutMs);
+  }
+
+  get #key(): string {
+    return `${this.#kind.name}/${this.#id}`;
+  }
+
+  #labelOf({ method }: BegunMethod): string {
+    return `${this.#kind.name}.${method} of ${JSON.stringify(this.#key)}`;
+  }
+
+  /** Throws if this run of a pending call has ended the last process. */
+  #note(begun: BegunMethod): void {
+    const note = this.#shared.note();
+    if (note === null) return;
+    const [label, { due }] = [this.#labelOf(begun), begun];
+    const record = due === undefined ? null : `${recordKey(due)} ${due.revision}`;
+    if (record !== null && record === note.fatal?.record) {
+      throw endedError(`the process has ended while ${label} ran`);
+    }
+    note.write({ label, record });
+  }
+
+  // ------------------------------------------------------------------ suspected methods
+
+  get #suspicion(): Suspicion | undefined {
+    const { suspicions, clock } = this.#shared;
+    if (suspicions.size === 0) return undefined;
+    const suspicion = suspicions.get(this.#key);
+    if (suspicion === undefined || clock.monotonicMs() < suspicion.untilMs) return suspicion;
+    suspicions.delete(this.#key);
+    return undefined;
+  }
+
+  #suspect({ method }: BegunMethod, wasEnded: boolean): void {
+    const { suspicions, clock } = this.#shared;
+    const methods = this.#suspicion?.methods ?? new Map<string, boolean>();
+    suspicions.delete(this.#key);
+    suspicions.set(this.#key, {
+      methods: methods.set(method, wasEnded),
+      untilMs: clock.monotonicMs() + suspicionMs,
+    });
+    const [oldest = ""] = suspicions.keys();
+    if (suspicions.size > suspectedObjectsMax) suspicions.delete(oldest);
+  }
+
+  #limitMs({ call, method }: BegunMethod, suspected: Suspicion["methods"]): number {
+    if (call === this.#claimed?.call) return this.#timeoutMs;
+    if (!suspected.has(method)) return this.#firstMs;
+    const usualMs = 10 * this.#shared.meanMs(`${this.#kind.name}.${method}`);
+    return Math.min(this.#firstMs, Math.max(shortRunMsMin, Math.ceil(usualMs)));
+  }
+
+  async #suspectedBatch(fill: () => void, suspected: Suspicion["methods"]): Promise<boolean> {
+    const { clock, note, runs, suspicions } = this.#shared;
+    const startMs = clock.monotonicMs();
+    this.#suspected = suspected;
+    fill();
+    note()?.clear();
+    const [overrun, claimed] = [this.#overrun, this.#claimed];
+    this.#suspected = this.#overrun = this.#claimed = null;
+    const tookMs = clock.monotonicMs() - startMs;
+    const wasSlow = tookMs >= this.#firstMs;
+    if (wasSlow) runs.beginPause();
+    const isClaimEnded = claimed !== null && claimed.call === overrun?.begun.call;
+    if (claimed !== null && !isClaimEnded) void claimed.claim.release(false);
+    if (overrun === null) {
+      const isCleared = claimed !== null && !wasSlow && ![...suspected.values()].includes(true);
+      // The machine was busy, and not the method.
+      if (isCleared) suspicions.delete(this.#key);
+      return true;
+    }
+    await this.#judge(overrun, isClaimEnded ? claimed.claim : null);
+    // So a stream of endless calls of this object takes at most a quarter of the node's time.
+    if (!wasSlow && this.#claimed === null) await delay(clock, 3 * tookMs);
+    return false;
+  }
+
+  /** Decides whether the call fails, or gets the whole time. `claim` is the claim with which it has run. */
+  async #judge({ begun, ms }: Overrun, claim: Claim | null): Promise<void> {
+    const { logError, warn } = this.#shared;
+    const [label, timeoutMs] = [this.#labelOf(begun), this.#timeoutMs];
+    const fail = (error: unknown): void =>
+      void (this.#errors ??= new WeakMap()).set(begun.call, error);
+    const wasEnded = this.#suspicion?.methods.get(begun.method);
+    if (ms >= timeoutMs) {
+      const text = `${label} did not return within ${timeoutMs} ms, so it was ended, and nothing was changed`;
+      logError(`${text}; look for an endless loop, or raise the \`timeout\` of the kind`);
+      this.#suspect(begun, true);
+      fail(endedError(text));
+      return claim?.release(true);
+    }
+    const again = `${label} did not return within ${ms} ms, and an earlier call was ended after ${timeoutMs} ms; nothing was changed`;
+    if (wasEnded === true) {
+      return fail(endedError(again));
+    }
+    if (wasEnded === undefined)
+      warn(
+        `${label} did not return within ${ms} ms; one node runs it again for at most ${timeoutMs} ms`,
+      );
+    this.#suspect(begun, false);
+    const call = { kind: this.#kind.name, id: this.#id, method: begun.method, timeoutMs };
+    const claimed = await claimRun(this.#shared, call);
+    if (claimed === "ended") {
+      this.#suspect(begun, true);
+      fail(endedError(again));
+    } else if (claimed === "resting") {
+      const reason = "and the method was just ended for another object";
+      fail(
+        callError(
+          "internal",
+          `${label} did not return within ${ms} ms, ${reason}; try again in ${2 * timeoutMs} ms`,
+        ),
+      );
+    } else this.#claimed = { call: begun.call, claim: claimed };
+  }
+}

@@ -1,0 +1,109 @@
+/** A method that never returns, or ends its process, concerns only its call. The nodes run on Node.js, Bun and Deno. */
+
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect, type Client, type PendingCall } from "../../client/client.ts";
+import { failureLine } from "../node/service/scripted-objects.ts";
+import { Cluster, formationMs } from "./cluster.ts";
+import { root } from "./executable.ts";
+import type { faulty } from "./faulty-service.ts";
+import { scenario, type Scope } from "./scope.ts";
+import { until } from "./wait.ts";
+
+const runtimes = [["node"], ["bun"], ["deno", "run", "-A"]] as const;
+
+async function start(scope: Scope) {
+  const cluster = await Cluster.prepare(scope);
+  for (const [at, node] of cluster.nodes.entries()) {
+    const [runtime, ...words] = runtimes[at] ?? runtimes[0];
+    node.program = [
+      join(root, "node_modules/.bin", runtime),
+      ...words,
+      join(root, "test/e2e/faulty-service.ts"),
+    ];
+  }
+  cluster.startAll();
+  await cluster.whole();
+  const clientOf = (ports: readonly number[]): Client => {
+    const kv = connect(
+      ports.map((port) => `127.0.0.1:${port}`),
+      { timeout: "60s", discover: false },
+    );
+    scope.onEnd(() => kv.close());
+    return kv;
+  };
+  const ports = cluster.nodes.map(({ httpPort }) => httpPort);
+  const countOf = (text: RegExp): number =>
+    cluster.nodes.flatMap(({ process }) => process.errorLines).filter((line) => text.test(line))
+      .length;
+  return {
+    cluster,
+    kv: clientOf(ports),
+    ofEachNode: ports.map((port) => clientOf([port])),
+    countOf,
+  };
+}
+
+const objectOf = (kv: Client, id: string) => kv.remote<typeof faulty>("faulty", id);
+
+async function failedCall(kv: Client): Promise<PendingCall | undefined> {
+  for await (const call of kv.objects("faulty").failed()) return call;
+  return undefined;
+}
+
+const wholeTime =
+  /ERROR +faulty\.spin of "faulty\/a" did not return within 3000 ms, so it was ended/;
+
+scenario("an endless alarm blocks one node once, and is kept as failed", async (scope) => {
+  const { kv, countOf } = await start(scope);
+  await objectOf(kv, "a").later("spin");
+  let count = 0;
+  const failed = await until("the alarm has failed", 60_000, async () => {
+    assert.is(await objectOf(kv, "other").add(), ++count);
+    return failedCall(kv);
+  });
+  assert.equal([failed.name, failed.attempt], ["spin", 2]);
+  assert.match(failed.error ?? "", /^faulty\.spin of "faulty\/a" did not return within/);
+  assert.is(countOf(wholeTime), 1);
+  assert.is(await objectOf(kv, "a").add(), 1);
+});
+
+scenario(
+  "an endless call gets its whole time on one node, and a slow one succeeds",
+  async (scope) => {
+    const { kv, ofEachNode, countOf } = await start(scope);
+    assert.is(await objectOf(kv, "slow").spin(900), 100);
+    for (const client of [kv, ...ofEachNode]) {
+      const line = await failureLine(objectOf(client, "a").spin());
+      assert.match(line, /^internal: faulty\.spin of "faulty\/a" did not return within \d+ ms/);
+      const exit = await failureLine(objectOf(client, "b").exit());
+      assert.match(exit, /^internal: a method has called `exit`/);
+    }
+    assert.is(countOf(wholeTime), 1);
+    assert.is(await objectOf(kv, "a").add(), 1);
+  },
+);
+
+scenario("an alarm that kills its process uses up its tries", async (scope) => {
+  const { cluster, kv, countOf } = await start(scope);
+  let deaths = 0;
+  const supervisor = setInterval(() => {
+    for (const node of cluster.nodes.filter(({ isRunning }) => !isRunning)) {
+      deaths++;
+      node.start();
+    }
+  }, 50);
+  scope.onEnd(() => clearInterval(supervisor));
+  await objectOf(kv, "a").later("die");
+  const failed = await until("the alarm has failed", 4 * formationMs, () => failedCall(kv));
+  const error = 'the process has ended while faulty.die of "faulty/a" ran';
+  assert.equal([failed.attempt, failed.error], [2, error]);
+  // Each try ends each node at most once.
+  assert.ok(deaths >= 2 && deaths <= 6, `${deaths} deaths`);
+  assert.ok(countOf(/ERROR +the last process has ended while faulty\.die of "faulty\/a" ran/) > 0);
+  await cluster.whole();
+  assert.is(await objectOf(kv, "a").add(), 1);
+});
+
+test.run();
