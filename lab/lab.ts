@@ -75,6 +75,11 @@ export interface Lab {
   random(): number;
   /** Lets simulated time pass: at least a millisecond, as with a timer. */
   sleep(time: Duration): Promise<void>;
+  /**
+   * Does what `sleep` does, but leaves out the time in which nothing happens, so days take a moment. Alarms, expiry, jobs and
+   * the timers of the story fall due in order. At most 3650 days.
+   */
+  skip(time: Duration): Promise<void>;
   /** Runs `work` several times at once, with the numbers from 0 on. */
   times<T>(count: number, work: (number: number) => Promise<T>): Promise<T[]>;
   /** Only nodes of one group reach each other: `partition([1], [2, 3])`. Clients reach all nodes. */

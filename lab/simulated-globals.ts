@@ -3,6 +3,7 @@
  * services use them, and so does the code of a story. So all of them live in simulated time, and a seed repeats a run.
  */
 
+import { libraryTimer } from "../client/values/time.ts";
 import type { StoryWaits } from "./story-waits.ts";
 import type { SeededRandom } from "./world/random.ts";
 import type { SimTask } from "./world/time.ts";
@@ -16,6 +17,7 @@ type Run = (...given: unknown[]) => void;
 class StoryTimer implements Disposable {
   #task: SimTask | null = null;
   readonly #begin: () => SimTask;
+  #isQuiet = false;
 
   constructor(begin: () => SimTask) {
     this.#begin = begin;
@@ -33,6 +35,12 @@ class StoryTimer implements Disposable {
     return this.#task !== null && this.#task.run !== null;
   }
 
+  /** The time at which it fires, if a call of the client library waits for it. Otherwise Infinity. */
+  get libraryWaitsUntilMs(): number {
+    const task = this.#task;
+    return task?.owner === "library" && this.isPending && !this.#isQuiet ? task.atMs : Infinity;
+  }
+
   cancel(): void {
     if (this.#task) this.#task.run = null;
   }
@@ -42,6 +50,7 @@ class StoryTimer implements Disposable {
   }
 
   unref(): this {
+    this.#isQuiet = true;
     return this;
   }
 
@@ -75,6 +84,16 @@ export class SimulatedGlobals {
     return false;
   }
 
+  /** The time of the next retry or timeout in the client library. Infinity if no call waits for one. */
+  get libraryWaitsUntilMs(): number {
+    let untilMs = Infinity;
+    for (const timer of this.#timers) {
+      if (timer.isPending) untilMs = Math.min(untilMs, timer.libraryWaitsUntilMs);
+      else this.#timers.delete(timer);
+    }
+    return untilMs;
+  }
+
   /** Call `restore` when the simulation is over, also if it has failed. */
   install(): void {
     const now = (): number => epochMs + Math.floor(this.#waits.time.nowMs);
@@ -83,15 +102,16 @@ export class SimulatedGlobals {
       if (timer instanceof StoryTimer) timer.cancel();
       else clearReal(timer);
     };
-    const set = (run: Run, ms = 0, ...given: unknown[]): StoryTimer =>
-      this.#timer(() => this.#waits.after(delayOf(ms), () => run(...given)));
+    const set = (run: Run, ms = 0, ...given: unknown[]): StoryTimer => {
+      const owner = given[0] === libraryTimer ? "library" : "story";
+      return this.#timer(() => this.#waits.after(delayOf(ms), () => run(...given), owner));
+    };
     const repeat = (run: Run, ms = 0, ...given: unknown[]): StoryTimer => {
-      const timer = this.#timer(() =>
-        this.#waits.after(delayOf(ms), () => {
-          timer.refresh();
-          run(...given);
-        }),
-      );
+      const fire = (): void => {
+        timer.refresh();
+        run(...given);
+      };
+      const timer = this.#timer(() => this.#waits.after(delayOf(ms), fire, "story"));
       return timer;
     };
     const signalAfter = (ms: number): AbortSignal => {

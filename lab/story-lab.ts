@@ -4,12 +4,13 @@ import { connect, type Client, type Duration, type Fetch } from "../client/clien
 import { copyOfArguments } from "../client/objects/argument-copy.ts";
 import type { AnyKind, Kind, Stub } from "../client/objects/kind.ts";
 import { shardOfKey } from "../client/values/shard-key.ts";
-import { pauseMsOf } from "../client/values/time.ts";
+import { livesMsMax, pauseMsOf } from "../client/values/time.ts";
 import { must } from "../server/base/assert.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
 import type { Lab, LabNode, LabShard } from "./lab.ts";
 import type { SimProcess } from "./process/process.ts";
 import { originOf } from "./simulated-fetch.ts";
+import type { Skipping } from "./skipping.ts";
 import type { StoryCluster } from "./story-cluster.ts";
 import type { SeededRandom } from "./world/random.ts";
 import { voters } from "../server/raft/configuration.ts";
@@ -20,6 +21,7 @@ export interface StoryLabOptions {
   readonly seed: number;
   readonly cluster: StoryCluster;
   readonly fetch: Fetch;
+  readonly skipping: Skipping;
   readonly random: SeededRandom;
   readonly kinds: readonly AnyKind[];
 }
@@ -80,8 +82,14 @@ export class StoryLab implements Lab {
     // With no time at all, a loop that polls would never see the next event.
     const ms = Math.max(1, pauseMsOf(time, "time"));
     this.sleeping++;
-    await this.#options.cluster.waits.sleep(ms);
+    await this.#options.cluster.waits.sleep(ms, "story");
     this.sleeping--;
+  }
+
+  async skip(time: Duration): Promise<void> {
+    const ms = pauseMsOf(time, "time");
+    if (ms > livesMsMax) throw new TypeError("`skip` takes at most 3650d");
+    await this.#options.skipping.during(this.sleep(ms));
   }
 
   times<T>(count: number, work: (number: number) => Promise<T>): Promise<T[]> {

@@ -7,6 +7,7 @@ import { PlainCluster } from "./plain-cluster.ts";
 import { labOptions } from "./process/options.ts";
 import { simulatedFetch } from "./simulated-fetch.ts";
 import { SimulatedGlobals } from "./simulated-globals.ts";
+import { Skipping } from "./skipping.ts";
 import { anotherIsRunning } from "./stop-signal.ts";
 import type { StoryCluster } from "./story-cluster.ts";
 import { StoryLab } from "./story-lab.ts";
@@ -31,8 +32,9 @@ export interface StoryResult {
   readonly hash: string;
 }
 
-/** A story that takes longer does not end. */
+/** A story that takes longer does not end. The time that a skip leaves out does not count. */
 const storyMsMax = 24 * 60 * 60 * 1_000;
+const tooLong = "the story has not ended after a simulated day; for long waits, use `lab.skip`";
 const electionMsMax = 60_000;
 /** Real time for files and other things that are not simulated, before a story counts as stuck. */
 const [stuckMs, stuckTries] = [5, 100];
@@ -59,12 +61,10 @@ export async function runStory(options: StoryOptions, story: Story): Promise<Sto
   try {
     return await run.play(story);
   } finally {
-    signal?.removeEventListener("abort", release);
     // A stopped story stands still. If its calls were rejected, its code would continue during other tests.
-    if (!signal?.aborted) {
-      run.close();
-      release();
-    }
+    if (!signal?.aborted) await run.close();
+    signal?.removeEventListener("abort", release);
+    if (!signal?.aborted) release();
   }
 }
 
@@ -115,9 +115,11 @@ class StoryRun {
     return { failure, storyMs: time.nowMs - startMs, hash: trace.hash };
   }
 
-  close(): void {
+  /** Rejects the calls that the story has left open. It waits for these errors, or they would fail the next seed or test. */
+  async close(): Promise<void> {
     this.#lab?.close();
     this.#cluster.close();
+    await new Promise<void>((resolve) => void soon(resolve));
   }
 
   /** Gives the timers, the clocks and the stray errors back to the program. */
@@ -136,6 +138,7 @@ class StoryRun {
       cluster,
       random,
       fetch: simulatedFetch(cluster, random),
+      skipping: new Skipping(cluster, this.#globals),
     });
     this.#lab = lab;
     // A program without types may give a function that is not async.
@@ -151,7 +154,7 @@ class StoryRun {
       const { events } = waits;
       const mayContinue = waits.isBusy || waits.hasAbandoned || this.#nodesUsePromises;
       const endsTurn = count % eventsPerTurnMax === 0;
-      this.#step(endMs, "the story has not ended after a simulated day");
+      this.#step(endMs + waits.time.leaptMs, tooLong);
       // Waiting costs more than most events.
       if (mayContinue || endsTurn || waits.events !== events || this.#nodesUsePromises)
         await this.#settled();

@@ -1,6 +1,6 @@
 /** Everything in the simulation that a story may wait for: its timers, its requests and its watches. */
 
-import type { SimTask, SimTime } from "./world/time.ts";
+import type { SimTask, SimTime, TimerOwner } from "./world/time.ts";
 
 export class StoryWaits {
   readonly time: SimTime;
@@ -23,14 +23,15 @@ export class StoryWaits {
   }
 
   /** Calls `run` in the story. */
-  after(ms: number, run: () => void): SimTask {
-    return this.time.after(ms, () => {
+  after(ms: number, run: () => void, owner: TimerOwner | null = null): SimTask {
+    const fire = (): void => {
       this.events++;
       run();
-    });
+    };
+    return this.time.after(ms, fire, owner);
   }
 
-  sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.after(ms, resolve));
+  sleep(ms: number, owner: TimerOwner | null = null): Promise<void> {
+    return new Promise((resolve) => void this.after(ms, resolve, owner));
   }
 }

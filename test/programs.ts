@@ -93,6 +93,10 @@ const bench: Record<string, Program> = {
       "idle CPU time and memory of 100,000 pending alarms, and their lateness; fails above the targets",
     command: ["bun", "test/bench/alarms.ts"],
   },
+  skip: {
+    summary: "CPU time of stories that skip 30 days on four shards; fails if one alarm takes 5 s",
+    command: ["node", "test/bench/skip.ts"],
+  },
   standby: {
     summary: "what a standby needs, and what it costs its source",
     command: ["bun", "test/bench/standby.ts"],

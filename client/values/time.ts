@@ -64,6 +64,9 @@ export const ttlWithin = (ms: number): number => Math.min(ms, livesMsMax);
 /** The longest time of a timer, almost 25 days. On every runtime, a longer one fires at once. */
 const timerMsMax = 2 ** 31 - 1;
 
+/** The argument of each timer of the library. `lab.skip` stops for the timers of a program, but not for these. */
+export const libraryTimer = "a timer of kv";
+
 /** Calls `run` after `ms`, which may be longer than a timer. The returned function cancels it. */
 export function after(ms: number, run: () => void): () => void {
   return startTimer(ms, run, () => {});
@@ -83,7 +86,8 @@ function startTimer(ms: number, run: () => void, started: (timer: unknown) => vo
   let timer: ReturnType<typeof setTimeout>;
   const wait = (leftMs: number): void => {
     const stepMs = Math.min(leftMs, timerMsMax);
-    timer = setTimeout(() => (leftMs > stepMs ? wait(leftMs - stepMs) : run()), stepMs);
+    const fire = (_mark: string): void => (leftMs > stepMs ? wait(leftMs - stepMs) : run());
+    timer = setTimeout(fire, stepMs, libraryTimer);
     started(timer);
   };
   wait(ms);

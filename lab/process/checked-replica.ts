@@ -166,7 +166,9 @@ export class CheckedReplica {
     const { contact, files } = this;
     const { group, incarnation, members } = this.place;
     const { limits = world.options.limits } = wiring;
-    const clock = machine.clock.port((run) => enter(() => inGroup(group, run)));
+    const enterGroup = (run: () => void): void => enter(() => inGroup(group, run));
+    const clock = machine.clock.port(enterGroup);
+    const ticks = machine.clock.port(enterGroup, "tick");
     const life = () => this.replica && { replica: this.replica, contact };
     const ofGroup = group === 0 ? "" : `group ${group}: `;
     this.replica = new Replica({
@@ -177,7 +179,7 @@ export class CheckedReplica {
       formed: configuration(members),
       limits,
       clock,
-      tickClock: simulatedNodeClock({ clock, tickMs: limits.tickMs, coverage, life }),
+      tickClock: simulatedNodeClock({ clock: ticks, tickMs: limits.tickMs, coverage, life }),
       random: { fraction: () => random.float(), bytes: (count) => new Uint8Array(count) },
       network: this.#watchedNetwork(wiring.network),
       log: this.log,

@@ -308,6 +308,17 @@ export class SimProcess<Part extends ProcessPart = ProcessPart> {
     for (const file of this.#machineFiles.values()) file.isFull = false;
   }
 
+  /** The end of a pause or of a slow disk operation. It is in the past if the process is free. */
+  get busyUntilMs(): number {
+    return this.#blockedUntilMs;
+  }
+
+  /** True if the process runs, and is paused or has a slow or full disk. */
+  get hasFault(): boolean {
+    const isPaused = this.#blockedUntilMs > this.#world.time.nowMs;
+    return this.life !== null && (isPaused || this.slowSyncMs !== null || this.machineFile.isFull);
+  }
+
   /** True if a replica waits for a sync in the background. */
   get isSyncing(): boolean {
     return [...(this.life?.host.replicas.values() ?? [])].some(({ replica }) => replica?.pausedAs);

@@ -318,6 +318,11 @@ export class SimMachine implements StateMachine {
     return answerQuery(this.#reader(), query, this.applied.appliedIndex);
   }
 
+  /** All rows, in no order. */
+  get rows(): Iterable<Row> {
+    return this.#rows.values();
+  }
+
   get requests(): RequestReader {
     return this.#requests;
   }

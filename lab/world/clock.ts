@@ -38,6 +38,11 @@ export class SimClock {
     this.wallOffsetMs += ms;
   }
 
+  /** The time of day. */
+  get wallMs(): number {
+    return Math.max(0, Math.floor(this.#localMs() + this.wallOffsetMs - this.#suspendedMs()));
+  }
+
   /** Time until the monotonic clock runs again. */
   #suspendedMs(): number {
     return Math.max(0, this.#base.simMs - this.#options.nowMs());
@@ -50,12 +55,12 @@ export class SimClock {
 
   /**
    * The clock that one process uses. When a timer is due, its function is passed to `enter`, which must run it
-   * only if that process has not ended.
+   * only if that process has not ended. The monotonic time of a clock for ticks does not count the leaps of `SimTime`.
    */
-  port(enter: (run: () => void) => void): Clock {
+  port(enter: (run: () => void) => void, owner: "node" | "tick" = "node"): Clock {
     const { time } = this.#options;
     const at = (ms: number, run: () => void): Timer => {
-      const task = time.at(time.nowMs + ms / this.#rate, () => enter(run));
+      const task = time.at(time.nowMs + ms / this.#rate, () => enter(run), owner);
       return {
         cancel: () => {
           task.run = null;
@@ -74,12 +79,11 @@ export class SimClock {
       return { cancel: () => timer?.cancel() };
     };
     return {
-      monotonicMs: () => this.#localMs(),
-      wallMs: () =>
-        Math.max(0, Math.floor(this.#localMs() + this.wallOffsetMs - this.#suspendedMs())),
+      monotonicMs: () => this.#localMs() - (owner === "tick" ? time.leaptMs * this.#rate : 0),
+      wallMs: () => this.wallMs,
       after: at,
       every,
-      soon: (run) => void at(0, run),
+      soon: (run) => void time.after(0, () => enter(run)),
     };
   }
 }

@@ -161,6 +161,10 @@ export class SimNetwork {
     }
   }
 
+  get hasCut(): boolean {
+    return this.#links.some(({ isCut }) => isCut);
+  }
+
   isUp(from: NodeId, to: NodeId): boolean {
     return this.link(from, to).downUntilMs <= this.#options.time.nowMs;
   }

@@ -60,6 +60,12 @@ test("of two simulations that begin at once, the second is rejected", async () =
   assert.match(String(second), "another simulation is running");
 });
 
+test("a watch that a story leaves open does not fail the next seed", () =>
+  simulate({ seeds: 2 }, async (lab) => {
+    void lab.kv.watch({ prefix: "a" })[Symbol.asyncIterator]().next();
+    await lab.sleep("1s");
+  }));
+
 test("a story can clear a real timer", async () => {
   let hasFired = false;
   await simulate({ seeds: 1 }, async () => clearTimeout(realTimeout(() => (hasFired = true), 1)));

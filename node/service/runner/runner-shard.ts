@@ -34,7 +34,8 @@ export interface RunningGroup {
 }
 
 /** The time that methods get as `self.now`, and by which their alarms are due. */
-export const nowMsOf = ({ wallMs, logTimeMs }: LocalReader): number => Math.max(wallMs, logTimeMs);
+export const nowMsOf = ({ wallMs, logTimeMs }: Pick<LocalReader, "wallMs" | "logTimeMs">): number =>
+  Math.max(wallMs, logTimeMs);
 
 /** The replica on this node at one moment. Its reads throw if the data is damaged. */
 export class ReplicaView {
