@@ -369,6 +369,10 @@ export class NodeServer {
     return this.#isOver ? null : this.#keeper.reader();
   }
 
+  get config(): NodeConfig {
+    return this.#config;
+  }
+
   /** Group 0 on this node. Null before the cluster has formed. */
   get running(): RunningReplica | null {
     return this.#keeper.running;

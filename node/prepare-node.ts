@@ -1,8 +1,11 @@
 /** Prepares a node for the program around it: for `kv/node`, and for the services of `kv/service`. */
 
+import { resolve } from "node:path";
 import { Client } from "../client/client.ts";
 import type { NodeConfig } from "./config/node-config.ts";
+import { DirectoryInUse } from "./process/exit.ts";
 import { fatalMessage } from "./process/fatal-error.ts";
+import { forgetNode, replaceEarlier, sharesDirectory, type OwnNode } from "./process/own-nodes.ts";
 import { requireRuntime } from "./process/version.ts";
 import { withTurns } from "./http/event-loop-turns.ts";
 import { localFetch, localOrigin, LocalRequests } from "./http/local-fetch.ts";
@@ -26,6 +29,8 @@ export interface NodeSetup extends Pick<
 export interface PreparedNode {
   readonly node: EmbeddedNode;
   readonly server: NodeServer;
+  /** Aborts when the node begins to stop: by `stop`, after its removal, or for a reloaded program. */
+  readonly stopping: AbortSignal;
   /** Resolves when the ports are open. */
   readonly start: () => Promise<void>;
 }
@@ -41,9 +46,10 @@ export function prepareNode(setup: NodeSetup): PreparedNode {
     if (setup.isForUser) reason.stack = `Error: ${reason.message}`;
     return reason;
   };
-  let canWrite = true;
+  let hasFailed = false;
+  let isRemoved = false;
   const server = created(setup, publicError, (error) => {
-    canWrite = false;
+    hasFailed = true;
     server.halt();
     const reason = publicError(error);
     setup.print(`kv: ${reason.message}`);
@@ -56,17 +62,22 @@ export function prepareNode(setup: NodeSetup): PreparedNode {
     { discover: false, fetch: (url, init) => withTurns(ask(url, init)) },
     local,
   );
+  const stopping = new AbortController();
   const shutDown = async (): Promise<void> => {
+    stopping.abort();
+    const canWrite = !hasFailed && !isRemoved;
     if (canWrite && !local.workers.isEmpty) await finishJobs(local.workers, server);
     kv.close();
     await server.shutDown();
+    // A node that has failed keeps its files open.
+    if (!hasFailed) forgetNode(own);
   };
   // A second signal must not let the program end before the first stop is complete.
   let stopped: Promise<void> | undefined;
   const stop = (): Promise<void> => (stopped ??= shutDown());
   const endAfterRemoval = async (): Promise<void> => {
     await server.removed;
-    canWrite = false;
+    isRemoved = true;
     await stop();
     failure.reject(new Error(`node ${server.id} was removed from the cluster`));
   };
@@ -80,16 +91,29 @@ export function prepareNode(setup: NodeSetup): PreparedNode {
     stop,
     [Symbol.asyncDispose]: stop,
   };
-  const start = async (): Promise<void> => {
+  let started = Promise.resolve();
+  const { directory, raftListen } = server.config;
+  const own: OwnNode = {
+    directory: resolve(directory),
+    address: `${raftListen.host}:${raftListen.port}`,
+    stop: () => started.then(stop, () => {}),
+  };
+  const open = async (): Promise<void> => {
     try {
+      await replaceEarlier(own);
       await server.start();
     } catch (error) {
       await server.abandon();
-      throw publicError(error);
+      forgetNode(own);
+      const isUsedHere = error instanceof DirectoryInUse && sharesDirectory(own);
+      throw publicError(isUsedHere ? new DirectoryInUse(usedHere(directory)) : error);
     }
   };
-  return { node, server, start };
+  return { node, server, stopping: stopping.signal, start: () => (started = open()) };
 }
+
+const usedHere = (directory: string): string =>
+  `${directory} is in use by another node of this process; stop that one first, or if it has failed, start the process again`;
 
 function created(
   setup: NodeSetup,

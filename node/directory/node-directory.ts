@@ -20,7 +20,7 @@ import { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
-import { exitCodes, StartError } from "../process/exit.ts";
+import { DirectoryInUse, exitCodes, StartError } from "../process/exit.ts";
 import { systemRandom } from "../process/system.ts";
 import { damagedError, explainDiskError } from "./directory-errors.ts";
 import { GroupDirectory, groupIn, type DiskPlace } from "./group-directory.ts";
@@ -169,7 +169,7 @@ function acquireLock(driver: SqliteDriver, path: string): DirectoryLock {
     );
   }
   if (lock) return lock;
-  throw new StartError(`${path} is in use by another kv process; stop that one first`);
+  throw new DirectoryInUse(`${path} is in use by another kv process; stop that one first`);
 }
 
 /** Null if the directory is empty. */

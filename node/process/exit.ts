@@ -76,6 +76,9 @@ export class StartError extends Error {
   }
 }
 
+/** Another node has the lock of the directory. */
+export class DirectoryInUse extends StartError {}
+
 /** The node was started with a directory that its cluster has removed. */
 export class DirectoryRemoved extends StartError {}
 

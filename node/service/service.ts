@@ -103,7 +103,7 @@ export async function serve(
   options?: (EmbeddedNodeOptions & ServiceKeyspace) | OnlyKeyspace | WithProgramFlags,
 ): Promise<FullService> {
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
-  const { node, server, start } = prepareNode(
+  const { node, server, stopping, start } = prepareNode(
     ofNode === undefined ? setupOfCommandLine(programFlags) : setupOfService(ofNode),
   );
   const isOfDefault = keyspace === defaultKeyspace;
@@ -137,24 +137,19 @@ export async function serve(
   });
   const port = objectPort(registry, logError);
   server.host({ keyspace, port, metrics: () => [registry.metric, ...runner.metrics] });
+  stopping.addEventListener("abort", () => runner.stop());
   await start();
   note = new MethodNote(server.directoryPath);
   if (note.fatal !== null) logError(`the last process has ended while ${note.fatal.label} ran`);
-  const stop = async (): Promise<void> => {
-    runner.stop();
-    note?.close();
-    await node.stop();
-  };
+  stopping.addEventListener("abort", () => note?.close());
   if (ofNode === undefined) void endWithNode(node);
   const { ready, ...served } = node;
   await ready();
-  runner.start();
+  if (!stopping.aborted) runner.start();
   node.failed.catch(() => runner.stop());
   if (!isOfDefault && find() === null) warn(awaitedKeyspace(keyspace));
   return {
     ...served,
-    stop,
-    [Symbol.asyncDispose]: stop,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
     objects: (kind) => kv.objects(kind),
     changes: (kind, asked = {}) => changesOf(kv, kind, checkOptions("changes", asked, warn)),

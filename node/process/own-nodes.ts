@@ -1,0 +1,37 @@
+/**
+ * The nodes that run in this process, for programs that are reloaded. `bun --hot` evaluates all modules again, also
+ * those of kv, and keeps the process with its ports and file locks. So the list is a global, and a node of an earlier
+ * evaluation is stopped before its successor starts. That also ends its methods, alarms, workers and watches.
+ */
+
+export interface OwnNode {
+  /** An absolute path. */
+  readonly directory: string;
+  /** The address for peers. */
+  readonly address: string;
+  /** Also waits for a start that is in progress. */
+  readonly stop: () => Promise<void>;
+}
+
+/** Tells this evaluation of the module from others. */
+const evaluation = {};
+
+const listKey = Symbol.for("kv.ownNodes");
+const holder = globalThis as { [listKey]?: Map<OwnNode, object> };
+const ownNodes = (): Map<OwnNode, object> => (holder[listKey] ??= new Map());
+
+/** Adds the node to the list. Resolves when the nodes that it replaces have stopped. */
+export async function replaceEarlier(node: OwnNode): Promise<void> {
+  const earlier = [...ownNodes()].filter(
+    ([{ directory, address }, its]) =>
+      its !== evaluation && (directory === node.directory || address === node.address),
+  );
+  ownNodes().set(node, evaluation);
+  await Promise.all(earlier.map(([each]) => each.stop()));
+}
+
+export const forgetNode = (node: OwnNode): void => void ownNodes().delete(node);
+
+/** Whether another node of this process has the directory of `node`. */
+export const sharesDirectory = (node: OwnNode): boolean =>
+  [...ownNodes().keys()].some((each) => each !== node && each.directory === node.directory);
