@@ -242,6 +242,8 @@ export class NodeServer {
       cluster: () => this.#member,
       standbyFailure: () => this.#following.failure,
       relay: () => this.http.keyspaces.relay,
+      objects: () => this.#objects,
+      app: () => this.http.own.app,
     });
   }
 

@@ -5,9 +5,11 @@ import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { DiskPlace } from "../../node/directory/group-directory.ts";
 import { StartError } from "../../node/process/exit.ts";
+import { printStderr } from "../../node/process/output.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import {
   archiveStart,
+  inconsistencyOf,
   nameOfPart,
   readArchive,
   type ArchiveLayout,
@@ -37,6 +39,12 @@ export class BackupParts {
     this.archive = fileStartOf(path) === archiveStart ? archiveAt(place) : null;
     const whole = { keyspace: defaultKeyspace, shard: 0, offset: 0, bytes: statSync(path).size };
     this.parts = this.archive?.parts ?? [whole];
+  }
+
+  /** Prints a warning for each keyspace that may be no consistent cut. `only` selects one keyspace. */
+  warnOfCuts(only?: string): void {
+    for (const name of this.archive?.contents.inconsistent ?? [])
+      if (name === (only ?? name)) printStderr(`kv: warning: ${inconsistencyOf(name)}`);
   }
 
   /** Calls `run` with a part, after every page and row of it is verified. Throws `StateDamaged`. */

@@ -190,6 +190,7 @@ async function verified({ keyspaces }: BackupOptions, path: string): Promise<str
       lines.push(`${name}${rows}${cluster}, as of entry ${applied.appliedIndex}`);
     });
   }
+  file.warnOfCuts();
   return lines;
 }
 

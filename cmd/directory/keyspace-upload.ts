@@ -45,6 +45,7 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
   return inDirectory(file, (place) =>
     restoringFrom(place, async (backup) => {
       const { parts, settings } = partsOf(backup, source, resolve(file));
+      backup.warnOfCuts(source);
       const partOf = (shard: number) => (parts.length === 1 ? parts[0] : parts[shard]);
       const selected = values.shard === undefined ? parts : [partOf(values.shard) ?? []].flat();
       if (selected.length === 0)

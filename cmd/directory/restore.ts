@@ -45,6 +45,7 @@ export async function restore(options: RestoreOptions): Promise<Report> {
     const { disk, path } = place;
     for (const { id } of options.plan) requireEmpty(disk, join(path, `node-${id}`));
     const lines = await restoringFrom({ ...place, path: resolve(options.file) }, (file) => {
+      file.warnOfCuts();
       const part = file.parts.find(({ keyspace }) => keyspace === defaultKeyspace);
       const given = { ...options, ...place, file };
       if (part === undefined) return makeCluster(given, null);

@@ -5,20 +5,22 @@
  * Any node makes the backup of a whole cluster. Without keyspaces it is the backup of group 0. Otherwise it is an archive
  * with a part for each group (`storage/snapshots/backup-archive.ts`):
  *
- *   1. One after the other, a replica of each shard makes its part, on its own disk and at its own instant.
+ *   1. A replica of each shard makes its part on its own disk (`shard-parts.ts`), one keyspace after the other. The parts of a
+ *      keyspace are a consistent cut (`keyspace-cut.ts`), or the archive says that they may not be.
  *   2. When all parts exist, the answer begins. So it has a length, and a shard that fails is an error with its name.
  *   3. The parts are read in turn, from other nodes through the relay. No part is stored here, and memory is bounded.
  */
 
 import { Buffer } from "node:buffer";
+import { Client } from "../../client/client.ts";
+import type { HttpApp } from "../../server/app/app.ts";
 import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
 import { must } from "../../server/base/assert.ts";
 import { memberOf } from "../../server/raft/configuration.ts";
-import type { NodeId } from "../../server/raft/entry.ts";
 import type { Relay, RelayedAnswer, RelayedRequest } from "../../server/replica/relay/relay.ts";
 import type { Backups } from "../../server/replica/requests/backups.ts";
 import { noLeader } from "../../server/replica/requests/failures.ts";
-import { defaultKeyspace, keyspaceNames, type Shard } from "../../server/state/catalog/catalog.ts";
+import { defaultKeyspace, keyspaceNames } from "../../server/state/catalog/catalog.ts";
 import type {
   BackupBody,
   BackupLevel,
@@ -30,7 +32,6 @@ import type {
 } from "../../server/store/backup.ts";
 import {
   badRequest,
-  isFailureCode,
   notApplied,
   staleFailure,
   CutOff,
@@ -39,11 +40,20 @@ import {
 } from "../../server/store/failure.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import type { NodeShards, NodeShardsOptions } from "../shards/node-shards.ts";
+import { localFetch, localOrigin } from "../http/local-fetch.ts";
+import type { NodeObjects } from "../running/server-options.ts";
+import { KeyspaceCut, pauseTarget } from "./keyspace-cut.ts";
+import { jsonAnswer, NodeRequests, responseOf } from "./node-requests.ts";
+import { partTarget, ShardParts } from "./shard-parts.ts";
 import { KeyspaceRestorer } from "./keyspace-restorer.ts";
 import { seedFilesIn } from "./seed-sources.ts";
 import { unknownKeyspace } from "../../server/api/operations/keyspace-request.ts";
 import type { FoundKeyspace, CatalogTable } from "../../server/state/catalog/catalog-table.ts";
-import { archiveLayout, type ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
+import {
+  archiveLayout,
+  inconsistencyOf,
+  type ArchivedKeyspace,
+} from "../../storage/snapshots/backup-archive.ts";
 
 export interface NodeBackupsOptions extends NodeContext, Pick<NodeShardsOptions, "cluster"> {
   readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
@@ -51,32 +61,33 @@ export interface NodeBackupsOptions extends NodeContext, Pick<NodeShardsOptions,
   /** Null unless this node is a standby. */
   readonly standbyFailure: () => Failure | null;
   readonly relay: () => Pick<Relay, "send">;
+  readonly objects: () => NodeObjects;
+  /** The routes of this node, with all rights. */
+  readonly app: () => HttpApp;
 }
 
 /** The target of a relayed restore. Its body is the request, and that of its answer the result, both as JSON. */
 const restoreTarget = "/restore";
 
-const noReplica: Failure = {
-  ok: false,
-  code: "no_leader",
-  detail: "no node with a replica of it answers; start its nodes, or see kv keyspace restore",
-};
-
-const noCopyOnStandby: Failure = {
-  ...noReplica,
-  detail:
-    "this standby has no copy of it; choose other keyspaces with --keyspace, or make the backup at the source",
-};
-
-const responseOf = ({ status, headers, body }: RelayedAnswer): Response =>
-  new Response(body instanceof Uint8Array ? Buffer.from(body) : body, { status, headers });
-
 export class NodeBackups implements BackupPort {
   readonly #options: NodeBackupsOptions;
+  readonly #requests: NodeRequests;
+  readonly #parts: ShardParts;
+  readonly #cut: KeyspaceCut;
   #restorer: KeyspaceRestorer | null = null;
 
   constructor(options: NodeBackupsOptions) {
+    const { app, clock, cluster, config, objects, relay, shards, standbyFailure } = options;
+    const [self, requests] = [config.nodeId, new NodeRequests(relay)];
+    const isStandby = (): boolean => standbyFailure() !== null;
+    const members = () => cluster()?.replica.configuration.members.map(({ id }) => id);
+    const others = () => members()?.filter((id) => id !== self) ?? null;
+    const connect = (): Client =>
+      new Client(localOrigin, { discover: false, eachNodeOnce: true, fetch: localFetch(app) });
     this.#options = options;
+    this.#requests = requests;
+    this.#parts = new ShardParts({ self, replicas: shards.replicas, requests, isStandby });
+    this.#cut = new KeyspaceCut({ clock, requests, others, objects, connect });
   }
 
   /** Call it when the replicas have started. */
@@ -124,67 +135,25 @@ export class NodeBackups implements BackupPort {
     if (!selected.ok) return selected;
     if (first !== null && selected.found.length === 0) return first;
     const keyspaces: ArchivedKeyspace[] = [];
+    const inconsistent: string[] = [];
     for (const { keyspace, shards } of selected.found) {
-      const shardBytes: number[] = [];
-      for (const shard of shards) {
-        const part = await this.#ofShard(shard, keyspace.name, level);
-        if (!part.ok)
-          return withoutShard(part, `shard ${shard.number} of keyspace ${keyspace.name}`);
-        parts.push(part);
-        shardBytes.push(part.bytes);
-      }
+      const { name } = keyspace;
+      const sources = shards.map((shard) => this.#parts.sourceOf(shard, name, level));
+      const made = await this.#cut.make(name, sources);
+      if (!made.ok) return withoutShard(made, `shard ${made.shard} of keyspace ${name}`);
+      parts.push(...made.parts);
+      if (!made.isConsistent) inconsistent.push(name);
+      const shardBytes = made.parts.map(({ bytes }) => bytes);
       const { isDeleted: _, ...settings } = keyspace;
       keyspaces.push({ ...settings, shardBytes });
     }
     const defaultBytes = first?.bytes ?? null;
     const createdMs = Math.floor(clock.wallMs());
-    const { bytes, frames } = archiveLayout({ clusterId, createdMs, defaultBytes, keyspaces });
+    const contents = { clusterId, createdMs, defaultBytes, keyspaces };
+    const doubts = inconsistent.length > 0 && { inconsistent };
+    const { bytes, frames } = archiveLayout({ ...contents, ...doubts });
+    for (const name of inconsistent) this.#options.log.warn(inconsistencyOf(name));
     return { ok: true, bytes, body: joined(frames, parts), isArchive: true };
-  }
-
-  /** Asks one replica after the other, because each may be busy or lack space. */
-  async #ofShard(shard: Shard, name: string, level: BackupLevel): Promise<Result<BackupBody>> {
-    const { config, shards, standbyFailure } = this.#options;
-    let failure = standbyFailure() === null ? noReplica : noCopyOnStandby;
-    for (const id of shards.replicas.nodesFor(shard)) {
-      const made = await (id === config.nodeId
-        ? this.#makeHere(shard, level)
-        : this.#fetch(id, shard, name));
-      if (made?.ok === true) return made;
-      if (made) failure = { ...made, detail: `node ${id}: ${made.detail}` };
-    }
-    return failure;
-  }
-
-  /** Null if no replica serves here. Damage is only a failure, so that another replica is asked. */
-  async #makeHere({ group }: Shard, level: BackupLevel): Promise<Result<BackupBody> | null> {
-    const replica = this.#options.shards.replicas.serving(group);
-    if (replica === null) return null;
-    try {
-      return await replica.backups.make(level);
-    } catch (error) {
-      if (!replica.repairs(error)) throw error;
-      return staleFailure("its replica is damaged; see kv health");
-    }
-  }
-
-  /** Null if the node does not answer. */
-  async #fetch(id: NodeId, shard: Shard, name: string): Promise<Result<BackupBody> | null> {
-    const target = `/keyspaces/${name}/shards/${shard.number}/v1/backup`;
-    const sent = await this.#send(id, { group: shard.group, method: "GET", target });
-    if (sent.kind !== "answered") return null;
-    const answer = responseOf(sent.answer);
-    const bytes = Number(answer.headers.get("content-length"));
-    if (answer.status === 200 && answer.body !== null)
-      return { ok: true, bytes, body: answer.body };
-    const { code, detail } = ((await answer.json().catch(() => null)) ?? {}) as Partial<Failure>;
-    return isFailureCode(code) && detail !== undefined ? { ok: false, code, detail } : null;
-  }
-
-  #send(to: NodeId, request: Pick<RelayedRequest, "group" | "method" | "target">, json?: object) {
-    const body = Buffer.from(json === undefined ? "" : JSON.stringify(json));
-    const whole = { ...request, headers: [], body, address: null, isTrusted: true };
-    return this.#options.relay().send(to, whole, new AbortController().signal);
   }
 
   /** Why this node cannot restore a keyspace at all. */
@@ -208,8 +177,7 @@ export class NodeBackups implements BackupPort {
     // The source checks too, unless it runs an earlier version.
     const checked = await this.#restorer.check(asked);
     if (!checked.ok) return notApplied(checked);
-    const request = { group: 0, method: "POST", target: restoreTarget };
-    const sent = await this.#send(fromNode, request, asked);
+    const sent = await this.#requests.post(fromNode, restoreTarget, asked);
     if (sent.kind === "rejected")
       return notApplied(
         restoreConflict(`node ${fromNode} does not answer; start it, and try again`),
@@ -225,12 +193,18 @@ export class NodeBackups implements BackupPort {
   }
 
   /** Executes a request that another node has relayed to group 0. Null if it is none of these. */
-  executeRelayed({ target, body }: RelayedRequest): Promise<RelayedAnswer> | null {
-    if (target !== restoreTarget || this.#restorer === null) return null;
-    const asked = JSON.parse(Buffer.from(body).toString()) as RestoreRequest;
-    return this.#restorer
-      .restore(asked)
-      .then((result) => ({ status: 200, headers: {}, body: Buffer.from(JSON.stringify(result)) }));
+  executeRelayed(
+    { target, body }: RelayedRequest,
+    signal: AbortSignal,
+  ): Promise<RelayedAnswer> | null {
+    if (this.#restorer === null) return null;
+    const json = (): unknown => JSON.parse(Buffer.from(body).toString());
+    if (target === partTarget) return this.#parts.answer((json() as { group: number }).group);
+    if (target === pauseTarget)
+      return this.#cut.answerPause((json() as { keyspace: string }).keyspace, signal);
+    if (target !== restoreTarget) return null;
+    const restoring = this.#restorer.restore(json() as RestoreRequest);
+    return restoring.then((result) => jsonAnswer(200, result));
   }
 }
 

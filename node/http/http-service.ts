@@ -196,7 +196,7 @@ export class HttpService {
       isStandby: () => store.isStandby,
       objectsIn,
       defaultReplica: () => options.keeper.replica,
-      executeForNode: (request) => backups.executeRelayed(request),
+      executeForNode: (request, signal) => backups.executeRelayed(request, signal),
       port: this.#port,
       node: this.#nodeOptions(),
     });

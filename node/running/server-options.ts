@@ -41,4 +41,6 @@ export interface NodeObjects {
   readonly keyspace: string;
   readonly port: ObjectPort;
   readonly metrics: () => readonly Metric[];
+  /** Pauses the deliveries between shards. Default: this process delivers nothing. */
+  readonly pauses?: { pause(signal: AbortSignal): Promise<void> };
 }

@@ -136,7 +136,12 @@ export async function serve(
     },
   });
   const port = objectPort(registry, logError);
-  server.host({ keyspace, port, metrics: () => [registry.metric, ...runner.metrics] });
+  server.host({
+    keyspace,
+    port,
+    pauses: runner.pauses,
+    metrics: () => [registry.metric, ...runner.metrics],
+  });
   stopping.addEventListener("abort", () => runner.stop());
   await start();
   note = new MethodNote(server.directoryPath);

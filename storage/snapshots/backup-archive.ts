@@ -41,6 +41,8 @@ export interface ArchiveContents {
   /** The size of the part of group 0. Null if the archive lacks it. */
   readonly defaultBytes: number | null;
   readonly keyspaces: readonly ArchivedKeyspace[];
+  /** The keyspaces whose parts may be no consistent cut. Missing if there are none, and in archives of 0.3, which did not check. */
+  readonly inconsistent?: readonly string[];
 }
 
 export interface ArchivePart {
@@ -62,6 +64,12 @@ export interface ArchiveLayout {
 
 export const nameOfPart = ({ keyspace, shard }: Pick<ArchivePart, "keyspace" | "shard">): string =>
   keyspace === defaultKeyspace ? `${keyspace}.sqlite` : `${keyspace}.${shard}.sqlite`;
+
+/** The warning for a keyspace in `inconsistent`. */
+export const inconsistencyOf = (keyspace: string): string =>
+  `the backup of keyspace ${keyspace} may be no consistent cut: if its objects sent messages or jobs between shards at that time, ` +
+  "a restore may lose them or count them twice; for a consistent backup, ask a member instead of a standby, " +
+  "when all nodes run this version and respond";
 
 export function archiveLayout(contents: ArchiveContents): ArchiveLayout {
   const fields = { format, ...contents };
@@ -172,7 +180,7 @@ const isNatural = (value: unknown): value is number =>
   Number.isSafeInteger(value) && (value as number) >= 0;
 
 function areContents(found: Unchecked<ArchiveContents>): found is ArchiveContents {
-  const { clusterId, createdMs, defaultBytes, keyspaces } = found;
+  const { clusterId, createdMs, defaultBytes, keyspaces, inconsistent = [] } = found;
   if (!Array.isArray(keyspaces) || !keyspaces.every(isArchivedKeyspace)) return false;
   const areUnique = (name: "id" | "name"): boolean =>
     new Set(keyspaces.map((each) => each[name])).size === keyspaces.length;
@@ -181,6 +189,8 @@ function areContents(found: Unchecked<ArchiveContents>): found is ArchiveContent
     /^[0-9a-f]{32}$/.test(clusterId) &&
     isNatural(createdMs) &&
     (defaultBytes === null ? keyspaces.length > 0 : isNatural(defaultBytes)) &&
+    Array.isArray(inconsistent) &&
+    inconsistent.every((name) => keyspaces.some((each) => each.name === name)) &&
     areUnique("id") &&
     areUnique("name")
   );

@@ -21,6 +21,7 @@ import { unreachable } from "../../../server/base/assert.ts";
 import { retryMsDefault } from "../../../server/state/commands/job-rows.ts";
 import type { CallCounts } from "./call-counts.ts";
 import { Deliveries } from "./deliveries.ts";
+import type { DeliveryPauses } from "./delivery-pauses.ts";
 import { firstErrorLine, type RunnerLog } from "./runner-log.ts";
 import type { RunnerShard } from "./runner-shard.ts";
 
@@ -38,6 +39,7 @@ export interface TriesOptions extends Pick<ObjectHost, "layout"> {
   readonly objects: Pick<ObjectsInUse, "fire">;
   readonly clock: Clock;
   readonly counts: CallCounts;
+  readonly pauses: DeliveryPauses;
   readonly log: RunnerLog;
 }
 
@@ -69,7 +71,7 @@ export class CallTries {
     const { at, ...place } = due.place;
     try {
       const fired = await (place.type === "outgoing"
-        ? this.#deliveries.run(kind, place)
+        ? this.#options.pauses.outside(() => this.#deliveries.run(kind, place))
         : this.#fire(kind, place));
       return fired === null ? "postponed" : await this.#settle(fired, due, shard);
     } catch (error) {

@@ -27,11 +27,12 @@ import type { Timer } from "../../../server/ports.ts";
 import { CallCounts } from "./call-counts.ts";
 import { RunnerLog } from "./runner-log.ts";
 import { CallTries, type TriesOptions } from "./call-tries.ts";
+import { DeliveryPauses } from "./delivery-pauses.ts";
 import { tickMs } from "./lane.ts";
 import type { RunnerShard } from "./runner-shard.ts";
 import { ShardRunner } from "./shard-runner.ts";
 
-export interface RunnerOptions extends Omit<TriesOptions, "counts" | "log"> {
+export interface RunnerOptions extends Omit<TriesOptions, "counts" | "log" | "pauses"> {
   readonly logError: (text: string) => void;
   readonly kinds: readonly AnyKind[];
   /** Empty on a standby, and while the keyspace does not exist. */
@@ -39,6 +40,7 @@ export interface RunnerOptions extends Omit<TriesOptions, "counts" | "log"> {
 }
 
 export class Runner {
+  readonly pauses: DeliveryPauses;
   readonly #options: RunnerOptions;
   readonly #counts: CallCounts;
   readonly #log: RunnerLog;
@@ -51,7 +53,13 @@ export class Runner {
     this.#options = options;
     this.#counts = new CallCounts(options.kinds.map(({ name }) => name));
     this.#log = new RunnerLog(options.clock, options.logError);
-    this.#tries = new CallTries({ ...options, counts: this.#counts, log: this.#log });
+    this.pauses = new DeliveryPauses(options.clock);
+    this.#tries = new CallTries({
+      ...options,
+      pauses: this.pauses,
+      counts: this.#counts,
+      log: this.#log,
+    });
   }
 
   start(): void {

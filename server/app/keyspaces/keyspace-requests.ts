@@ -47,6 +47,7 @@ import type { Limits } from "../../limits.ts";
 import type { Network, Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { Relay, type RelayedAnswer, type RelayedRequest } from "../../replica/relay/relay.ts";
+import type { ExecuteRelayed } from "../../replica/relay/relayed.ts";
 import { ShardRouting, type ShardRoutingOptions } from "../../replica/relay/routing.ts";
 import { stoppingFailure } from "../../replica/requests/failures.ts";
 import type { CatalogAccess } from "../../replica/shards/catalog-access.ts";
@@ -100,7 +101,7 @@ export interface KeyspaceRequestsOptions extends Pick<
   /** Null if this node does not have the methods of the objects in that keyspace. */
   readonly objectsIn: (keyspace: string) => ObjectPort | null;
   /** Executes a request that was relayed to group 0, and so to this node itself. Null rejects it. */
-  readonly executeForNode?: (request: RelayedRequest) => Promise<RelayedAnswer> | null;
+  readonly executeForNode?: ExecuteRelayed;
   /** The replica of `default`. Without it, no request for `default` goes to a node with more history. */
   readonly defaultReplica?: () => PastRequest["replica"] | null;
 }
@@ -455,7 +456,7 @@ export class KeyspaceRequests {
     const { group, target, isTrusted } = request;
     if (group === 0 && resource.operations.get(request.method)?.readsHistory === true)
       return this.#executeInDefault(request, signal, resource);
-    if (group === 0) return this.#options.executeForNode?.(request) ?? null;
+    if (group === 0) return this.#options.executeForNode?.(request, signal) ?? null;
     const found = catalog.table.find(keyspacePathOf(target)?.name ?? "");
     const shard = found?.shards.find((each) => each.group === group);
     const replica = replicas.serving(group);

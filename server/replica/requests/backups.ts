@@ -68,6 +68,14 @@ const replaced: Failure = {
   detail: "this node got a newer state while it made the backup; try again",
 };
 
+/** A backup whose revision is fixed. Until it is finished or canceled, its replica makes no other backup and no snapshot. */
+export interface BegunBackup {
+  /** Makes the file. Call it at most once. */
+  readonly finish: () => Promise<Result<BackupBody>>;
+  /** Deletes the file, also during and after `finish`. */
+  readonly cancel: () => void;
+}
+
 export class Backups {
   readonly #options: BackupsOptions;
   /** Backups that are being made or sent. */
@@ -97,6 +105,12 @@ export class Backups {
 
   /** Makes a backup file. The body must be read or canceled, because the file exists until then. */
   async make(level: BackupLevel = {}): Promise<Result<BackupBody>> {
+    const begun = await this.begin(level);
+    return begun.ok ? begun.finish() : begun;
+  }
+
+  /** The first half of `make`. */
+  async begin(level: BackupLevel = {}): Promise<Result<BegunBackup>> {
     const source = this.#options.source();
     if (!source) return this.#noLeader;
     const { replica } = source;
@@ -109,6 +123,10 @@ export class Backups {
       return noSpace;
     }
     this.#running.add(begun);
+    return { ok: true, finish: () => this.#finish(begun), cancel: () => this.#close(begun) };
+  }
+
+  async #finish(begun: BackupMaking): Promise<Result<BackupBody>> {
     const result = await this.#work(begun).catch((error: unknown) => {
       this.#close(begun);
       throw error;
