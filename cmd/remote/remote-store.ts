@@ -99,6 +99,10 @@ export class RemoteStore implements CommandStore {
     this.#kv = client ?? directClient(endpoints, options, fetch ? { fetch } : this.#transport);
   }
 
+  get client(): Client {
+    return this.#kv;
+  }
+
   /** Null if the keyspace has one shard, and until it has answered. */
   get layout(): Client["layout"] {
     return this.#kv.layout;

@@ -1,5 +1,5 @@
 /**
- * The pages of an export. All of them are read at the revision of the first one, from the history of the nodes. The nodes keep
+ * The pages of an export. All of them are read at one revision, by default that of the first page, from the history of the nodes. The nodes keep
  * nothing for the reader, so a slow one holds up neither writes nor compaction. It fails when the history has passed it.
  *
  * If no node keeps a history, each page has the data of its own moment.
@@ -18,6 +18,8 @@ export interface ExportSource {
   readonly prefix: string;
   /** The revision that the user has asked for. */
   readonly revision: number | undefined;
+  /** The revision of this shard in the cut that the export has chosen. */
+  readonly chosen?: number | undefined;
 }
 
 export class ExportPages {
@@ -26,12 +28,12 @@ export class ExportPages {
   readonly #source: ExportSource;
   /** Whether the pages are read at `#first`. */
   #isOfInstant: boolean;
-  /** The revision of the first page. */
+  /** The revision that all pages should have. */
   #first: number | undefined;
 
   constructor(source: ExportSource) {
     this.#source = source;
-    this.#first = source.revision;
+    this.#first = source.revision ?? source.chosen;
     this.#isOfInstant = source.hasHistory || source.revision !== undefined;
   }
 

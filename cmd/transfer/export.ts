@@ -1,6 +1,7 @@
 /**
  * `kv export`: prints all keys with a prefix as lines of JSON. Rows are read in pages, so memory is bounded.
- * All pages of a shard are of one instant (`export-pages.ts`). Several shards are printed one after the other.
+ * All pages of a shard are of one instant (`export-pages.ts`). Several shards are printed one after the other, and their
+ * instants are a consistent cut (`export-cut.ts`).
  */
 
 import { shardOfKey, shardOfSelection } from "../../client/values/shard-key.ts";
@@ -16,6 +17,7 @@ import type { RemoteStore } from "../remote/remote-store.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
 import { lineOf, type Exported } from "./entry.ts";
+import { cutOf } from "./export-cut.ts";
 import { ExportPages } from "./export-pages.ts";
 import { JobClock } from "./jobs.ts";
 import { TransferProgress } from "../remote/transfer-progress.ts";
@@ -42,17 +44,24 @@ export const exportCommand = subcommand({
   },
   example: "kv export user/ > users.ndjson",
   run({ words: [prefix = ""], flags: { after, revision: text, ...flags } }) {
-    const revision = text === undefined ? text : wholeNumber(0)({ text, from: "--revision" });
-    return runExport(prefix, { after, revision }, dataTargetOf(flags));
+    const parse = (each: string): number => wholeNumber(0)({ text: each, from: "--revision" });
+    return runExport(
+      prefix,
+      { after, revisions: text?.split(",").map(parse) },
+      dataTargetOf(flags),
+    );
   },
 });
 
+interface Start {
+  readonly after: string | undefined;
+  /** The revision of the first shard that is read, or that of each shard. */
+  readonly revisions: readonly number[] | undefined;
+}
+
 async function runExport(
   prefix: string,
-  {
-    after,
-    revision,
-  }: { readonly after: string | undefined; readonly revision: number | undefined },
+  { after, revisions }: Start,
   target: DataTarget,
 ): Promise<never> {
   if (after !== undefined && !after.startsWith(prefix)) {
@@ -60,13 +69,20 @@ async function runExport(
   }
   const { store, statuses } = await patientStore(target);
   const hasHistory = statuses.some(keepsHistory);
-  const shards = (await storesToExport(store, prefix, { after, revision })).map(
+  const stores = await storesToExport(store, prefix, { after, revisions });
+  const needsCut = stores.length > 1 && after === undefined && revisions === undefined;
+  const cut = needsCut ? await cutOf(stores, prefix) : undefined;
+  const isOfEach = revisions !== undefined && revisions.length > 1;
+  // `--after` leaves out the first shards.
+  const asked = isOfEach ? revisions.slice(-stores.length) : revisions;
+  const shards = stores.map(
     (shard, at) =>
       new ExportPages({
         store: shard,
         prefix,
         hasHistory,
-        revision: at === 0 ? revision : undefined,
+        revision: asked?.[at],
+        chosen: cut?.[at],
       }),
   );
   const progress = new TransferProgress(!process.stdout.isTTY);
@@ -101,7 +117,9 @@ async function runExport(
     search.clear();
     progress.end();
     if (!(error instanceof StoreRefused)) throw error;
-    throw await stopped(error, { last, count, revision: ofLast?.revision });
+    const revision = ofLast?.revision;
+    const ofAll = revision === undefined ? undefined : isOfEach ? revisions : cut;
+    throw await stopped(error, { last, count, revision: ofAll?.join() ?? revision });
   }
   search.clear();
   progress.end();
@@ -120,18 +138,22 @@ async function runExport(
   process.exit(exitCodes.done);
 }
 
-/** The shards that can have keys of the export. `after` lies on the first one, and `revision` concerns only that one. */
+/** The shards that can have keys of the export. `after` lies on the first one. */
 async function storesToExport(
   store: RemoteStore,
   prefix: string,
-  {
-    after,
-    revision,
-  }: { readonly after: string | undefined; readonly revision: number | undefined },
+  { after, revisions = [] }: Start,
 ): Promise<readonly RemoteStore[]> {
   const { layout } = store;
-  if (layout === null || shardOfSelection({ prefix }, layout) !== null) return [store];
-  if (revision !== undefined && after === undefined)
+  const isOfOne = layout === null || shardOfSelection({ prefix }, layout) !== null;
+  if (revisions.length > 1 && (isOfOne || revisions.length !== layout.shards)) {
+    const shards = counted(isOfOne ? 1 : layout.shards, "shard", "shards");
+    throw new UsageError(
+      `--revision has ${revisions.length} revisions, but the export reads ${shards}; give one for each shard`,
+    );
+  }
+  if (isOfOne) return [store];
+  if (revisions.length === 1 && after === undefined)
     throw new UsageError(
       "--revision concerns one shard; leave it out, or use a prefix with a whole shard key",
     );
@@ -153,7 +175,8 @@ async function stopped(
   }: {
     readonly last: string | null;
     readonly count: number;
-    readonly revision: number | undefined;
+    /** The value of `--revision` with which the export continues. */
+    readonly revision: number | string | undefined;
   },
 ): Promise<StartError> {
   const code = exitCodeOf(failure);

@@ -25,6 +25,7 @@ export const importFlags = {
   columns: { value: "LIST", help: "Names of the columns if CSV has no header, such as key,value" },
   prefix: { value: "TEXT", help: "Put this text before each key" },
   "from-line": { value: "N", help: "Continue an import at this line" },
+  "only-calls": { help: "Continue an import that has stored all but the pending calls of objects" },
   database: { value: "NAME", help: "Deno KV: import into this database (default: the one at /)" },
   "dry-run": { help: "Print what would be stored, as lines of JSON" },
 } as const;

@@ -130,7 +130,8 @@ export async function runImport(
     store === null
       ? new Printer()
       : new JobWriter(store, new BatchWriter(store, store.layout), Date.now);
-  const writer = new UnfitQueueFilter(new PendingCallWriter(batches), store?.layout ?? null);
+  const calls = new PendingCallWriter(batches, flags["only-calls"] === true);
+  const writer = new UnfitQueueFilter(calls, store?.layout ?? null);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
   const reader = new EntryReader(options);
@@ -251,8 +252,9 @@ class Printer implements Batches {
   }
 }
 
-function howToGoOn({ count, line }: Batches, first = ""): string {
+function howToGoOn({ count, line, hasOnlyCallsLeft }: UnfitQueueFilter, first = ""): string {
   const done = `${counted(count, "key was", "keys were")} imported`;
+  if (hasOnlyCallsLeft) return `${done}; ${first}continue with --only-calls`;
   return `${done}; ${first}${line === null ? "import again" : `continue with --from-line ${line}`}`;
 }
 
@@ -265,7 +267,7 @@ const firstSteps: Partial<Record<Failure["code"], string>> = {
   no_space: "make room, and ",
 };
 
-const refused = ({ message, failure }: StoreRefused, writer: Batches): StartError =>
+const refused = ({ message, failure }: StoreRefused, writer: UnfitQueueFilter): StartError =>
   new StartError(`${message}; ${howToGoOn(writer, firstSteps[failure.code])}`, exitCodeOf(failure));
 
 /** Stores the keys before wrong input, and returns the error for the user. */

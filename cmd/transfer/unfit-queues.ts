@@ -36,6 +36,10 @@ export class UnfitQueueFilter implements Batches {
     return this.#writer.count;
   }
 
+  get hasOnlyCallsLeft(): boolean {
+    return this.#writer.hasOnlyCallsLeft;
+  }
+
   get line(): number | null {
     const { line } = this.#writer;
     return this.#firstLine === null ? line : Math.min(this.#firstLine, line ?? Infinity);

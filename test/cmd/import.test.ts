@@ -149,8 +149,9 @@ test("the index keys of pending calls are stored last, and not after wrong input
   }
   await writer.flush();
   assert.equal([stored, writer.line, writer.firstLineFor(4)], [[...others, "flush"], 1, 1]);
+  assert.not(writer.hasOnlyCallsLeft);
   await writer.finish();
-  assert.equal(stored.slice(3), ["flush", due, "flush"]);
+  assert.equal([stored.slice(3), writer.hasOnlyCallsLeft], [["flush", due, "flush"], true]);
 });
 
 test("the time until a job is due is reported as left out if the key is no job", async () => {

@@ -61,7 +61,34 @@ scenario("an import splits by shard, and an export is of one instant in each", a
     await kv(scope, `export user/ --after ${after} --revision 5`),
     /^2 kv: the revision 5 belongs to shard 0 .* of that shard\n$/,
   );
+  const { revisions } = JSON.parse((await kv(scope, "count user/ -o json")).slice(2)) as {
+    revisions: number[];
+  };
+  await kv(scope, `put ${next} back`);
+  assert.equal(
+    await keysOf(`export user/ --after ${after} --revision ${revisions.join()}`),
+    inOrder.slice(1_602),
+  );
+  await kv(scope, `del ${next}`);
+  assert.match(
+    await kv(scope, `export --revision ${revisions.join()},1`),
+    /^2 kv: --revision has \d revisions, .* give one for each shard/,
+  );
 });
+
+scenario(
+  "an import with --only-calls leaves the keys that a service may have changed",
+  async (scope) => {
+    const due = "show///due.call.00000000000001{show/a}/alarm/x";
+    const lines = [due, "show/a"].map((key) => lineOf({ key, value: "{}" })).join("");
+    assert.match(await kv(scope, "import --only-calls", lines), /^0 imported 1 key\n/);
+    assert.equal(
+      rowsIn(await kv(scope, "export show/")).map(({ key }) => key),
+      [due],
+    );
+    await kv(scope, `del ${due}`);
+  },
+);
 
 scenario("commands on many keys and series cover all shards", async (scope) => {
   const names = ["cpu/a", "cpu/b", "cpu/c", "cpu/d"];

@@ -12,6 +12,7 @@ import {
   restoreEach,
   type sendRestore,
 } from "../../../server/features/keyspaces/restore-operations.ts";
+import { must } from "../../../server/base/assert.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { scenario, shared } from "../../e2e/scope.ts";
 import { endpointOf, loneNode, refusalOf, restoreAt, restoredCluster } from "./backup-scene.ts";
@@ -37,7 +38,14 @@ const scene = shared(async (scope) => {
     writeFileSync(join(folder, `${shard}`), body);
     return join(folder, `${shard}`);
   };
-  return { ...nodes, file, lines, revisions, parts: [await partOf(0), await partOf(1)] as const };
+  return {
+    ...nodes,
+    log: nodes.lines,
+    file,
+    lines,
+    revisions,
+    parts: [await partOf(0), await partOf(1)] as const,
+  };
 });
 
 /** Each key has its old revision, and its next one is in the range of its shard. */
@@ -61,6 +69,35 @@ scenario(
     await assertRestored((await made.start()).kv.keyspace("shop"));
   },
 );
+
+scenario("a backup tries again if a delivery crosses its cut, and at last says so", async () => {
+  const { ask, nodeOf, serverOf } = scene();
+  const { catalog, replicas } = serverOf(1).shards;
+  const group = catalog.table.find("shop")?.shards[0]?.group ?? 0;
+  const { backups } = must(replicas.serving(group), "node 1 has shard 0");
+  const shop = nodeOf(1).kv.keyspace("shop");
+  const begin = backups.begin.bind(backups);
+  let [tries, crossings] = [0, 0];
+  // A deliverer that does not pause, between two shards.
+  backups.begin = async (level) => {
+    const name = String(++tries).padStart(32, "0");
+    for (const key of tries <= crossings ? keys : []) {
+      await shop.put(`${key}/receipt/${name}`, '"done"');
+      await shop.delete(`${key}/receipt/${name}`);
+    }
+    return begin(level);
+  };
+  const isDoubted = async (count: number): Promise<boolean> => {
+    [tries, crossings] = [0, count];
+    const { status, text } = await ask(3, "GET /v1/backup?keyspace=shop,wide");
+    assert.is(status, 200);
+    return text.includes('"inconsistent":["shop"]');
+  };
+  assert.equal([await isDoubted(1), tries], [false, 2]);
+  assert.equal([await isDoubted(Infinity), tries], [true, 4]);
+  assert.match(scene().log.join("\n"), "shop may be no consistent cut");
+  backups.begin = begin;
+});
 
 scenario("a copy is made shard by shard, and no part reaches a wrong shard", async () => {
   const { ask, file, nodeOf, parts, serverOf } = scene();
