@@ -1,0 +1,142 @@
+/** Copies of `examples/transfers.ts` on four shards, made under load, have all the money and nothing else. */
+
+import { join } from "node:path";
+import { serve } from "kv/service";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect, type Client } from "../../client/client.ts";
+import { callsPrefix } from "../../client/objects/call-rows.ts";
+import { restore } from "../../cmd/directory/restore.ts";
+import { account } from "../../examples/transfers.ts";
+import { NodeSettings } from "../../node/config/node-settings.ts";
+import { freeCluster } from "../node/embedded-nodes.ts";
+import { Cluster, formationMs } from "./cluster.ts";
+import { root } from "./executable.ts";
+import { scopedTest, type Scope } from "./scope.ts";
+import { scripts } from "./shell-scripts.ts";
+import { until } from "./wait.ts";
+
+const copies = Array.from({ length: 20 }, (_, at) => at);
+const ids = Array.from({ length: 30 }, (_, at) => `${at}`);
+const firstCents = 100_000;
+const settleMs = 30_000;
+
+const accountOf = (kv: Client, id: number | string) =>
+  kv.remote<typeof account>("account", `${id}`);
+
+async function keysOf(kv: Client, prefix: string): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const key of kv.keys({ prefix })) keys.push(key);
+  return keys;
+}
+
+/** Makes a copy with `command` after every few transfers, of which eight are in flight. Returns the paths of the copies. */
+async function copiesUnderLoad(scope: Scope, command: (file: string) => string) {
+  const cluster = await Cluster.prepare(scope);
+  for (const node of cluster.nodes)
+    node.program = [join(root, "node_modules/.bin/bun"), join(root, "test/e2e/bank-program.ts")];
+  cluster.startAll();
+  await cluster.leader(formationMs);
+  const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`).join();
+  const run = scripts(scope, endpoints);
+  // With one replica of each shard, a backup has parts from all nodes.
+  await until("all nodes have reported", formationMs, async () => {
+    return (await cluster.node(1).status()).features?.length;
+  });
+  const created = await run("$kv keyspace create bank --shards 4 --replicas 1");
+  assert.is(created.code, 0, created.err);
+  const kv = connect(endpoints, { keyspace: "bank", timeout: settleMs });
+  scope.onEnd(() => kv.close());
+  await Promise.all(ids.map((id) => accountOf(kv, id).deposit(firstCents)));
+
+  let [begun, isOver] = [0, false];
+  async function pay(): Promise<void> {
+    while (!isOver) {
+      const turn = begun++;
+      await accountOf(kv, turn % 30).transfer(`${(turn * 7) % 29}`, 1 + (turn % 97));
+      // Transfers are faster than deliveries, and every copy would have to work off the backlog.
+      await until("the deliveries keep up", settleMs, async () => {
+        return (await kv.count({ prefix: `${callsPrefix("account")}due.send` })) < 16;
+      });
+    }
+  }
+  const load = Promise.all(Array.from({ length: 8 }, pay));
+  const directory = scope.temporaryDirectory();
+  const files = copies.map((at) => join(directory, `${at}`));
+  async function copyAll(): Promise<void> {
+    for (const file of files) {
+      const enough = begun + 16;
+      await until("transfers go on", settleMs, () => begun >= enough);
+      const { code, err } = await run(command(file));
+      assert.is(code, 0, err);
+      assert.not.match(err, "kv:");
+    }
+  }
+  await Promise.all([load, copyAll().finally(() => (isOver = true))]);
+  await cluster.killAll();
+  return files;
+}
+
+/** A node of the bank in this process. It has the data of `backup`, or none. */
+async function loneBank(scope: Scope, backup?: string) {
+  const [cluster = ""] = (await freeCluster()).split(",");
+  const dataDir = join(scope.temporaryDirectory(), "data");
+  const plan = new NodeSettings({ cluster }, {}).value("cluster");
+  if (backup !== undefined) await restore({ file: backup, dataDir, plan, keepsTokens: true });
+  const service = await serve([account], { id: 1, cluster, dataDir, keyspace: "bank", log() {} });
+  scope.onEnd(() => service.stop());
+  return { service, kv: service.kv.keyspace("bank"), endpoint: cluster.split("/")[1] ?? "" };
+}
+
+/** Waits until all messages have run. Returns the money that has appeared, and the keys of deliveries that are left. */
+async function surplusOf(kv: Client): Promise<{ cents: number; keys: string[] }> {
+  const prefix = callsPrefix("account");
+  // A message may move to a shard that was listed already, but only while its record is at the sender.
+  await until("all messages have run", settleMs, async () => {
+    const isSent = (await keysOf(kv, `${prefix}due.send`)).length === 0;
+    return isSent && (await keysOf(kv, `${prefix}due.call`)).length === 0;
+  });
+  const balances = await Promise.all(ids.map((id) => accountOf(kv, id).balance()));
+  const cents = balances.reduce((sum, each) => sum + each - firstCents, 0);
+  // The receipt of a late deliverer expires.
+  const keys: string[] = [];
+  for await (const { key, ttlMs } of kv.list({ prefix })) if (ttlMs === undefined) keys.push(key);
+  return { cents, keys };
+}
+
+const exact = copies.map(() => ({ cents: 0, keys: [] }));
+
+scopedTest("every restored backup has the exact total", async (scope) => {
+  const files = await copiesUnderLoad(scope, (file) => `$kv backup ${file}`);
+  const surpluses: unknown[] = [];
+  // A node spends most of its start waiting, so several start together.
+  for (let at = 0; at < files.length; at += 5) {
+    const restored = files.slice(at, at + 5).map(async (file) => {
+      const { service, kv } = await loneBank(scope, file);
+      return surplusOf(kv).finally(() => service.stop());
+    });
+    surpluses.push(...(await Promise.all(restored)));
+  }
+  assert.equal(surpluses, exact);
+});
+
+scopedTest("every export has the exact total after an import into a service", async (scope) => {
+  const files = await copiesUnderLoad(
+    scope,
+    (file) => `$kv export account/ --keyspace bank > ${file}`,
+  );
+  const { kv, endpoint } = await loneBank(scope);
+  const run = scripts(scope, endpoint);
+  const created = await run("$kv keyspace create bank --shards 3 --replicas 1");
+  assert.is(created.code, 0, created.err);
+  const surpluses: unknown[] = [];
+  for (const file of files) {
+    const { code, err } = await run(`$kv import ${file} --keyspace bank`);
+    assert.is(code, 0, err);
+    surpluses.push(await surplusOf(kv));
+    await Promise.all((await keysOf(kv, "account/")).map((key) => kv.delete(key)));
+  }
+  assert.equal(surpluses, exact);
+});
+
+test.run();
