@@ -27,6 +27,8 @@ import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
 import { noObjects } from "../server/store/objects.ts";
 import { syncDirectory } from "../storage/disk/directory-sync.ts";
 import { isLoopback, type NodeConfig } from "./config/node-config.ts";
+import { Client } from "../client/client.ts";
+import { localFetch, localOrigin } from "./http/local-fetch.ts";
 import { NodeBackups } from "./backup/node-backups.ts";
 import { HttpService } from "./http/http-service.ts";
 import { keepClosed, warnOfAccess } from "./access/closed-clusters.ts";
@@ -243,7 +245,10 @@ export class NodeServer {
       standbyFailure: () => this.#following.failure,
       relay: () => this.http.keyspaces.relay,
       objects: () => this.#objects,
-      app: () => this.http.own.app,
+      connect: () => {
+        const fetch = localFetch(() => this.http.own.app);
+        return new Client(localOrigin, { discover: false, eachNodeOnce: true, fetch });
+      },
     });
   }
 

@@ -12,8 +12,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { Client } from "../../client/client.ts";
-import type { HttpApp } from "../../server/app/app.ts";
+import type { Client } from "../../client/client.ts";
 import { restoreConflict } from "../../server/features/keyspaces/restoring.ts";
 import { must } from "../../server/base/assert.ts";
 import { memberOf } from "../../server/raft/configuration.ts";
@@ -40,7 +39,6 @@ import {
 } from "../../server/store/failure.ts";
 import type { NodeContext } from "../running/node-context.ts";
 import type { NodeShards, NodeShardsOptions } from "../shards/node-shards.ts";
-import { localFetch, localOrigin } from "../http/local-fetch.ts";
 import type { NodeObjects } from "../running/server-options.ts";
 import { KeyspaceCut, pauseTarget } from "./keyspace-cut.ts";
 import { jsonAnswer, NodeRequests, responseOf } from "./node-requests.ts";
@@ -62,8 +60,8 @@ export interface NodeBackupsOptions extends NodeContext, Pick<NodeShardsOptions,
   readonly standbyFailure: () => Failure | null;
   readonly relay: () => Pick<Relay, "send">;
   readonly objects: () => NodeObjects;
-  /** The routes of this node, with all rights. */
-  readonly app: () => HttpApp;
+  /** Makes a client of this node with all rights. */
+  readonly connect: () => Client;
 }
 
 /** The target of a relayed restore. Its body is the request, and that of its answer the result, both as JSON. */
@@ -77,13 +75,11 @@ export class NodeBackups implements BackupPort {
   #restorer: KeyspaceRestorer | null = null;
 
   constructor(options: NodeBackupsOptions) {
-    const { app, clock, cluster, config, objects, relay, shards, standbyFailure } = options;
+    const { clock, cluster, config, connect, objects, relay, shards, standbyFailure } = options;
     const [self, requests] = [config.nodeId, new NodeRequests(relay)];
     const isStandby = (): boolean => standbyFailure() !== null;
     const members = () => cluster()?.replica.configuration.members.map(({ id }) => id);
     const others = () => members()?.filter((id) => id !== self) ?? null;
-    const connect = (): Client =>
-      new Client(localOrigin, { discover: false, eachNodeOnce: true, fetch: localFetch(app) });
     this.#options = options;
     this.#requests = requests;
     this.#parts = new ShardParts({ self, replicas: shards.replicas, requests, isStandby });

@@ -49,9 +49,10 @@ async function copiesUnderLoad(scope: Scope, command: (file: string) => string) 
   scope.onEnd(() => kv.close());
   await Promise.all(ids.map((id) => accountOf(kv, id).deposit(firstCents)));
 
-  let [begun, isOver] = [0, false];
+  let begun = 0;
+  const ended = new AbortController();
   async function pay(): Promise<void> {
-    while (!isOver) {
+    while (!ended.signal.aborted) {
       const turn = begun++;
       await accountOf(kv, turn % 30).transfer(`${(turn * 7) % 29}`, 1 + (turn % 97));
       // Transfers are faster than deliveries, and every copy would have to work off the backlog.
@@ -72,7 +73,7 @@ async function copiesUnderLoad(scope: Scope, command: (file: string) => string) 
       assert.not.match(err, "kv:");
     }
   }
-  await Promise.all([load, copyAll().finally(() => (isOver = true))]);
+  await Promise.all([load, copyAll().finally(() => ended.abort())]);
   await cluster.killAll();
   return files;
 }
@@ -113,7 +114,9 @@ scopedTest("every restored backup has the exact total", async (scope) => {
   for (let at = 0; at < files.length; at += 5) {
     const restored = files.slice(at, at + 5).map(async (file) => {
       const { service, kv } = await loneBank(scope, file);
-      return surplusOf(kv).finally(() => service.stop());
+      const surplus = await surplusOf(kv);
+      await service.stop();
+      return surplus;
     });
     surpluses.push(...(await Promise.all(restored)));
   }
