@@ -132,10 +132,7 @@ export async function runBench(flags: BenchFlags): Promise<void> {
     if (end === "interrupted") return finish(fill, mode);
   }
   const load = new Load(plan);
-  const over = load.begun.then(
-    () => new Promise<void>((resolve) => setTimeout(resolve, 1000 * seconds)),
-  );
-  await run<unknown>(load, "measuring,", [over, interruption]);
+  await run<unknown>(load, "measuring,", [load.measured(1000 * seconds), interruption]);
   await finish(load, mode);
 }
 

@@ -8,6 +8,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { delay } from "../../server/base/delay.ts";
 import { pathOfKey } from "../../server/store/format/key-path.ts";
 import type { Clock, Random, Timer } from "../../server/ports.ts";
 import { BenchConnection, type BenchEndpoint, type BenchReply } from "./connection.ts";
@@ -75,6 +76,8 @@ export class Load {
   /** Resolves when the clients are connected. The measured time starts then. */
   readonly begun = this.#begun.promise;
   #isBegun = false;
+  /** Resolves when the first request has succeeded or failed. */
+  readonly #firstResult = Promise.withResolvers<void>();
   #arrivals: Timer | null = null;
   #connecting: Timer | null = null;
   /** Free clients. The client that became free last is at the end. */
@@ -126,6 +129,19 @@ export class Load {
     const connected = [...this.#free];
     this.#free.clear();
     for (const client of connected) client.ask();
+  }
+
+  /**
+   * Resolves when the load has run for `durationMs`. If no request has a result by then, it waits for the first result,
+   * at most for the timeout of a request. Otherwise a slow cluster would count as unreachable.
+   */
+  async measured(durationMs: number): Promise<void> {
+    const { clock } = this.options;
+    await this.begun;
+    await delay(clock, durationMs);
+    const timeout = clock.after(answerMsMax, () => this.#firstResult.resolve());
+    await this.#firstResult.promise;
+    timeout.cancel();
   }
 
   /** Sends the requests that have become due. */
@@ -208,6 +224,7 @@ export class Load {
   count(operation: LoadOperation, elapsedMs: number): void {
     this[operation].latencies.record(1000 * elapsedMs);
     this.recent.record(1000 * elapsedMs);
+    if (this[operation].latencies.count === 1) this.#firstResult.resolve();
     const { isFill, keyCount } = this.options;
     if (isFill && this.put.latencies.count === keyCount) this.#filled.resolve();
   }
@@ -216,6 +233,7 @@ export class Load {
     const { errors } = this[operation];
     const counted = errors.has(kind) || errors.size < errorKindsMax ? kind : "other";
     errors.set(counted, (errors.get(counted) ?? 0) + 1);
+    this.#firstResult.resolve();
   }
 }
 

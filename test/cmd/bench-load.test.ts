@@ -249,6 +249,28 @@ test("what was counted before a recount is forgotten", async () => {
   assert.ok(sent < 200, `${sent} came, not those of the time before again`);
 });
 
+test("a measurement that is shorter than the first request waits for its response", async () => {
+  const asking: StreamSocket[] = [];
+  const listener = await sockets.listen({ host, port: 0 }, (socket) => ({
+    data: () => void asking.push(socket),
+    drained() {},
+    ended: () => socket.destroy(),
+    closed() {},
+  }));
+  const load = loadOf([{ host, port: listener.port }], { clients: 1, readPercent: 100 });
+  load.start();
+  const measured = load.measured(10).then(() => load.stop());
+  await until("the request has arrived", 10_000, () => asking.length > 0);
+  try {
+    await until("the duration is over", 1_000, () => load.elapsedMs > 100);
+    asking[0]?.write(Buffer.from(ok, "latin1"));
+    await measured;
+  } finally {
+    listener.close();
+  }
+  assert.equal([benchReport(load).count, load.errorCount], [1, 0]);
+});
+
 test("a stopped load counts nothing more", async () => {
   const { address, close } = await server(() => ok);
   const load = loadOf([address]);

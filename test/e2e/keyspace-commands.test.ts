@@ -31,7 +31,7 @@ scenario("commands about data use the keyspace, and leave default empty", async 
     kv("job add q work"),
     kv("bench --duration 0.2 --clients 1 --keys 1 --reads 0"),
   ]);
-  for (const answer of answers) assert.match(answer, /^0 /);
+  for (const answer of answers) assert.match(answer, /^0 /, answers.join("\n"));
   const [exported, job, held, shell, members] = await Promise.all([
     kv("export a"),
     kv("job take q -- cat"),

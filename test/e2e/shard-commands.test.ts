@@ -147,7 +147,7 @@ scenario("locks, jobs, traces and the benchmark find their shards", async (scope
     ),
     kv(scope, "bench --duration 1 --clients 2 --keys 50 -o json"),
   ]);
-  for (const answer of answers) assert.match(answer, /^0 /);
+  for (const answer of answers) assert.match(answer, /^0 /, answers.join("\n"));
   assert.not.match(answers[2], "cross_shard");
   const jobs = (await kv(scope, "export mail/eu/")).slice(2).replace(/\(\d+ keys?\)\n/, "");
   assert.match(await kv(scope, "import", jobs.replaceAll("mail/eu/", "mail/us/")), /^0 /);
