@@ -1,26 +1,20 @@
-/** Replicas are damaged, differ or cannot catch up: `kv health`, an alert and the console say so. */
+/** Replicas are damaged or differ: `kv health`, an alert and the console say so. */
 
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "uvu";
-import * as assert from "uvu/assert";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { openSchema, prepareSaveMeta, saveMeta } from "../../storage/tables/schema.ts";
-import { skipped } from "../harness/skipped.ts";
 import {
   assertShown,
   badScenario,
-  isSafe,
+  fileIn,
   noticeMs,
   recoverFirstNode,
   started,
   store,
 } from "./bad-state-scene.ts";
-import { Cluster, type ClusterNode, memberSpecOf } from "./cluster.ts";
-import { kvOutput } from "./members-scene.ts";
-import { databaseFile, filesOf, flipInFile, logFile, offsetsOf } from "./node-files.ts";
+import { Cluster } from "./cluster.ts";
+import { databaseFile, flipInFile, logFile, offsetsOf } from "./node-files.ts";
 import { Remedy } from "./remedies.ts";
-import { SmallDisk, whyNoSmallDisks } from "./small-disk.ts";
 import { until } from "./wait.ts";
 
 /** The shard comes first, because the metrics show nothing of it while `default` has no leader. */
@@ -29,16 +23,17 @@ const groups = [
   { keyspace: "default", directory: "group-0" },
 ];
 
-function fileIn(node: ClusterNode, directory: string, name: RegExp): string {
-  const file = filesOf(node, name).find((path) => path.startsWith(join(node.directory, directory)));
-  assert.ok(file, `${directory} has a file like ${name}`);
-  return file;
-}
-
 badScenario("all logs are damaged, so the repair waits and no node leads", async (scope) => {
   const cluster = await Cluster.prepare(scope);
   const remedy = new Remedy(scope, cluster);
   await started(scope, cluster);
+  // A node that is killed before its first checkpoint restarts without features, so it asks no other node for a report.
+  const { commitIndex } = await cluster.node(1).status();
+  for (const node of cluster.nodes) {
+    await until("a checkpoint", noticeMs, async () => {
+      return (await node.status()).snapshotIndex >= commitIndex;
+    });
+  }
   const marker = "the-damaged-value";
   for (const { keyspace, directory } of groups) {
     const path = `/keyspaces/${keyspace}/v1/kv/k`;
@@ -118,84 +113,6 @@ badScenario("two replicas differ, and the third cannot decide", async (scope) =>
   }
   await remedy.byHand("differs", "start the nodes", () => cluster.startAll());
   await remedy.assertEnded("differs");
-});
-
-badScenario(
-  "a replica with a damaged directory does not run, and no node can replace it",
-  async (scope) => {
-    const cluster = await Cluster.prepare(scope);
-    const remedy = new Remedy(scope, cluster);
-    await started(scope, cluster);
-    const node = cluster.node(3);
-    await node.stop();
-    writeFileSync(fileIn(node, "group-1", /^identity$/), "damaged");
-    node.start();
-    await assertShown(scope, cluster, {
-      cause: "directory",
-      keyspaces: [],
-      nodes: [3],
-      line: /^warning: node 3: .*group-1/,
-      alert: "KvShardDirectory",
-    });
-    await assertShown(scope, cluster, {
-      cause: "replica_stopped",
-      keyspaces: ["mail"],
-      nodes: [3],
-      line: /^warning: keyspace mail: the replica on node 3 does not run$/,
-      alert: "KvCopyMissing",
-    });
-    assert.not(await isSafe(cluster.node(1)));
-    await remedy.byHand(["directory", "replica_stopped"], "away", () => {
-      remedy.moveAway(node, "group-1");
-    });
-    await remedy.assertEnded("directory", "replica_stopped");
-
-    await until("node 3 votes again", noticeMs, () => isSafe(node));
-    await until("self-repair is on", noticeMs, () =>
-      kvOutput(scope, [node], "repair", "--after", "5s"),
-    );
-    await node.kill();
-    await assertShown(scope, cluster, {
-      cause: "repair_waits",
-      keyspaces: [],
-      nodes: [3],
-      line: /^warning: node 3: the repair of keyspace mail waits, because/,
-      alert: "KvRepairWaits",
-    });
-    const added = await cluster.newMachine(4);
-    await remedy.byHand("repair_waits", "start a new node", () => added.start());
-    await remedy.run("repair_waits", "member add", { MEMBER: memberSpecOf(added) });
-    await remedy.assertEnded("repair_waits", "node_down");
-  },
-);
-
-badScenario("a voter stays behind, because no snapshot fits on its disk", async (scope) => {
-  const why = whyNoSmallDisks(scope);
-  if (why !== null) return skipped(why);
-  const cluster = await Cluster.prepare(scope, { flags: ["--snapshot-entries", "10"] });
-  const remedy = new Remedy(scope, cluster);
-  const [node, poor] = [cluster.node(1), cluster.node(3)];
-  const disk = new SmallDisk(scope, poor, 320 << 20);
-  await started(scope, cluster);
-  await poor.stop();
-  await store(node, 56);
-  await store(node, 56, "default");
-  disk.fill(40 << 20);
-  poor.start();
-  const state = { keyspaces: ["default", "mail"], nodes: [3], alert: "KvCopyMissing" } as const;
-  await assertShown(scope, cluster, {
-    ...state,
-    cause: "no_room_for_snapshot",
-    line: /^warning: keyspaces default, mail: node 3 has no room for a copy/,
-  });
-  await assertShown(scope, cluster, {
-    ...state,
-    cause: "replica_behind",
-    line: /^warning: keyspaces default, mail: the replica on node 3 has not caught up yet$/,
-  });
-  await remedy.byHand(["no_room_for_snapshot", "replica_behind"], "free space", () => disk.empty());
-  await until("node 3 has caught up", noticeMs, () => isSafe(poor));
-  await remedy.assertEnded("no_room_for_snapshot", "replica_behind");
 });
 
 test.run();

@@ -11,6 +11,7 @@ import { hasPromtool, rulesPath, runPromtool } from "../cmd/promtool.ts";
 import { lacksProgram } from "../harness/skipped.ts";
 import { type Cluster, type ClusterNode, formationMs } from "./cluster.ts";
 import { kvOutput, kvTo } from "./members-scene.ts";
+import { filesOf } from "./node-files.ts";
 import { isLineOf, type Remedy } from "./remedies.ts";
 import { scenario, type Scope, shared } from "./scope.ts";
 import { until } from "./wait.ts";
@@ -109,6 +110,12 @@ export async function recoverFirstNode(cluster: Cluster, remedy: Remedy): Promis
   await remedy.byHand("lost", "stop all nodes", () => cluster.stopAll());
   await remedy.run("lost", "kv recover", { ID: "1", DIR: cluster.dataDirectory });
   await remedy.byHand("lost", "start that node", () => cluster.node(1).start());
+}
+
+export function fileIn(node: ClusterNode, directory: string, name: RegExp): string {
+  const file = filesOf(node, name).find((path) => path.startsWith(join(node.directory, directory)));
+  assert.ok(file, `${directory} has a file like ${name}`);
+  return file;
 }
 
 export const isSafe = async (node: ClusterNode) => (await node.ask("GET", "/safez")).status === 200;

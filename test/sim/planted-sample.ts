@@ -1,5 +1,5 @@
 /**
- * Each simulator still finds a sample of its planted bugs. `npm run sim -- bugs` plants all of them.
+ * A sample of the planted bugs, which `planted-sample-*.long.test.ts` share out. `npm run sim -- bugs` plants all of them.
  *
  * A change of the product changes the run of a seed. So a test takes the first seed of a fixed range that fails, and
  * the sample has bugs that most seeds find.
@@ -13,7 +13,7 @@ import { runWithoutBug, searchWithBug } from "./planting.ts";
 
 const seeds = { first: 1, last: 100 };
 
-const sample = [
+export const sample = [
   "a vote is not synced",
   "a minority commits",
   "a repeated batch is applied again",
@@ -41,18 +41,26 @@ const sample = [
   ),
 );
 
-test("the sample has bugs of every simulator", () => {
-  const simulatorsOf = (bugs: typeof plantedBugs) => new Set(bugs.map((bug) => bug.simulator));
-  assert.equal(simulatorsOf(sample), simulatorsOf(plantedBugs));
-});
+/** The test file of each simulator. One file for all would come close to its deadline. */
+const partOf = {
+  nodes: "nodes",
+  leases: "nodes",
+  keyspaces: "groups",
+  recovery: "groups",
+  repair: "groups",
+  client: "clients",
+  shards: "clients",
+  examples: "clients",
+} as const;
 
-for (const bug of sample) {
-  test(`the simulator finds: ${bug.name}`, () => {
-    const { seed } = searchWithBug(bug, seeds);
-    assert.ok(seed !== null, `the seeds ${seeds.first} to ${seeds.last} pass with the bug`);
-    const control = runWithoutBug(bug, seed);
-    assert.is(control.seed, null, `seed ${seed} also fails without the bug: ${control.message}`);
-  });
+/** Registers a test for each bug of the sample that belongs to this file. */
+export function testSample(part: (typeof partOf)[keyof typeof partOf]): void {
+  for (const bug of sample.filter((each) => partOf[each.simulator ?? "nodes"] === part)) {
+    test(`the simulator finds: ${bug.name}`, () => {
+      const { seed } = searchWithBug(bug, seeds);
+      assert.ok(seed !== null, `the seeds ${seeds.first} to ${seeds.last} pass with the bug`);
+      const control = runWithoutBug(bug, seed);
+      assert.is(control.seed, null, `seed ${seed} also fails without the bug: ${control.message}`);
+    });
+  }
 }
-
-test.run();
