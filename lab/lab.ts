@@ -6,6 +6,9 @@ import type { GivenKind, Stub } from "../client/objects/kind.ts";
 /** A function that uses a simulated cluster. It fails if it throws. */
 export type Story = (lab: Lab) => Promise<void>;
 
+/** A story as `simulate` takes it. It may use all members of `lab`. */
+export type FullStory = (lab: FullLab) => Promise<void>;
+
 /** One node of the simulated cluster. */
 export interface LabNode {
   readonly id: number;
@@ -55,6 +58,7 @@ export interface LabShard {
   move(nodes: readonly number[]): Promise<void>;
 }
 
+/** Released programs build values of this type, so new members go into `FullLab`. */
 export interface Lab {
   /** The seed of this run. */
   readonly seed: number;
@@ -75,15 +79,19 @@ export interface Lab {
   random(): number;
   /** Lets simulated time pass: at least a millisecond, as with a timer. */
   sleep(time: Duration): Promise<void>;
-  /**
-   * Does what `sleep` does, but leaves out the time in which nothing happens, so days take a moment. Alarms, expiry, jobs and
-   * the timers of the story fall due in order. At most 3650 days.
-   */
-  skip(time: Duration): Promise<void>;
   /** Runs `work` several times at once, with the numbers from 0 on. */
   times<T>(count: number, work: (number: number) => Promise<T>): Promise<T[]>;
   /** Only nodes of one group reach each other: `partition([1], [2, 3])`. Clients reach all nodes. */
   partition(...groups: readonly (readonly number[])[]): void;
   /** Ends partitions and pauses, and repairs all disks. Nodes that are down stay down. */
   heal(): void;
+}
+
+/** The argument of a story. */
+export interface FullLab extends Lab {
+  /**
+   * Does what `sleep` does, but leaves out the time in which nothing happens, so days take a moment. Alarms, expiry, jobs and
+   * the timers of the story fall due in order. At most 3650 days.
+   */
+  skip(time: Duration): Promise<void>;
 }

@@ -15,7 +15,7 @@
 import { keyspaceNameProblem } from "../client/keyspaces/keyspace-name.ts";
 import type { AnyKind, Kind } from "../client/objects/kind.ts";
 import { membersMax } from "../server/raft/configuration.ts";
-import type { LabKeyspace, Story } from "./lab.ts";
+import type { LabKeyspace, FullStory } from "./lab.ts";
 import { isSignal, withStopSignal } from "./stop-signal.ts";
 import { runStory } from "./story-run.ts";
 
@@ -23,7 +23,7 @@ export { checkLogStore } from "./ports/check-log-store.ts";
 export type { LogStore, MakeLogStore } from "./ports/check-log-store.ts";
 export { checkNetwork } from "./ports/check-network.ts";
 export type { MakeNetworks, Network, NetworkPair, PeerMessage } from "./ports/check-network.ts";
-export type { Lab, LabKeyspace, LabNode, LabShard, Story } from "./lab.ts";
+export type { FullLab, FullStory, Lab, LabKeyspace, LabNode, LabShard, Story } from "./lab.ts";
 
 export interface SimulateOptions {
   /** The story runs with the seeds from 1 to this number. Default: 10. `KV_SEED` selects one seed. */
@@ -56,7 +56,7 @@ const [seedsDefault, nodesDefault] = [10, 3];
 const [seedMax, nodesMax] = [2 ** 31, 7];
 
 /** Rejects with a `StoryFailure` at the first seed that fails. Only one simulation can run at a time: a later one stops it. */
-export async function simulate(options: SimulateOptions, story: Story): Promise<void> {
+export async function simulate(options: SimulateOptions, story: FullStory): Promise<void> {
   const { seeds = seedsDefault, nodes = nodesDefault, objects = [], keyspace, signal } = options;
   const nodeCount = wholeNumber(nodes, "nodes", keyspace === undefined ? nodesMax : membersMax);
   if (keyspace !== undefined) checkKeyspace(keyspace);

@@ -2,7 +2,7 @@
 
 import type { AnyKind } from "../client/objects/kind.ts";
 import { KeyspaceCluster } from "./keyspace-cluster.ts";
-import type { LabKeyspace, Story } from "./lab.ts";
+import type { LabKeyspace, FullStory } from "./lab.ts";
 import { PlainCluster } from "./plain-cluster.ts";
 import { labOptions } from "./process/options.ts";
 import { simulatedFetch } from "./simulated-fetch.ts";
@@ -46,7 +46,7 @@ const { setImmediate: soon, setTimeout: later } = globalThis;
 
 let isRunning = false;
 
-export async function runStory(options: StoryOptions, story: Story): Promise<StoryResult> {
+export async function runStory(options: StoryOptions, story: FullStory): Promise<StoryResult> {
   const { signal } = options;
   signal?.throwIfAborted();
   if (isRunning) throw new Error(anotherIsRunning);
@@ -94,7 +94,7 @@ class StoryRun {
     });
   }
 
-  async play(story: Story): Promise<StoryResult> {
+  async play(story: FullStory): Promise<StoryResult> {
     this.#globals.install();
     const { trace, waits } = this.#cluster;
     const { time } = waits;
@@ -128,7 +128,7 @@ class StoryRun {
     this.#releaseErrors();
   }
 
-  async #tell(story: Story): Promise<void> {
+  async #tell(story: FullStory): Promise<void> {
     const { seed, kinds, signal } = this.#options;
     signal?.throwIfAborted();
     const [cluster, random, { waits }] = [this.#cluster, this.#random, this.#cluster];
