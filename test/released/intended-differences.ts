@@ -89,6 +89,9 @@ const typeDifferences: readonly IntendedDifference[] = [
       /^testing Lab(?:\.shardOf|\.shards|Node\.shiftClock) is new and required$/,
     ],
   ),
+  ...ofTypes("1cac0c90", "A story gets more than the `Lab` that it asks for.", [
+    /^testing simulate\(story\)\(lab\)\.(?:shardOf|shards|skip) is new and required$/,
+  ]),
   ...ofTypes(
     "2b670db5",
     "These arguments accept more. Only a program that reads their types notices it.",
