@@ -1,8 +1,7 @@
-/** Copies of `examples/transfers.ts` on four shards, made under load, have all the money and nothing else. */
+/** Makes copies of `examples/transfers.ts` on four shards under load, and counts the money in them. */
 
 import { join } from "node:path";
 import { serve } from "kv/service";
-import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client } from "../../client/client.ts";
 import { callsPrefix } from "../../client/objects/call-rows.ts";
@@ -12,7 +11,7 @@ import { NodeSettings } from "../../node/config/node-settings.ts";
 import { freeCluster } from "../node/embedded-nodes.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
-import { scopedTest, type Scope } from "./scope.ts";
+import type { Scope } from "./scope.ts";
 import { scripts } from "./shell-scripts.ts";
 import { until } from "./wait.ts";
 
@@ -24,14 +23,14 @@ const settleMs = 30_000;
 const accountOf = (kv: Client, id: number | string) =>
   kv.remote<typeof account>("account", `${id}`);
 
-async function keysOf(kv: Client, prefix: string): Promise<string[]> {
+export async function keysOf(kv: Client, prefix: string): Promise<string[]> {
   const keys: string[] = [];
   for await (const key of kv.keys({ prefix })) keys.push(key);
   return keys;
 }
 
 /** Makes a copy with `command` after every few transfers, of which eight are in flight. Returns the paths of the copies. */
-async function copiesUnderLoad(scope: Scope, command: (file: string) => string) {
+export async function copiesUnderLoad(scope: Scope, command: (file: string) => string) {
   const cluster = await Cluster.prepare(scope);
   for (const node of cluster.nodes)
     node.program = [join(root, "node_modules/.bin/bun"), join(root, "test/e2e/bank-program.ts")];
@@ -79,7 +78,7 @@ async function copiesUnderLoad(scope: Scope, command: (file: string) => string) 
 }
 
 /** A node of the bank in this process. It has the data of `backup`, or none. */
-async function loneBank(scope: Scope, backup?: string) {
+export async function loneBank(scope: Scope, backup?: string) {
   const [cluster = ""] = (await freeCluster()).split(",");
   const dataDir = join(scope.temporaryDirectory(), "data");
   const plan = new NodeSettings({ cluster }, {}).value("cluster");
@@ -90,7 +89,7 @@ async function loneBank(scope: Scope, backup?: string) {
 }
 
 /** Waits until all messages have run. Returns the money that has appeared, and the keys of deliveries that are left. */
-async function surplusOf(kv: Client): Promise<{ cents: number; keys: string[] }> {
+export async function surplusOf(kv: Client): Promise<{ cents: number; keys: string[] }> {
   const prefix = callsPrefix("account");
   // A message may move to a shard that was listed already, but only while its record is at the sender.
   await until("all messages have run", settleMs, async () => {
@@ -105,41 +104,4 @@ async function surplusOf(kv: Client): Promise<{ cents: number; keys: string[] }>
   return { cents, keys };
 }
 
-const exact = copies.map(() => ({ cents: 0, keys: [] }));
-
-scopedTest("every restored backup has the exact total", async (scope) => {
-  const files = await copiesUnderLoad(scope, (file) => `$kv backup ${file}`);
-  const surpluses: unknown[] = [];
-  // A node spends most of its start waiting, so several start together.
-  for (let at = 0; at < files.length; at += 5) {
-    const restored = files.slice(at, at + 5).map(async (file) => {
-      const { service, kv } = await loneBank(scope, file);
-      const surplus = await surplusOf(kv);
-      await service.stop();
-      return surplus;
-    });
-    surpluses.push(...(await Promise.all(restored)));
-  }
-  assert.equal(surpluses, exact);
-});
-
-scopedTest("every export has the exact total after an import into a service", async (scope) => {
-  const files = await copiesUnderLoad(
-    scope,
-    (file) => `$kv export account/ --keyspace bank > ${file}`,
-  );
-  const { kv, endpoint } = await loneBank(scope);
-  const run = scripts(scope, endpoint);
-  const created = await run("$kv keyspace create bank --shards 3 --replicas 1");
-  assert.is(created.code, 0, created.err);
-  const surpluses: unknown[] = [];
-  for (const file of files) {
-    const { code, err } = await run(`$kv import ${file} --keyspace bank`);
-    assert.is(code, 0, err);
-    surpluses.push(await surplusOf(kv));
-    await Promise.all((await keysOf(kv, "account/")).map((key) => kv.delete(key)));
-  }
-  assert.equal(surpluses, exact);
-});
-
-test.run();
+export const exact = copies.map(() => ({ cents: 0, keys: [] }));
