@@ -93,21 +93,22 @@ for (const moment of ["while it copies", "before its commit", "after its commit"
   scenario(`a node that ends a restore ${moment} leaves nothing half done`, async (scope) => {
     const scene = await backupScene(scope);
     const [file, path] = [await scene.backUp("all"), `${scene.dataDir}/node-1`];
-    const server = scene.serverOf(1);
+    // The last plan may end after the node has started again, and must not stop the new one.
+    const [node, server] = [scene.nodeOf(1), scene.serverOf(1)];
     const { catalog } = server.shards;
     const plan = catalog.plan.bind(catalog);
     let plans = 0;
     catalog.plan = async (decide) => {
       const isCommit = ++plans === 2;
-      if (isCommit && moment === "before its commit") await scene.nodeOf(1).stop();
+      if (isCommit && moment === "before its commit") await node.stop();
       const answer = await plan(decide);
       // The first step of the copy runs before this timer.
       if (moment === "while it copies") setTimeout(() => server.http.stop());
-      else if (isCommit) await scene.nodeOf(1).stop();
+      else if (isCommit) await node.stop();
       return answer;
     };
     await restoreAt(server, "copy", { file, source: "mail" });
-    await scene.nodeOf(1).stop();
+    await node.stop();
     const left = moment === "while it copies" ? "group-3.unfinished" : "group-3 provisional";
     assert.ok(groupsIn(path).includes(left), groupsIn(path).join());
     await scene.startAgain(1);
