@@ -73,7 +73,7 @@ function stageOfReceipt({ before, after }: KeyChange): Stage | null {
 }
 
 /**
- * The first consistent cut at or after `revisions`, which has one revision for each shard. `steps` are those of the window in
+ * The first consistent cut at or after `revisions`, which has one revision for each shard. `steps` has the steps of the window in
  * which the revisions were chosen. The result has only changes that were committed before the end of that choice.
  */
 export function firstCutFrom(

@@ -19,6 +19,7 @@ import { callError, endedError } from "../../../client/objects/call-error.ts";
 import { recordKey, type PlanClient } from "../../../client/objects/call-rows.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { BegunMethod, ObjectGuard } from "../../../client/objects/object-host.ts";
+import { keyOfObject } from "../../../client/objects/object-run.ts";
 import { delay } from "../../../server/base/delay.ts";
 import type { Clock } from "../../../server/ports.ts";
 import { readMarginMs, runWithin, type Ending } from "./interruption.ts";
@@ -143,7 +144,7 @@ class MethodGuard implements ObjectGuard {
   }
 
   get #key(): string {
-    return `${this.#kind.name}/${this.#id}`;
+    return keyOfObject(this.#kind.name, this.#id);
   }
 
   #labelOf({ method }: BegunMethod): string {

@@ -1,4 +1,4 @@
-/** What becomes of the calls and jobs of a program when its node stops. */
+/** A node that stops finishes or rejects the calls of its program, and finishes or returns its jobs. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
