@@ -289,7 +289,8 @@ test("unfinished requests without a valid token give way to other connections", 
   assert.ok(made.ok);
   const token = `Authorization: Bearer ${made.text}\r\n`;
   const begun = `${head}Content-Length: 2\r\n`;
-  const get = requestText("GET", "/v1/kv/k", token);
+  // A connection that ends after its response keeps its place until the server has seen the end. An idle one gives way at once.
+  const get = `GET /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n${token}\r\n`;
   // When the first request is answered, the part of the second one is there too.
   const withPart = async (text: string): Promise<RawConnection> => {
     const live = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";
@@ -302,7 +303,7 @@ test("unfinished requests without a valid token give way to other connections", 
     const stranger = await withPart(text);
     assert.is(statusOfText(await exchange(port, get)), 503, "a new request may be finished soon");
     sweep();
-    assert.is(statusOfText(await exchange(port, get)), 404);
+    assert.is(await new RawConnection(port).send(get).status(), 404);
     await untilHolds("the stranger has lost its place", () => stranger.closed);
   }
   member.received = "";
