@@ -8,11 +8,11 @@
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
 import type * as Service from "../../node/service/service.ts";
 import { must } from "../../server/base/assert.ts";
 import { freePort } from "./cluster.ts";
+import { costOf } from "./processor-time.ts";
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
@@ -24,24 +24,8 @@ const { values: flags, positionals } = parseArgs({
 });
 const [other] = positionals;
 if (other === undefined) throw new Error("name the directory of the other checkout");
-const [warmUpMs, measuredMs] = [2_000, 3_000];
-
-/** Microseconds of processor time for one `run`. */
-async function costOf(callers: number, run: (caller: number) => Promise<unknown>): Promise<number> {
-  let count = 0;
-  const over = new AbortController();
-  const work = Array.from({ length: callers }, async (_, caller) => {
-    for (; !over.signal.aborted; count++) await run(caller);
-  });
-  await pause(warmUpMs);
-  const [before, countBefore] = [process.cpuUsage(), count];
-  await pause(measuredMs);
-  const { user, system } = process.cpuUsage(before);
-  const done = count - countBefore;
-  over.abort();
-  await Promise.all(work);
-  return (user + system) / done;
-}
+const many = { callers: 64, measuredMs: 3_000 };
+const one = { ...many, callers: 1 };
 
 async function measure(checkout: string): Promise<Record<string, number>> {
   const { object, serve } = (await import(
@@ -64,10 +48,12 @@ async function measure(checkout: string): Promise<Record<string, number>> {
     "a ready node knows its leader",
   );
   const costs = {
-    "64 callers, one object": await costOf(64, () => leader.get(counter, "hot").add()),
-    "64 callers, 64 objects": await costOf(64, (caller) => leader.get(counter, `${caller}`).add()),
-    "one caller": await costOf(1, () => leader.get(counter, "hot").add()),
-    "one caller that reads": await costOf(1, () => leader.get(counter, "hot").get()),
+    "64 callers, one object": await costOf(many, () => leader.get(counter, "hot").add()),
+    "64 callers, 64 objects": await costOf(many, (caller) =>
+      leader.get(counter, `${caller}`).add(),
+    ),
+    "one caller": await costOf(one, () => leader.get(counter, "hot").add()),
+    "one caller that reads": await costOf(one, () => leader.get(counter, "hot").get()),
   };
   await Promise.all(services.map((service) => service.stop()));
   rmSync(dataDir, { recursive: true, force: true });

@@ -10,27 +10,10 @@ import { counter } from "../../examples/counter.ts";
 import { serve } from "../../node/service/service.ts";
 import { must } from "../../server/base/assert.ts";
 import { freePort } from "./cluster.ts";
+import { costOf } from "./processor-time.ts";
 
 const callers = 64;
-const [warmUpMs, measuredMs] = [2_000, 6_000];
-
-/** Microseconds of processor time for one `run`. */
-async function costOf(run: (caller: number) => Promise<unknown>): Promise<number> {
-  let count = 0;
-  const over = new AbortController();
-  const work = Array.from({ length: callers }, async (_, caller) => {
-    for (; !over.signal.aborted; count++) await run(caller);
-  });
-  const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-  await pause(warmUpMs);
-  const [before, countBefore] = [process.cpuUsage(), count];
-  await pause(measuredMs);
-  const { user, system } = process.cpuUsage(before);
-  const done = count - countBefore;
-  over.abort();
-  await Promise.all(work);
-  return (user + system) / done;
-}
+const load = { callers, measuredMs: 6_000 };
 
 // On the disk that is measured: in the current directory, not in a temporary one in memory.
 const dataDir = mkdtempSync(join(process.cwd(), "kv-data-bench-"));
@@ -47,8 +30,8 @@ const leader = must(
 );
 const hot = leader.get(counter, "hot");
 const value = "x".repeat(100);
-const putUs = await costOf((caller) => leader.kv.put(`key-${caller}`, value));
-const callUs = await costOf(() => hot.add());
+const putUs = await costOf(load, (caller) => leader.kv.put(`key-${caller}`, value));
+const callUs = await costOf(load, () => hot.add());
 await Promise.all(services.map((service) => service.stop()));
 rmSync(dataDir, { recursive: true, force: true });
 console.log(

@@ -1,6 +1,29 @@
 /** What processes cost, as the kernel counts it. */
 
 import { readdirSync, readFileSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
+
+const warmUpMs = 2_000;
+
+/** Microseconds of this process's processor time for one `run`, while `callers` loops call it. */
+export async function costOf(
+  { callers, measuredMs }: { readonly callers: number; readonly measuredMs: number },
+  run: (caller: number) => Promise<unknown>,
+): Promise<number> {
+  let count = 0;
+  const over = new AbortController();
+  const work = Array.from({ length: callers }, async (_, caller) => {
+    for (; !over.signal.aborted; count++) await run(caller);
+  });
+  await pause(warmUpMs);
+  const [before, countBefore] = [process.cpuUsage(), count];
+  await pause(measuredMs);
+  const { user, system } = process.cpuUsage(before);
+  const done = count - countBefore;
+  over.abort();
+  await Promise.all(work);
+  return (user + system) / done;
+}
 
 /** Processor time of the processes, all threads, in microseconds; NaN where the system does not tell. */
 export function cpuUs(processIds: readonly number[]): number {
