@@ -154,4 +154,37 @@ test("as many takers as there are jobs get one each", () =>
     assert.equal(new Set(taken.map((job) => job?.text())), new Set(values));
   }));
 
+/** Adds a job through `kv`, and checks that it waits for its whole delay. */
+async function assertNotEarly(lab: Lab, kv: Lab["kv"]): Promise<void> {
+  const addedMs = lab.now;
+  await kv.jobs("{mail}").add("late", { delay: "5s" });
+  assert.ok(await lab.kv.jobs("{mail}").take({ wait: "30s" }));
+  // The time of the log reaches a follower with the latency of the network.
+  assert.ok(lab.now - addedMs > 4_900, `the job was due after ${lab.now - addedMs} ms`);
+}
+
+test("a job keeps its delay if an idle cluster has just elected a leader", () =>
+  simulate({ seeds: 2 }, async (lab) => {
+    await lab.kv.put("before", "");
+    await lab.sleep("20s");
+    const { leader } = lab;
+    leader.kill();
+    await lab.kv.get("before");
+    const follower = lab.nodes.find(({ id }) => id !== leader.id && id !== lab.leader.id);
+    assert.ok(follower);
+    await assertNotEarly(lab, follower.kv);
+  }));
+
+test("a job keeps its delay if its node has just caught up with an idle cluster", () =>
+  simulate({ seeds: 2 }, async (lab) => {
+    const follower = lab.nodes.find(({ id }) => id !== lab.leader.id);
+    assert.ok(follower);
+    follower.kill();
+    await lab.kv.put("before", "");
+    await lab.sleep("20s");
+    follower.start();
+    await follower.kv.get("before");
+    await assertNotEarly(lab, follower.kv);
+  }));
+
 test.run();

@@ -35,7 +35,7 @@ export class LogTime {
   /** A stamp, and the monotonic time at which this node saw it. */
   #seen: { readonly timeMs: number; readonly atMs: number } | null = null;
 
-  /** The wall time at which this node has last got an entry of another node. Null after a start. */
+  /** The wall time at which this node has last got a new stamp of another node. Null after a start, or after an old stamp. */
   #heardMs: number | null = null;
 
   /** `timeMs` is the time of the newest entry; 0 if there is none. */
@@ -51,19 +51,21 @@ export class LogTime {
 
   /**
    * Called with entries that are in the log now. If this node leads, `ownTerm` is its term: it has stamped the
-   * entries of that term itself, so only older ones count.
+   * entries of that term itself, so only older ones count. `commitIndex` is the newest entry that is known to be committed.
    */
-  observeEntries(entries: readonly LogEntry[], ownTerm: Term | null): void {
+  observeEntries(entries: readonly LogEntry[], ownTerm: Term | null, commitIndex: number): void {
     const [oldest] = entries;
     if (oldest === undefined || oldest.term === ownTerm) return;
     const newest = entries.findLast(({ term }) => term !== ownTerm) ?? oldest;
     // The first leader of a cluster has no time yet when it makes its first entry.
     if (newest.timeMs === 0) return;
     this.observe(newest.timeMs);
-    this.#heardMs = this.#clock.wallMs();
+    // The first entry of a term repeats the stamp before it. A node that catches up gets committed entries of any age.
+    const mayBeOld = newest.kind === "noop" || (newest.index <= commitIndex && !this.isRecent);
+    this.#heardMs = mayBeOld ? null : this.#clock.wallMs();
   }
 
-  /** Whether this node has got an entry of another node in the last seconds. */
+  /** Whether this node has got a new stamp of another node in the last seconds. */
   get isRecent(): boolean {
     const ageMs = this.#clock.wallMs() - (this.#heardMs ?? -Infinity);
     return ageMs >= 0 && ageMs < recentMs;

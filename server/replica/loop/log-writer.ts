@@ -26,7 +26,8 @@ export class LogWriter {
     if (!this.#isStateReady()) return "full";
     while (log.append(entries) === "full") if (!disk.foundFull("log")) return "full";
     disk.foundRoom("log");
-    logTime.observeEntries(entries, raft.role.kind === "leader" ? raft.term : null);
+    const ownTerm = raft.role.kind === "leader" ? raft.term : null;
+    logTime.observeEntries(entries, ownTerm, raft.log.commitIndex);
     let bytes = 0;
     for (const entry of entries) bytes += entryBytes(entry);
     disk.wrote(bytes);

@@ -53,11 +53,11 @@ test("of entries that were written it follows those of other leaders, and not it
     return { index: index(at), term: term(at), kind: "noop", timeMs, data: new Uint8Array() };
   };
   clock.monotonic = 100;
-  time.observeEntries([stamped(3, 5_000)], term(3));
+  time.observeEntries([stamped(3, 5_000)], term(3), 0);
   assert.is(time.nowMs(0), 5_100);
-  time.observeEntries([stamped(2, 5_040), stamped(3, 5_060)], term(3));
+  time.observeEntries([stamped(2, 5_040), stamped(3, 5_060)], term(3), 0);
   assert.is(time.nowMs(0), 5_040);
-  time.observeEntries([stamped(2, 5_040), stamped(3, 5_060)], null);
+  time.observeEntries([stamped(2, 5_040), stamped(3, 5_060)], null, 0);
   assert.is(time.nowMs(0), 5_060);
 });
 
@@ -65,10 +65,10 @@ test("the first entry of a cluster has no time, so a follower does not know it e
   Object.assign(clock, { wall: 1_000_000, monotonic: 10 });
   const time = new LogTime(port, 0);
   const entry = { index: index(1), term: term(1), kind: "noop", data: new Uint8Array() } as const;
-  time.observeEntries([{ ...entry, timeMs: 0 }], null);
+  time.observeEntries([{ ...entry, timeMs: 0 }], null, 0);
   assert.is(time.isRecent, false);
   assert.is(time.nowMs(0), 1_000_000);
-  time.observeEntries([{ ...entry, index: index(2), timeMs: 1_000_400 }], null);
+  time.observeEntries([{ ...entry, kind: "command", index: index(2), timeMs: 1_000_400 }], null, 0);
   assert.is(time.isRecent, true);
   assert.is(time.nowMs(0), 1_000_400);
 });
