@@ -53,8 +53,6 @@ export function buildExecutable(file: string, options: BuildOptions = {}): strin
         "build",
         "cmd/kv.ts",
         "--compile",
-        "--external",
-        "better-sqlite3",
         ...(isForProfile ? [] : ["--bytecode"]),
         "--format=esm",
         "--splitting",

@@ -169,7 +169,6 @@ function replaceWithResolvers(): void {
 
 /** Packages are part of the program, except the one that a runtime can do without. */
 function buildProgram(): void {
-  const external = ["better-sqlite3", "bun:sqlite", "bun:ffi"];
   run("bun", [
     "build",
     "cmd/kv.ts",
@@ -177,7 +176,6 @@ function buildProgram(): void {
     "--target=node",
     "--splitting",
     ...["--outdir", "dist/program", "--entry-naming", "[name].[ext]", commitFlag()],
-    ...external.flatMap((name) => ["--external", name]),
   ]);
 }
 

@@ -8,6 +8,7 @@
  */
 
 import { createRequire } from "node:module";
+import type BetterDatabase from "better-sqlite3";
 import type { SqliteDriver } from "./port.ts";
 
 /** Neither the runtime nor an installed package has an SQLite that works. The message says what to install. */
@@ -23,10 +24,15 @@ export async function loadSqlite(): Promise<SqliteDriver> {
 
 const installBetter = "npm install better-sqlite3@12";
 
+/** Bundlers do not follow a name in a parameter. A package with native code does not work inside a bundle. */
+const importUnbundled = (name: string): Promise<unknown> => import(name);
+
 /** Null if the package is not installed. */
 async function loadBetter(): Promise<SqliteDriver | null> {
   try {
-    const { default: Database } = await import("better-sqlite3");
+    const { default: Database } = (await importUnbundled("better-sqlite3")) as {
+      readonly default: typeof BetterDatabase;
+    };
     requireNodeApi();
     // The package loads its native code with the first database.
     new Database(":memory:").close();

@@ -1,6 +1,6 @@
 /** Objects in the installed package: their definitions bundle without the server, and released services keep working. */
 
-import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -155,6 +155,30 @@ scenario(
     }
   },
 );
+
+/** Bundles the service with the manual's command, and calls it in a directory that has only the bundle. */
+async function checkBundledService(scope: Scope): Promise<void> {
+  const page = readFileSync(join(root, "docs/install.md"), "utf8");
+  const [, line = ""] = /^npx (esbuild .*)$/m.exec(page) ?? [];
+  await mustRun(scope, project(), ["npx", ...line.split(" ")]);
+  const [file, directory] = ["service.mjs", scope.temporaryDirectory()];
+  cpSync(join(project(), file), join(directory, file));
+  const [address = ""] = (await startService(scope, [{ file, directory }])).addresses;
+  const kv = connect(address);
+  scope.onEnd(() => kv.close());
+  assert.is(await kv.remote<Cart>("cart", "ada").add("plum", 30), 30);
+  const consolePage = await fetch(`http://${address}/`, { headers: { accept: "text/html" } });
+  assert.match(await consolePage.text(), /<!doctype html>/i);
+}
+
+scenario("a service bundles into one file that runs on Node.js", checkBundledService);
+
+scenario("the bundle of a service also runs if its project has better-sqlite3", async (scope) => {
+  const name = "node_modules/better-sqlite3";
+  symlinkSync(join(root, name), join(project(), name));
+  scope.onEnd(() => rmSync(join(project(), name)));
+  await checkBundledService(scope);
+});
 
 const copies = `
 const required = require("kv/object");

@@ -63,6 +63,11 @@ const table: readonly Rule[] = [
     ],
   },
   {
+    from: "storage/sqlite/open.ts",
+    // The computed name is `better-sqlite3`, which must stay out of bundles.
+    may: ["storage/sqlite/", "node:", "better-sqlite3", "(computed)"],
+  },
+  {
     from: "storage/",
     may: [
       "storage/",
