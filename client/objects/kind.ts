@@ -13,10 +13,15 @@ export type ObjectMethod<S> = (self: Self<S>, ...args: never[]) => unknown;
 
 export type ObjectMethods<S> = Readonly<Record<string, ObjectMethod<S>>>;
 
-/** A method as `object()` takes it. It may use all members of `self`. */
+/** A method as a node calls it. It may use all members of `self`. */
 export type FullMethod<S> = (self: FullSelf<S>, ...args: never[]) => unknown;
 
 export type FullMethods<S> = Readonly<Record<string, FullMethod<S>>>;
+
+/** The methods as they are written inside `object()`. */
+export type KindMethods<S> = Readonly<
+  Record<string, (self: KindSelf<S>, ...args: never[]) => unknown>
+>;
 
 /** The result of `object()`. A test of a released program may call one of its methods with a `Self` of its own. */
 export interface DefinedKind<S, M> extends Kind<S, M> {
@@ -159,19 +164,49 @@ export interface FullSelf<S> extends Self<S> {
   readonly expire: (delay: Duration | null) => void;
 }
 
+/** The first argument of a method that is written inside `object()`. */
+export interface KindSelf<S> extends FullSelf<S> {
+  readonly alarms: KindAlarms;
+}
+
 /** A `delay` never ends early, whatever the clocks say. `at` is on the clock of `self.now`. Both reach at most 3650d ahead. */
 export type AlarmTime = { readonly delay: Duration } | { readonly at: number };
 
 export interface ObjectAlarms {
   /**
    * Calls `method` of this object at `time`, and returns that time. Replaces the alarm with this name, also a failed one. The
-   * method is text, because the type of a kind cannot name itself. It is checked now, with the arguments, which are JSON.
+   * method is checked now, with the arguments, which are JSON.
    */
   set(name: string, time: AlarmTime, method: string, ...args: unknown[]): number;
   /** `at` is the time of the next try. Undefined while the alarm runs, and after it has failed for good. */
   get(name: string): PendingAlarm | undefined;
   delete(name: string): void;
 }
+
+/**
+ * Alarms that the compiler can check. The check needs a type argument, because a kind may have methods that its type lacks,
+ * for example after a spread of `ObjectMethods`. Released programs build `ObjectAlarms`, and an overload there would leave
+ * the parameters of their `set` without types.
+ */
+export interface KindAlarms extends ObjectAlarms {
+  /**
+   * With a kind, as in `set<typeof door>(…)`, the compiler checks the method and its arguments. If the calling method
+   * returns the result, that method needs a return type.
+   */
+  set<K extends Kind = never>(name: string, time: AlarmTime, ...call: CallOf<K>): number;
+  /** Calls `method` of this object at `time`, and returns that time. Replaces the alarm with this name, also a failed one. */
+  set(name: string, time: AlarmTime, method: string, ...args: unknown[]): number;
+}
+
+/** The name of a method of `K`, followed by its arguments. */
+type CallOf<K extends Kind> =
+  K extends Kind<unknown, infer M>
+    ? {
+        [N in keyof M]: M[N] extends (self: never, ...args: infer A) => unknown
+          ? [method: N, ...args: JsonArguments<A>]
+          : never;
+      }[keyof M]
+    : never;
 
 export interface PendingAlarm {
   readonly at: number;

@@ -19,8 +19,8 @@ import type {
   AtOnce,
   CheckedMethods,
   DefinedKind,
-  FullMethods,
   Kind,
+  KindMethods,
   KindOptions,
   MethodSchemas,
 } from "./kind.ts";
@@ -34,7 +34,7 @@ type NotInferred<T> = [T][T extends unknown ? 0 : never];
  * Defines a kind of objects. An object that does not exist yet has the state `initial`. Throws a `TypeError` if the
  * definition cannot work.
  */
-function defineObject<S extends object, M extends FullMethods<S>, const Schemas = unknown>(
+function defineObject<S extends object, M extends KindMethods<S>, const Schemas = unknown>(
   name: string,
   initial: S,
   methods: M & AtOnce<M>,
@@ -183,5 +183,5 @@ export type {
   ObjectRows,
   PendingAlarm,
 } from "./kind.ts";
-export type { DefinedKind, FullSelf } from "./kind.ts";
+export type { DefinedKind, FullSelf, KindAlarms, KindSelf } from "./kind.ts";
 export type { AlarmTime, ObjectAlarms, RowsOptions, Self, Sending, Stub } from "./kind.ts";

@@ -49,6 +49,7 @@ export type {
 } from "../../client/client.ts";
 export type { AlarmTime, JsonOf, KindOptions, ObjectAlarms } from "../../client/objects/object.ts";
 export type { DefinedKind, FullSelf, PendingAlarm } from "../../client/objects/object.ts";
+export type { KindAlarms, KindSelf } from "../../client/objects/object.ts";
 export type { RefusalFields, RefusalOptions, Sending } from "../../client/objects/object.ts";
 export type { ChangesOptions, ObjectChange } from "./changes.ts";
 export type { EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
