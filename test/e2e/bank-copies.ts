@@ -1,4 +1,4 @@
-/** Makes copies of `examples/transfers.ts` on four shards under load, and counts the money in them. */
+/** Runs `examples/transfers.ts` on four shards under load, makes copies of it, and counts the money. */
 
 import { join } from "node:path";
 import { serve } from "kv/service";
@@ -16,9 +16,9 @@ import { scripts } from "./shell-scripts.ts";
 import { until } from "./wait.ts";
 
 const copies = Array.from({ length: 20 }, (_, at) => at);
-const ids = Array.from({ length: 30 }, (_, at) => `${at}`);
-const firstCents = 100_000;
-const settleMs = 30_000;
+export const ids = Array.from({ length: 30 }, (_, at) => `${at}`);
+export const firstCents = 100_000;
+export const settleMs = 30_000;
 
 const accountOf = (kv: Client, id: number | string) =>
   kv.remote<typeof account>("account", `${id}`);
@@ -29,38 +29,70 @@ export async function keysOf(kv: Client, prefix: string): Promise<string[]> {
   return keys;
 }
 
-/** Makes a copy with `command` after every few transfers, of which eight are in flight. Returns the paths of the copies. */
-export async function copiesUnderLoad(scope: Scope, command: (file: string) => string) {
+/** The command line of a program in this folder. */
+export const programOf = (file: string): string[] => [
+  join(root, "node_modules/.bin/bun"),
+  join(root, "test/e2e", file),
+];
+
+/** Starts three processes of `program`, and opens the accounts on four shards. */
+export async function startBank(scope: Scope, program: string, replicas: number) {
   const cluster = await Cluster.prepare(scope);
-  for (const node of cluster.nodes)
-    node.program = [join(root, "node_modules/.bin/bun"), join(root, "test/e2e/bank-program.ts")];
+  for (const node of cluster.nodes) node.program = programOf(program);
   cluster.startAll();
   await cluster.leader(formationMs);
   const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`).join();
   const run = scripts(scope, endpoints);
-  // With one replica of each shard, a backup has parts from all nodes.
   await until("all nodes have reported", formationMs, async () => {
     return (await cluster.node(1).status()).features?.length;
   });
-  const created = await run("$kv keyspace create bank --shards 4 --replicas 1");
+  const created = await run(`$kv keyspace create bank --shards 4 --replicas ${replicas}`);
   assert.is(created.code, 0, created.err);
   const kv = connect(endpoints, { keyspace: "bank", timeout: settleMs });
   scope.onEnd(() => kv.close());
   await Promise.all(ids.map((id) => accountOf(kv, id).deposit(firstCents)));
+  return { cluster, kv, run };
+}
 
+export interface Payment {
+  readonly from: string;
+  readonly to: string;
+  readonly cents: number;
+}
+
+/** Keeps eight calls of `pay` in flight while `work` runs. Rejects if a payment fails. */
+export async function underLoad(
+  kv: Client,
+  pay: (payment: Payment) => Promise<unknown>,
+  work: () => Promise<void>,
+): Promise<void> {
   let begun = 0;
   const ended = new AbortController();
-  async function pay(): Promise<void> {
+  async function keepPaying(): Promise<void> {
     while (!ended.signal.aborted) {
       const turn = begun++;
-      await accountOf(kv, turn % 30).transfer(`${(turn * 7) % 29}`, 1 + (turn % 97));
-      // Transfers are faster than deliveries, and every copy would have to work off the backlog.
+      await pay({ from: `${turn % 30}`, to: `${(turn * 7) % 29}`, cents: 1 + (turn % 97) });
+      // Transfers are faster than deliveries, so the backlog would grow without a limit.
       await until("the deliveries keep up", settleMs, async () => {
         return (await kv.count({ prefix: `${callsPrefix("account")}due.send` })) < 16;
       });
     }
   }
-  const load = Promise.all(Array.from({ length: 8 }, pay));
+  await Promise.all([
+    ...Array.from({ length: 8 }, keepPaying),
+    work().finally(() => ended.abort()),
+  ]);
+}
+
+/** Makes a copy with `command` after every few transfers. Returns the paths of the copies. */
+export async function copiesUnderLoad(scope: Scope, command: (file: string) => string) {
+  // With one replica of each shard, a backup has parts from all nodes.
+  const { cluster, kv, run } = await startBank(scope, "bank-program.ts", 1);
+  let begun = 0;
+  function pay({ from, to, cents }: Payment): Promise<number> {
+    begun++;
+    return accountOf(kv, from).transfer(to, cents);
+  }
   const directory = scope.temporaryDirectory();
   const files = copies.map((at) => join(directory, `${at}`));
   async function copyAll(): Promise<void> {
@@ -72,7 +104,7 @@ export async function copiesUnderLoad(scope: Scope, command: (file: string) => s
       assert.not.match(err, "kv:");
     }
   }
-  await Promise.all([load, copyAll().finally(() => ended.abort())]);
+  await underLoad(kv, pay, copyAll);
   await cluster.killAll();
   return files;
 }
