@@ -10,7 +10,7 @@ import { requireRuntime } from "./process/version.ts";
 import { withTurns } from "./http/event-loop-turns.ts";
 import { localFetch, localOrigin, LocalRequests } from "./http/local-fetch.ts";
 import { NodeServer } from "./node-server.ts";
-import { finishJobs } from "./running/last-jobs.ts";
+import { finishCalls, finishJobs } from "./running/last-jobs.ts";
 import type { NodeServerOptions } from "./running/server-options.ts";
 import type { EmbeddedNode } from "./options.ts";
 
@@ -35,8 +35,11 @@ export interface PreparedNode {
   readonly start: () => Promise<void>;
 }
 
-/** Throws if the options are wrong. Nothing is opened before `start`. */
-export function prepareNode(setup: NodeSetup): PreparedNode {
+/** Throws if the options are wrong. Nothing is opened before `start`. A stop waits for `begunCalls`: the running alarms and messages. */
+export function prepareNode(
+  setup: NodeSetup,
+  begunCalls: () => readonly Promise<unknown>[] = () => [],
+): PreparedNode {
   const failure = Promise.withResolvers<never>();
   // Without this, the runtime would end a program that does not look at `failed`.
   failure.promise.catch(() => {});
@@ -66,7 +69,12 @@ export function prepareNode(setup: NodeSetup): PreparedNode {
   const shutDown = async (): Promise<void> => {
     stopping.abort();
     const canWrite = !hasFailed && !isRemoved;
-    if (canWrite && !local.workers.isEmpty) await finishJobs(local.workers, server);
+    const calls = begunCalls();
+    const finishing = [
+      ...(canWrite && !local.workers.isEmpty ? [finishJobs(local.workers, server)] : []),
+      ...(canWrite && calls.length > 0 ? [finishCalls(calls, server.clock)] : []),
+    ];
+    if (finishing.length > 0) await Promise.all(finishing);
     kv.close();
     await server.shutDown();
     // A node that has failed keeps its files open.

@@ -106,6 +106,7 @@ export async function serve(
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
   const { node, server, stopping, start } = prepareNode(
     ofNode === undefined ? setupOfCommandLine(programFlags) : setupOfService(ofNode),
+    (): readonly Promise<unknown>[] => runner.begun,
   );
   const isOfDefault = keyspace === defaultKeyspace;
   const kv = isOfDefault ? node.kv : node.kv.keyspace(keyspace);

@@ -59,6 +59,7 @@ export type Tried = "ended" | "left" | "lost" | "postponed";
 
 export class CallTries {
   readonly #options: TriesOptions;
+  readonly #begun = new Set<Promise<Tried>>();
   readonly #deliveries: Deliveries;
 
   constructor(options: TriesOptions) {
@@ -66,8 +67,20 @@ export class CallTries {
     this.#deliveries = new Deliveries(options.kv, options.layout ?? (() => null));
   }
 
+  /** The tries that have begun and not ended. */
+  get begun(): readonly Promise<Tried>[] {
+    return [...this.#begun];
+  }
+
   /** Never rejects. */
-  async run(kind: AnyKind, due: DueCall, shard: RunnerShard): Promise<Tried> {
+  run(kind: AnyKind, due: DueCall, shard: RunnerShard): Promise<Tried> {
+    const tried = this.#try(kind, due, shard);
+    this.#begun.add(tried);
+    void tried.then(() => this.#begun.delete(tried));
+    return tried;
+  }
+
+  async #try(kind: AnyKind, due: DueCall, shard: RunnerShard): Promise<Tried> {
     const { at, ...place } = due.place;
     try {
       const fired = await (place.type === "outgoing"

@@ -75,6 +75,11 @@ export class Runner {
     this.#keep([]);
   }
 
+  /** The calls that have begun and not ended, also after `stop`. */
+  get begun(): readonly Promise<unknown>[] {
+    return this.#tries.begun;
+  }
+
   /** Whether the runner waits for an answer. */
   get isBusy(): boolean {
     for (const { isBusy } of this.#shards.values()) if (isBusy) return true;

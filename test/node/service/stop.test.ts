@@ -4,20 +4,32 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError, type Job } from "../../../client/client.ts";
 import { object, serve, type EmbeddedNodeOptions } from "../../../node/service/service.ts";
-import { handlersMs } from "../../../node/running/last-jobs.ts";
+import { begunCallsMs, handlersMs } from "../../../node/running/last-jobs.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 
-const counter = object("counter", { value: 0 }, { add: ({ state }) => ++state.value });
+let onRing = (): void => {};
+const counter = object(
+  "counter",
+  { value: 0 },
+  {
+    add: ({ state }) => ++state.value,
+    later: ({ alarms }) => alarms.set("ring", { delay: 0 }, "ring"),
+    ring({ state }) {
+      state.value++;
+      onRing();
+    },
+  },
+);
 
 /** Each call of the result starts the only node of one cluster. */
 async function starter(scope: Scope) {
   const [raft = 0, http = 0] = await freePorts(2);
   const cluster = `1=127.0.0.1:${raft}/127.0.0.1:${http}`;
   const dataDir = scope.temporaryDirectory();
-  return async (more: Partial<EmbeddedNodeOptions> = {}) => {
-    const service = await serve([counter], { id: 1, cluster, dataDir, log: () => {}, ...more });
+  return async (more: Partial<EmbeddedNodeOptions> = {}, kinds = [counter]) => {
+    const service = await serve(kinds, { id: 1, cluster, dataDir, log: () => {}, ...more });
     scope.onEnd(() => service.stop());
     return service;
   };
@@ -45,6 +57,23 @@ scenario("a call that `stop` interrupts has an outcome, which is true", async (s
     const outcome = await before[at];
     assert.ok(outcome === stored || outcome === "unknown", `${id}: ${String(outcome)}`);
   }
+});
+
+scenario("an alarm that has run when `stop` begins is stored", async (scope) => {
+  const start = await starter(scope);
+  // The time for alarms does not pass.
+  const service = await start({
+    clock: (own) => ({
+      ...own,
+      after: (ms, run) => (ms === begunCallsMs ? { cancel() {} } : own.after(ms, run)),
+    }),
+  });
+  const stopped = Promise.withResolvers<void>();
+  onRing = () => queueMicrotask(() => stopped.resolve(service.stop()));
+  await outcomeOf(service.get(counter, "a").later());
+  await stopped.promise;
+  const { kv } = await start({}, []);
+  assert.equal((await kv.get("counter/a"))?.json(), { value: 1 });
 });
 
 /** A service in which the time for handlers passes only with `timeOut`. */
