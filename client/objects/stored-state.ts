@@ -65,9 +65,17 @@ export function stateIn<S>(
   } catch {
     return null;
   }
-  return (
-    stored && (migrated({ ...kind, initial: structuredClone(kind.initial) }, key, stored) as S)
-  );
+  if (stored === null) return null;
+  if (stored.version > (kind.version ?? 1)) return stored.state as S;
+  try {
+    return migrated({ ...kind, initial: structuredClone(kind.initial) }, key, stored) as S;
+  } catch (error) {
+    if (KvError.is(error)) throw error;
+    // A reader of many objects cannot tell which one has failed.
+    const reason = error instanceof Error ? error.message : String(error);
+    const text = `\`migrate\` has failed for ${key}: ${reason}; correct it, or delete the object`;
+    throw callError("internal", text, error);
+  }
 }
 
 /** The result shares its added fields with `initial`. */

@@ -177,12 +177,18 @@ test("old code leaves a newer state alone, and its alarms too", () =>
     const [call] = await pendingOf(lab, "purse", "a");
     assert.equal([call?.error, call?.attempt], [said, undefined]);
     assert.is((await lab.kv.get("purse/a"))?.revision, before);
+    const [listed] = await all(lab.kv.objects(euros).list());
+    assert.equal(listed?.state, { cents: 0, limits: { daily: 500 } });
   }));
 
 test("a migration that fails changes nothing, and its object can still be deleted", () =>
   simulate(one, async ({ kv }) => {
     await kv.object(euros, "a").add(-1);
     assert.is(await failureLine(kv.object(cents, "a").add(1)), "a debt of version 1");
+    assert.is(
+      await failureLine(all(kv.objects(cents).list())),
+      "internal: `migrate` has failed for purse/a: a debt of version 1; correct it, or delete the object",
+    );
     for (const migrate of [() => undefined, async () => ({})]) {
       const wrong = object(
         "purse",
