@@ -179,13 +179,17 @@ for (const seed of sharedNumbers(accesses.length)) {
       single.timeOut();
       for (const request of opened) left(request, random);
       await single.settled();
+      // A request whose client has left may reach the node only now. A place that stays has a TTL of an hour.
+      await until("no place is left in the queues", 20_000, async () => {
+        const lock = await json(queues[0]);
+        const { elections } = await json("/v1/elections");
+        assert.equal(
+          [lock["waiting"], (elections as { waiting: number }[]).map((each) => each.waiting)],
+          [0, [0]],
+        );
+        return true;
+      });
       assert.is(await metric("kv_request_bugs_total"), 0);
-      const lock = await json(queues[0]);
-      const { elections } = await json("/v1/elections");
-      assert.equal(
-        [lock["waiting"], (elections as { waiting: number }[]).map((each) => each.waiting)],
-        [0, [0]],
-      );
     },
   );
 }
