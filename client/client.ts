@@ -634,7 +634,7 @@ export class Client {
 
   /** Lists and deletes the objects of a kind, and shows their rows and pending calls. The name of the kind is enough. */
   objects<S = Readonly<Record<string, unknown>>>(kind: Kind<S> | string): KindObjects<S> {
-    return new KindObjects(this, kind, this.#warn);
+    return new KindObjects(this, kind, { warn: this.#warn });
   }
 
   /** The keys under `prefix`, with values of one type. */

@@ -32,7 +32,7 @@ import type { Kind, RowsOptions } from "./kind.ts";
 import { idProblem, kindNameProblem } from "./object-id.ts";
 import { deleteObject } from "./purge.ts";
 import { rowBounds } from "./row-listing.ts";
-import { stateIn } from "./stored-state.ts";
+import { stateIn, type StateReader } from "./stored-state.ts";
 
 export interface ListedObject<S> {
   readonly id: string;
@@ -53,6 +53,10 @@ interface ObjectsClient extends PlanClient {
   list(options: ListOptions): Listing<Entry>;
 }
 
+interface ObjectsHost<S> extends Pick<StateReader<S>, "guardOf"> {
+  readonly warn: (message: string) => void;
+}
+
 /** Maximum number of states and of groups of rows in one request. */
 const pageKeysMax = 1_000;
 /** The records of this many failed calls are read together. */
@@ -61,17 +65,20 @@ const recordsTogetherMax = 64;
 export class KindObjects<S = Readonly<Record<string, unknown>>> {
   readonly #kv: ObjectsClient;
   readonly #name: string;
-  readonly #kind: Kind<S>;
+  readonly #reader: StateReader<S>;
   readonly #warn: (message: string) => void;
 
-  constructor(kv: ObjectsClient, kind: Kind<S> | string, warn: (message: string) => void) {
+  constructor(kv: ObjectsClient, kind: Kind<S> | string, { warn, guardOf }: ObjectsHost<S>) {
     // A program without types may pass anything.
     const name: unknown = typeof kind === "string" ? kind : (kind as Kind | undefined)?.name;
     const problem = kindNameProblem(name);
     if (problem !== null) throw badArgument(problem, "kind");
     this.#kv = kv;
     this.#name = String(name);
-    this.#kind = typeof kind === "string" ? { name: kind, initial: {} as S, methods: {} } : kind;
+    this.#reader = {
+      kind: typeof kind === "string" ? { name: kind, initial: {} as S } : kind,
+      guardOf,
+    };
     this.#warn = warn;
   }
 
@@ -95,7 +102,8 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       for await (const entry of page) {
         count++;
         start = `${entry.key}\u0001`;
-        const state = stateIn(this.#kind, entry.key, entry.text());
+        const found = stateIn(this.#reader, entry.key, entry.text());
+        const state = found instanceof Promise ? await found : found;
         if (state === null) continue;
         yield { id: entry.key.slice(prefix.length), state, revision: entry.revision };
         if (--left === 0) return;

@@ -9,6 +9,7 @@ import { KvError, errorWith } from "../values/error.ts";
 import { isRecord } from "./argument-copy.ts";
 import { callError } from "./call-error.ts";
 import type { Kind } from "./kind.ts";
+import type { ObjectGuard } from "./object-host.ts";
 import { checkedValue, notAState, parsedValue } from "./object-values.ts";
 
 type StateKind = Pick<Kind, "name" | "initial" | "version" | "migrate">;
@@ -53,20 +54,58 @@ export function currentState(kind: StateKind, key: string, json: string | null):
 export const isNewerState = (error: unknown): error is KvError =>
   KvError.is(error, "not_found") && error.field === "version";
 
-/** The state in the value of an object's key, for a reader. A newer state is as it was stored. Null if the value is no state. */
+export interface StateReader<S> {
+  readonly kind: StateKind & { readonly initial: S };
+  /** Makes the guard of an object. Without one, `migrate` may take any time. */
+  readonly guardOf?: ((id: string) => ObjectGuard) | undefined;
+}
+
+/**
+ * The state in the value of an object's key, for a reader. A newer state is as it was stored. Null if the value is no state.
+ * The result is a promise only if `migrate` runs under a guard.
+ */
 export function stateIn<S>(
-  kind: StateKind & { readonly initial: S },
+  { kind, guardOf }: StateReader<S>,
   key: string,
   json: string,
-): S | null {
-  let stored: StoredState | null;
+): S | null | Promise<S> {
+  const stored = storedStateIn(json);
+  if (stored === null) return null;
+  const { name, version = 1, migrate } = kind;
+  if (stored.version > version) return stored.state as S;
+  if (guardOf === undefined || migrate === undefined || stored.version === version) {
+    return migratedForReader(kind, key, stored);
+  }
+  // A run that is ended may have changed its argument.
+  const run = (): S => migratedForReader(kind, key, structuredClone(stored));
+  return guardedMigration(guardOf(key.slice(name.length + 1)), run);
+}
+
+function storedStateIn(json: string): StoredState | null {
   try {
-    stored = storedStateOf(JSON.parse(json));
+    return storedStateOf(JSON.parse(json));
   } catch {
     return null;
   }
-  if (stored === null) return null;
-  if (stored.version > (kind.version ?? 1)) return stored.state as S;
+}
+
+/** The guard treats the migration as a batch of one method. */
+async function guardedMigration<S>(guard: ObjectGuard, run: () => S): Promise<S> {
+  const begun = { call: {}, method: "migrate" };
+  let ending = { error: null } as { readonly state: S } | { readonly error: unknown };
+  const fill = (): void => {
+    try {
+      ending = { state: guard.method(begun, run) };
+    } catch (error) {
+      ending = { error };
+    }
+  };
+  while (!(await guard.batch(fill)));
+  if ("error" in ending) throw ending.error;
+  return ending.state;
+}
+
+function migratedForReader<S>(kind: StateReader<S>["kind"], key: string, stored: StoredState): S {
   try {
     return migrated({ ...kind, initial: structuredClone(kind.initial) }, key, stored) as S;
   } catch (error) {

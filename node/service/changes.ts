@@ -1,9 +1,8 @@
 /** The states of objects, as they change on any node. */
 
 import { KvError, type Client } from "../../client/client.ts";
-import type { Kind } from "../../client/objects/kind.ts";
 import { keyOfObject } from "../../client/objects/object-run.ts";
-import { stateIn } from "../../client/objects/stored-state.ts";
+import { stateIn, type StateReader } from "../../client/objects/stored-state.ts";
 import type { OfAnyRelease } from "../../client/values/released-type.ts";
 import { shardOfRevision } from "../../client/values/shard-key.ts";
 
@@ -30,10 +29,10 @@ export interface ChangesOptions {
  */
 export async function* changesOf<S extends object>(
   whole: Pick<Client, "keys" | "list" | "watch" | "shardOf">,
-  kind: Kind<S>,
+  reader: StateReader<S>,
   { id, since, signal }: ChangesOptions = {},
 ): AsyncGenerator<ObjectChange<S>, void> {
-  const { name } = kind;
+  const { name } = reader.kind;
   const prefix = `${name}/`;
   const key = id === undefined ? null : keyOfObject(name, id);
   const kv = key === null ? whole : whole.shardOf(key);
@@ -46,10 +45,11 @@ export async function* changesOf<S extends object>(
   const placed = (change: ObjectChange<S>): ObjectChange<S> =>
     from.length === 1 ? change : { ...change, revisions: [...from] };
   /** Null for a row, a tombstone, and a value that a program has written without a method. */
-  const changed = (at: string, text: string, revision: number): ObjectChange<S> | null => {
+  const changed = (at: string, text: string, revision: number) => {
     const objectId = at.slice(prefix.length);
-    const state = objectId.includes("/") ? null : stateIn(kind, at, text);
-    return state && { id: objectId, state, revision };
+    const state = objectId.includes("/") ? null : stateIn(reader, at, text);
+    const changeTo = (to: S): ObjectChange<S> => ({ id: objectId, state: to, revision });
+    return state instanceof Promise ? state.then(changeTo) : state && changeTo(state);
   };
   for (;;) {
     let oldest: number | undefined;
@@ -59,7 +59,7 @@ export async function* changesOf<S extends object>(
       for await (const change of kv.watch({ ...selection, since: from }, ended)) {
         const text = change.type === "put" ? change.text() : "{}";
         const found = changed(change.key, text, change.revision);
-        if (found !== null) ofRevision.push(found);
+        if (found !== null) ofRevision.push(found instanceof Promise ? await found : found);
         if (!change.last) continue;
         // One revision may change several objects, so only the last of them may name it as reached.
         const last = ofRevision.pop();
@@ -81,7 +81,7 @@ export async function* changesOf<S extends object>(
       if (entry.revision <= reached(entry.revision) || (key !== null && entry.key !== key))
         continue;
       const found = changed(entry.key, entry.text(), entry.revision);
-      if (found !== null) yield placed(found);
+      if (found !== null) yield placed(await found);
     }
     // The replica of a shard that has forgotten nothing may be behind the watch.
     const listed = states.revisions;

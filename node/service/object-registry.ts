@@ -20,6 +20,8 @@ export interface RegistryOptions {
 
 export class ObjectRegistry {
   readonly objects: ObjectsInUse;
+  /** Makes the guard of an object. */
+  readonly guard: NonNullable<ObjectHost["guard"]>;
   readonly #kinds: ReadonlyMap<string, AnyKind>;
   readonly #warn: (text: string) => void;
   /** By method, such as `cart.pay`. */
@@ -33,6 +35,7 @@ export class ObjectRegistry {
     const meanMs = (method: string): number => this.#meanMs(method);
     const guard = methodGuards({ ...host, ...ofGuard, meanMs, warn });
     const kindNamed = (name: string): AnyKind | undefined => this.kind(name);
+    this.guard = guard;
     this.objects = new ObjectsInUse({ ...host, guard, kindNamed, ran, warn });
     if (this.#kinds.size === kinds.length) return;
     const names = kinds.map(({ name }) => name).join(", ");

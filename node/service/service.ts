@@ -32,7 +32,7 @@ import { MethodNote } from "./guard/method-note.ts";
 import { objectPort } from "./object-port.ts";
 import { ObjectRegistry } from "./object-registry.ts";
 import type { GivenKind, Kind, Stub, AnyKind } from "../../client/objects/kind.ts";
-import type { KindObjects } from "../../client/objects/kind-objects.ts";
+import { KindObjects } from "../../client/objects/kind-objects.ts";
 import { keyspaceData, localData } from "./local-data.ts";
 import { Runner } from "./runner/runner.ts";
 import type { ReplicaKeeper } from "../running/replica-keeper.ts";
@@ -155,11 +155,13 @@ export async function serve(
   if (!stopping.aborted) runner.start();
   node.failed.catch(() => runner.stop());
   if (!isOfDefault && find() === null) warn(awaitedKeyspace(keyspace));
+  const guardsOf = (kind: Kind) => (id: string) => registry.guard(kind as AnyKind, id);
   return {
     ...served,
     get: (kind, objectId) => registry.objects.stub(kind as unknown as AnyKind, objectId) as never,
-    objects: (kind) => kv.objects(kind),
-    changes: (kind, asked = {}) => changesOf(kv, kind, checkOptions("changes", asked, warn)),
+    objects: (kind) => new KindObjects(kv, kind, { warn, guardOf: guardsOf(kind) }),
+    changes: (kind, asked = {}) =>
+      changesOf(kv, { kind, guardOf: guardsOf(kind) }, checkOptions("changes", asked, warn)),
   };
 }
 

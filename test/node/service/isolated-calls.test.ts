@@ -148,7 +148,7 @@ test("a value that is no state does not end the changes of a kind", () =>
     const { revision } = await lab.kv.put("shelf/odd", "no JSON");
     await lab.kv.put("shelf/odd", "null");
     await lab.get(shelf, "one").add();
-    for await (const { id, state } of changesOf(lab.kv, shelf, { since: revision - 1 })) {
+    for await (const { id, state } of changesOf(lab.kv, { kind: shelf }, { since: revision - 1 })) {
       assert.equal([id, state.count], ["one", 1]);
       break;
     }
@@ -160,7 +160,7 @@ test("if a node has forgotten changes, a program gets the newest states", () =>
     const old = (await lab.kv.get("shelf/old"))?.revision ?? 0;
     for (const { kv } of lab.nodes) await kv.cluster.compact((await kv.put("x", "y")).revision);
     const seen: unknown[] = [];
-    for await (const { id, state } of changesOf(lab.kv, shelf, { since: old })) {
+    for await (const { id, state } of changesOf(lab.kv, { kind: shelf }, { since: old })) {
       seen.push([id, state.count]);
       if (seen.length === 2) await lab.get(shelf, "old").add();
       if (seen.length === 3) break;

@@ -108,13 +108,20 @@ test("the changes of all shards come once, also after a break and after a compac
     const allAt = (count: number): string[] => ids.map((id) => `${id} ${count}`).sort();
     await addToAll();
     await lab.sleep("1s");
-    const [ofAll, ofOne] = [changesOf(lab.kv, diary), changesOf(lab.kv, diary, { id: "id-1" })];
+    const [ofAll, ofOne] = [
+      changesOf(lab.kv, { kind: diary }),
+      changesOf(lab.kv, { kind: diary }, { id: "id-1" }),
+    ];
     const waits = [taken(ofAll, 5), taken(ofOne, 1)] as const;
     await lab.sleep("1s");
     await addToAll();
     const [first, one] = await Promise.all(waits);
     assert.equal(summaryOf(one), ["id-1 2"]);
-    const resumed = changesOf(lab.kv, diary, { since: must(first.at(-1)?.revisions, "shards") });
+    const resumed = changesOf(
+      lab.kv,
+      { kind: diary },
+      { since: must(first.at(-1)?.revisions, "shards") },
+    );
     const rest = await taken(resumed, ids.length - first.length);
     assert.equal(summaryOf([...first, ...rest]), allAt(2));
     await Promise.all([ofAll, ofOne, resumed].map((changes) => changes.return()));
@@ -127,7 +134,7 @@ test("the changes of all shards come once, also after a break and after a compac
         .request({ method: "POST", path: "/v1/compact" }, { idempotencyKey: false });
     const since = must(rest.at(-1)?.revisions, "there are shards");
     assert.match(await failureOf(lab.kv.watch({ since }).next()), "compacted");
-    const late = changesOf(lab.kv, diary, { since });
+    const late = changesOf(lab.kv, { kind: diary }, { since });
     assert.equal(summaryOf(await taken(late, ids.length)), allAt(3));
     await lab.get(diary, "id-0").add();
     assert.equal(summaryOf(await taken(late, 1)), ["id-0 4"]);
