@@ -225,21 +225,18 @@ class MethodGuard implements ObjectGuard {
     const fail = (error: unknown): void =>
       void (this.#errors ??= new WeakMap()).set(begun.call, error);
     const wasEnded = this.#suspicion?.methods.get(begun.method);
+    // No text states the outcome, because a client may have sent the call to another node too.
+    const text = `${label} did not return within ${ms} ms, so it was ended`;
     if (ms >= timeoutMs) {
-      const text = `${label} did not return within ${timeoutMs} ms, so it was ended, and nothing was changed`;
       logError(`${text}; look for an endless loop, or raise the \`timeout\` of the kind`);
       this.#suspect(begun, true);
       fail(endedError(text));
       return claim?.release(true);
     }
-    const again = `${label} did not return within ${ms} ms, and an earlier call was ended after ${timeoutMs} ms; nothing was changed`;
+    const again = `${text}; it gets no more time, because a run of it has already taken the whole ${timeoutMs} ms`;
     if (wasEnded === true) {
       return fail(endedError(again));
     }
-    if (wasEnded === undefined)
-      warn(
-        `${label} did not return within ${ms} ms; one node runs it again for at most ${timeoutMs} ms`,
-      );
     this.#suspect(begun, false);
     const call = { kind: this.#kind.name, id: this.#id, method: begun.method, timeoutMs };
     const claimed = await claimRun(this.#shared, call);
@@ -254,6 +251,12 @@ class MethodGuard implements ObjectGuard {
           `${label} did not return within ${ms} ms, ${reason}; try again in ${2 * timeoutMs} ms`,
         ),
       );
-    } else this.#claimed = { call: begun.call, claim: claimed };
+    } else {
+      this.#claimed = { call: begun.call, claim: claimed };
+      if (wasEnded !== undefined) return;
+      warn(
+        `${label} did not return within ${ms} ms; this node runs it again for at most ${timeoutMs} ms`,
+      );
+    }
   }
 }
