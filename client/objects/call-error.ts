@@ -14,6 +14,15 @@ export const endedError = (message: string): KvError =>
 export const wasEnded = (error: unknown): boolean =>
   KvError.is(error, "internal") && error.cause instanceof EndedRun;
 
+class PostponedRun extends Error {}
+
+/** The error of a call that is not at fault, and may run later. A pending call uses no try. */
+export const postponedError = (message: string): KvError =>
+  callError("overloaded", message, new PostponedRun("the run was postponed"));
+
+export const wasPostponed = (error: unknown): boolean =>
+  KvError.is(error, "overloaded") && error.cause instanceof PostponedRun;
+
 /** For `catch`: gives the error of one step the outcome of the whole call. */
 export const withOutcome =
   (outcome: "not_applied" | "unknown") =>

@@ -11,7 +11,7 @@
 
 import type { AnyOperation } from "../keys/transaction.ts";
 import { isWrongArgument, KvError, type RefusalJson } from "../values/error.ts";
-import { callError, wasEnded } from "./call-error.ts";
+import { callError, wasEnded, wasPostponed } from "./call-error.ts";
 import { delayKey, isUnreadableCall, recordKey } from "./call-rows.ts";
 import type { CallPlace, Fired, PendingCall } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
@@ -250,6 +250,7 @@ export class ObjectBatch {
       waiting.ran = call;
       return { called, ...ending({ is: "done" }) };
     } catch (error) {
+      if (wasPostponed(error)) return { settle: () => settled.reject(error) };
       // A schema has accepted the arguments when the call was made, so other code can run it.
       if (isNewerState(error) || (isWrongArgument(error) && !call.isUnchecked)) {
         return ending({ is: "lacking", call, lack: error.message });

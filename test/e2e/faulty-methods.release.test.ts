@@ -85,6 +85,19 @@ scenario(
   },
 );
 
+scenario("slow calls wait while their method loops for another object", async (scope) => {
+  const { kv, countOf } = await start(scope);
+  await objectOf(kv, "a").later("spin");
+  await until("the alarm was ended", 60_000, () => countOf(wholeTime) > 0);
+  await objectOf(kv, "alarm").later("spin", 900);
+  const direct = failureLine(objectOf(kv, "direct").spin(900));
+  await until("the slow alarm has run", 60_000, async () => {
+    return (await objectOf(kv, "alarm").count()) === 100;
+  });
+  assert.is(countOf(/try \d+ of the alarm "spin" of "faulty\/alarm"/), 0);
+  assert.is(await direct, "no failure");
+});
+
 scenario("an alarm that kills its process uses up its tries", async (scope) => {
   const { cluster, kv, countOf } = await start(scope);
   let deaths = 0;

@@ -16,7 +16,9 @@ export const faulty = object(
     },
     exit: () => process.exit(7),
     die: () => void process.kill(process.pid, "SIGKILL"),
-    later: ({ alarms }, method: string) => alarms.set(method, { delay: 100 }, method),
+    later: ({ alarms }, method: string, ...args: number[]) =>
+      alarms.set(method, { delay: 100 }, method, ...args),
+    count: ({ state }) => state.count,
   },
   { timeout: "3s" },
 );

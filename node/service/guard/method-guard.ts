@@ -9,13 +9,14 @@
  *
  * For a suspected method, step 1 takes only some milliseconds. If the method was ended before, step 2 is left out. So calls that
  * return quickly still succeed, and a stream of endless calls costs little. A pause of the machine only leads to step 2.
+ * After step 3, the method *rests*: calls of other objects that need step 2 are postponed. They are not at fault, so they use no try.
  *
  * A run may end anywhere. A batch writes nothing, reads leave the caches whole at every point, and no read of SQLite
  * begins near the end.
  * If a pending call ends the process itself, `method-note.ts` tells the next start, and the call uses up a try.
  */
 
-import { callError, endedError } from "../../../client/objects/call-error.ts";
+import { endedError, postponedError } from "../../../client/objects/call-error.ts";
 import { recordKey, type PlanClient } from "../../../client/objects/call-rows.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { BegunMethod, ObjectGuard } from "../../../client/objects/object-host.ts";
@@ -58,11 +59,14 @@ interface Shared extends GuardOptions {
   readonly runs: SharedRuns;
   /** By the key of the object, the oldest first. */
   readonly suspicions: Map<string, Suspicion>;
+  /** The monotonic time until which a method rests, such as for `cart.pay`. */
+  readonly rests: Map<string, number>;
 }
 
 /** Returns the function that makes the guard of an object. */
 export function methodGuards(options: GuardOptions): (kind: AnyKind, id: string) => ObjectGuard {
-  const shared: Shared = { ...options, runs: new SharedRuns(options.clock), suspicions: new Map() };
+  const runs = new SharedRuns(options.clock);
+  const shared: Shared = { ...options, runs, suspicions: new Map(), rests: new Map() };
   return (kind, id) => new MethodGuard(shared, kind, id);
 }
 
@@ -130,6 +134,12 @@ class MethodGuard implements ObjectGuard {
     else this.#shared.note()?.clear();
     this.#begun = begun;
     if (this.#suspected === null) return run();
+    // Thousands of pending calls may wait for the end of a rest, so they get not even a short run.
+    const isSlow = begun.due !== undefined && this.#suspected.get(begun.method) === false;
+    if (isSlow && begun.call !== this.#claimed?.call && this.#restMs(begun) > 0) {
+      this.#suspect(begun, false);
+      throw this.#restError(begun);
+    }
     if (this.#overrun === null) {
       const ms = this.#limitMs(begun, this.#suspected);
       const ran = ms < this.#firstMs ? runBriefly(ms, run) : runWithin(ms + readMarginMs, run);
@@ -186,6 +196,17 @@ class MethodGuard implements ObjectGuard {
     if (suspicions.size > suspectedObjectsMax) suspicions.delete(oldest);
   }
 
+  #restMs({ method }: BegunMethod): number {
+    const { clock, rests } = this.#shared;
+    return (rests.get(`${this.#kind.name}.${method}`) ?? -Infinity) - clock.monotonicMs();
+  }
+
+  #restError(begun: BegunMethod): unknown {
+    const reason = "is slow, and the method was just ended for another object";
+    const restMs = Math.max(0, Math.ceil(this.#restMs(begun)));
+    return postponedError(`${this.#labelOf(begun)} ${reason}; try again in ${restMs} ms`);
+  }
+
   #limitMs({ call, method }: BegunMethod, suspected: Suspicion["methods"]): number {
     if (call === this.#claimed?.call) return this.#timeoutMs;
     if (!suspected.has(method)) return this.#firstMs;
@@ -220,7 +241,7 @@ class MethodGuard implements ObjectGuard {
 
   /** Decides whether the call fails, or gets the whole time. `claim` is the claim with which it has run. */
   async #judge({ begun, ms }: Overrun, claim: Claim | null): Promise<void> {
-    const { logError, warn } = this.#shared;
+    const { clock, logError, rests, warn } = this.#shared;
     const [label, timeoutMs] = [this.#labelOf(begun), this.#timeoutMs];
     const fail = (error: unknown): void =>
       void (this.#errors ??= new WeakMap()).set(begun.call, error);
@@ -243,14 +264,9 @@ class MethodGuard implements ObjectGuard {
     if (claimed === "ended") {
       this.#suspect(begun, true);
       fail(endedError(again));
-    } else if (claimed === "resting") {
-      const reason = "and the method was just ended for another object";
-      fail(
-        callError(
-          "internal",
-          `${label} did not return within ${ms} ms, ${reason}; try again in ${2 * timeoutMs} ms`,
-        ),
-      );
+    } else if ("restMs" in claimed) {
+      rests.set(`${this.#kind.name}.${begun.method}`, clock.monotonicMs() + claimed.restMs);
+      fail(this.#restError(begun));
     } else {
       this.#claimed = { call: begun.call, claim: claimed };
       if (wasEnded !== undefined) return;

@@ -31,11 +31,16 @@ export interface Claim {
   readonly release: (wasEnded: boolean) => Promise<void>;
 }
 
-/** `ended`: the method was ended for this object. `resting`: it was just ended for another one. Rejects in an outage. */
+/** The method was just ended for another object, so no call gets its whole time for `restMs`. */
+export interface Rest {
+  readonly restMs: number;
+}
+
+/** `ended`: the method was ended for this object. Rejects in an outage. */
 export async function claimRun(
   { kv, clock }: { readonly kv: PlanClient; readonly clock: Clock },
   { kind, id, method, timeoutMs }: SlowCall,
-): Promise<Claim | "ended" | "resting"> {
+): Promise<Claim | Rest | "ended"> {
   const key = `${callsPrefix(kind)}slow/${method}`;
   const ofObject = `${key}/${id}`;
   const release = async (revision: number, wasEnded: boolean): Promise<void> => {
@@ -62,7 +67,8 @@ export async function claimRun(
         .commit();
       if (claimed.succeeded) return { release: (wasEnded) => release(claimed.revision, wasEnded) };
       if (claimed.results[1].entry !== undefined) return "ended";
-      if (claimed.results[0].entry?.text() === ended) return "resting";
+      const { entry } = claimed.results[0];
+      if (entry?.text() === ended) return { restMs: entry.ttlMs ?? lookMs };
       await delay(clock, lookMs);
     } while (clock.monotonicMs() < endMs);
   } catch (error) {
