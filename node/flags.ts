@@ -75,7 +75,7 @@ function checkObserver(observe: NodeObserver): void {
 }
 
 /** For a program that takes the flags and environment variables of `kv --nodeid`, beside its `own` flags. */
-export function setupOfCommandLine(own: ProgramFlags = {}): NodeSetup {
+export function setupOfCommandLine(own?: ProgramFlags): NodeSetup {
   return {
     config: () => nodeConfig(flagsIn(process.argv.slice(2), own), { ...process.env, ...noPrompt }),
     hasHttp: true,
@@ -86,7 +86,10 @@ export function setupOfCommandLine(own: ProgramFlags = {}): NodeSetup {
   };
 }
 
-function flagsIn(words: readonly string[], own: ProgramFlags): NodeFlagValues {
+function flagsIn(words: readonly string[], given: ProgramFlags | undefined): NodeFlagValues {
+  // Only a program that reads the command line itself can use positional arguments.
+  const allowPositionals = given !== undefined;
+  const own = allowPositionals ? given : {};
   checkProgramFlags(own);
   const options = Object.fromEntries(
     nodeFlagList.map(
@@ -98,7 +101,7 @@ function flagsIn(words: readonly string[], own: ProgramFlags): NodeFlagValues {
     Object.hasOwn(options, /^-([^=]+)/.exec(word)?.[1] ?? "") ? `-${word}` : word,
   );
   try {
-    const { values } = parseArgs({ args, options: { ...own, ...options } });
+    const { values } = parseArgs({ args, options: { ...own, ...options }, allowPositionals });
     return Object.fromEntries(Object.entries(values).filter(([name]) => !Object.hasOwn(own, name)));
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
@@ -107,7 +110,8 @@ function flagsIn(words: readonly string[], own: ProgramFlags): NodeFlagValues {
       code === "ERR_PARSE_ARGS_UNKNOWN_OPTION"
         ? "; name a flag of the program in the option `programFlags` of `serve`"
         : "";
-    throw new UsageError(`${message}${advice}; the flags are ${known.join(", ")}`);
+    const line = message.replaceAll("\n", " ").replace(/\.$/, "");
+    throw new UsageError(`${line}${advice}; the flags are ${known.join(", ")}`);
   }
 }
 

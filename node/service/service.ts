@@ -25,6 +25,8 @@ import type { OfAnyRelease } from "../../client/values/released-type.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { setupOfCommandLine, setupOfService } from "../flags.ts";
 import { prepareNode } from "../prepare-node.ts";
+import { exitCodes } from "../process/exit.ts";
+import { report } from "../process/output.ts";
 import type { EmbeddedNode, EmbeddedNodeOptions, ProgramFlags } from "../options.ts";
 import { changesOf, type ChangesOptions, type ObjectChange } from "./changes.ts";
 import { firstRunMs } from "./guard/method-guard.ts";
@@ -35,6 +37,7 @@ import type { GivenKind, Kind, Stub, AnyKind } from "../../client/objects/kind.t
 import { KindObjects } from "../../client/objects/kind-objects.ts";
 import { keyspaceData, localData } from "./local-data.ts";
 import { Runner } from "./runner/runner.ts";
+import { askedHelp } from "./service-help.ts";
 import type { ReplicaKeeper } from "../running/replica-keeper.ts";
 import { defaultShard, keyspaceShards, ReplicaView } from "./runner/runner-shard.ts";
 
@@ -69,7 +72,7 @@ interface OnlyKeyspace extends Partial<EmbeddedNodeOptions>, Required<ServiceKey
 
 /** Options of a program that has flags of its own. */
 interface WithProgramFlags extends Partial<EmbeddedNodeOptions>, ServiceKeyspace {
-  /** The flags that the node leaves to the program, such as `{ port: { type: "string" } }`. Other unknown flags are errors. */
+  /** The flags that the node leaves to the program, such as `{ port: { type: "string" } }`. Other unknown flags are errors, and positional arguments are allowed. */
   readonly programFlags: ProgramFlags;
   readonly id?: OfAnyRelease;
 }
@@ -104,6 +107,8 @@ export async function serve(
   options?: (EmbeddedNodeOptions & ServiceKeyspace) | OnlyKeyspace | WithProgramFlags,
 ): Promise<FullService> {
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
+  const help = ofNode === undefined ? askedHelp(programFlags) : null;
+  if (help !== null) return report({ lines: help, code: exitCodes.done });
   const { node, server, stopping, start } = prepareNode(
     ofNode === undefined ? setupOfCommandLine(programFlags) : setupOfService(ofNode),
     (): readonly Promise<unknown>[] => runner.begun,

@@ -47,12 +47,28 @@ scenario("a service leaves the flags of its program alone, and no others", async
   writeFileSync(program, withOwnFlags);
   const [raft = 0, http = 0] = await freePorts(2);
   const ofNode = ["--data-dir", directory, "--cluster", `7=127.0.0.1:${raft}/127.0.0.1:${http}`];
-  const printed = await printedBy(["--port", "81", "--nodeid", "7", "-l", ...ofNode], program);
+  const printed = await printedBy(
+    ["--port", "81", "--nodeid", "7", "-l", "file", ...ofNode],
+    program,
+  );
   assert.match(printed, "node 7 has 81 true\n");
   assert.match(
     await printedBy(["--prot", "81"], program),
     /Unknown option '--prot'.*`programFlags` of `serve`; the flags are --port, --loud, --nodeid/,
   );
+});
+
+scenario("a service prints its flags for --help", async (scope) => {
+  const program = join(scope.temporaryDirectory(), "program.mjs");
+  writeFileSync(program, withOwnFlags);
+  const printed = await printedBy(["--help"], program);
+  assert.match(printed, /^Usage: program.mjs \[flags\]\n[^]* --port VALUE\n[^]* --nodeid N +Id of/);
+  assert.not.match(printed, "Error");
+});
+
+test("a flag without its value is one line, and a service without own flags takes no words", async () => {
+  assert.match(await printedBy(["--nodeid", "--http"]), /is ambiguous\. Did you forget/);
+  assert.match(await printedBy(["--nodeid", "9", "file"]), "Unexpected argument 'file'");
 });
 
 test("options that do not fit the command line say why", async () => {
