@@ -91,7 +91,7 @@ export interface Lab {
 export interface FullLab extends Lab {
   /**
    * Does what `sleep` does, but leaves out the time in which nothing happens, so days take a moment. Alarms, expiry, jobs and
-   * the timers of the story fall due in order. At most 3650 days.
+   * the timers of the story fall due in order. From 0 to 3650 days.
    */
   skip(time: Duration): Promise<void>;
 }

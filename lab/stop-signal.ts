@@ -9,6 +9,9 @@
 
 export const anotherIsRunning = "another simulation is running; await it before the next one";
 
+const anotherHasBegun =
+  "another simulation has begun; await each one before the next one, and pass a `signal` to `simulate` that aborts when the test times out";
+
 /** The part of Vitest's state that has the running test. It is not a documented interface, so any field may be missing. */
 interface VitestWorker {
   readonly current?: {
@@ -28,7 +31,7 @@ export async function withStopSignal(
   given?.throwIfAborted();
   // No test has timed out if two simulations begin at once.
   if (newest?.isNew) throw new Error(anotherIsRunning);
-  newest?.stop.abort(new Error("another simulation has begun; await each one before the next one"));
+  newest?.stop.abort(new Error(anotherHasBegun));
   const own = { stop: new AbortController(), isNew: true };
   newest = own;
   queueMicrotask(() => (own.isNew = false));

@@ -88,6 +88,9 @@ export class StoryLab implements FullLab {
 
   async skip(time: Duration): Promise<void> {
     const ms = pauseMsOf(time, "time");
+    if (Number.parseFloat(String(time)) < 0) {
+      throw new TypeError("`skip` cannot go back in time; use 0 or more");
+    }
     if (ms > livesMsMax) throw new TypeError("`skip` takes at most 3650d");
     await this.#options.skipping.during(this.sleep(ms));
   }

@@ -26,6 +26,7 @@ test("a seed gives the same run with skips again", async () => {
 test("a skip rejects a wrong time", () =>
   simulate(options, async (lab) => {
     assert.match(String(await lab.skip("3651d").catch(String)), "at most 3650d");
+    assert.match(String(await lab.skip("-1d").catch(String)), "cannot go back");
     assert.match(String(await lab.skip("a month").catch(String)), "text such as");
     assert.is(lab.now, 0);
   }));

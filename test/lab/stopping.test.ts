@@ -49,7 +49,7 @@ test("a signal stops a simulation before its story begins", async () => {
 test("a later simulation stops one that nothing has stopped", async () => {
   const { ended } = await sleeping({});
   await simulate({ seeds: 2 }, writing);
-  assert.match(String(await ended), "another simulation has begun");
+  assert.match(String(await ended), /another simulation has begun.*`signal`/);
   assert.is(Date, RealDate);
 });
 
